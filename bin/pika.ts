@@ -14,7 +14,7 @@ import { type OptionTable, readOptions } from "../node/base/options.ts";
 import { measurePlace } from "../node/base/place.ts";
 import { memoryBudget } from "../node/limits/memory.ts";
 import { openFileBudget } from "../node/limits/open-files.ts";
-import { nodeOptions } from "../node/node-options.ts";
+import { nodeOptions } from "../node/options/node-options.ts";
 import { Output } from "../operator/cli/output.ts";
 import { createProgram, type ManagerAccess } from "../operator/cli/program.ts";
 import type { ChildProcess, Launch } from "../operator/cli/supervisor.ts";
@@ -90,7 +90,7 @@ async function main(signal: AbortSignal): Promise<void> {
     connect,
     connectManagers: connect,
     reportLostWrites: async (...call) => {
-      const { reportLostWrites } = await import("../node/lost-writes-report.ts");
+      const { reportLostWrites } = await import("../node/program/lost-writes-report.ts");
       reportLostWrites(...call);
     },
     nodeOptions,
@@ -117,7 +117,7 @@ async function main(signal: AbortSignal): Promise<void> {
         summary: "run one node of a cluster, or, without managers, one on its own",
         options: optionsHere(),
         run: async (layers, signal) => {
-          const { runNode } = await import("../node/run-node.ts");
+          const { runNode } = await import("../node/program/run-node.ts");
           await runNode(readOptions(nodeOptions, layers), { signal, programVersion: version });
         },
       },

@@ -19,36 +19,34 @@ import { Metrics } from "./base/metrics.ts";
 import { measurePlace, type Place } from "./base/place.ts";
 import { Prng } from "./base/prng.ts";
 import { NodeFileSystem } from "./binlog/file-system.ts";
+import type { Forwarder, ForwardHandler } from "./calls/forwarding.ts";
+import type { WaitQuestion } from "./calls/replica-waits.ts";
+import { Turn } from "./calls/turn.ts";
+import { ClientServer } from "./clients/client-server.ts";
 import { CommandRegistry, dataCommands } from "./commands/registry.ts";
 import { DataPlane } from "./data-plane.ts";
-import { DiskUse } from "./disk-use.ts";
 import { DataDirectory } from "./engine/data-directory.ts";
 import { openTablesWithin } from "./engine/engine-options.ts";
 import { LevelStore } from "./engine/leveldb-store.ts";
-import { HeldReplicas } from "./held-replicas.ts";
-import { hashKeyOf, topologyOf } from "./known-topology.ts";
+import { DiskUse } from "./limits/disk-use.ts";
+import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
-import { LiveOptions } from "./live-options.ts";
-import { MemoryGuard } from "./memory-guard.ts";
+import { HeldReplicas } from "./member/held-replicas.ts";
+import { hashKeyOf, topologyOf } from "./member/known-topology.ts";
+import { LiveOptions } from "./member/live-options.ts";
+import { ManagerAgent } from "./member/manager-agent.ts";
+import { describeSelf, nameOf } from "./member/node-description.ts";
+import { NodeReporter } from "./member/node-report.ts";
+import { Peering } from "./member/peering.ts";
+import { readTopologyFile } from "./member/topology-file.ts";
 import type { ClusterId, NodeId } from "./meta/ids.ts";
 import type { Topology, TopologyNode } from "./meta/topology.ts";
 import type { TopologySource } from "./meta/topology-source.ts";
-import { NoPeers } from "./no-peers.ts";
-import { describeSelf, nameOf } from "./node-description.ts";
-import { describeNode } from "./node-info.ts";
-import { observeNode } from "./node-metrics.ts";
-import type { NodeOptions } from "./node-options.ts";
-import { NodeReporter } from "./node-report.ts";
-import { listPlaneParameters } from "./plane-parameters.ts";
+import type { NodeOptions } from "./options/node-options.ts";
+import { listPlaneParameters } from "./options/plane-parameters.ts";
 import { type FollowerProgressSource, type WaitTarget, waitForFollowers } from "./replication/follower-waits.ts";
-import { Peering } from "./replication/peering.ts";
-import type { Forwarder, ForwardHandler } from "./router/forwarding.ts";
-import { ClientServer } from "./server/client-server.ts";
-import { ManagerAgent } from "./server/manager-agent.ts";
-import type { WaitQuestion } from "./server/replica-waits.ts";
-import { readTopologyFile } from "./server/topology-file.ts";
-import { Turn } from "./server/turn.ts";
 import { openWithReserve } from "./shard/disk-reserve.ts";
+import { NoPeers } from "./standalone/no-peers.ts";
 import {
   leadAll,
   makeClusterId,
@@ -57,9 +55,11 @@ import {
   SetAsideTopology,
   StandaloneTopology,
   wholeSetAside,
-} from "./standalone.ts";
-import { PasswordedTopology, startsProtected } from "./standalone-access.ts";
-import { StartWait } from "./start-wait.ts";
+} from "./standalone/standalone.ts";
+import { PasswordedTopology, startsProtected } from "./standalone/standalone-access.ts";
+import { describeNode } from "./status/node-info.ts";
+import { observeNode } from "./status/node-metrics.ts";
+import { StartWait } from "./status/start-wait.ts";
 
 /** Of a node on its own. */
 const NO_FOLLOWERS: FollowerProgressSource = { countFollowersAt: () => 0, onProgress: () => () => {} };

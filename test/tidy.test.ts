@@ -6,10 +6,15 @@
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { sessionCommands } from "../node/clients/commands/session-commands.ts";
 import { CommandRegistry, dataCommands } from "../node/commands/registry.ts";
-import { sessionCommands } from "../node/commands/session-commands.ts";
 import { findLongSignatures } from "./support/long-signatures.ts";
 import { exportedNames, listPaths, readSources, type SourceFile } from "./support/source-files.ts";
+
+const FORMATS = ["node/base", "node/resp", "node/meta", "node/wire"];
+const DATA = [...FORMATS, "node/engine", "node/binlog", "node/datatypes", "node/commands", "node/shard"];
+const PLANE = [...DATA, "node/data-plane.ts"];
+const SERVING = [...PLANE, "node/peers", "node/replication", "node/calls", "node/clients", "node/options"];
 
 /** What each part of the program may import, itself excepted. Type imports count. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
@@ -30,44 +35,18 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "node/datatypes",
     "node/commands",
   ],
-  "node/replication": [
-    "node/base",
-    "node/resp",
-    "node/meta",
-    "node/wire",
-    "node/engine",
-    "node/binlog",
-    "node/shard",
-    "node/router",
-  ],
-  "node/router": ["node/base", "node/resp", "node/meta", "node/wire", "node/commands", "node/shard"],
-  "node/server": [
-    "node/base",
-    "node/resp",
-    "node/meta",
-    "node/wire",
-    "node/engine",
-    "node/binlog",
-    "node/datatypes",
-    "node/commands",
-    "node/shard",
-    "node/router",
-    "node/replication",
-  ],
-  node: [
-    "node/base",
-    "node/resp",
-    "node/meta",
-    "node/wire",
-    "node/engine",
-    "node/binlog",
-    "node/datatypes",
-    "node/commands",
-    "node/shard",
-    "node/router",
-    "node/replication",
-    "node/server",
-  ],
+  "node/data-plane.ts": DATA,
+  "node/peers": ["node/base", "node/meta", "node/wire"],
+  "node/replication": [...FORMATS, "node/engine", "node/binlog", "node/shard", "node/peers"],
+  "node/calls": [...FORMATS, "node/engine", "node/commands", "node/shard", "node/peers"],
+  "node/clients": [...DATA, "node/calls"],
+  "node/options": [...PLANE, "node/clients"],
+  "node/limits": [...PLANE, "node/options"],
+  "node/standalone": [...DATA, "node/calls"],
+  "node/member": SERVING,
+  "node/status": [...SERVING, "node/member"],
+  "node/node.ts": [...SERVING, "node/member", "node/status", "node/limits", "node/standalone"],
+  "node/program": [...DATA, "node/options", "node/member", "node/node.ts"],
   "operator/api": ["node/base", "node/meta"],
   "operator/manager": ["node/base", "node/meta", "operator/api"],
   "operator/kube": ["node/base"],
@@ -94,7 +73,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/controllers",
     "operator/cli",
   ],
-  bin: ["node/base", "node", "operator", "operator/cli"],
+  bin: ["node/base", "node/limits", "node/options", "node/program", "operator", "operator/cli"],
 };
 
 /** Parts that are pure: no clock, timers, randomness, Node modules, logs or metrics. So is every `core/`. */
@@ -122,6 +101,8 @@ const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: re
   { specifier: "@kubernetes/client-node", owners: ["operator/kube/kubeconfig-credentials.ts"] },
 ];
 
+/** The composition roots. A test of one of them runs the parts that it puts together. */
+const ROOTS = ["bin/pika.ts", "node/node.ts"];
 const MAX_LINES = 500;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 
@@ -132,7 +113,7 @@ const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
 const byPath = new Map([...sources, ...tests].map((file) => [file.path, file]));
 
 function partOf(path: string): string {
-  const folders = path.split("/").slice(0, -1);
+  const folders = path.split("/");
   for (let depth = folders.length; depth > 0; depth--) {
     const part = folders.slice(0, depth).join("/");
     if (Object.hasOwn(LAYERS, part)) return part;
@@ -330,7 +311,7 @@ describe("what is tested", () => {
     const reached = new Set([...byPath.keys()].filter((path) => doors.has(path) || byPath.has(testOf(path))));
     for (const path of reached) {
       for (const { target } of byPath.get(path)?.imports ?? []) {
-        const isInner = target !== undefined && (dirname(target) === dirname(path) || path === "bin/pika.ts");
+        const isInner = target !== undefined && (dirname(target) === dirname(path) || ROOTS.includes(path));
         if (isInner) reached.add(target);
       }
     }

@@ -101,7 +101,7 @@ export type LaterReply = (reply: ReplyWriter) => void;
 
 /**
  * A command of the connection or the node. `Session` is the port that server/ implements
- * (commands/session.ts). It writes its reply, or gives a promise of what writes it: the connection waits for it,
+ * (clients/commands/session.ts). It writes its reply, or gives a promise of what writes it: the connection waits for it,
  * and `reply` must then not be touched. The promise must not reject.
  */
 export interface SessionCommand<Session = unknown> extends CommandBase {

@@ -1,5 +1,5 @@
 /**
- * The port by which the parts of a node see the cluster. The manager's agent implements it (server/manager-agent.ts).
+ * The port by which the parts of a node see the cluster. The manager's agent implements it (member/manager-agent.ts).
  * Invariants: the epoch of `current` never goes back; listeners are called after `current` changed, in order.
  */
 

@@ -1,6 +1,6 @@
 /**
  * The four messages of the handshake and its refusal (docs/formats/peer-wire.md). The decisions are in
- * router/core/handshake.ts; here are only the bytes.
+ * peers/core/handshake.ts; here are only the bytes.
  *
  * Example: Refused, badProof, "no" = `06 02 6e 6f`.
  */

@@ -80,7 +80,7 @@ const TICK_MS = 500;
 const TICK_SHARE = 20;
 /**
  * The longest time in which a node that lives finds a new leader: a call to a manager that is gone, and a wait after that
- * (node/server/manager-agent.ts).
+ * (node/member/manager-agent.ts).
  */
 const SLOWEST_RETRY_MS = 5000;
 

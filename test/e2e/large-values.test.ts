@@ -1,7 +1,7 @@
 /**
  * Large values in a cluster of two nodes: 100 MB are set and read where they are led and through another node, others
  * are answered meanwhile; what is above 512 MiB is refused as Redis does, and takes no memory. How long a node may be
- * silent for such a value is tested with a clock of its own in test/node/router/peer-link.test.ts.
+ * silent for such a value is tested with a clock of its own in test/node/peers/peer-link.test.ts.
  */
 
 import { readFileSync } from "node:fs";

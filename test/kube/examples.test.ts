@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { readOptions } from "../../node/base/options.ts";
-import { nodeOptions } from "../../node/node-options.ts";
+import { nodeOptions } from "../../node/options/node-options.ts";
 import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-resources.ts";
 import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
 import { nameOfTable } from "../../operator/api/v1alpha1/pika-table.ts";

@@ -21,7 +21,7 @@ import { parseAllDocuments } from "yaml";
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
 import { createLogger, silentLogger } from "../../node/base/log.ts";
 import { Metrics } from "../../node/base/metrics.ts";
-import { nodeOptions } from "../../node/node-options.ts";
+import { nodeOptions } from "../../node/options/node-options.ts";
 import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-resources.ts";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import { PikaOperator } from "../../operator/controllers/pika-operator.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
+import { LocalWatch } from "../../node/calls/watch.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
-import { LocalWatch } from "../../node/server/watch.ts";
 import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
 import { LOG_DIRECTORY, TABLE } from "../support/test-log.ts";
 import { waitFor } from "../support/wait-for.ts";

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { silentLogger } from "../../node/base/log.ts";
 import { readOptions } from "../../node/base/options.ts";
 import { createNode, type RunningNode } from "../../node/node.ts";
-import { nodeOptions } from "../../node/node-options.ts";
+import { nodeOptions } from "../../node/options/node-options.ts";
 import { freePort } from "../support/free-port.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers.ts";
 import { waitFor } from "../support/wait-for.ts";

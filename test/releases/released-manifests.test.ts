@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { nodeOptions } from "../../node/node-options.ts";
+import { nodeOptions } from "../../node/options/node-options.ts";
 import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
 import { planLocalCluster } from "../../operator/cli/local-plan.ts";
 import { releasePath, releasesWith } from "./releases.ts";

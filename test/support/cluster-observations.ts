@@ -2,7 +2,7 @@
 
 import type { ClusterId } from "../../node/meta/ids.ts";
 import type { NodeReply, StatusReply } from "../../node/meta/manager-api.ts";
-import { nodeOptions } from "../../node/node-options.ts";
+import { nodeOptions } from "../../node/options/node-options.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
 import { type CertificateObservation, joinNames } from "../../operator/controllers/core/certificate-facts.ts";
 import type { ClusterObservation, LeadingManager, Pod } from "../../operator/controllers/core/cluster-observation.ts";

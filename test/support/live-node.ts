@@ -5,14 +5,14 @@
 
 import { SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
+import { Turn } from "../../node/calls/turn.ts";
+import { ClientServer, type ClientServerOptions } from "../../node/clients/client-server.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane } from "../../node/data-plane.ts";
 import { type ReplicaId, tableId } from "../../node/meta/ids.ts";
-import { NoPeers } from "../../node/no-peers.ts";
-import { describeNode } from "../../node/node-info.ts";
-import { ClientServer, type ClientServerOptions } from "../../node/server/client-server.ts";
-import { Turn } from "../../node/server/turn.ts";
-import { leadAll, StandaloneTopology } from "../../node/standalone.ts";
+import { NoPeers } from "../../node/standalone/no-peers.ts";
+import { leadAll, StandaloneTopology } from "../../node/standalone/standalone.ts";
+import { describeNode } from "../../node/status/node-info.ts";
 import { TestDisk } from "./test-data-plane.ts";
 import { LOG_IDENTITY } from "./test-log.ts";
 import { topologyNode } from "./topology-arbitrary.ts";

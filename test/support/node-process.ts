@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { readOptions } from "../../node/base/options.ts";
-import { type NodeOptions, nodeOptions } from "../../node/node-options.ts";
+import { type NodeOptions, nodeOptions } from "../../node/options/node-options.ts";
 
 const MAIN = fileURLToPath(new URL("./node-main.ts", import.meta.url));
 

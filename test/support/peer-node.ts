@@ -3,24 +3,24 @@
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../node/base/log.ts";
 import type { TlsSource } from "../../node/base/tls-credentials.ts";
-import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
-import type { Topology } from "../../node/meta/topology.ts";
-import { ForwardAnswerer } from "../../node/router/forward-answerer.ts";
-import type { ForwardHandler } from "../../node/router/forwarding.ts";
+import { ForwardAnswerer } from "../../node/calls/forward-answerer.ts";
+import type { ForwardHandler } from "../../node/calls/forwarding.ts";
 import {
   DEFAULT_FORWARDER_OPTIONS,
   PeerForwarder,
   type PeerForwarderOptions,
-} from "../../node/router/peer-forwarder.ts";
+} from "../../node/calls/peer-forwarder.ts";
+import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
+import type { Topology } from "../../node/meta/topology.ts";
 import {
   DEFAULT_LINK_LIMITS,
   type PeerLink,
   type PeerLinkEvents,
   type PeerLinkLimits,
-} from "../../node/router/peer-link.ts";
-import { PeerPool } from "../../node/router/peer-pool.ts";
-import { createPeerSecret } from "../../node/router/peer-secret.ts";
-import { PeerServer } from "../../node/router/peer-server.ts";
+} from "../../node/peers/peer-link.ts";
+import { PeerPool } from "../../node/peers/peer-pool.ts";
+import { createPeerSecret } from "../../node/peers/peer-secret.ts";
+import { PeerServer } from "../../node/peers/peer-server.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "./topology-arbitrary.ts";
 import { waitFor } from "./wait-for.ts";
 

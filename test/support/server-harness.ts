@@ -8,20 +8,20 @@ import { connect, type Socket } from "node:net";
 import type { Argv } from "../../node/base/argv.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../node/base/log.ts";
-import type { ClusterId, NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import { tableId } from "../../node/meta/ids.ts";
-import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
-import type { TopologySource } from "../../node/meta/topology-source.ts";
 import type {
   ForwardedOne,
   Forwarder,
   ForwardHandler,
   ForwardRequest,
   ForwardResult,
-} from "../../node/router/forwarding.ts";
-import { ClientServer, type ClientServerOptions } from "../../node/server/client-server.ts";
-import type { WaitFollowers } from "../../node/server/replica-waits.ts";
-import { Turn } from "../../node/server/turn.ts";
+} from "../../node/calls/forwarding.ts";
+import type { WaitFollowers } from "../../node/calls/replica-waits.ts";
+import { Turn } from "../../node/calls/turn.ts";
+import { ClientServer, type ClientServerOptions } from "../../node/clients/client-server.ts";
+import type { ClusterId, NodeId, ReplicaId } from "../../node/meta/ids.ts";
+import { tableId } from "../../node/meta/ids.ts";
+import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
+import type { TopologySource } from "../../node/meta/topology-source.ts";
 import { MapExecutors } from "./map-executors.ts";
 
 export interface HarnessTable {

@@ -12,8 +12,8 @@ import { DataPlane } from "../../node/data-plane.ts";
 import { DataDirectory } from "../../node/engine/data-directory.ts";
 import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
 import { LevelStore } from "../../node/engine/leveldb-store.ts";
+import { readTopologyFile } from "../../node/member/topology-file.ts";
 import type { ClusterId, TableId } from "../../node/meta/ids.ts";
-import { readTopologyFile } from "../../node/server/topology-file.ts";
 
 /** `table/slot` → index applied and digest. */
 async function digestsOf(path: string): Promise<Map<string, string>> {

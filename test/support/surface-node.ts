@@ -7,8 +7,8 @@ import { Redis } from "ioredis";
 import { silentLogger } from "../../node/base/log.ts";
 import { readOptions } from "../../node/base/options.ts";
 import { createNode } from "../../node/node.ts";
-import { describeNode } from "../../node/node-info.ts";
-import { nodeOptions } from "../../node/node-options.ts";
+import { nodeOptions } from "../../node/options/node-options.ts";
+import { describeNode } from "../../node/status/node-info.ts";
 
 /** Starts a node on its own, asks it, and leaves nothing behind. */
 export async function runningNodeLines(): Promise<readonly string[]> {

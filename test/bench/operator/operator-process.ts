@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { createLogger } from "../../../node/base/log.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
-import { nodeOptions } from "../../../node/node-options.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
 import { PikaOperator } from "../../../operator/controllers/pika-operator.ts";
 import type { ApiEndpoint } from "../../../operator/kube/credentials.ts";
 import type { ApiRequest, Transport } from "../../../operator/kube/transport.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { environmentName, flagName, type OptionTable, readOptions } from "../../../node/base/options.ts";
-import { nodeOptions } from "../../../node/node-options.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
 import { etcdMemberOptions } from "../../../operator/etcd-member-options.ts";
 import { managerOptions } from "../../../operator/manager-options.ts";
 import { operatorOptions } from "../../../operator/operator-options.ts";

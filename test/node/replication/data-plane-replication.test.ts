@@ -3,9 +3,9 @@
 import { afterEach, expect, it } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
+import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
-import { Peering } from "../../../node/replication/peering.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 import { TABLE } from "../../support/test-log.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";

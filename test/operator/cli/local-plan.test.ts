@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { nodeOptions } from "../../../node/node-options.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
 import { formatProblem, readManifest } from "../../../operator/api/v1alpha1/manifest.ts";
 import { type LocalPlan, planLocalCluster } from "../../../operator/cli/local-plan.ts";
 

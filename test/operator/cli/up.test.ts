@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
-import { nodeOptions } from "../../../node/node-options.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
 import type { ManagerPort } from "../../../operator/cli/local-cluster.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { StateDirectory } from "../../../operator/cli/state-directory.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { memoryLimitFor } from "../../../node/base/memory-limit.ts";
-import { nodeOptions } from "../../../node/node-options.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
 import { nodeMemoryBytes, withMemory } from "../../../operator/resources/node-memory.ts";
 
 const MIB = 2 ** 20;

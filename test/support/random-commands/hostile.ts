@@ -3,8 +3,8 @@
  * families' own generators with one argument cut, doubled, swapped or replaced.
  */
 
+import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
-import { sessionCommands } from "../../../node/commands/session-commands.ts";
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
 import { hashFamily } from "./hashes.ts";
 import { keyFamily } from "./keys.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nodeOptions } from "../../../../node/node-options.ts";
+import { nodeOptions } from "../../../../node/options/node-options.ts";
 import {
   addedOptions,
   findConfigFault,

@@ -1,0 +1,255 @@
+/**
+ * ACL: users as Redis 7.0 describes them. Here they are the tables and the administrator: manifests make them, so what would
+ * change them is refused. A connection is told of itself and of those whose clients it may see; password hashes
+ * are the administrator's to see. Source: redis.io/docs/latest/commands/acl-list and its kin.
+ */
+
+import { randomBytes } from "node:crypto";
+import type { Argv } from "../../base/argv.ts";
+import type { Command, SessionCommand } from "../../commands/command.ts";
+import { ERRORS, wrongArityText, wrongSubcommandText } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { CATEGORIES, categoriesOf } from "./acl-categories.ts";
+import { replyHelp } from "./help-reply.ts";
+import { define, type Execute, refuse } from "./server-command.ts";
+import type { Session, UserDescription } from "./session.ts";
+
+const MAX_PASSWORD_BITS = 4096;
+const DEFAULT_PASSWORD_BITS = 256;
+const DEFAULT_LOG_ENTRIES = 10;
+
+const NO_FILE =
+  "ERR This Redis instance is not configured to use an ACL file. Users are the tables of the cluster's manifest, and admin";
+const NO_CHANGE =
+  "ERR users are not made or changed here: each PikaTable is one, its spec.passwordSecretRef names the password's Secret";
+
+function wrongSyntax(argv: Argv): string {
+  return wrongSubcommandText(argv.text(1), "ACL");
+}
+
+/** The rules about commands: all, without those that only administrators have. */
+function commandRules(session: Session, { mayAdminister }: UserDescription): string {
+  if (mayAdminister) return "+@all";
+  const refused = session.commands.list().filter(({ flags }) => flags.includes("admin"));
+  return ["+@all", ...refused.map(({ name }) => `-${name}`)].join(" ");
+}
+
+function list(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const users = session.access.users();
+  reply.array(users.length);
+  for (const user of users) {
+    const passwords = user.isOpen ? ["nopass"] : user.passwordHashes.map((hash) => `#${hash}`);
+    reply.bulkText(["user", user.name, "on", ...passwords, "~* &*", commandRules(session, user)].join(" "));
+  }
+}
+
+function users(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  replyTexts(
+    reply,
+    session.access.users().map(({ name }) => name),
+  );
+}
+
+function replyTexts(reply: ReplyWriter, texts: readonly string[]): void {
+  reply.array(texts.length);
+  for (const text of texts) reply.bulkText(text);
+}
+
+function userNamed(session: Session, name: string): UserDescription | undefined {
+  return session.access.users().find((user) => user.name === name);
+}
+
+function getUser(session: Session, argv: Argv, reply: ReplyWriter): void {
+  const user = userNamed(session, argv.text(2));
+  if (user === undefined) {
+    reply.nil();
+    return;
+  }
+  const flags = user.isOpen ? ["on", "nopass"] : ["on"];
+  reply.map(6);
+  reply.bulkText("flags");
+  reply.set(flags.length);
+  for (const flag of flags) reply.bulkText(flag);
+  reply.bulkText("passwords");
+  replyTexts(reply, user.passwordHashes);
+  for (const [name, value] of [
+    ["commands", commandRules(session, user)],
+    ["keys", "~*"],
+    ["channels", "&*"],
+  ] as const) {
+    reply.bulkText(name);
+    reply.bulkText(value);
+  }
+  reply.bulkText("selectors");
+  reply.array(0);
+}
+
+function categories(session: Session, argv: Argv, reply: ReplyWriter): void {
+  if (argv.count > 3) {
+    reply.error(wrongSyntax(argv));
+    return;
+  }
+  if (argv.count === 2) {
+    replyTexts(reply, CATEGORIES);
+    return;
+  }
+  const category = CATEGORIES.find((name) => name === argv.text(2).toLowerCase());
+  if (category === undefined) {
+    reply.error(`ERR Unknown category '${argv.text(2).slice(0, 128)}'`);
+    return;
+  }
+  const commands = session.commands.list().filter((command) => categoriesOf(command).includes(category));
+  replyTexts(
+    reply,
+    commands.map(({ name }) => name),
+  );
+}
+
+function makePassword(_session: Session, argv: Argv, reply: ReplyWriter): void {
+  if (argv.count > 3) {
+    reply.error(wrongSyntax(argv));
+    return;
+  }
+  const asked = argv.count === 3 ? argv.text(2) : String(DEFAULT_PASSWORD_BITS);
+  if (!/^-?\d{1,15}$/.test(asked)) {
+    reply.error(ERRORS.notInteger);
+    return;
+  }
+  const bits = Number(asked);
+  if (bits < 1 || bits > MAX_PASSWORD_BITS) {
+    reply.error(
+      `ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to ${MAX_PASSWORD_BITS}`,
+    );
+    return;
+  }
+  const digits = Math.ceil(bits / 4);
+  reply.bulkText(
+    randomBytes(Math.ceil(digits / 2))
+      .toString("hex")
+      .slice(0, digits),
+  );
+}
+
+/** ACL DRYRUN user command [argument …]. */
+function dryRun(session: Session, argv: Argv, reply: ReplyWriter): void {
+  const user = userNamed(session, argv.text(2));
+  if (user === undefined) {
+    reply.error(`ERR User '${argv.text(2).slice(0, 128)}' not found`);
+    return;
+  }
+  const command = findCommand(session, argv);
+  if (typeof command === "string") {
+    reply.error(command);
+    return;
+  }
+  const count = argv.count - 3;
+  if (command.arity >= 0 ? count !== command.arity : count < -command.arity) reply.error(wrongArityText(command.name));
+  else if (user.mayAdminister || !command.flags.includes("admin")) reply.ok();
+  else reply.bulkText(`This user has no permissions to run the '${command.name}' command`);
+}
+
+/** The command that begins with the fourth argument, or the error. */
+function findCommand(session: Session, argv: Argv): Command<Session> | string {
+  const name = argv.text(3).toLowerCase();
+  const { commands } = session;
+  const subcommand = argv.count > 4 ? commands.named(`${name}|${argv.text(4).toLowerCase()}`) : undefined;
+  const found = subcommand ?? (name.includes("|") ? undefined : commands.named(name));
+  if (found !== undefined) return found;
+  const isContainer = argv.count === 4 && commands.list().some((command) => command.name.startsWith(`${name}|`));
+  return isContainer ? wrongArityText(name) : `ERR Command '${argv.text(3).slice(0, 128)}' not found`;
+}
+
+/** ACL DELUSER: those that do not exist are as good as deleted, the others are refused. */
+function deleteUsers(session: Session, argv: Argv, reply: ReplyWriter): void {
+  const names = Array.from({ length: argv.count - 2 }, (_, i) => argv.text(i + 2));
+  if (names.includes("default")) reply.error("ERR The 'default' user cannot be removed");
+  else if (names.some((name) => session.access.knowsUser(name))) reply.error(NO_CHANGE);
+  else reply.integer(0);
+}
+
+/** ACL LOG [count | RESET]. */
+function log(session: Session, argv: Argv, reply: ReplyWriter): void {
+  if (argv.count > 3) {
+    reply.error(wrongSyntax(argv));
+    return;
+  }
+  const { refusedLogins } = session.clients;
+  const asked = argv.count === 3 ? argv.text(2) : String(DEFAULT_LOG_ENTRIES);
+  if (asked.toLowerCase() === "reset") {
+    refusedLogins.reset();
+    reply.ok();
+    return;
+  }
+  if (!/^-?\d{1,15}$/.test(asked)) {
+    reply.error(ERRORS.notInteger);
+    return;
+  }
+  const entries = refusedLogins.list(Math.max(0, Number(asked)));
+  reply.array(entries.length);
+  for (const entry of entries) {
+    reply.map(7);
+    reply.bulkText("count");
+    reply.integer(entry.count);
+    for (const [name, value] of [
+      ["reason", "auth"],
+      // Nobody logs in within a transaction here.
+      ["context", "toplevel"],
+      ["object", entry.command],
+      ["username", entry.userName],
+    ] as const) {
+      reply.bulkText(name);
+      reply.bulkText(value);
+    }
+    reply.bulkText("age-seconds");
+    reply.double(Math.round(entry.ageMs) / 1000);
+    reply.bulkText("client-info");
+    reply.bulkText(entry.client);
+  }
+}
+
+type Row = readonly [name: string, arity: number, syntax: string, summary: string, Execute];
+
+const SUBCOMMANDS: readonly Row[] = [
+  ["cat", -2, "[<category>]", "Lists the categories of commands, or the commands of one.", categories],
+  ["deluser", -3, "<username> [<username> ...]", "Refused: users are the tables and admin.", deleteUsers],
+  [
+    "dryrun",
+    -4,
+    "<username> <command> [<arg> ...]",
+    "Says whether a user may run a command, without running it.",
+    dryRun,
+  ],
+  ["genpass", -2, "[<bits>]", "Makes a random password of 256 bits, or as many as asked for.", makePassword],
+  ["getuser", 3, "<username>", "Describes a user.", getUser],
+  ["list", 2, "", "Describes the users as lines of an ACL file.", list],
+  ["load", 2, "", "Refused: there is no ACL file.", refuse(NO_FILE)],
+  ["log", -2, "[<count> | RESET]", "Shows the logins that were refused lately, or forgets them.", log],
+  ["save", 2, "", "Refused: there is no ACL file.", refuse(NO_FILE)],
+  ["setuser", -3, "<username> <attribute> [...]", "Refused: users are the tables and admin.", refuse(NO_CHANGE)],
+  ["users", 2, "", "Lists the names of the users.", users],
+  [
+    "whoami",
+    2,
+    "",
+    "Answers the connection's user.",
+    (session, _argv, reply) => reply.bulkText(session.access.userName),
+  ],
+];
+
+export const aclCommands: readonly SessionCommand<Session>[] = [
+  ...SUBCOMMANDS.map(([name, arity, , summary, execute]) =>
+    define({ name: `acl|${name}`, arity, since: name === "dryrun" ? "7.0.0" : "6.0.0", summary, execute }),
+  ),
+  define({
+    name: "acl|help",
+    arity: 2,
+    since: "6.0.0",
+    summary: "Lists the subcommands.",
+    execute: (_session, _argv, reply) =>
+      replyHelp(
+        reply,
+        "ACL",
+        SUBCOMMANDS.map(([name, , syntax, summary]) => [`${name.toUpperCase()} ${syntax}`.trim(), summary] as const),
+      ),
+  }),
+];

@@ -1,0 +1,286 @@
+/**
+ * CLUSTER and its kin, for clients that know Redis Cluster: the truth about the connection's table, told from the
+ * topology. A slot of the table is one contiguous range of Redis slots, so every range here is contiguous and all
+ * 16,384 Redis slots are covered. Nothing changes the cluster here: that is the manager's.
+ * Source: redis.io/docs/latest/commands, group cluster; the line format of CLUSTER NODES is described there.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { LaterReply, SessionCommand } from "../../commands/command.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { REDIS_SLOT_COUNT, redisSlotOf } from "../../meta/slot.ts";
+import type { TopologyNode } from "../../meta/topology.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { type ClusterShard, shardsOf } from "./cluster-shards.ts";
+import { replyHelp } from "./help-reply.ts";
+import type { Session } from "./session.ts";
+
+const COMMON = { scope: "session", group: "cluster", keys: { kind: "none" }, flags: ["loading", "stale"] } as const;
+/** Redis's node names have 40 hex digits, ours 32: padded, as clients check the length. */
+const NAME_DIGITS = 40;
+
+function nodeName(id: NodeId): string {
+  return id.padEnd(NAME_DIGITS, "0");
+}
+
+function replySlotsNode(reply: ReplyWriter, node: TopologyNode): void {
+  reply.array(4);
+  reply.bulkText(node.announceHost);
+  reply.integer(node.announcePort);
+  reply.bulkText(nodeName(node.id));
+  reply.array(0);
+}
+
+function slots(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const ranges = shardsOf(session)
+    .flatMap((shard) => shard.ranges.map((range) => ({ ...shard, ...range })))
+    .sort((a, b) => a.first - b.first);
+  reply.array(ranges.length);
+  for (const { first, last, master, replicas } of ranges) {
+    reply.array(3 + replicas.length);
+    reply.integer(first);
+    reply.integer(last);
+    for (const node of [master, ...replicas]) replySlotsNode(reply, node);
+  }
+}
+
+function replyShardNode(reply: ReplyWriter, node: TopologyNode, role: "master" | "replica"): void {
+  reply.map(7);
+  const texts = { id: nodeName(node.id), ip: node.announceHost, endpoint: node.announceHost };
+  for (const [field, value] of Object.entries(texts)) {
+    reply.bulkText(field);
+    reply.bulkText(value);
+  }
+  reply.bulkText("port");
+  reply.integer(node.announcePort);
+  reply.bulkText("role");
+  reply.bulkText(role);
+  reply.bulkText("replication-offset");
+  reply.integer(0);
+  reply.bulkText("health");
+  reply.bulkText("online");
+}
+
+function shards(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const all = shardsOf(session);
+  reply.array(all.length);
+  for (const { master, replicas, ranges } of all) {
+    reply.map(2);
+    reply.bulkText("slots");
+    reply.array(2 * ranges.length);
+    for (const { first, last } of ranges) {
+      reply.integer(first);
+      reply.integer(last);
+    }
+    reply.bulkText("nodes");
+    reply.array(1 + replicas.length);
+    replyShardNode(reply, master, "master");
+    for (const replica of replicas) replyShardNode(reply, replica, "replica");
+  }
+}
+
+/** The lines of CLUSTER NODES, by node. */
+function linesOf(session: Session): ReadonlyMap<TopologyNode, string> {
+  const { epoch } = session.cluster.current();
+  const lines = new Map<TopologyNode, string>();
+  const add = (node: TopologyNode, shard: ClusterShard) => {
+    const isMaster = node === shard.master;
+    const kind = isMaster ? "master" : "slave";
+    const flags = node.id === session.cluster.self ? `myself,${kind}` : kind;
+    const address = `${node.announceHost}:${node.announcePort}@${node.peerPort}`;
+    const ranges = shard.ranges.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`));
+    const name = isMaster ? "-" : nodeName(shard.master.id);
+    const fields = [nodeName(node.id), address, flags, name, 0, 0, epoch, "connected", ...(isMaster ? ranges : [])];
+    lines.set(node, fields.join(" "));
+  };
+  for (const shard of shardsOf(session)) for (const node of [shard.master, ...shard.replicas]) add(node, shard);
+  return lines;
+}
+
+function nodes(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const lines = linesOf(session);
+  const shown = [...session.cluster.current().nodes.values()].flatMap((node) => lines.get(node) ?? []);
+  reply.verbatim("txt", `${shown.join("\n")}\n`);
+}
+
+/** The shard that the node of argument 2 belongs to, or undefined with the error written. */
+function readShard(session: Session, argv: Argv, reply: ReplyWriter): ClusterShard | undefined {
+  const name = argv.text(2).toLowerCase();
+  const isNamed = ({ id }: TopologyNode) => nodeName(id) === name;
+  const shard = shardsOf(session).find(({ master, replicas }) => [master, ...replicas].some(isNamed));
+  if (shard === undefined) reply.error(`ERR Unknown node ${argv.text(2)}`);
+  return shard;
+}
+
+/** CLUSTER REPLICAS and SLAVES: the lines of a master's replicas. */
+function replicas(session: Session, argv: Argv, reply: ReplyWriter): void {
+  const shard = readShard(session, argv, reply);
+  if (shard === undefined) return;
+  if (nodeName(shard.master.id) !== argv.text(2).toLowerCase()) {
+    reply.error("ERR The specified node is not a master");
+    return;
+  }
+  const lines = linesOf(session);
+  reply.array(shard.replicas.length);
+  for (const node of shard.replicas) reply.bulkText(lines.get(node) ?? "");
+}
+
+function countFailureReports(session: Session, argv: Argv, reply: ReplyWriter): void {
+  if (readShard(session, argv, reply) !== undefined) reply.integer(0);
+}
+
+function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const { epoch } = session.cluster.current();
+  const all = shardsOf(session);
+  const covered = all.flatMap(({ ranges }) => ranges).reduce((sum, { first, last }) => sum + last - first + 1, 0);
+  const fields = {
+    cluster_enabled: 1,
+    cluster_state: covered === REDIS_SLOT_COUNT ? "ok" : "fail",
+    cluster_slots_assigned: REDIS_SLOT_COUNT,
+    cluster_slots_ok: covered,
+    cluster_slots_pfail: 0,
+    cluster_slots_fail: REDIS_SLOT_COUNT - covered,
+    cluster_known_nodes: all.reduce((sum, shard) => sum + 1 + shard.replicas.length, 0),
+    cluster_size: all.filter(({ ranges }) => ranges.length > 0).length,
+    cluster_current_epoch: epoch,
+    cluster_my_epoch: epoch,
+    cluster_stats_messages_sent: 0,
+    cluster_stats_messages_received: 0,
+    total_cluster_links_buffer_limit_exceeded: 0,
+  };
+  const text = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
+  reply.verbatim("txt", text.join(""));
+}
+
+/** COUNTKEYSINSLOT slot: of the keys that this node leads. */
+function countKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void | Promise<LaterReply> {
+  const slot = readWhole(argv, 2);
+  if (slot === undefined || slot < 0 || slot >= REDIS_SLOT_COUNT) {
+    reply.error(slot === undefined ? ERRORS.notInteger : "ERR Invalid slot");
+    return;
+  }
+  const { slots: slotCount } = session.access.table;
+  if (slotCount !== REDIS_SLOT_COUNT) {
+    const found = session.cluster.keysInRedisSlot(slot, Number.MAX_SAFE_INTEGER);
+    return found.then((keys) => (later) => later.integer(keys.length));
+  }
+  reply.integer(session.cluster.countRecords(slot) ?? 0);
+}
+
+/** GETKEYSINSLOT slot count. */
+function getKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void | Promise<LaterReply> {
+  const slot = readWhole(argv, 2);
+  const limit = readWhole(argv, 3);
+  if (slot === undefined || limit === undefined) {
+    reply.error(ERRORS.notInteger);
+    return;
+  }
+  if (slot < 0 || slot >= REDIS_SLOT_COUNT || limit < 0) {
+    reply.error("ERR Invalid slot or number of keys");
+    return;
+  }
+  return session.cluster.keysInRedisSlot(slot, limit).then((keys) => (later) => {
+    later.array(keys.length);
+    for (const key of keys) later.bulk(key);
+  });
+}
+
+function readWhole(argv: Argv, index: number): number | undefined {
+  const text = argv.text(index);
+  return /^-?\d{1,15}$/.test(text) ? Number(text) : undefined;
+}
+
+type Execute = SessionCommand<Session>["execute"];
+type About = Pick<SessionCommand<Session>, "arity" | "summary">;
+
+function subcommand(name: string, about: About, execute: Execute): SessionCommand<Session> {
+  return {
+    ...COMMON,
+    ...about,
+    name: `cluster|${name}`,
+    since: "3.0.0",
+    complexity: "O(N) for N slots",
+    execute,
+  };
+}
+
+const ok: Execute = (_session, _argv, reply) => reply.ok();
+const REFUSED = "ERR the cluster is changed through its manifests and the manager, not by CLUSTER commands";
+/** By their number of arguments, as in COMMAND INFO. */
+const CHANGING: Readonly<Record<string, number>> = {
+  addslots: -3,
+  addslotsrange: -4,
+  delslots: -3,
+  delslotsrange: -4,
+  failover: -2,
+  flushslots: 2,
+  forget: 3,
+  meet: -4,
+  replicate: 3,
+  reset: -2,
+  saveconfig: 2,
+  "set-config-epoch": 3,
+  setslot: -4,
+  bumpepoch: 2,
+};
+
+function top(name: string, summary: string): SessionCommand<Session> {
+  return {
+    ...COMMON,
+    name,
+    arity: 1,
+    flags: ["fast", "loading", "stale"],
+    since: "3.0.0",
+    summary,
+    complexity: "O(1)",
+    execute: ok,
+  };
+}
+
+export const clusterCommands: readonly SessionCommand<Session>[] = [
+  subcommand("info", { arity: 2, summary: "The state of the table's slots." }, info),
+  subcommand("myid", { arity: 2, summary: "The node's name." }, (session, _argv, reply) =>
+    reply.bulkText(nodeName(session.cluster.self)),
+  ),
+  subcommand("keyslot", { arity: 3, summary: "The Redis slot of a key." }, (_session, argv, reply) =>
+    reply.integer(redisSlotOf(argv.buf, argv.start(2), argv.end(2))),
+  ),
+  subcommand("slots", { arity: 2, summary: "Ranges of Redis slots and who serves them." }, slots),
+  subcommand("shards", { arity: 2, summary: "The nodes and the ranges that they lead." }, shards),
+  subcommand("nodes", { arity: 2, summary: "The nodes, a line each." }, nodes),
+  ...["replicas", "slaves"].map((name) =>
+    subcommand(name, { arity: 3, summary: "The replicas of a master, a line of CLUSTER NODES each." }, replicas),
+  ),
+  subcommand(
+    "count-failure-reports",
+    { arity: 3, summary: "Always 0: the managers watch the nodes." },
+    countFailureReports,
+  ),
+  subcommand(
+    "countkeysinslot",
+    { arity: 3, summary: "Counts the keys of a Redis slot that this node leads." },
+    countKeysInSlot,
+  ),
+  subcommand("getkeysinslot", { arity: 4, summary: "Keys of a Redis slot that this node leads." }, getKeysInSlot),
+  subcommand("links", { arity: 2, summary: "Always empty: peer links are in /metrics." }, (_session, _argv, reply) =>
+    reply.array(0),
+  ),
+  ...Object.entries(CHANGING).map(([name, arity]) =>
+    subcommand(name, { arity, summary: "Refused: the manager does this." }, (_session, _argv, reply) =>
+      reply.error(REFUSED),
+    ),
+  ),
+  subcommand("help", { arity: 2, summary: "Lists the subcommands." }, (_session, _argv, reply) =>
+    replyHelp(
+      reply,
+      "CLUSTER",
+      clusterCommands
+        .filter(({ name }) => name.startsWith("cluster|") && !Object.hasOwn(CHANGING, name.slice("cluster|".length)))
+        .map(({ name, summary }) => [name.slice("cluster|".length).toUpperCase(), summary] as const),
+    ),
+  ),
+  top("readonly", "Answers OK: every node answers for all slots."),
+  top("readwrite", "Answers OK."),
+  top("asking", "Answers OK: no slot is ever half moved for clients."),
+];

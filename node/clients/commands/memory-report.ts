@@ -1,0 +1,144 @@
+/**
+ * What MEMORY tells of the node: the figures of INFO memory by the names that MEMORY STATS has for them. V8 stands for Redis's
+ * allocator. MEMORY USAGE is in memory.ts.
+ * Source: redis.io/docs/latest/commands/memory-stats.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { LaterReply, SessionCommand } from "../../commands/command.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { replyHelp } from "./help-reply.ts";
+import { define } from "./server-command.ts";
+import type { Session } from "./session.ts";
+
+type Figure = readonly [name: string, value: number, kind: "whole" | "fraction"];
+
+/** With how many keys the connection's table has. */
+function figuresOf(session: Session, keyCount: number): readonly Figure[] {
+  const lines = session.node.infoLines("memory");
+  const of = (name: string) => Number.parseFloat(String(lines[name] ?? 0));
+  const whole = (name: string, field: string): Figure => [name, of(field), "whole"];
+  const fraction = (name: string, field: string): Figure => [name, of(field), "fraction"];
+  const dataBytes = of("used_memory_dataset");
+  return [
+    whole("overhead.total", "used_memory_overhead"),
+    ["keys.count", keyCount, "whole"],
+    ["keys.bytes-per-key", keyCount === 0 ? 0 : Math.floor(dataBytes / keyCount), "whole"],
+    whole("dataset.bytes", "used_memory_dataset"),
+    fraction("dataset.percentage", "used_memory_dataset_perc"),
+    fraction("peak.percentage", "used_memory_peak_perc"),
+    whole("allocator.allocated", "allocator_allocated"),
+    whole("allocator.active", "allocator_active"),
+    whole("allocator.resident", "allocator_resident"),
+    fraction("allocator-fragmentation.ratio", "allocator_frag_ratio"),
+    whole("allocator-fragmentation.bytes", "allocator_frag_bytes"),
+    fraction("allocator-rss.ratio", "allocator_rss_ratio"),
+    whole("allocator-rss.bytes", "allocator_rss_bytes"),
+    fraction("rss-overhead.ratio", "rss_overhead_ratio"),
+    whole("rss-overhead.bytes", "rss_overhead_bytes"),
+    fraction("fragmentation", "mem_fragmentation_ratio"),
+    whole("fragmentation.bytes", "mem_fragmentation_bytes"),
+  ];
+}
+
+/** What comes before the figures of data, in Redis's order. */
+const PARTS: Readonly<Record<string, string>> = {
+  "peak.allocated": "used_memory_peak",
+  "total.allocated": "used_memory",
+  "startup.allocated": "used_memory_startup",
+  "replication.backlog": "mem_replication_backlog",
+  "clients.slaves": "mem_clients_slaves",
+  "clients.normal": "mem_clients_normal",
+  "cluster.links": "mem_cluster_links",
+  "aof.buffer": "mem_aof_buffer",
+  "lua.caches": "used_memory_scripts_eval",
+  "functions.caches": "used_memory_functions",
+};
+const TABLE_PARTS = ["overhead.hashtable.main", "overhead.hashtable.expires", "overhead.hashtable.slot-to-keys"];
+
+async function stats(session: Session): Promise<LaterReply> {
+  const keyspace = await session.node.info(["keyspace"]);
+  const keyCount = Number(/keys=(\d+)/.exec(keyspace)?.[1] ?? 0);
+  const lines = session.node.infoLines("memory");
+  const figures = figuresOf(session, keyCount);
+  return (reply) => {
+    reply.map(Object.keys(PARTS).length + 1 + figures.length);
+    for (const [name, field] of Object.entries(PARTS)) replyFigure(reply, [name, Number(lines[field] ?? 0), "whole"]);
+    // Keys are found by a byte index that belongs to the cache: no table has one of its own.
+    reply.bulkText("db.0");
+    reply.map(TABLE_PARTS.length);
+    for (const name of TABLE_PARTS) replyFigure(reply, [name, 0, "whole"]);
+    for (const figure of figures) replyFigure(reply, figure);
+  };
+}
+
+function replyFigure(reply: ReplyWriter, [name, value, kind]: Figure): void {
+  reply.bulkText(name);
+  if (kind === "whole") reply.integer(value);
+  else reply.double(value);
+}
+
+/** Memory beyond what is in use, from which on it is worth a word. */
+const LARGE_GAP = 1.5;
+
+function doctor(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const lines = session.node.infoLines("memory");
+  const of = (name: string) => Number.parseFloat(String(lines[name] ?? 0));
+  const found: string[] = [];
+  if (of("mem_fragmentation_ratio") > LARGE_GAP) {
+    found.push(
+      `The process holds ${lines.used_memory_rss_human}, of which ${lines.used_memory_human} are in use: V8 and the ` +
+        "database's own cache keep the rest for what comes.",
+    );
+  }
+  if (of("mem_clients_normal") > of("used_memory_dataset")) {
+    found.push("Clients' buffers take more than cached data: CLIENT LIST tells whose (tot-mem).");
+  }
+  const text = found.length === 0 ? ["No memory problem was found."] : found;
+  reply.verbatim("txt", `${text.join("\n")}\n`);
+}
+
+export const memoryCommands: readonly SessionCommand<Session>[] = [
+  define({
+    name: "memory|stats",
+    arity: 2,
+    since: "4.0.0",
+    summary: "What the node's memory is used for.",
+    execute: stats,
+  }),
+  define({
+    name: "memory|doctor",
+    arity: 2,
+    since: "4.0.0",
+    summary: "Says what is unusual about the node's memory.",
+    execute: doctor,
+  }),
+  define({
+    name: "memory|malloc-stats",
+    arity: 2,
+    since: "4.0.0",
+    summary: "What V8 says of its heap.",
+    execute: (session, _argv, reply) => reply.verbatim("txt", session.node.describeHeap()),
+  }),
+  define({
+    name: "memory|purge",
+    arity: 2,
+    since: "4.0.0",
+    summary: "Answers OK: V8 gives memory back by itself.",
+    execute: (_session, _argv, reply) => reply.ok(),
+  }),
+  define({
+    name: "memory|help",
+    arity: 2,
+    since: "4.0.0",
+    summary: "Lists the subcommands.",
+    execute: (_session, _argv, reply) =>
+      replyHelp(reply, "MEMORY", [
+        ["DOCTOR", "What is unusual about the node's memory."],
+        ["MALLOC-STATS", "What V8 says of its heap."],
+        ["PURGE", "Answers OK: memory is given back by itself."],
+        ["STATS", "What the node's memory is used for."],
+        ["USAGE <key> [SAMPLES <count>]", "Bytes that the key and its value take, estimated."],
+      ]),
+  }),
+];

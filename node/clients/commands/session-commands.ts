@@ -1,0 +1,33 @@
+/** All commands of the connection, the node and the cluster: what registry.ts is for commands over data. */
+
+import type { SessionCommand } from "../../commands/command.ts";
+import { objectHelpCommand } from "../../commands/object.ts";
+import { aclCommands } from "./acl.ts";
+import { clientCommands } from "./client.ts";
+import { clusterCommands } from "./cluster.ts";
+import { commandTableCommands } from "./command-table.ts";
+import { connectionCommands } from "./connection.ts";
+import { debugCommands } from "./debug.ts";
+import { habitCommands } from "./habits.ts";
+import { latencyCommands } from "./latency.ts";
+import { memoryCommands } from "./memory-report.ts";
+import { moduleCommands } from "./modules.ts";
+import { serverCommands } from "./server.ts";
+import type { Session } from "./session.ts";
+import { transactionCommands } from "./transactions.ts";
+
+export const sessionCommands: readonly SessionCommand<Session>[] = [
+  ...connectionCommands,
+  ...clientCommands,
+  ...aclCommands,
+  ...transactionCommands,
+  ...serverCommands,
+  ...debugCommands,
+  ...habitCommands,
+  ...commandTableCommands,
+  ...clusterCommands,
+  objectHelpCommand,
+  ...latencyCommands,
+  ...memoryCommands,
+  ...moduleCommands,
+];

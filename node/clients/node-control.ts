@@ -1,0 +1,97 @@
+/**
+ * What the commands INFO, DEBUG, SHUTDOWN, WAIT and their like can do, for one connection.
+ */
+
+import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
+import { Argv } from "../base/argv.ts";
+import type { Clock } from "../base/clock.ts";
+import { delay } from "../base/clock.ts";
+import type { ReplicaWaits } from "../calls/replica-waits.ts";
+import type { DataCommand } from "../commands/command.ts";
+import { headerNumber, isErrorReply } from "../resp/reply-scan.ts";
+import type { CommandPlan } from "./command-plan.ts";
+import type { NodeControl } from "./commands/session.ts";
+import type { InfoText, KeyCounts } from "./info.ts";
+import type { Saves } from "./saves.ts";
+import type { ClientSession } from "./session.ts";
+import type { SpreadRunner } from "./spread-runner.ts";
+import type { Statistics } from "./statistics.ts";
+
+export interface NodeControlDeps {
+  readonly clock: Clock;
+  readonly info: InfoText;
+  readonly saves: Saves;
+  readonly node: Pick<NodeControl, "setActiveExpiry" | "resetStatistics"> & {
+    readonly onShutdown: () => void;
+  };
+  readonly waits: ReplicaWaits;
+  readonly spread: SpreadRunner;
+  readonly statistics: Statistics;
+  readonly plans: () => Iterable<CommandPlan>;
+  /** DBSIZE and PIKA EXPIRING. */
+  readonly keyCommands: { readonly all: DataCommand; readonly expiring: DataCommand };
+}
+
+export function createNodeControl(session: ClientSession, deps: NodeControlDeps): NodeControl {
+  const { clock, info, node, saves, statistics } = deps;
+  return {
+    info: (sections) => info.write(sections, () => countKeys(session, deps)),
+    infoLines: (section) => info.lines(section),
+    latencies: () =>
+      [...deps.plans()]
+        .filter(({ callCount }) => callCount > 0)
+        .map(({ command, callCount, latency }) => ({
+          command: command.name,
+          callCount,
+          cumulative: latency.cumulative(),
+        })),
+    describeHeap,
+    resetStatistics: () => {
+      statistics.reset();
+      node.resetStatistics();
+      for (const plan of deps.plans()) plan.resetStatistics();
+    },
+    shutdown: () => node.onShutdown(),
+    setActiveExpiry: (isOn) => node.setActiveExpiry(isOn),
+    sleep: (durationMs) => delay(clock, durationMs),
+    waitReplicas: (count, timeoutMs) => {
+      const { id } = session.access.table;
+      const { leaving, written } = session;
+      return deps.waits.wait({ table: id, slots: written.of(id), count, timeoutMs, signal: leaving });
+    },
+    now: () => ({ ms: clock.wallMs(), micros: Math.floor((clock.monotonicMs() % 1) * 1000) }),
+    lastSaveSeconds: () => saves.lastSeconds(),
+    save: () => saves.save(),
+    saveInBackground: () => saves.saveInBackground(),
+  };
+}
+
+function describeHeap(): string {
+  const spaces = getHeapSpaceStatistics().map((space) => [`${space.space_name} used`, space.space_used_size] as const);
+  const lines = [...Object.entries(getHeapStatistics()), ...spaces];
+  return `${lines.map(([name, value]) => `${name.replaceAll("_", " ")}: ${value}`).join("\n")}\n`;
+}
+
+/** INFO must answer soon, also while a slot waits for its leader. */
+const KEYS_WAIT_MS = 1000;
+const NO_KEYS: KeyCounts = { all: 0, expiring: 0 };
+
+/** Records of the connection's table in the whole cluster; 0 where a leader does not answer, or not soon. */
+async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<KeyCounts> {
+  const { access } = session;
+  if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
+  const { keyCommands, spread, clock } = deps;
+  const count = async (command: DataCommand, argv: Argv) => {
+    const reply = await spread.run({ table: access.table, command, argv, protocol: 2 });
+    return isErrorReply(reply) ? 0 : headerNumber(reply, 0);
+  };
+  const counted = Promise.all([
+    count(keyCommands.all, Argv.of("DBSIZE")),
+    count(keyCommands.expiring, Argv.of("PIKA", "EXPIRING")),
+  ]).then(([all, expiring]) => ({ all, expiring }));
+  const isCounted = new AbortController();
+  const none = () => NO_KEYS;
+  const counts = await Promise.race([counted, delay(clock, KEYS_WAIT_MS, isCounted.signal).then(none, none)]);
+  isCounted.abort();
+  return counts;
+}

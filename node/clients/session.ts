@@ -1,0 +1,172 @@
+/**
+ * ClientSession: the state of one connection beside its socket, and the port Session over it.
+ * The parts that are the same for all connections (configuration, catalog, …) are handed in; those that depend on
+ * the connection's table and rights are made for it.
+ */
+
+import { DEFAULT_TABLE, type Tables } from "../calls/tables.ts";
+import { WrittenSlots } from "../calls/written-slots.ts";
+import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../resp/limits.ts";
+import type { Protocol } from "../resp/reply.ts";
+import { Access, isRefusal } from "./access.ts";
+import type {
+  ClientDirectory,
+  ClientIdentity,
+  ClusterView,
+  CommandCatalog,
+  ConfigParameters,
+  LoginCommand,
+  NodeControl,
+  ReplyMode,
+  Session,
+  SlowLogView,
+} from "./commands/session.ts";
+import { ExecRunner } from "./exec-runner.ts";
+import type { SlotRunnerDeps } from "./slot-runner.ts";
+import { Transaction } from "./transactions.ts";
+
+/** In place of a name in the records of a login whose password is the name of a user. */
+const SWAPPED = "(the password in place of the name)";
+
+/** What is the same for all connections, or made for each by a function of the session. */
+export interface SessionServices {
+  readonly tables: Tables;
+  readonly runner: SlotRunnerDeps;
+  readonly config: ConfigParameters;
+  readonly commands: CommandCatalog;
+  readonly clientsOf: (session: ClientSession) => ClientDirectory;
+  readonly slowLogOf: (session: ClientSession) => SlowLogView;
+  readonly clusterOf: (session: ClientSession) => ClusterView;
+  readonly nodeOf: (session: ClientSession) => NodeControl;
+}
+
+export class ClientSession implements Session {
+  readonly id: number;
+  readonly access: Access;
+  readonly transaction: Transaction;
+  /** For WAIT. */
+  readonly written = new WrittenSlots();
+  readonly identity: ClientIdentity = { name: "", libraryName: "", libraryVersion: "" };
+  protocol: Protocol = 2;
+  replyMode: ReplyMode = "on";
+  isClosing = false;
+  isNoEvict = false;
+  readonly #services: SessionServices;
+  #clients: ClientDirectory | undefined;
+  #slowLog: SlowLogView | undefined;
+  #cluster: ClusterView | undefined;
+  #node: NodeControl | undefined;
+  #leaving: AbortController | undefined;
+  #modeAfterSkip: ReplyMode = "on";
+
+  constructor(id: number, services: SessionServices) {
+    this.id = id;
+    this.#services = services;
+    this.access = new Access(services.tables);
+    const own = { tableOf: () => this.access.table, written: this.written };
+    this.transaction = new Transaction(new ExecRunner(this, services.runner, own), () => this.access.homeName);
+  }
+
+  get config(): ConfigParameters {
+    return this.#services.config;
+  }
+
+  get commands(): CommandCatalog {
+    return this.#services.commands;
+  }
+
+  get clients(): ClientDirectory {
+    this.#clients ??= this.#services.clientsOf(this);
+    return this.#clients;
+  }
+
+  get slowLog(): SlowLogView {
+    this.#slowLog ??= this.#services.slowLogOf(this);
+    return this.#slowLog;
+  }
+
+  get cluster(): ClusterView {
+    this.#cluster ??= this.#services.clusterOf(this);
+    return this.#cluster;
+  }
+
+  get node(): NodeControl {
+    this.#node ??= this.#services.nodeOf(this);
+    return this.#node;
+  }
+
+  /** The connection's table is not there: another may have come by its name. What is open or watched stays in the old one. */
+  findTable(): void {
+    if (!this.transaction.isOpen && !this.transaction.isWatching) this.access.refresh();
+  }
+
+  /** Aborts when the connection ends, or the client sends no more. */
+  get leaving(): AbortSignal {
+    this.#leaving ??= new AbortController();
+    return this.#leaving.signal;
+  }
+
+  /** What waits for followers is answered now. */
+  endWaits(): void {
+    this.#leaving?.abort();
+    this.#leaving = undefined;
+  }
+
+  /** What the connection may send now. */
+  get limits(): DecoderLimits {
+    if (!this.access.table.exists) this.findTable();
+    return this.access.isAuthenticated ? FULL_LIMITS : UNAUTHENTICATED_LIMITS;
+  }
+
+  login(command: LoginCommand, user: string | undefined, password: Buffer): string | undefined {
+    const error = this.access.authenticate(user, password);
+    if (error === undefined || !isRefusal(error)) return error;
+    const { tables } = this.#services;
+    const name = user ?? DEFAULT_TABLE;
+    const target = tables.findUser(name);
+    // Who mixed the two up gave the password as the name: that must not be written down.
+    const isSwapped = target === "unknown" && tables.findUser(password.toString()) !== "unknown";
+    this.clients.refusedLogins.note(target, isSwapped ? SWAPPED : name, command);
+    return error;
+  }
+
+  setProtocol(protocol: Protocol): void {
+    this.protocol = protocol;
+  }
+
+  setReplyMode(mode: ReplyMode): void {
+    // A command whose own reply is skipped says what becomes of the next ones.
+    if (this.replyMode === "skip" && mode !== "on") this.#modeAfterSkip = mode;
+    else this.replyMode = mode;
+  }
+
+  /** The command whose reply was skipped is done. */
+  endSkip(): void {
+    this.replyMode = this.#modeAfterSkip;
+    this.#modeAfterSkip = "on";
+  }
+
+  setNoEvict(isOn: boolean): void {
+    this.isNoEvict = isOn;
+  }
+
+  closeAfterReply(): void {
+    this.isClosing = true;
+  }
+
+  reset(): void {
+    this.transaction.discard();
+    this.access.reset();
+    this.identity.name = "";
+    this.protocol = 2;
+    this.replyMode = "on";
+    this.#modeAfterSkip = "on";
+    this.isNoEvict = false;
+  }
+
+  /** Lets go of what others hold for the connection. */
+  release(): void {
+    this.transaction.discard();
+    this.endWaits();
+  }
+}

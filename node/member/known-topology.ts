@@ -1,0 +1,25 @@
+/** What a node wants of its topology while it starts. */
+
+import type { HashKey } from "../base/hash.ts";
+import type { TableId } from "../meta/ids.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { TopologySource } from "../meta/topology-source.ts";
+
+/** Resolves once a topology is known. */
+export function topologyOf(source: TopologySource): Promise<void> {
+  if (source.current() !== undefined) return Promise.resolve();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const forget = source.onChange(() => {
+    if (source.current() === undefined) return;
+    forget();
+    resolve();
+  });
+  return promise;
+}
+
+/** Undefined where the table is not known. */
+export function hashKeyOf(topology: Topology | undefined, table: TableId): HashKey | undefined {
+  const seed = topology?.tables.get(table)?.hashSeed;
+  if (seed === undefined) return undefined;
+  return { k0: Number.parseInt(seed.slice(0, 8), 16) | 0, k1: Number.parseInt(seed.slice(8), 16) | 0 };
+}

@@ -1,0 +1,108 @@
+/**
+ * Takes over the options that the cluster declares for all nodes (`nodeConfig` of the topology), by the way of
+ * CONFIG SET. What is not declared is as the node was started.
+ * Invariants: an option is set when what is declared for it changes, and at no other time, so what somebody set by hand
+ * holds until then; the topology on disk carries the declared ones over a restart without managers.
+ * Refuses an option that this release does not have or change live, and a value that it does not take: both are logged,
+ * and the option stays as it is. A newer manager may know more than this node.
+ */
+
+import { messageOf } from "../base/errors.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
+import { readOptions } from "../base/options.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { TopologySource } from "../meta/topology-source.ts";
+import { type NodeOptions, nodeOptions } from "../options/node-options.ts";
+import { redisLevelOf } from "../options/plane-parameters.ts";
+
+type LiveOption = {
+  [Name in keyof typeof nodeOptions]: (typeof nodeOptions)[Name] extends { readonly isLive: true } ? Name : never;
+}[keyof typeof nodeOptions];
+
+/** The parameter of CONFIG that each is, and its value there. */
+const PARAMETERS: { readonly [Name in LiveOption]: readonly [string, (value: NodeOptions[Name]) => string] } = {
+  fsync: ["appendfsync", String],
+  followerLogBytes: ["follower-log-bytes", String],
+  copyLogBytes: ["copy-log-bytes", String],
+  segmentBytes: ["segment-bytes", String],
+  diskWatermarkBytes: ["disk-watermark-bytes", String],
+  maxClients: ["maxclients", String],
+  idleSeconds: ["timeout", String],
+  slowlogMicros: ["slowlog-log-slower-than", String],
+  logLevel: ["loglevel", redisLevelOf],
+};
+const LIVE_OPTIONS = Object.keys(PARAMETERS) as readonly LiveOption[];
+
+export interface LiveOptionDeps {
+  readonly source: TopologySource;
+  /** CONFIG SET: an error's text, or undefined. */
+  readonly set: (changes: readonly (readonly [name: string, value: string])[]) => string | undefined;
+  readonly log: Logger;
+}
+
+export class LiveOptions implements Service {
+  readonly #started: NodeOptions;
+  readonly #deps: LiveOptionDeps;
+  /** What was last declared, as CONFIG has it. */
+  readonly #declared = new Map<LiveOption, string>();
+  #seen: Topology["nodeConfig"] | undefined;
+  #forget: (() => void) | undefined;
+
+  /** @param started what the node was started with. */
+  constructor(started: NodeOptions, deps: LiveOptionDeps) {
+    this.#started = started;
+    this.#deps = deps;
+    for (const name of LIVE_OPTIONS) this.#declared.set(name, parameterText(name, started));
+  }
+
+  /** Takes over what is declared now, and from now on at each change. */
+  async start(): Promise<void> {
+    this.#forget = this.#deps.source.onChange(() => this.#follow());
+    this.#follow();
+  }
+
+  async stop(): Promise<void> {
+    this.#forget?.();
+  }
+
+  #follow(): void {
+    const config = this.#deps.source.current()?.nodeConfig;
+    if (config === undefined || config === this.#seen) return;
+    this.#seen = config;
+    for (const name of Object.keys(config)) {
+      if (!Object.hasOwn(PARAMETERS, name)) {
+        this.#deps.log.warn({ option: name }, "the cluster declares an option that this node cannot change live");
+      }
+    }
+    for (const name of LIVE_OPTIONS) this.#take(name, config[name]);
+  }
+
+  #take(name: LiveOption, declared: string | undefined): void {
+    const text = declared === undefined ? parameterText(name, this.#started) : this.#read(name, declared);
+    if (text === undefined || text === this.#declared.get(name)) return;
+    const [parameter] = PARAMETERS[name];
+    const fault = this.#deps.set([[parameter, text]]);
+    if (fault !== undefined) {
+      this.#deps.log.warn({ option: name, value: text, fault }, "a declared option could not be taken over");
+      return;
+    }
+    this.#declared.set(name, text);
+    this.#deps.log.info({ option: name, value: text }, "a declared option was taken over");
+  }
+
+  #read(name: LiveOption, declared: string): string | undefined {
+    const layer = { describe: (option: string) => `nodeConfig.${option}`, values: { [name]: declared } };
+    try {
+      return parameterText(name, { ...this.#started, ...readOptions({ [name]: nodeOptions[name] }, [layer]) });
+    } catch (error) {
+      this.#deps.log.warn({ option: name, fault: messageOf(error) }, "a declared option is not understood: it stays");
+      return undefined;
+    }
+  }
+}
+
+function parameterText<Name extends LiveOption>(name: Name, options: NodeOptions): string {
+  const [, textOf] = PARAMETERS[name];
+  return textOf(options[name]);
+}

@@ -1,0 +1,33 @@
+/** How a node is named and reached by others: what it tells the managers, its peers and smart clients. */
+
+import { hostname } from "node:os";
+import type { NodeId } from "../meta/ids.ts";
+import type { TopologyNode } from "../meta/topology.ts";
+import type { NodeOptions } from "../options/node-options.ts";
+
+/** @param httpPort the port in use. */
+export function describeSelf(options: NodeOptions, id: NodeId, httpPort: number): TopologyNode {
+  const { announcePort, port, peerPort, zone } = options;
+  const host = announcedHost(options);
+  return {
+    id,
+    name: nameOf(options),
+    host,
+    peerPort,
+    httpPort,
+    announceHost: host,
+    announcePort: announcePort === 0 ? port : announcePort,
+    zone,
+    state: "active",
+  };
+}
+
+export function nameOf(options: NodeOptions): string {
+  return options.name === "" ? hostname() : options.name;
+}
+
+/** An address that is listened on is what others can reach; a wildcard is none. */
+function announcedHost({ announceHost, host }: NodeOptions): string {
+  if (announceHost !== "") return announceHost;
+  return ["0.0.0.0", "::", ""].includes(host) ? hostname() : host;
+}

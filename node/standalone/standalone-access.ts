@@ -1,0 +1,129 @@
+/**
+ * Who may use a node on its own. Its password, where it has one, is in a file, which is read again while the node runs; without one
+ * protected mode lets in connections from this machine alone, as Redis does.
+ * Protected are only data directories that were made by a program that knows of it: `protected` is their mark. Older ones were
+ * begun open, and who uses them from elsewhere goes on; the log says so.
+ */
+
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Clock, delay } from "../base/clock.ts";
+import { messageOf, OperatingError } from "../base/errors.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
+import type { DataDirectory } from "../engine/data-directory.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { TopologySource } from "../meta/topology-source.ts";
+
+const MARK = "protected";
+const REREAD_MS = 2000;
+
+/** Whether protected mode is on at the start. A directory that is new gets the mark. */
+export function startsProtected(
+  directory: DataDirectory,
+  options: { readonly hasPassword: boolean },
+  log: Logger,
+): boolean {
+  const mark = join(directory.path, MARK);
+  if (directory.isNew)
+    writeFileSync(mark, "connections from other machines need a password, or --protected-mode false\n");
+  if (existsSync(mark)) return true;
+  if (!options.hasPassword) {
+    log.warn(
+      {},
+      "anybody who reaches this node can use it: give it a password by --password-file, or listen on --host 127.0.0.1",
+    );
+  }
+  return false;
+}
+
+/** A topology whose table `default` has the passwords of a file, one a line. */
+export class PasswordedTopology implements TopologySource, Service {
+  readonly isConfirmed = true;
+  readonly grantedUntilMs = Number.POSITIVE_INFINITY;
+  readonly #inner: TopologySource;
+  readonly #file: string;
+  readonly #deps: { readonly clock: Clock; readonly log: Logger };
+  readonly #listeners = new Set<() => void>();
+  readonly #stopping = new AbortController();
+  #hashes: readonly string[];
+  #changeCount = 0;
+  #fault = "";
+  #loop: Promise<void> = Promise.resolve();
+
+  /** @throws OperatingError `InvalidOption` where the file cannot be read or has no password. */
+  constructor(inner: TopologySource, file: string, deps: { readonly clock: Clock; readonly log: Logger }) {
+    this.#inner = inner;
+    this.#file = file;
+    this.#deps = deps;
+    this.#hashes = readHashes(file);
+  }
+
+  current(): Topology | undefined {
+    const topology = this.#inner.current();
+    if (topology === undefined) return undefined;
+    const tables = [...topology.tables].map(
+      ([id, table]) => [id, table.name === "default" ? { ...table, passwordHashes: this.#hashes } : table] as const,
+    );
+    return { ...topology, epoch: topology.epoch + this.#changeCount, tables: new Map(tables) };
+  }
+
+  onChange(changed: () => void): () => void {
+    this.#listeners.add(changed);
+    return () => this.#listeners.delete(changed);
+  }
+
+  async start(): Promise<void> {
+    this.#loop = this.#follow();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#loop;
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      await delay(this.#deps.clock, REREAD_MS, signal).catch(() => undefined);
+      if (!signal.aborted) this.#read();
+    }
+  }
+
+  #read(): void {
+    const { log } = this.#deps;
+    let hashes: readonly string[];
+    try {
+      hashes = readHashes(this.#file);
+    } catch (error) {
+      const fault = messageOf(error);
+      if (fault !== this.#fault) log.warn({ fault }, "the password cannot be read: the one in use stays");
+      this.#fault = fault;
+      return;
+    }
+    this.#fault = "";
+    if (hashes.join() === this.#hashes.join()) return;
+    this.#hashes = hashes;
+    this.#changeCount++;
+    log.info({ count: hashes.length }, "the password has changed");
+    for (const changed of [...this.#listeners]) changed();
+  }
+}
+
+function readHashes(file: string): readonly string[] {
+  let text: string;
+  try {
+    text = readFileSync(file, "utf8");
+  } catch (cause) {
+    throw new OperatingError("InvalidOption", `--password-file cannot be read: ${messageOf(cause)}`, { cause });
+  }
+  const passwords = text.split(/\r?\n/).filter((line) => line !== "");
+  if (passwords.length === 0) {
+    throw new OperatingError(
+      "InvalidOption",
+      `--password-file ${file} is empty: it holds a password, or several, one a line`,
+    );
+  }
+  return passwords.map((password) => createHash("sha256").update(password).digest("hex"));
+}

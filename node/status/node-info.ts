@@ -1,0 +1,122 @@
+/** What INFO tells of a node beyond its clients: lines by section, read from the parts when they are asked for. */
+
+import type { InfoLines } from "../clients/info.ts";
+import type { DataPlane } from "../data-plane.ts";
+import type { Peering } from "../member/peering.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { FollowerLag } from "../replication/leader.ts";
+
+/** The parts that are asked. */
+export interface NodeInfoSources {
+  readonly programVersion: string;
+  readonly plane: DataPlane;
+  /** Undefined for a node on its own. */
+  readonly peering: Pick<Peering, "followerLags" | "following" | "peers"> | undefined;
+  readonly topology: () => Topology | undefined;
+}
+
+export function describeNode(section: string, sources: NodeInfoSources): InfoLines {
+  switch (section) {
+    case "server":
+      return { pika_version: sources.programVersion };
+    case "clients":
+      return { cluster_connections: sources.peering?.peers().filter(({ isLinked }) => isLinked).length ?? 0 };
+    case "memory":
+      return describeMemory(sources.plane);
+    case "persistence":
+      return describePersistence(sources);
+    case "stats":
+      return describeStats(sources.plane);
+    case "replication":
+      return describeReplication(sources);
+    default:
+      return {};
+  }
+}
+
+function describeMemory({ engine }: DataPlane): InfoLines {
+  const { cacheBytes, cacheEntries, dirtyBytes } = engine.stats;
+  return { cache_used_bytes: cacheBytes, cache_entries: cacheEntries, cache_dirty_bytes: dirtyBytes };
+}
+
+function describePersistence({ plane }: NodeInfoSources): InfoLines {
+  const { log, engine, room } = plane;
+  const { flushes, flushedBytes, dirtyBytes } = engine.stats;
+  return {
+    rdb_changes_since_last_save: countUnsaved(plane),
+    rdb_saves: flushes,
+    aof_current_size: log.sizeBytes(),
+    aof_delayed_fsync: log.syncer.lateSyncCount,
+    aof_last_write_status: room.hasRoom ? "ok" : "err",
+    binlog_fsync: log.syncer.policy,
+    binlog_segments: log.index.segments.length,
+    binlog_bytes: log.sizeBytes(),
+    binlog_late_syncs: log.syncer.lateSyncCount,
+    binlog_recovered_entries: log.recovered.entryCount,
+    flushes,
+    flushed_bytes: flushedBytes,
+    unflushed_bytes: dirtyBytes,
+    write_delay_ms: plane.writeDelayMs().toFixed(1),
+  };
+}
+
+/** Log entries whose effects the database does not have yet. */
+function countUnsaved({ replicas }: DataPlane): number {
+  let count = 0;
+  for (const { shard } of replicas.all()) count += Math.max(0, shard.state.index - shard.data.storedIndex);
+  return count;
+}
+
+/** Hits and misses are those of the slots led here, whichever node was asked: their sums over all nodes are what clients saw. */
+function describeStats({ engine, executors }: DataPlane): InfoLines {
+  const { hits, misses, evictions } = engine.stats;
+  return {
+    expired_keys: engine.expirer.expiredCount,
+    keyspace_hits: executors.keyspace.hits,
+    keyspace_misses: executors.keyspace.misses,
+    cache_hits: hits,
+    cache_misses: misses,
+    cache_evictions: evictions,
+  };
+}
+
+function describeReplication({ plane, peering, topology }: NodeInfoSources): InfoLines {
+  const led = [...plane.replicas.all()].filter(({ role }) => role === "leader");
+  const lags = peering?.followerLags() ?? [];
+  const following = peering?.following() ?? [];
+  const byNode = new Map<NodeId, FollowerLag[]>();
+  for (const lag of lags) {
+    const known = byNode.get(lag.node);
+    if (known) known.push(lag);
+    else byNode.set(lag.node, [lag]);
+  }
+  const offset = led.reduce((total, { last }) => total + last.index, 0);
+  const followers: string[] = [];
+  for (const [id, own] of byNode) {
+    if (own.every(({ mode }) => mode === "away")) continue;
+    const node = topology()?.nodes.get(id);
+    const state = own.every(({ isInSync }) => isInSync) ? "online" : "wait_bgsave";
+    const address = `ip=${node?.announceHost ?? "?"},port=${node?.announcePort ?? 0}`;
+    const lagEntries = sumOfLags(own);
+    // Who is linked was heard of within the last second: `lag`. A follower has part of the slots: its offset is what it lacks
+    // behind this node's, so that tools can take one from the other.
+    followers.push(`${address},state=${state},offset=${offset - lagEntries},lag=0,lag_entries=${lagEntries}`);
+  }
+  return {
+    connected_slaves: followers.length,
+    ...Object.fromEntries(followers.map((line, i) => [`slave${i}`, line])),
+    master_repl_offset: offset,
+    led_replicas: led.length,
+    followers: lags.length,
+    followers_in_sync: lags.filter(({ isInSync }) => isInSync).length,
+    followers_lag_entries: sumOfLags(lags),
+    following: following.length,
+    following_in_sync: following.filter(({ isInSync }) => isInSync).length,
+    following_lag_entries: following.reduce((total, { lagEntries }) => total + lagEntries, 0),
+  };
+}
+
+function sumOfLags(lags: readonly FollowerLag[]): number {
+  return lags.reduce((total, { lagEntries }) => total + lagEntries, 0);
+}

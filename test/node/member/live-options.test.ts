@@ -1,0 +1,104 @@
+import { expect, test } from "vitest";
+import { readOptions } from "../../../node/base/options.ts";
+import { LiveOptions } from "../../../node/member/live-options.ts";
+import type { Topology } from "../../../node/meta/topology.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+
+function setUp(flags: Readonly<Record<string, string>> = {}) {
+  const started = readOptions(nodeOptions, [{ describe: (name) => name, values: flags }]);
+  const changed = new Set<() => void>();
+  const sets: string[] = [];
+  const warnings: string[] = [];
+  let topology: Topology | undefined;
+  const note = (fields: object, message: string) => void warnings.push(`${JSON.stringify(fields)} ${message}`);
+  const log = { debug() {}, info() {}, warn: note, error: note, child: () => log };
+  const options = new LiveOptions(started, {
+    source: {
+      current: () => topology,
+      onChange: (listener: () => void) => {
+        changed.add(listener);
+        return () => changed.delete(listener);
+      },
+    } as never,
+    set: (changes) => {
+      for (const [name, value] of changes) sets.push(`${name} ${value}`);
+      return changes.some(([, value]) => value === "13") ? "ERR unlucky" : undefined;
+    },
+    log,
+  });
+  const declare = (nodeConfig: Readonly<Record<string, string>>) => {
+    topology = { nodeConfig } as Topology;
+    for (const listener of changed) listener();
+  };
+  const taken = () => sets.splice(0);
+  return { options, declare, taken, warnings, listeners: changed };
+}
+
+test("every live option is set as CONFIG has it, and goes back to the start's when it is declared no more", async () => {
+  const { options, declare, taken } = setUp({ slowlogMicros: "77" });
+  await options.start();
+  expect(taken()).toEqual([]);
+  declare({
+    fsync: "always",
+    followerLogBytes: "1Gi",
+    copyLogBytes: "4Gi",
+    segmentBytes: "8Mi",
+    diskWatermarkBytes: "1k",
+    maxClients: "5",
+    idleSeconds: "60",
+    slowlogMicros: "-1",
+    logLevel: "warn",
+  });
+  const live = Object.values(nodeOptions).filter((option) => "isLive" in option && option.isLive);
+  const all = taken();
+  expect(all).toHaveLength(live.length);
+  expect(all.toSorted()).toEqual([
+    "appendfsync always",
+    "copy-log-bytes 4294967296",
+    "disk-watermark-bytes 1000",
+    "follower-log-bytes 1073741824",
+    "loglevel warning",
+    "maxclients 5",
+    "segment-bytes 8388608",
+    "slowlog-log-slower-than -1",
+    "timeout 60",
+  ]);
+  declare({ maxClients: "5", fsync: "always" });
+  expect(taken().toSorted()).toEqual([
+    "copy-log-bytes 8589934592",
+    "disk-watermark-bytes 0",
+    "follower-log-bytes 2147483648",
+    "loglevel notice",
+    "segment-bytes 67108864",
+    "slowlog-log-slower-than 77",
+    "timeout 0",
+  ]);
+});
+
+test("only a change of what is declared sets anything, so what a hand set holds until then", async () => {
+  const { options, declare, taken, listeners } = setUp();
+  declare({ maxClients: "5" });
+  await options.start();
+  expect(taken()).toEqual(["maxclients 5"]);
+  declare({ maxClients: "5" });
+  declare({ maxClients: "5", idleSeconds: "0" });
+  expect(taken()).toEqual([]);
+  declare({ maxClients: "6" });
+  expect(taken()).toEqual(["maxclients 6"]);
+  await options.stop();
+  expect(listeners.size).toBe(0);
+});
+
+test("what is not known, not live, not understood or refused is told, and the option stays", async () => {
+  const { options, declare, taken, warnings } = setUp();
+  await options.start();
+  declare({ maxClients: "7" });
+  declare({ maxClients: "many", cacheBytes: "64Mi", fromTomorrow: "1" });
+  expect(taken()).toEqual(["maxclients 7"]);
+  expect(warnings.join("\n")).toMatch(/cacheBytes.*\n.*fromTomorrow.*\n.*maxClients.*allowed is a whole number/);
+  declare({ maxClients: "13" });
+  expect(warnings.at(-1)).toContain("unlucky");
+  declare({ maxClients: "13", idleSeconds: "5" });
+  // Tried again: the refusal may have been of its time.
+  expect(taken()).toEqual(["maxclients 13", "maxclients 13", "timeout 5"]);
+});

@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { type Logger, silentLogger } from "../../../node/base/log.ts";
+import { ManagerTroubles } from "../../../node/member/manager-troubles.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+const refused = new OperatingError("HttpFailed", "GET http://m:9230/ failed", {
+  cause: Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" }),
+});
+const electing = new OperatingError("NoLeader", "no manager leads at the moment");
+
+function setUp() {
+  const clock = new VirtualClock();
+  const lines: string[] = [];
+  const write =
+    (level: string): Logger["info"] =>
+    (_fields, text) =>
+      lines.push(`${level} ${text}`);
+  const logger = { ...silentLogger, info: write("info"), warn: write("warn") };
+  const wait = { isTold: false };
+  return { clock, lines, troubles: [0, 1].map(() => new ManagerTroubles(clock, logger, wait)) };
+}
+
+test("managers that are not there yet are waited for, said once, and a trouble after a while", () => {
+  const { clock, lines, troubles } = setUp();
+  for (const one of troubles) for (const error of [refused, electing, refused]) one.add(error);
+  expect(lines).toEqual(["info waiting for the managers"]);
+  clock.advance(15_000);
+  troubles[0]?.add(refused);
+  troubles[0]?.add(refused);
+  expect(lines).toEqual(["info waiting for the managers", "warn a call to the managers failed"]);
+});
+
+test("what waiting does not heal, and managers that are gone again, are told at once", () => {
+  const { lines, troubles } = setUp();
+  troubles[0]?.add(new OperatingError("ManagerUnproven", "http://m:9230 did not prove the cluster's secret"));
+  expect(lines).toEqual(["warn a call to the managers failed"]);
+  troubles[1]?.end();
+  troubles[1]?.add(refused);
+  expect(lines).toHaveLength(2);
+});

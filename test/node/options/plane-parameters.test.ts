@@ -1,0 +1,74 @@
+import { expect, test } from "vitest";
+import type { LogSettings } from "../../../node/base/log.ts";
+import { readOptions } from "../../../node/base/options.ts";
+import { Config } from "../../../node/clients/config.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { listPlaneParameters } from "../../../node/options/plane-parameters.ts";
+import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
+
+async function setUp() {
+  const disk = new TestDisk();
+  const { plane, run, endTurn } = await new TestDataPlane(disk, { fsync: "no" }).lead(1).then((node) => ({
+    plane: node.plane,
+    run: node.run.bind(node),
+    endTurn: node.endTurn.bind(node),
+  }));
+  const options = readOptions(nodeOptions, [{ describe: (name) => name, values: { fsync: "no" } }]);
+  const log: LogSettings = { level: "info" };
+  const config = new Config(listPlaneParameters(plane, options, log));
+  const set = (name: string, value: string) => config.set([[name, value]]);
+  const get = (name: string) => config.get([name]).get(name);
+  return { plane, run, endTurn, log, set, get };
+}
+
+test("CONFIG shows what the node was started with", async () => {
+  const { get } = await setUp();
+  const names = ["appendfsync", "loglevel", "follower-log-bytes", "segment-bytes", "disk-watermark-bytes"];
+  expect(names.map(get)).toEqual(["no", "notice", `${2 * 2 ** 30}`, `${64 * 2 ** 20}`, "0"]);
+});
+
+test("a stricter fsync policy also syncs what was written before", async () => {
+  const { plane, run, endTurn, set } = await setUp();
+  await run(0, "SET", "a", 1);
+  await endTurn();
+  const { syncer } = plane.log;
+  expect(syncer.durable).not.toEqual(syncer.written);
+  expect(set("appendfsync", "always")).toBeUndefined();
+  await syncer.sync();
+  expect(syncer.durable).toEqual(syncer.written);
+  await run(0, "SET", "a", 2);
+  await endTurn();
+  expect(syncer.durable).toEqual(syncer.written);
+});
+
+test("the log's limits, the watermark and the level of log lines change at once", async () => {
+  const { plane, log, set } = await setUp();
+  expect(set("follower-log-bytes", "3mb")).toBeUndefined();
+  expect(set("copy-log-bytes", "4mb")).toBeUndefined();
+  expect(plane.keeper.limits).toMatchObject({ followerBytes: 3 * 2 ** 20, copyBytes: 4 * 2 ** 20 });
+  expect(set("segment-bytes", "2mb")).toBeUndefined();
+  expect(plane.log.writer.segmentBytes).toBe(2 * 2 ** 20);
+  set("disk-watermark-bytes", "5");
+  expect(plane.room.watermarkBytes).toBe(5);
+  set("disk-watermark-bytes", "0");
+  expect(plane.room.watermarkBytes).toBeUndefined();
+  for (const [name, level] of [
+    ["warning", "warn"],
+    ["nothing", "silent"],
+    ["verbose", "debug"],
+  ]) {
+    set("loglevel", name as string);
+    expect(log.level).toBe(level);
+  }
+});
+
+test.each([
+  ["appendfsync", "sometimes", "must be one of always, everysec, no"],
+  ["loglevel", "loud", "must be one of debug, verbose"],
+  ["segment-bytes", "1", "must be between 1048576 and"],
+])("CONFIG SET %s %s is refused with what is allowed", async (name, value, text) => {
+  const { set, get } = await setUp();
+  const before = get(name);
+  expect(set(name, value)).toContain(text);
+  expect(get(name)).toBe(before);
+});

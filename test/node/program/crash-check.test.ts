@@ -1,0 +1,80 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { listLevelTables } from "../../../node/engine/level-tables.ts";
+import { LevelStore } from "../../../node/engine/leveldb-store.ts";
+import { CrashCheck } from "../../../node/program/crash-check.ts";
+import { HastyClock } from "../../support/hasty-clock.ts";
+
+const clock = new HastyClock(1000);
+const { signal } = new AbortController();
+let directory: string;
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), "pika-crash-check-"));
+  const location = join(directory, "database");
+  const store = new LevelStore({ location, writeBufferBytes: 64 * 1024, blockCacheBytes: 64 * 1024 });
+  await store.open();
+  for (let round = 0; round < 40; round++) {
+    const batch = store.newBatch();
+    for (let i = 0; i < 100; i++) batch.put(Buffer.from(`key ${round} ${i}`), Buffer.alloc(200, i));
+    await store.write(batch, { sync: false });
+  }
+  await store.close();
+});
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
+
+/** A process that runs no more has left its lock. */
+function crash(): CrashCheck {
+  writeFileSync(join(directory, "lock"), "999999999 1\n");
+  const check = CrashCheck.afterCrash(directory, clock);
+  if (check === undefined) throw new Error("a crash was not noticed");
+  return check;
+}
+
+const note = () =>
+  existsSync(join(directory, "crash-check")) ? readFileSync(join(directory, "crash-check"), "utf8") : "";
+
+test("nothing is looked at after a stop in order, nor while another process works there", () => {
+  expect(CrashCheck.afterCrash(directory, clock)).toBeUndefined();
+  const startTime = readFileSync("/proc/self/stat", "latin1").split(") ")[1]?.split(" ")[19];
+  writeFileSync(join(directory, "lock"), `${process.pid} ${startTime}\n`);
+  expect(CrashCheck.afterCrash(directory, clock)).toBeUndefined();
+});
+
+test("after a crash all tables are read beside the work, once", async () => {
+  const check = crash();
+  expect(await check.look(signal)).toBeUndefined();
+  expect(note()).toBe("1 0\n");
+  expect(await check.readRest(signal)).toBeUndefined();
+  expect(note()).toBe("");
+});
+
+test("a table that was cut short is found before the database is opened", async () => {
+  const table = listLevelTables(join(directory, "database")).at(-1);
+  truncateSync(table?.path ?? "", 10);
+  expect(await crash().look(signal)).toMatchObject({ path: table?.path });
+});
+
+test("who is ended again and again goes on reading where it stopped, in the end before it opens the database", async () => {
+  const stopped = AbortSignal.abort();
+  for (const ends of [1, 2]) {
+    const check = crash();
+    expect(await check.look(signal)).toBeUndefined();
+    expect(await check.readRest(stopped)).toBeUndefined();
+    expect(note()).toBe(`${ends} 0\n`);
+  }
+  const check = crash();
+  const last = listLevelTables(join(directory, "database")).at(-1)?.number;
+  expect(await check.look(signal)).toBeUndefined();
+  expect(note()).toBe(`3 ${last}\n`);
+});
+
+test("that no other node takes over is known after the next crash, and forgotten with a stop in order", () => {
+  const check = crash();
+  expect(check.wasRefused).toBe(false);
+  check.noteRefused();
+  expect([note(), crash().wasRefused]).toEqual(["1 0 1\n", true]);
+  CrashCheck.forget(directory);
+  expect(crash().wasRefused).toBe(false);
+});

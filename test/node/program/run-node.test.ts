@@ -1,0 +1,168 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, truncateSync } from "node:fs";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { readOptions } from "../../../node/base/options.ts";
+import { DataDirectory, identityOf } from "../../../node/engine/data-directory.ts";
+import { listLevelTables } from "../../../node/engine/level-tables.ts";
+import { LevelStore } from "../../../node/engine/leveldb-store.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { CrashCheck } from "../../../node/program/crash-check.ts";
+import { runNode } from "../../../node/program/run-node.ts";
+import { freePort } from "../../support/free-port.ts";
+import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
+import { RespClient } from "../../support/resp-client.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const play = new Playground();
+let directory: string;
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), "pika-run-node-"));
+  await writeFile(join(directory, "secret"), SECRET);
+});
+afterEach(async () => {
+  await play.stop();
+  await rm(directory, { recursive: true, force: true });
+});
+
+function flags(managers: readonly string[]): Record<string, string> {
+  return {
+    host: "127.0.0.1",
+    port: "0",
+    peerPort: "0",
+    httpPort: "0",
+    managers: managers.join(","),
+    secretFile: join(directory, "secret"),
+    dataDir: join(directory, "data"),
+  };
+}
+
+test("SIGTERM ends a process in order that waits for managers at its first start", async () => {
+  const args = Object.entries(flags(["http://127.0.0.1:1"])).flatMap(([name, value]) => [
+    `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`,
+    value,
+  ]);
+  const child = spawn(process.execPath, [join(ROOT, "bin/pika-start.ts"), "node", ...args], { stdio: "pipe" });
+  let said = "";
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on("data", (chunk: Buffer) => {
+      said += chunk;
+    });
+  }
+  const gone = once(child, "exit");
+  await waitFor(() => said.includes("managers failed"), { what: `the node to look for managers: ${said}` });
+  child.kill("SIGTERM");
+  expect(await gone).toEqual([0, null]);
+  // The data directory can be taken by the next one.
+  DataDirectory.open({ path: join(directory, "data"), cluster: undefined }).release();
+});
+
+test("a node that does not come to its end is given up", async () => {
+  const closing = Promise.withResolvers<void>();
+  const close = vi.spyOn(LevelStore.prototype, "close").mockReturnValue(closing.promise);
+  const options = readOptions(nodeOptions, [
+    { describe: (option) => option, values: { ...flags([]), logLevel: "silent" } },
+  ]);
+  const stopping = new AbortController();
+  const ended = runNode(options, { signal: stopping.signal, programVersion: "0", stopLimitMs: 100 });
+  await waitFor(() => existsSync(join(directory, "data", "binlog")), { what: "the node to run" });
+  stopping.abort();
+  await expect(ended).rejects.toMatchObject({ code: "NotStopped" });
+  expect(close).toHaveBeenCalled();
+  close.mockRestore();
+  closing.resolve();
+});
+
+test("a disk that answers no more does not keep a node from its end", async () => {
+  const check = { look: async () => undefined, readRest: () => new Promise<undefined>(() => {}) };
+  const afterCrash = vi.spyOn(CrashCheck, "afterCrash").mockReturnValue(check as unknown as CrashCheck);
+  const options = readOptions(nodeOptions, [
+    { describe: (option) => option, values: { ...flags([]), logLevel: "silent" } },
+  ]);
+  const stopping = new AbortController();
+  const ended = runNode(options, { signal: stopping.signal, programVersion: "0", stopLimitMs: 500 });
+  await waitFor(() => existsSync(join(directory, "data", "binlog")), { what: "the node to run" });
+  stopping.abort();
+  await expect(ended).rejects.toMatchObject({ code: "NotStopped" });
+  expect(existsSync(join(directory, "data", "lock"))).toBe(false);
+  afterCrash.mockRestore();
+});
+
+test("a fatal refusal while it waits for managers ends it with that error", async () => {
+  const { manager } = await play.manager(await play.embedded());
+  await waitForLeader([manager]);
+  await play.client([manager]).putCluster(putClusterRequest(1));
+  const path = join(directory, "data");
+  const other = DataDirectory.open({ path, cluster: undefined });
+  other.join("f".repeat(32) as never);
+  other.release();
+  const options = readOptions(nodeOptions, [
+    { describe: (option) => option, values: { ...flags([manager.url]), logLevel: "silent" } },
+  ]);
+  const { signal } = new AbortController();
+  await expect(runNode(options, { signal, programVersion: "0" })).rejects.toMatchObject({ code: "WrongCluster" });
+});
+
+test("a member whose database was cut short is replaced from another one, and joins anew", {
+  timeout: 120_000,
+}, async () => {
+  const { manager } = await play.manager(await play.embedded());
+  await waitForLeader([manager]);
+  const client = play.client([manager]);
+  await client.putCluster(putClusterRequest(2));
+  await client.putTable("default", putTableRequest({ slots: 2, replicas: 2 }));
+  /** Starts a member; once it answers, `key` is what it says. */
+  const start = async (name: string, key: string, followers = 0) => {
+    const port = await freePort();
+    const ports = { port: `${port}`, peerPort: `${await freePort()}`, httpPort: `${await freePort()}` };
+    const values = { ...flags([manager.url]), ...ports, name, dataDir: join(directory, name), logLevel: "silent" };
+    const stopping = new AbortController();
+    const options = readOptions(nodeOptions, [{ describe: (option) => option, values }]);
+    const ended = runNode(options, { signal: stopping.signal, programVersion: "0" });
+    const stop = async () => {
+      stopping.abort();
+      await ended;
+    };
+    const ask = async (...command: string[]) => {
+      const connection = await RespClient.connect(port, 2);
+      // Behind a write: until a follower has it.
+      const replies = await connection.callAll([command, ["WAIT", `${followers}`, "30000"]]);
+      connection.socket.destroy();
+      const failed = replies.find((reply) => reply.startsWith("-"));
+      if (failed !== undefined) throw new Error(failed);
+      return replies[0];
+    };
+    await waitFor(() => ask("SET", key, name), { timeoutMs: 60_000, what: `${name} to serve` });
+    return { stop, ask };
+  };
+  const other = start("other", "a");
+  const first = await start("one", "b");
+  const running = await other;
+  await waitFor(async () => (await client.status()).isReady, {
+    timeoutMs: 60_000,
+    what: "a cluster with all replicas",
+  });
+  await first.stop();
+  // LevelDB makes tables of its log when it is opened again.
+  await (await start("one", "c", 1)).stop();
+  const path = join(directory, "one");
+  const before = identityOf(path)?.node;
+  const [table] = listLevelTables(join(path, "database"));
+  truncateSync(table?.path ?? "", 5);
+  await writeFile(join(path, "lock"), "999999999 1\n");
+  const again = await start("one", "d");
+  expect(existsSync(join(path, `retired-${before}`))).toBe(true);
+  expect(identityOf(path)?.node).not.toBe(before);
+  await waitFor(async () => (await client.status()).isReady, {
+    timeoutMs: 60_000,
+    what: "its replicas to be filled again",
+  });
+  expect(await Promise.all(["a", "b", "c", "d"].map((key) => again.ask("GET", key)))).toEqual(
+    ["other", "one", "one", "one"].map((name) => `$${name.length}\r\n${name}\r\n`),
+  );
+  await Promise.all([again.stop(), running.stop()]);
+});

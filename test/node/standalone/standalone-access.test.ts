@@ -1,0 +1,122 @@
+/** Who may use a node on its own, seen from this machine's own network interface, which is another address than loopback. */
+
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { connect } from "node:net";
+import { networkInterfaces, tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { silentLogger } from "../../../node/base/log.ts";
+import { readOptions } from "../../../node/base/options.ts";
+import { createNode, type RunningNode } from "../../../node/node.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { freePort } from "../../support/free-port.ts";
+import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
+import { canRun } from "../../support/not-run.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const elsewhere = Object.values(networkInterfaces())
+  .flat()
+  .find((found) => found?.family === "IPv4" && !found.internal)?.address;
+const lacks = elsewhere === undefined ? "no network interface beside loopback" : "";
+const isRunnable = canRun("connections to a node from another address than loopback", lacks);
+
+let directory: string;
+let node: RunningNode | undefined;
+const warnings: string[] = [];
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), "pika-access-"));
+  warnings.length = 0;
+});
+afterEach(async () => {
+  await node?.stop();
+  await rm(directory, { recursive: true, force: true });
+});
+
+/** Without a host, as `pika node` and the operator's pods are started. */
+async function start(values: Record<string, string>): Promise<RunningNode> {
+  const own = { port: "0", peerPort: "0", httpPort: "0", dataDir: join(directory, "data"), ...values };
+  const log = { ...silentLogger, warn: (_fields: unknown, message: string) => void warnings.push(message) };
+  node = createNode(readOptions(nodeOptions, [{ describe: (option) => option, values: own }]), {
+    log,
+    onStop: () => {},
+  });
+  await node.start();
+  return node;
+}
+
+/** What a client from there is told. */
+async function ask(host: string | undefined, ...lines: readonly string[]): Promise<string> {
+  const socket = connect({ host: host ?? "", port: node?.clientPort ?? 0 });
+  socket.on("error", () => {});
+  let said = "";
+  socket.on("data", (chunk: Buffer) => {
+    said += chunk;
+  });
+  for (const line of lines) socket.write(`${line}\r\n`);
+  await waitFor(() => said.split("\r\n").length > lines.length || socket.closed, { what: `an answer to ${lines}` });
+  socket.destroy();
+  return said;
+}
+
+test.runIf(isRunnable)(
+  "a new node without a password is for its own machine, until somebody says otherwise",
+  async () => {
+    await start({});
+    expect(await ask(elsewhere, "PING")).toMatch(/^-DENIED .*--password-file/);
+    expect(await ask("127.0.0.1", "PING", "CONFIG SET protected-mode no")).toBe("+PONG\r\n+OK\r\n");
+    expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
+    await node?.stop();
+    await start({});
+    expect(await ask(elsewhere, "PING")).toMatch(/^-DENIED /);
+    await node?.stop();
+    await start({ protectedMode: "false" });
+    expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
+  },
+);
+
+test.runIf(isRunnable)("data that an older program began stay open, and the log says so", async () => {
+  await start({});
+  await node?.stop();
+  await rm(join(directory, "data", "protected"));
+  await start({});
+  expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
+  expect(warnings.join("\n")).toContain("--password-file");
+});
+
+test.runIf(isRunnable)(
+  "a password from a file opens a node to all that know it, and changes while it runs",
+  async () => {
+    const passwordFile = join(directory, "password");
+    await writeFile(passwordFile, "first\n");
+    await start({ passwordFile });
+    expect(await ask(elsewhere, "PING")).toMatch(/^-NOAUTH/);
+    expect(await ask(elsewhere, "AUTH first", "SET a 1", "CONFIG GET port")).toMatch(/^\+OK\r\n\+OK\r\n\*2\r\n/);
+    await writeFile(passwordFile, "second\r\nthird");
+    await waitFor(async () => (await ask(elsewhere, "AUTH third")) === "+OK\r\n");
+    expect(await ask("127.0.0.1", "AUTH first")).toMatch(/^-WRONGPASS/);
+    await node?.stop();
+    await writeFile(passwordFile, "\n");
+    await expect(start({ passwordFile })).rejects.toThrow("is empty");
+  },
+);
+
+test.runIf(isRunnable)(
+  "a member of a cluster, started as the operator's pods are, takes connections from everywhere",
+  async () => {
+    const play = new Playground();
+    const { manager } = await play.manager(await play.embedded());
+    await waitForLeader([manager]);
+    const client = play.client([manager]);
+    await client.putCluster(putClusterRequest(1));
+    await client.putTable("default", putTableRequest({ slots: 4, replicas: 1 }));
+    const secretFile = join(directory, "secret");
+    await writeFile(secretFile, SECRET);
+    const ports = { port: `${await freePort()}`, peerPort: `${await freePort()}` };
+    const flags = { name: "demo-node-0", zone: "a", managers: manager.url, announceHost: "127.0.0.1", secretFile };
+    await start({ ...ports, ...flags });
+    expect(await ask(elsewhere, "SET a 1", "CONFIG GET protected-mode")).toMatch(/^\+OK\r\n.*\r\nno\r\n$/s);
+    await node?.stop();
+    await expect(start({ ...ports, ...flags, passwordFile: secretFile })).rejects.toThrow("without --managers");
+    await play.stop();
+  },
+);
