@@ -15,8 +15,30 @@ import type { ReplyWriter } from "../resp/reply.ts";
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.
  * `miss`: nothing happened; wait for `loaded()` of the slot, then run again.
  * `refused`: this replica may not serve it; no reply was written, `refusal` says why.
+ * `long`: nothing happened, because the command is too much work for one turn; run it with `beginLong`. Finding that
+ * out is cheap. Blocking commands are never long.
  */
-export type Outcome = "done" | "block" | "miss" | "refused";
+export type Outcome = "done" | "block" | "miss" | "refused" | "long";
+
+/**
+ * `more`: step again, in a later turn. `miss`: what was appended stands; wait for `loaded()` of the run, then step on.
+ * `done`: the reply is complete. `refused`: nothing was changed, the executor's `refusal` says why, and the caller
+ * drops all parts of the reply.
+ */
+export type StepOutcome = "more" | "miss" | "done" | "refused";
+
+/**
+ * A command that runs in steps, with other commands in between. Its reply and its effect are those of one moment.
+ * A run never waits for a run that has not begun.
+ */
+export interface LongRun {
+  /** Works for a millisecond or two and appends the next part of the reply. The caller empties `reply` between steps. */
+  step(reply: ReplyWriter): StepOutcome;
+  /** Resolves when the run can go on after a `miss`. */
+  loaded(): Promise<void>;
+  /** Ends the run without a trace and lets go of what it holds. Does nothing once the run has ended. */
+  cancel(): void;
+}
 
 export type Refusal =
   | { readonly reason: "notLeader" }
@@ -37,9 +59,14 @@ export interface SlotExecutor {
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome;
   /**
    * Runs the commands of an EXEC as one: one overlay, one log entry; replies are written one after the other
-   * (the caller opened the array). Commands that would block reply as at a time-out. Never answers `block`.
+   * (the caller opened the array). Commands that would block reply as at a time-out. Never answers `block` or `long`.
    */
   executeAll(batch: readonly { readonly command: DataCommand; readonly argv: Argv }[], reply: ReplyWriter): Outcome;
+  /**
+   * Begins a command for which `execute` answered `long`, at any later time and whatever its key holds by then.
+   * `argv` must stay valid and unchanged until the run ends.
+   */
+  beginLong(command: DataCommand, argv: Argv): LongRun;
   /** Resolves when what the last `miss` needed has been read. */
   loaded(): Promise<void>;
   /**

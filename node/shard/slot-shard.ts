@@ -20,7 +20,7 @@ import { recordExpireAtMs } from "../engine/record-format.ts";
 import { MISS, View } from "../engine/transaction.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { executeInBatch, type MutableState, replayEntry, seedInBatch } from "./entry-replay.ts";
-import type { Outcome, Refusal, SlotExecutor } from "./executor.ts";
+import type { LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";
 import { KeyWatchers } from "./key-watchers.ts";
 import type { ReplicaRole } from "./replica-log.ts";
@@ -182,6 +182,14 @@ export class SlotShard implements SlotExecutor {
     if (hasChanges) this.#commit();
     else this.data.rollback();
     return "done";
+  }
+
+  beginLong(command: DataCommand, argv: Argv): LongRun {
+    const step = (reply: ReplyWriter) => {
+      const outcome = this.executeAll([{ command, argv }], reply);
+      return outcome === "miss" || outcome === "refused" ? outcome : "done";
+    };
+    return { step, loaded: () => this.loaded(), cancel: () => {} };
   }
 
   loaded(): Promise<void> {

@@ -7,7 +7,7 @@ import type { Argv } from "../../node/base/argv.ts";
 import { BLOCK, type DataCommand } from "../../node/commands/command.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import type { ReplyWriter } from "../../node/resp/reply.ts";
-import type { Executors, Outcome, Refusal, SlotExecutor } from "../../node/shard/executor.ts";
+import type { Executors, LongRun, Outcome, Refusal, SlotExecutor } from "../../node/shard/executor.ts";
 import { MapTransaction } from "./map-transaction.ts";
 
 interface Batch {
@@ -40,6 +40,14 @@ class MapExecutor implements SlotExecutor {
 
   executeAll(batch: readonly Batch[], reply: ReplyWriter): Outcome {
     return this.#run(batch, reply, true);
+  }
+
+  beginLong(command: DataCommand, argv: Argv): LongRun {
+    const step = (reply: ReplyWriter) => {
+      const outcome = this.executeAll([{ command, argv }], reply);
+      return outcome === "miss" || outcome === "refused" ? outcome : "done";
+    };
+    return { step, loaded: () => this.loaded(), cancel: () => {} };
   }
 
   loaded(): Promise<void> {
