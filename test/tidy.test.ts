@@ -89,6 +89,11 @@ const SOLE_OWNERS: readonly { readonly what: string; readonly pattern: RegExp; r
     pattern: /\bDate\.now\b|\bperformance\.now\b|\bsetTimeout\(|\bsetInterval\(/,
     owner: "node/base/clock.ts",
   },
+  {
+    what: "a promise of the next turn, which is nextTurn()",
+    pattern: /\bnew Promise(<void>)?\((\(\w+\) => )?setImmediate\b/,
+    owner: "node/base/clock.ts",
+  },
   { what: "the environment", pattern: /\bprocess\.env\b/, owner: "bin/pika.ts" },
 ];
 const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: readonly string[] }[] = [

@@ -66,3 +66,40 @@ export function delay(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
   signal?.addEventListener("abort", abort, { once: true });
   return promise;
 }
+
+export interface RepeatingTimer extends Timer {
+  /** Cancels the timer and waits for a run that is under way. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Calls `run` again and again, with a pause of `pauseMs` before each call. If `run` returns a promise, the next pause
+ * begins when it settles, so runs never overlap. `run` may cancel the timer, and must handle its own errors.
+ */
+export function every(clock: Clock, pauseMs: number, run: () => unknown): RepeatingTimer {
+  let isCancelled = false;
+  let running: Promise<unknown> | undefined;
+  const pause = (): void => {
+    if (!isCancelled) timer = clock.after(pauseMs, fire);
+  };
+  const fire = (): void => {
+    const result = run();
+    if (result instanceof Promise) running = result.finally(pause);
+    else pause();
+  };
+  let timer = clock.after(pauseMs, fire);
+  const cancel = (): void => {
+    isCancelled = true;
+    timer.cancel();
+  };
+  const stop = async (): Promise<void> => {
+    cancel();
+    await running;
+  };
+  return { cancel, stop };
+}
+
+/** Lets the event loop finish its turn: resolves after all callbacks that were given to `setImmediate` before. */
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}

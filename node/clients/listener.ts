@@ -4,7 +4,7 @@
  */
 
 import { createServer, type Server, type Socket } from "node:net";
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
@@ -86,7 +86,7 @@ export class Listener implements Service {
       );
     });
     this.#server.listen({ host, port, backlog: BACKLOG }, () => {
-      this.#timer = this.#deps.clock.after(SWEEP_MS, this.#sweep);
+      this.#timer = every(this.#deps.clock, SWEEP_MS, this.#sweep);
       resolve();
     });
     return promise;
@@ -163,6 +163,5 @@ export class Listener implements Service {
     const nowMs = clock.monotonicMs();
     for (const connection of [...this.#connections]) connection.sweep(nowMs, settings.idleMs);
     this.#deps.connection.memory.tick();
-    this.#timer = clock.after(SWEEP_MS, this.#sweep);
   };
 }

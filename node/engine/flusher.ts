@@ -16,7 +16,7 @@
  *   executed: so the database is not closed while a slot is behind such a batch, and none goes back while it is closed.
  */
 
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, nextTurn, type Timer } from "../base/clock.ts";
 import { codeOf, OperatingError } from "../base/errors.ts";
 import { assembleBatch, type FlushPart } from "./flush-job.ts";
 import { slotKey } from "./key-codec.ts";
@@ -123,11 +123,10 @@ export class Flusher {
   }
 
   start(): void {
-    this.#timer = this.#deps.clock.after(this.#options.tickMs, () => {
+    this.#timer = every(this.#deps.clock, this.#options.tickMs, () => {
       this.#beginRound();
       this.#deps.cache.trim();
       this.#run();
-      if (!this.#isStopped) this.start();
     });
   }
 
@@ -232,7 +231,7 @@ export class Flusher {
   async #awaitBatches(): Promise<void> {
     for (let count = 0; count < RELIEF_BATCHES; count++) {
       // A flush that is due has begun by then.
-      await new Promise((resolve) => setImmediate(resolve));
+      await nextTurn();
       await this.#flushing;
       if (this.#load() < 1 || !(this.#isScheduled || this.#isRunning)) return;
     }

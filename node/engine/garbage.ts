@@ -6,6 +6,7 @@
  * other.
  */
 
+import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "./background-rounds.ts";
 import { PAGE_KEY_BYTES } from "./cache-entry.ts";
@@ -189,7 +190,7 @@ export class GarbageCollector {
   async #sweep(): Promise<void> {
     while (this.#sweepHand !== undefined && !this.#rounds.isStopped) {
       if (this.#deps.cache.sweep(this.#sweepHand, SWEEP_ITEMS)) this.#sweepHand = undefined;
-      await new Promise<void>((resolve) => setImmediate(resolve));
+      await nextTurn();
     }
   }
 

@@ -1,6 +1,6 @@
 /** Long work in slices of about a millisecond, with turns of the event loop between, so that no command waits for it. */
 
-import type { Clock } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/clock.ts";
 
 const SLICE_MS = 1;
 /** Steps between two looks at the clock; a power of two. */
@@ -22,7 +22,7 @@ export class Pace {
 
   /** Lets the event loop turn once and starts the next slice. */
   async nextTurn(): Promise<void> {
-    await new Promise<void>((resolve) => setImmediate(resolve));
+    await nextTurn();
     this.#startedMs = this.#clock.monotonicMs();
   }
 }

@@ -2,7 +2,7 @@
 
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import { RESERVE_NAME } from "../shard/disk-reserve.ts";
 
@@ -14,9 +14,9 @@ export class DiskUse implements Service {
   sizeBytes = 0;
   readonly #directory: string;
   readonly #clock: Clock;
-  #timer: Timer | undefined;
+  #timer: RepeatingTimer | undefined;
   #isStopped = false;
-  #measuring: Promise<void> = Promise.resolve();
+  #firstMeasure: Promise<void> = Promise.resolve();
 
   constructor(directory: string, clock: Clock) {
     this.#directory = directory;
@@ -25,13 +25,15 @@ export class DiskUse implements Service {
 
   /** Begins to measure; waits for nothing. */
   async start(): Promise<void> {
-    this.#repeat();
+    this.#firstMeasure = this.#measure().then(() => {
+      if (!this.#isStopped) this.#timer = every(this.#clock, MEASURE_EVERY_MS, () => this.#measure());
+    });
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#timer?.cancel();
-    await this.#measuring;
+    await this.#timer?.stop();
+    await this.#firstMeasure;
   }
 
   async #measure(): Promise<void> {
@@ -44,11 +46,5 @@ export class DiskUse implements Service {
       if (entry.isFile()) total += (await stat(join(entry.parentPath, entry.name)).catch(() => undefined))?.size ?? 0;
     }
     this.sizeBytes = total;
-  }
-
-  #repeat(): void {
-    this.#measuring = this.#measure().then(() => {
-      if (!this.#isStopped) this.#timer = this.#clock.after(MEASURE_EVERY_MS, () => this.#repeat());
-    });
   }
 }

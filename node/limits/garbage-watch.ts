@@ -7,7 +7,7 @@
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 
 const LOOK_MS = 1000;
@@ -38,10 +38,7 @@ export class GarbageWatch implements Service {
   }
 
   async start(): Promise<void> {
-    this.#timer = this.#deps.clock.after(LOOK_MS, () => {
-      this.#look();
-      void this.start();
-    });
+    this.#timer = every(this.#deps.clock, LOOK_MS, () => this.#look());
   }
 
   async stop(): Promise<void> {

@@ -15,7 +15,7 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { FrameReader, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../wire/frame.ts";
@@ -335,12 +335,8 @@ export class PeerLink {
     this.#peer = peer;
     this.#reader.maxPayloadBytes = MAX_FRAME_PAYLOAD_BYTES;
     this.#handshakeTimer?.cancel();
-    this.#scheduleTick();
+    this.#timer = every(this.#options.clock, this.#options.limits.pingIntervalMs, () => this.#tick());
     this.#options.events.onOpen(this);
-  }
-
-  #scheduleTick(): void {
-    this.#timer = this.#options.clock.after(this.#options.limits.pingIntervalMs, () => this.#tick());
   }
 
   /** Counts intervals and not time: a node that was stopped for long has had no chance to hear. */
@@ -358,7 +354,6 @@ export class PeerLink {
       return;
     }
     if (this.role === "dialer") this.sendUrgent("ping", 0, {});
-    this.#scheduleTick();
   }
 }
 

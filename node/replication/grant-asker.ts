@@ -8,7 +8,7 @@
  * 2. A channel that closed takes its grants with it only when they run out: the promise was made.
  */
 
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import type { GrantedSlot, HeartbeatReply } from "../wire/heartbeat.ts";
 import { type Channel, slotKey } from "./channel.ts";
@@ -67,11 +67,9 @@ export class GrantAsker {
   };
 
   start(): void {
-    this.#timer ??= this.#clock.after(this.#options.heartbeatMs, () => {
-      this.#timer = undefined;
+    this.#timer ??= every(this.#clock, this.#options.heartbeatMs, () => {
       for (const granter of this.#granters.values()) this.#ask(granter);
       this.#onTick();
-      this.start();
     });
   }
 

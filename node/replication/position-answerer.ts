@@ -8,6 +8,7 @@
  * 3. An answer counts what was executed or taken before the question came.
  */
 
+import { nextTurn } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { type ReplicaId, tableId } from "../meta/ids.ts";
@@ -98,7 +99,7 @@ export class PositionAnswerer {
     { slots, refused }: { readonly slots: readonly AskedSlot[]; readonly refused: ReadonlySet<AskedSlot> },
   ): Promise<void> {
     // `last` leaves out the turn that is being made.
-    await new Promise((resolve) => setImmediate(resolve));
+    await nextTurn();
     const standings: SlotStanding[] = [];
     for (const asked of slots) {
       const log = this.#deps.host.find(tableId(asked.table), asked.slot);

@@ -5,7 +5,7 @@
  * lacks then is no room for clients, so that they do not use up what recovery needs.
  */
 
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 
@@ -41,7 +41,6 @@ export class DiskRoom {
   #hasRoom = true;
   #error: string | undefined;
   #timer: Timer | undefined;
-  #isStopped = false;
 
   constructor(options: DiskRoomOptions, deps: { readonly files: FileSystem; readonly clock: Clock }) {
     this.#options = options;
@@ -62,11 +61,10 @@ export class DiskRoom {
 
   start(): void {
     this.#check();
-    this.#schedule();
+    this.#timer = every(this.#clock, CHECK_EVERY_MS, () => this.#check());
   }
 
   stop(): void {
-    this.#isStopped = true;
     this.#timer?.cancel();
   }
 
@@ -90,14 +88,6 @@ export class DiskRoom {
     this.#reserve?.release();
     this.#check();
     return this.#hasRoom || this.availableBytes >= OPEN_BYTES;
-  }
-
-  #schedule(): void {
-    this.#timer = this.#clock.after(CHECK_EVERY_MS, () => {
-      if (this.#isStopped) return;
-      this.#check();
-      this.#schedule();
-    });
   }
 
   #check(): void {

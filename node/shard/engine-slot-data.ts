@@ -1,5 +1,6 @@
 /** SlotData over the engine: one slot's space, and the engine's one transaction while it is open on that space. */
 
+import { nextTurn } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { OverlayTransaction } from "../engine/overlay-transaction.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
@@ -64,7 +65,7 @@ export class EngineSlotData implements SlotData {
     this.tx.rollback();
     // A read that failed is made again with the command, in the end on this thread: its failure is the command's.
     // Not in the same turn, or a read that fails again and again would keep all else from running.
-    this.#loading = this.tx.loadMissed().catch(() => new Promise((resolve) => setImmediate(resolve)));
+    this.#loading = this.tx.loadMissed().catch(nextTurn);
   }
 
   loaded(): Promise<void> {

@@ -7,7 +7,7 @@
  * none while what its last one made due is not removed yet.
  */
 
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Shards } from "./shards.ts";
 import type { SlotShard } from "./slot-shard.ts";
 
@@ -34,15 +34,11 @@ export class ExpiryClock {
   }
 
   start(): void {
-    this.#timer = this.#deps.clock.after(ROUND_MS, () => {
-      this.start();
-      this.tick();
-    });
+    this.#timer = every(this.#deps.clock, ROUND_MS, () => this.tick());
   }
 
   stop(): void {
     this.#timer?.cancel();
-    this.#timer = undefined;
   }
 
   /** One round: the slots that have waited longest first. */

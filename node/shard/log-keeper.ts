@@ -2,7 +2,7 @@
  * Lets old segments of the log go, and has the slots that keep them flushed first.
  */
 
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import { decideRetention, type RetentionLimits, type RetentionSlot } from "../binlog/retention.ts";
@@ -24,9 +24,8 @@ export class LogKeeper {
   /** A change holds from the next look on. */
   limits: RetentionLimits;
   readonly #deps: LogKeeperDeps;
-  #timer: Timer | undefined;
+  #timer: RepeatingTimer | undefined;
   #isStopped = false;
-  #running: Promise<void> = Promise.resolve();
 
   constructor(limits: RetentionLimits, deps: LogKeeperDeps) {
     this.limits = limits;
@@ -34,20 +33,12 @@ export class LogKeeper {
   }
 
   start(): void {
-    this.#timer = this.#deps.clock.after(CHECK_EVERY_MS, () => {
-      if (this.#isStopped) return;
-      this.#running = this.keep()
-        .catch(this.#deps.fatal)
-        .finally(() => {
-          if (!this.#isStopped) this.start();
-        });
-    });
+    this.#timer = every(this.#deps.clock, CHECK_EVERY_MS, () => this.keep().catch(this.#deps.fatal));
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#timer?.cancel();
-    await this.#running;
+    await this.#timer?.stop();
   }
 
   /** One look. */

@@ -11,6 +11,7 @@
 import { createHash } from "node:crypto";
 import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
+import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import { writeU64 } from "../base/u64.ts";
 import type { Command, DataCommand } from "../commands/command.ts";
@@ -229,12 +230,12 @@ class EngineSnapshotSink implements SnapshotSink {
     const { engine, node, shards } = this.#deps;
     const { log } = this.#shard;
     const { writer, syncer } = node.log;
-    while (writer.hasUnwritten) await nextTurn(shards);
+    while (writer.hasUnwritten) await endTurn(shards);
     // From here on: a turn of others that failed before says nothing of this one.
     const { failedTurnCount } = shards;
     const replacedCrc = spaceOf(engine, this.#shard).flushed.applied.crc;
     writer.appendPosition(log, log.replica, { ...this.#state.position, replacedCrc });
-    while (writer.hasUnwritten) await nextTurn(shards);
+    while (writer.hasUnwritten) await endTurn(shards);
     if (shards.failedTurnCount !== failedTurnCount) {
       throw new OperatingError("SnapshotRefused", "the log could not take the snapshot's position; it is tried again");
     }
@@ -242,9 +243,9 @@ class EngineSnapshotSink implements SnapshotSink {
   }
 }
 
-function nextTurn(shards: Shards): Promise<void> {
+function endTurn(shards: Shards): Promise<void> {
   shards.requestEnd();
-  return new Promise((resolve) => setImmediate(resolve));
+  return nextTurn();
 }
 
 function spaceOf(engine: Engine, shard: SlotShard): SlotSpace {

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { HashKey } from "../base/hash.ts";
 import type { SlotPositionRecord } from "../binlog/local-record.ts";
@@ -200,6 +201,6 @@ export class SlotHost implements ReplicaHost {
   /** Resolves when the current turn has ended. */
   async #written(): Promise<void> {
     const { log } = this.#deps.node;
-    while (log.writer.hasUnwritten) await new Promise((resolve) => setImmediate(resolve));
+    while (log.writer.hasUnwritten) await nextTurn();
   }
 }

@@ -6,6 +6,7 @@
 
 import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
+import { nextTurn } from "../base/clock.ts";
 import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { EntryHeader, isWellFormedEntry, KIND_RAFT_STATE, readHeader, viewOf } from "../binlog/entry.ts";
@@ -317,9 +318,4 @@ export class SlotReplica implements ReplicaLog {
     onLostWrites({ table, slot, count: bodies.length, path });
     return path;
   }
-}
-
-/** The end of the current turn of the event loop: what was appended before is in the log by then. */
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

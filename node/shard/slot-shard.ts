@@ -10,6 +10,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
+import { nextTurn } from "../base/clock.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
@@ -473,7 +474,7 @@ export class SlotShard implements SlotExecutor {
       assert(isHeld, "the log holds what the database lacks");
       const pause = isMissing ? this.data.loaded() : this.data.relief();
       if (pause !== undefined) await pause;
-      else if (this.state.index < to) await new Promise((resolve) => setImmediate(resolve));
+      else if (this.state.index < to) await nextTurn();
     }
   }
 }

@@ -3,8 +3,7 @@
  * The dirty limit holds: while too much is dirty, the replay waits for the flusher.
  */
 
-import type { Clock } from "../base/clock.ts";
-import { delay } from "../base/clock.ts";
+import { type Clock, delay, nextTurn } from "../base/clock.ts";
 import { LogScan } from "../binlog/log-scan.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
@@ -40,7 +39,7 @@ export async function replayAtStart(
     entryCount++;
   };
   while (scan.next(SLICE_RECORDS, visit)) {
-    await new Promise((resolve) => setImmediate(resolve));
+    await nextTurn();
     signal.throwIfAborted();
     const pauseMs = options.pauseMs();
     if (pauseMs > 0) await delay(clock, pauseMs, signal);

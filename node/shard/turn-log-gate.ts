@@ -2,6 +2,7 @@
  * The engine's LogGate over the log and the turn: "the database never knows what the log does not".
  */
 
+import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import type { AppliedSpace, LogGate } from "../engine/flusher.ts";
@@ -20,7 +21,7 @@ export class TurnLogGate implements LogGate {
     const failedTurnCount = shards.failedTurnCount;
     while (log.writer.hasUnwritten && shards.failedTurnCount === failedTurnCount) {
       shards.requestEnd();
-      await new Promise((resolve) => setImmediate(resolve));
+      await nextTurn();
     }
     if (shards.failedTurnCount === failedTurnCount) await log.syncer.sync();
     const isWritten = ({ table, slot, index }: AppliedSpace) => {

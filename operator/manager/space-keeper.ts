@@ -3,7 +3,7 @@
  * says so. Every manager looks, whether it leads or not: without writes none can be elected, and twice does no harm.
  */
 
-import type { Clock, Timer } from "../../node/base/clock.ts";
+import { type Clock, every, type Timer } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
@@ -26,7 +26,6 @@ export class SpaceKeeper implements Service {
   #wasFullMs = Number.NEGATIVE_INFINITY;
   #bytesInUse = 0;
   #hasFault = false;
-  #isRunning = false;
 
   constructor(deps: SpaceKeeperDeps) {
     this.#deps = deps;
@@ -40,20 +39,11 @@ export class SpaceKeeper implements Service {
   }
 
   async start(): Promise<void> {
-    this.#isRunning = true;
-    this.#lookLater();
+    this.#timer = every(this.#deps.clock, LOOK_EVERY_MS, () => this.#look());
   }
 
   async stop(): Promise<void> {
-    this.#isRunning = false;
     this.#timer?.cancel();
-  }
-
-  #lookLater(): void {
-    if (!this.#isRunning) return;
-    this.#timer = this.#deps.clock.after(LOOK_EVERY_MS, () => {
-      this.#look().finally(() => this.#lookLater());
-    });
   }
 
   async #look(): Promise<void> {

@@ -5,7 +5,7 @@
  * each time; everything is looked at again now and then, spread over time.
  */
 
-import type { Clock, Timer } from "../../node/base/clock.ts";
+import { type Clock, every, type Timer } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
@@ -111,9 +111,8 @@ export class Controller implements Service {
 
   #armResync(): void {
     const resyncMs = this.#options.resyncMs ?? RESYNC_MS;
-    this.#resync = this.#deps.clock.after(resyncMs, () => {
+    this.#resync = every(this.#deps.clock, resyncMs, () => {
       this.#addAll(resyncMs / 2);
-      this.#armResync();
       this.#pump();
     });
   }

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { SystemClock } from "../../../node/base/clock.ts";
+import { delay, every, SystemClock, type Timer } from "../../../node/base/clock.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -17,4 +17,29 @@ test("a delay longer than Node's longest timeout is waited for, and can be cance
   expect(runCount).toBe(1);
   vi.runAllTimers();
   expect(runCount).toBe(1);
+});
+
+test("every repeats until its own run cancels it", () => {
+  let runCount = 0;
+  const timer: Timer = every(new SystemClock(), 10, () => ++runCount === 3 && timer.cancel());
+  vi.advanceTimersByTime(29);
+  expect(runCount).toBe(2);
+  vi.advanceTimersByTime(100);
+  expect([runCount, vi.getTimerCount()]).toEqual([3, 0]);
+});
+
+test("every pauses after an asynchronous run has ended, and stop waits for the one under way", async () => {
+  const clock = new SystemClock();
+  const events: string[] = [];
+  const timer = every(clock, 10, async () => {
+    events.push("begun");
+    await delay(clock, 100);
+    events.push("ended");
+  });
+  await vi.advanceTimersByTimeAsync(119);
+  expect(events).toEqual(["begun", "ended"]);
+  await vi.advanceTimersByTimeAsync(1);
+  void timer.stop().then(() => events.push("stopped"));
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(events.slice(2)).toEqual(["begun", "ended", "stopped"]);
 });
