@@ -1,5 +1,10 @@
+import { randomInt } from "node:crypto";
 import { defineConfig } from "vitest/config";
 import { ClosingLine } from "./test/support/closing-line.ts";
+import { hangLimitMs, seedOr } from "./test/support/random-budget.ts";
+
+/** Property tests try other cases in each run. */
+const seed = seedOr(randomInt(2 ** 31));
 
 /** Clusters of real processes, which wait more than they work: a few files at once. */
 const E2E = "test/e2e/**/*.test.ts";
@@ -24,14 +29,16 @@ const IMAGE = "test/image/**/*.test.ts";
 
 export default defineConfig({
   test: {
-    reporters: ["default", new ClosingLine()],
+    reporters: ["default", new ClosingLine(seed)],
     projects: [
       {
         test: {
           name: "unit",
           include: ["test/**/*.test.ts"],
           exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, IMAGE],
-          testTimeout: 60_000,
+          provide: { seed },
+          setupFiles: ["test/support/property-setup.ts"],
+          testTimeout: hangLimitMs(),
           hookTimeout: 60_000,
           pool: "forks",
         },

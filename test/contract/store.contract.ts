@@ -3,6 +3,7 @@
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Store, StoreEntry, StoreRange, StoreSnapshot } from "../../node/engine/store.ts";
+import { budget } from "../support/random-budget.ts";
 
 const bytes = (text: string) => Buffer.from(text, "latin1");
 
@@ -191,7 +192,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
           expected.sort((left, right) => Buffer.compare(left.key, right.key));
           expect(text(await readAll(store, all))).toEqual(text(expected));
         }),
-        { numRuns: 30 },
+        { numRuns: budget(30) },
       );
     });
   });

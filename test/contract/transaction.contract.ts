@@ -15,6 +15,7 @@ import {
 } from "../../node/engine/record-format.ts";
 import { SCANNED_VALUE_BYTES } from "../../node/engine/record-pack.ts";
 import { type Transaction, View } from "../../node/engine/transaction.ts";
+import { budget } from "../support/random-budget.ts";
 
 export interface TransactionHarness {
   /** Runs `body` to its end in a transaction that is committed, or rolled back if `keeps` is false. */
@@ -381,7 +382,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
             await slot.run((tx) => compareWithModel(tx, model));
           }
         }),
-        { numRuns: 60 },
+        { numRuns: budget(60) },
       );
     });
   });

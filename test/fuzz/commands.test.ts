@@ -1,16 +1,15 @@
 /**
  * Random commands over real sockets to a live node: each is answered once, with well-formed RESP, nothing is logged as
- * an error, and a second data plane that runs the log has the same data. `FUZZ_RUNS=1000` for a long run.
+ * an error, and a second data plane that runs the log has the same data. `TEST_BUDGET=20` for a long run.
  */
 
 import { afterEach, expect, test } from "vitest";
 import { LiveNode } from "../support/live-node.ts";
+import { seeds } from "../support/random-budget.ts";
 import { RandomSource } from "../support/random-commands/family.ts";
 import { hostileCommand, transactionCommand } from "../support/random-commands/hostile.ts";
 import { RespClient } from "../support/resp-client.ts";
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 4);
-const FIRST_SEED = Number(process.env.FUZZ_SEED ?? 1);
 const CLIENTS = 4;
 const BATCHES = 40;
 const BATCH_COMMANDS = 25;
@@ -49,11 +48,10 @@ async function attack(live: LiveNode, protocol: 2 | 3, seed: number): Promise<vo
   control.end();
 }
 
-for (let run = 0; run < RUNS; run++) {
-  const seed = FIRST_SEED + run;
-  const protocol = run % 2 === 0 ? 2 : 3;
-  const slots = run % 4 < 2 ? 1 : 4;
-  test(`random commands, seed ${seed}, RESP${protocol}, ${slots} slots`, { timeout: 60_000 }, async () => {
+for (const seed of seeds({ first: 1, count: 4 })) {
+  const protocol = seed % 2 === 0 ? 3 : 2;
+  const slots = (seed - 1) % 4 < 2 ? 1 : 4;
+  test(`random commands, seed ${seed}, RESP${protocol}, ${slots} slots`, async () => {
     node = await LiveNode.start({ slots });
     const live = node;
     await Promise.all(Array.from({ length: CLIENTS }, (_, i) => attack(live, protocol, 1000 * seed + i)));

@@ -1,7 +1,7 @@
 /**
  * Requests that nobody should send to the HTTP ports of a manager and of a node, over bare sockets and with a right
  * proof: every answer is one, faults are JSON with a code, nothing fails with 500, no refused call writes metadata,
- * and the port serves others afterwards. `FUZZ_RUNS=1000` for a long run.
+ * and the port serves others afterwards. `TEST_BUDGET=20` for a long run.
  */
 
 import { connect } from "node:net";
@@ -16,9 +16,10 @@ import { ROUTES } from "../../operator/manager/api/routes.ts";
 import type { Manager } from "../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../operator/manager/store/metadata-store.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers.ts";
+import { budget } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 60);
+const RUNS = budget(60);
 const MIB = 1024 * 1024;
 const OPEN_PATHS = ["/healthz", "/readyz", "/metrics", "/openapi.json"];
 
@@ -187,7 +188,7 @@ function piecesOf({ requests, keep, isInPieces }: { requests: Buffer[]; keep: nu
 
 const PLAIN = [200, 400, 404, 405, 408, 413, 417, 431, 503];
 
-test("hostile bytes to a manager's port", { timeout: 300_000 }, async () => {
+test("hostile bytes to a manager's port", async () => {
   const { port } = new URL(manager.url);
   const before = await stored();
   await fc.assert(
@@ -204,7 +205,7 @@ test("hostile bytes to a manager's port", { timeout: 300_000 }, async () => {
   expect((await fetch(`${manager.url}/healthz`)).status).toBe(200);
 });
 
-test("hostile bytes to a node's port", { timeout: 300_000 }, async () => {
+test("hostile bytes to a node's port", async () => {
   await fc.assert(
     fc.asyncProperty(attack, async (one) => {
       for (const { status } of answersIn(await exchange(admin.port, piecesOf(one), one.isCut))) {
@@ -241,9 +242,7 @@ const body = fc.oneof(
   ),
 );
 
-test("whatever a caller with the secret asks for, a refusal is JSON with a code and changes nothing", {
-  timeout: 300_000,
-}, async () => {
+test("whatever a caller with the secret asks for, a refusal is JSON with a code and changes nothing", async () => {
   const verb = fc.constantFrom("GET", "PUT", "POST", "DELETE", "PATCH");
   await fc.assert(
     fc.asyncProperty(verb, routePath, body, async (how, where, text) => {
@@ -263,9 +262,7 @@ test("whatever a caller with the secret asks for, a refusal is JSON with a code 
   );
 });
 
-test("bodies of strangers take no memory, and slow bodies keep nobody from an answer", {
-  timeout: 60_000,
-}, async () => {
+test("bodies of strangers take no memory, and slow bodies keep nobody from an answer", async () => {
   const { port } = new URL(manager.url);
   const piece = Buffer.alloc(12 * MIB, 32);
   const before = process.memoryUsage().arrayBuffers;

@@ -1,7 +1,7 @@
 /**
  * What no peer should send, over TCP to the peer port of a node with its data plane, replication and forwards: before
  * a handshake and behind a right one. Faults close the connection with a reason in the log, nothing fails, memory
- * stays bounded, and another peer's link goes on working through it all. `FUZZ_RUNS=1000` for a long run.
+ * stays bounded, and another peer's link goes on working through it all. `TEST_BUDGET=20` for a long run.
  */
 
 import { once } from "node:events";
@@ -25,13 +25,14 @@ import type { MessageCodec } from "../../node/wire/message-codec.ts";
 import { HANDSHAKE_MESSAGES, MESSAGES, type MessageName, type MessageOf } from "../../node/wire/messages.ts";
 import { LiveNode } from "../support/live-node.ts";
 import { PeerNode } from "../support/peer-node.ts";
+import { budget } from "../support/random-budget.ts";
 import { RandomSource } from "../support/random-commands/family.ts";
 import { hostileCommand } from "../support/random-commands/hostile.ts";
 import { LOG_IDENTITY } from "../support/test-log.ts";
 import { nodeIdOf, topologyNode } from "../support/topology-arbitrary.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 150);
+const RUNS = budget(150);
 const MIB = 1024 * 1024;
 const SLOTS = 4;
 const SECRET = "secret";
@@ -372,7 +373,7 @@ async function sendInPieces(socket: Socket, all: Buffer, pieceBytes: number): Pr
   }
 }
 
-test("frames right and wrong, in any order, before and behind a handshake", { timeout: 300_000 }, async () => {
+test("frames right and wrong, in any order, before and behind a handshake", async () => {
   const before = process.memoryUsage().arrayBuffers;
   await fc.assert(
     fc.asyncProperty(attack, async ({ isProven, frames, order, spoiler, where, keep, pieceBytes }) => {
@@ -396,7 +397,7 @@ test("frames right and wrong, in any order, before and behind a handshake", { ti
   expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(256 * MIB);
 });
 
-test("random bytes, before and behind a handshake", { timeout: 300_000 }, async () => {
+test("random bytes, before and behind a handshake", async () => {
   const random = fc.uint8Array({ minLength: 1, maxLength: 2000 }).map((list) => Buffer.from(list));
   await fc.assert(
     fc.asyncProperty(fc.boolean(), random, async (isProven, garbage) => {
@@ -427,7 +428,7 @@ test("what was said in another handshake opens nothing", async () => {
   await expectUnharmed();
 });
 
-test("announced and never sent: little is kept, and who falls silent is let go", { timeout: 60_000 }, async () => {
+test("announced and never sent: little is kept, and who falls silent is let go", async () => {
   endings = [];
   const before = process.memoryUsage().arrayBuffers;
   const announced = Buffer.alloc(FRAME_HEADER_BYTES);
@@ -448,7 +449,7 @@ test("announced and never sent: little is kept, and who falls silent is let go",
   await expectUnharmed();
 });
 
-test("parts of messages that never end are bounded in number", { timeout: 60_000 }, async () => {
+test("parts of messages that never end are bounded in number", async () => {
   endings = [];
   const attacker = await (await Attacker.connect()).prove();
   const parts = Buffer.concat(Array(5000).fill(partOf(MESSAGES.forward.type, 1, Buffer.alloc(1))));
@@ -462,7 +463,7 @@ test("parts of messages that never end are bounded in number", { timeout: 60_000
   await expectUnharmed();
 });
 
-test("who does not read what it asked for is read no further, and let go", { timeout: 60_000 }, async () => {
+test("who does not read what it asked for is read no further, and let go", async () => {
   endings = [];
   const VALUE_BYTES = 100_000;
   const attacker = await (await Attacker.connect()).prove();

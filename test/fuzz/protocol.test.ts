@@ -1,20 +1,19 @@
 /**
  * Bytes that are no RESP over real sockets to a live node: what it answers is well-formed, it lets go of every
- * connection, claimed sizes take no memory, and others are served meanwhile. `FUZZ_RUNS=1000` for a long run.
+ * connection, claimed sizes take no memory, and others are served meanwhile. `TEST_BUDGET=20` for a long run.
  */
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { LiveNode } from "../support/live-node.ts";
+import { seeds } from "../support/random-budget.ts";
 import { RandomSource } from "../support/random-commands/family.ts";
 import { hostileCommand } from "../support/random-commands/hostile.ts";
 import { ReplyChecker } from "../support/reply-checker.ts";
 import { encode, RespClient } from "../support/resp-client.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 4);
-const FIRST_SEED = Number(process.env.FUZZ_SEED ?? 1);
 const CONNECTIONS = 60;
 const MIB = 1024 * 1024;
 const LONGEST_PIECES = 300;
@@ -118,9 +117,8 @@ async function unblockAll(): Promise<void> {
   isUnblocking = false;
 }
 
-for (let run = 0; run < RUNS; run++) {
-  const seed = FIRST_SEED + run;
-  test(`hostile bytes, seed ${seed}`, { timeout: 60_000 }, async () => {
+for (const seed of seeds({ first: 1, count: 4 })) {
+  test(`hostile bytes, seed ${seed}`, async () => {
     const random = new RandomSource(seed);
     for (let done = 0; done < CONNECTIONS; done += 10) {
       await Promise.all(Array.from({ length: 10 }, () => attack(new RandomSource(random.integer(0, 2 ** 31)))));

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
 import { LocalWatch } from "../../node/calls/watch.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
+import { budget } from "../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
 import { LOG_DIRECTORY, TABLE } from "../support/test-log.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -258,7 +259,7 @@ test("after any crash all slots hold a prefix with all that was acknowledged", a
       }
       expect(node.fatals).toEqual([]);
     }),
-    { numRuns: 150, examples: [["always", [...amidTurn, power]]] },
+    { numRuns: budget(150), examples: [["always", [...amidTurn, power]]] },
   );
 });
 

@@ -7,6 +7,7 @@ import { Prng } from "../../node/base/prng.ts";
 import { isRetired } from "../../operator/manager/core/cluster-state.ts";
 import { tableSpec } from "../support/cluster-states.ts";
 import { MemoryMetadata } from "../support/memory-metadata-store.ts";
+import { seeds } from "../support/random-budget.ts";
 import { History, SimulatedManager, SimulatedNode, type World } from "../support/simulated-managers.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
 
@@ -94,7 +95,7 @@ class Run {
 }
 
 describe("managers under faults", () => {
-  test.each(Array.from({ length: 12 }, (_, i) => 1000 + i))("seed %d", { timeout: 60_000 }, async (seed) => {
+  test.each(seeds({ first: 1000, count: 12 }))("seed %d", async (seed) => {
     const run = new Run(seed);
     await run.pass(2000);
     for (let i = 0; i < STEP_COUNT; i++) {

@@ -8,6 +8,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { MemoryReplica } from "../support/memory-replica.ts";
+import { budget } from "../support/random-budget.ts";
 import { NODE_COUNT, SimulatedCluster, SLOT_COUNT, TABLE } from "../support/replication-cluster.ts";
 
 type Step = (cluster: SimulatedCluster) => void;
@@ -94,12 +95,12 @@ async function run(seed: number, steps: readonly string[]): Promise<SimulatedClu
   return cluster;
 }
 
-it("ends in agreement, whatever happened", { timeout: 120_000 }, async () => {
+it("ends in agreement, whatever happened", async () => {
   await fc.assert(
     fc.asyncProperty(fc.nat(), fc.array(anyStep, { maxLength: 60, size: "max" }), async (seed, steps) => {
       await (await run(seed, steps)).expectAgreement();
     }),
-    { numRuns: 40 },
+    { numRuns: budget(40) },
   );
 });
 

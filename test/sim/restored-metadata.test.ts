@@ -11,6 +11,7 @@ import type { Replica, Topology } from "../../node/meta/topology.ts";
 import { answerStatus } from "../../operator/manager/api/answers.ts";
 import { findTable } from "../../operator/manager/core/cluster-state.ts";
 import { tableSpec } from "../support/cluster-states.ts";
+import { seeds } from "../support/random-budget.ts";
 import { type HistoryNode, RestoredHistory } from "../support/restored-history.ts";
 
 const NAMES = ["alpha", "beta", "gamma", "delta"];
@@ -134,7 +135,7 @@ class Run {
 }
 
 describe("metadata of an older copy", () => {
-  test.each(Array.from({ length: 40 }, (_, i) => 7000 + i))("seed %d", async (seed) => {
+  test.each(seeds({ first: 7000, count: 40 }))("seed %d", async (seed) => {
     const run = new Run(seed);
     const { world } = run;
     await run.start();

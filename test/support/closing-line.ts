@@ -1,7 +1,7 @@
 /**
  * A reporter for vitest: ends a run with what failed, a short line each, and one plain line, "N passed, N failed, N skipped",
  * which continuous integration and people read whatever the other reporters print, and however little of it is kept. What
- * could not even be collected counts as failed.
+ * could not even be collected counts as failed. The seed of property tests is printed first, so that a run that hangs has it too.
  */
 
 import type { Reporter, TestModule } from "vitest/node";
@@ -10,6 +10,16 @@ const MAX_LINES = 10;
 const MAX_MESSAGE = 400;
 
 export class ClosingLine implements Reporter {
+  readonly #seed: number;
+
+  constructor(seed: number) {
+    this.#seed = seed;
+  }
+
+  onTestRunStart(): void {
+    process.stdout.write(`property tests run with TEST_SEED=${this.#seed}\n`);
+  }
+
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly { readonly message: string }[]): void {
     const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0, pending: 0 };
     const failures = unhandledErrors.map((error) => `outside of a test: ${shorten(error)}`);
@@ -24,6 +34,7 @@ export class ClosingLine implements Reporter {
       }
     }
     const failed = counts.failed + counts.pending;
+    if (failed > 0) process.stdout.write(`\nproperty tests ran with TEST_SEED=${this.#seed}`);
     for (const failure of failures.slice(0, MAX_LINES)) process.stdout.write(`\nFAILED ${failure}`);
     process.stdout.write(`\n${counts.passed} passed, ${failed} failed, ${counts.skipped} skipped\n`);
   }

@@ -11,12 +11,13 @@ import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { ModelWriter } from "../support/model-writer.ts";
 import { NodeProcess } from "../support/node-process.ts";
+import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
 
 const CONNECTIONS = 4;
-const KILLS = 6;
+const KILLS = budget(6);
 /** A life is long enough for some flushes of the database at times, and short enough for many kills. */
 const LONGEST_LIFE_MS = 1200;
-const SEED = 20_260_101;
+const SEED = seedOr(20_260_101);
 
 const root = mkdtempSync(join(tmpdir(), "kill-nine-"));
 const clock = new SystemClock();
@@ -27,7 +28,9 @@ afterAll(async () => {
 });
 
 for (const fsync of ["always", "everysec"] as const) {
-  test(`fsync ${fsync}: what was acknowledged outlives every kill`, { timeout: 120_000 }, async () => {
+  test(`fsync ${fsync}: what was acknowledged outlives every kill (seed ${SEED})`, {
+    timeout: hangLimitMs(),
+  }, async () => {
     const random = new Prng(SEED);
     const node = new NodeProcess({
       dataDir: join(root, fsync),

@@ -8,11 +8,12 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
 import { ListWriter } from "../support/list-writers.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
 import { compareReplicas } from "../support/stored-digests.ts";
 
 const NODES = [0, 1, 2];
-const KILLS = 6;
-const SEED = 20_260_102;
+const KILLS = budget(6);
+const SEED = seedOr(20_260_102);
 
 let cluster: LocalClusterProcess;
 const writers: ListWriter[] = [];
@@ -45,7 +46,7 @@ afterAll(async () => {
   await cluster.remove();
 }, 60_000);
 
-test(`acknowledged writes survive kills at random (seed ${SEED})`, async ({ annotate }) => {
+test(`acknowledged writes survive kills at random (seed ${SEED})`, { timeout: hangLimitMs() }, async ({ annotate }) => {
   const random = new Prng(SEED);
   for (const writer of writers) writer.start();
   for (let kill = 0; kill < KILLS; kill++) {
@@ -72,7 +73,7 @@ test(`acknowledged writes survive kills at random (seed ${SEED})`, async ({ anno
   const { slotCount, differing } = await compareReplicas(NODES.map((node) => cluster.dataOf(`node-${node}`)));
   expect(differing).toEqual([]);
   expect(slotCount).toBe(16);
-}, 120_000);
+});
 
 test("all nodes killed at once: what was acknowledged is there", async () => {
   expect(await cluster.up(`${cluster.dataDir}/cluster.yaml`)).toMatchObject({ code: 0, stderr: "" });

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { BoundedQueue } from "../../../node/base/bounded-queue.ts";
+import { budget } from "../../support/random-budget.ts";
 
 test("behaves as an array with limits", () => {
   const step = fc.oneof(fc.record({ push: fc.nat(50) }), fc.constant("shift" as const));
@@ -22,7 +23,7 @@ test("behaves as an array with limits", () => {
         expect(queue.weight).toBe(model.reduce((sum, weight) => sum + weight, 0));
       }
     }),
-    { numRuns: 30 },
+    { numRuns: budget(30) },
   );
 });
 

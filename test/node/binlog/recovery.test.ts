@@ -6,6 +6,7 @@ import { encodeDurable } from "../../../node/binlog/local-record.ts";
 import { frameRecord } from "../../../node/binlog/segment.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { budget } from "../../support/random-budget.ts";
 import { appendSet, LOG_DIRECTORY, LOG_IDENTITY, REPLICA, readValues, TABLE, TestLog } from "../../support/test-log.ts";
 
 function fileNamed(machine: TestLog, index: number) {
@@ -386,7 +387,7 @@ test("after a loss of power the log holds a prefix with all that was durable", a
         }
       }
     }),
-    { numRuns: 300 },
+    { numRuns: budget(300) },
   );
 });
 

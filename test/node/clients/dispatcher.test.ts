@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
+import { budget } from "../../support/random-budget.ts";
 import { command, Harness, type HarnessOptions } from "../../support/server-harness.ts";
 
 let harness: Harness | undefined;
@@ -80,7 +81,7 @@ describe("order of replies", () => {
           await client.expect(expected);
         },
       ),
-      { numRuns: 120, endOnFailure: true },
+      { numRuns: budget(120), endOnFailure: true },
     );
   });
 });

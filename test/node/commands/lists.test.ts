@@ -10,6 +10,7 @@ import { ListTree } from "../../../node/engine/list-tree.ts";
 import { isRecordTree, recordPayloadStart } from "../../../node/engine/record-format.ts";
 import { ListModel } from "../../support/list-model.ts";
 import type { MapTransaction } from "../../support/map-transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 import type { Decoded } from "../../support/reply-decoder.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 import { checkTree } from "../../support/tree-invariants.ts";
@@ -134,7 +135,7 @@ test("random commands answer what a model of arrays answers", () => {
         expect(runner.tx.records.has(name)).toBe(model.elements(name).length > 0);
       }
     }),
-    { numRuns: 150 },
+    { numRuns: budget(150) },
   );
 });
 

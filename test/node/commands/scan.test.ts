@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { beforeEach, expect, test } from "vitest";
 import { keyCommands } from "../../../node/commands/keys.ts";
 import { stringCommands } from "../../../node/commands/strings.ts";
+import { budget } from "../../support/random-budget.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
 let run: CommandRunner;
@@ -37,7 +38,7 @@ test("every key is seen once whatever the count, and those that expired are not"
         expect((run.call("KEYS", "*") as string[]).toSorted()).toEqual(bytes.toSorted());
       },
     ),
-    { numRuns: 30 },
+    { numRuns: budget(30) },
   );
 });
 

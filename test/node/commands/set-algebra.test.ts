@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { setAlgebraCommands } from "../../../node/commands/set-algebra.ts";
 import { setCommands } from "../../../node/commands/sets.ts";
+import { budget } from "../../support/random-budget.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
 const member = fc.integer({ min: 0, max: 150 }).map((n) => `member:${n}`);
@@ -29,7 +30,7 @@ it("merges many sets, inline and as trees, in the same order of (hash, member) a
         expect(runner.call("SMEMBERS", "result")).toEqual(replied);
       }
     }),
-    { numRuns: 30 },
+    { numRuns: budget(30) },
   );
 });
 

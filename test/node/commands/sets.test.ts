@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { setCommands } from "../../../node/commands/sets.ts";
 import { stringCommands } from "../../../node/commands/strings.ts";
 import { checkCollections } from "../../support/collection-invariants.ts";
+import { budget } from "../../support/random-budget.ts";
 import type { Decoded } from "../../support/reply-decoder.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
@@ -231,7 +232,7 @@ describe("as a model has it", () => {
       for (const step of sequence) step(runner, model);
     };
     fc.assert(fc.property(fc.array(fc.oneof(...steps), { minLength: 1, maxLength: 40, size: "max" }), run), {
-      numRuns: 100,
+      numRuns: budget(100),
     });
   });
 });

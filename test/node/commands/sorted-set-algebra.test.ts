@@ -4,6 +4,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { setCommands } from "../../../node/commands/sets.ts";
 import { sortedSetAlgebraCommands } from "../../../node/commands/sorted-set-algebra.ts";
 import { sortedSetCommands } from "../../../node/commands/sorted-sets.ts";
+import { budget } from "../../support/random-budget.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
 const AGGREGATES: Readonly<Record<string, (a: number, b: number) => number>> = {
@@ -45,7 +46,7 @@ it("weighs and aggregates as a model does, over sorted sets and sets", () => {
       expect(runner.call(`${name}STORE`, "result", ...args, "AGGREGATE", aggregate)).toBe(expected.size);
       expect(runner.call("ZRANGE", "result", 0, -1)).toEqual(replied.map(([one]) => one));
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });
 

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { sortedSetCommands } from "../../../node/commands/sorted-sets.ts";
 import { checkCollections } from "../../support/collection-invariants.ts";
+import { budget } from "../../support/random-budget.ts";
 import type { Decoded } from "../../support/reply-decoder.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
@@ -198,7 +199,7 @@ it("is as a model has it over random commands, warm and with everything missing"
     for (const step of sequence) step(runner, model);
   };
   const steps = fc.array(fc.oneof(...writes, ...reads), { minLength: 1, maxLength: 40, size: "max" });
-  fc.assert(fc.property(steps, run), { numRuns: 100 });
+  fc.assert(fc.property(steps, run), { numRuns: budget(100) });
 });
 
 it("has ranges by name as a model has them", () => {
@@ -230,5 +231,5 @@ it("has ranges by name as a model has them", () => {
     expect(runner.call("ZREMRANGEBYLEX", "z", low, high)).toBe(expected.length);
     expect(runner.call("ZCARD", "z")).toBe(new Set(all).size - expected.length);
   };
-  fc.assert(fc.property(names, bound, bound, run), { numRuns: 100 });
+  fc.assert(fc.property(names, bound, bound, run), { numRuns: budget(100) });
 });

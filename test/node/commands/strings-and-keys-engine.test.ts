@@ -9,6 +9,7 @@ import { EngineCommands } from "../../support/engine-commands.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
 import { KeyModel } from "../../support/key-model.ts";
 import { keyStep } from "../../support/key-steps.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const families = [...stringCommands, ...keyCommands];
 
@@ -49,6 +50,6 @@ test("random runs agree with the model through flushes and restarts", async () =
       expect(commands.harness.failures).toEqual([]);
       await commands.harness.close();
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });

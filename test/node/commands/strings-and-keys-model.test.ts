@@ -6,6 +6,7 @@ import { keyCommands } from "../../../node/commands/keys.ts";
 import { stringCommands } from "../../../node/commands/strings.ts";
 import { KeyModel } from "../../support/key-model.ts";
 import { keyStep } from "../../support/key-steps.ts";
+import { budget } from "../../support/random-budget.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
 /** Every page belongs to the tree of a record that is stored, expired or not: nothing leaks, nothing is lost. */
@@ -31,6 +32,6 @@ test("random runs agree with the model, replies and keys, and no tree is left be
       }
       expect((runner.call("KEYS", "*") as string[]).toSorted()).toEqual(model.liveKeys().toSorted());
     }),
-    { numRuns: 150 },
+    { numRuns: budget(150) },
   );
 });

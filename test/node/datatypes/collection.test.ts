@@ -5,6 +5,7 @@ import { dataCommands } from "../../../node/commands/registry.ts";
 import type { Transaction } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const commands = new Map(dataCommands.map((command) => [command.name, command]));
 
@@ -53,5 +54,5 @@ it("is the same over the engine, command by command with a tiny cache and all in
     }
     await Promise.all([single.close(), joined.close()]);
   };
-  await fc.assert(fc.asyncProperty(sequences, run), { numRuns: 40 });
+  await fc.assert(fc.asyncProperty(sequences, run), { numRuns: budget(40) });
 });

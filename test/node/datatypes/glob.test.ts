@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { matchesAll, matchesGlob } from "../../../node/datatypes/glob.ts";
+import { budget } from "../../support/random-budget.ts";
 
 function range(text: string): { buf: Buffer; start: number; end: number } {
   const buf = Buffer.from(`*${text}*`, "latin1");
@@ -60,7 +61,7 @@ test("it agrees with the obvious matcher on every text but the empty", () => {
   const text = fc.array(fc.constantFrom("a", "b"), { minLength: 1, maxLength: 10 }).map((parts) => parts.join(""));
   fc.assert(
     fc.property(pattern, text, (p, t) => matches(p, t) === matchesPlainly(p, t)),
-    { numRuns: 2000 },
+    { numRuns: budget(2000) },
   );
 });
 

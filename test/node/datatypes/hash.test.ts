@@ -4,6 +4,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { Hash } from "../../../node/datatypes/hash.ts";
 import { checkCollections } from "../../support/collection-invariants.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const KEY = Argv.of("key");
 
@@ -68,7 +69,7 @@ it("behaves as a Map, inline and as a tree, and stores what its format says", ()
     }
     expect(tx.records.size).toBe(model.size > 0 ? 1 : 0);
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: 40 });
+  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(40) });
 });
 
 it("is not opened where another type is, and changes nothing by being looked at", () => {

@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { List } from "../../../node/datatypes/list.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const KEY = Argv.of("key");
 
@@ -88,7 +89,7 @@ it("behaves as an array, inline and as a tree", () => {
       expect(tx.records.size).toBe(model.length > 0 ? 1 : 0);
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: 60 });
+  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(60) });
 });
 
 it("leaves no pages behind when the last element goes", () => {

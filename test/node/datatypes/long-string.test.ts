@@ -7,6 +7,7 @@ import {
   visitLongString,
 } from "../../../node/datatypes/long-string.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 
 function read(tx: MapTransaction, descriptor: Buffer, from: number, to: number): Buffer {
   return tx.runToEnd(() => {
@@ -38,6 +39,6 @@ test("patches give what they give in a buffer", () => {
       expect(longStringSize(descriptor, 0)).toBe(model.length);
       expect(read(tx, descriptor, 0, model.length).equals(model)).toBe(true);
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });

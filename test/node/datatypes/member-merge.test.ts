@@ -13,6 +13,7 @@ import { MemberStream } from "../../../node/datatypes/member-stream.ts";
 import { RedisSet } from "../../../node/datatypes/set.ts";
 import { Zset } from "../../../node/datatypes/zset.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 
 /** A source: members and their scores; those of a set all score 1. */
 interface Source {
@@ -80,7 +81,7 @@ it("a union has each member once, in the order of the hashes, with the scores of
         inOrder(expected),
       );
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });
 
@@ -95,7 +96,7 @@ it("an intersection has what all have, by the aggregate", () => {
         inOrder(expected),
       );
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });
 
@@ -109,7 +110,7 @@ it("a difference has what only the first has, with its scores", () => {
         inOrder(new Map(own)),
       );
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });
 

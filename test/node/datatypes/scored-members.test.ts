@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { hash32 } from "../../../node/base/hash.ts";
 import { ScoredMembers } from "../../../node/datatypes/scored-members.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const HASH_KEY = { k0: 1, k1: 2 };
 
@@ -31,6 +32,6 @@ it("puts members in the order of (score, member) and of (hash, member)", () => {
       expect(read(members.orderByScore())).toEqual(byScore);
       expect(read(members.orderByHash(HASH_KEY))).toEqual(byHash);
     }),
-    { numRuns: 50 },
+    { numRuns: budget(50) },
   );
 });

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Scratch } from "../../../node/datatypes/scratch.ts";
+import { budget } from "../../support/random-budget.ts";
 
 test("no range is given out twice, and each has its room", () => {
   const sizes = fc.array(fc.nat({ max: 40_000 }), { minLength: 1, maxLength: 60 });
@@ -17,6 +18,6 @@ test("no range is given out twice, and each has its room", () => {
         expect(range.every((byte) => byte === index)).toBe(true);
       });
     }),
-    { numRuns: 50 },
+    { numRuns: budget(50) },
   );
 });

@@ -5,6 +5,7 @@ import { hash32 } from "../../../node/base/hash.ts";
 import { RedisSet } from "../../../node/datatypes/set.ts";
 import { checkCollections } from "../../support/collection-invariants.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const KEY = Argv.of("key");
 
@@ -60,7 +61,7 @@ it("behaves as a Set whose order is that of the hashes, inline and as a tree", (
       });
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: 40 });
+  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(40) });
 });
 
 it("stores nothing where a member is added that it has", () => {

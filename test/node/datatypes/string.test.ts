@@ -12,6 +12,7 @@ import {
   writeString,
 } from "../../../node/datatypes/string.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const keys = Argv.of("k", "other");
 const record = new LiveRecord();
@@ -78,7 +79,7 @@ test("patches of any place and size give what they give in a buffer", () => {
         expect(read(tx) ?? Buffer.alloc(0)).toEqual(model);
       },
     ),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });
 

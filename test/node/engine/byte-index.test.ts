@@ -13,6 +13,7 @@ import {
   writePageKey,
 } from "../../../node/engine/cache-entry.ts";
 import { ALLOCATED, type Ref, Slab } from "../../../node/engine/slab.ts";
+import { budget } from "../../support/random-budget.ts";
 
 interface Entry {
   readonly generation: number;
@@ -137,6 +138,6 @@ test("a page is found by its number while it is in the index, wherever it went, 
         expect(index.findPage(generation, key, look)).toBe(refs.get(name) ?? 0);
       }
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });

@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { ByteTree } from "../../../node/engine/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../../node/engine/tree-pages.ts";
 import { EngineHarness } from "../../support/engine-harness.ts";
+import { budget } from "../../support/random-budget.ts";
 import { StoredTree } from "../../support/stored-tree.ts";
 import { checkTree } from "../../support/tree-invariants.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -62,8 +63,8 @@ function runStep(stored: StoredTree<ByteTree>, model: Buffer, next: Step): Buffe
 }
 
 describe.each([
-  { name: "warm", missEverything: false, numRuns: 100 },
-  { name: "missing", missEverything: true, numRuns: 30 },
+  { name: "warm", missEverything: false, numRuns: budget(100) },
+  { name: "missing", missEverything: true, numRuns: budget(30) },
 ])("a tree of bytes, $name", ({ missEverything, numRuns }) => {
   test("holds what a string holds, and keeps its invariants", () => {
     fc.assert(

@@ -20,6 +20,7 @@ import {
   writeText,
 } from "../../contract/transaction.contract.ts";
 import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
+import { budget } from "../../support/random-budget.ts";
 
 type Event =
   | { readonly kind: "run"; readonly operations: readonly Operation[]; readonly keeps: boolean }
@@ -194,7 +195,7 @@ for (const [name, options] of Object.entries(CACHES)) {
           missCount += scenario.harness.missCount;
           await scenario.harness.close();
         }),
-        { numRuns: 60 },
+        { numRuns: budget(60) },
       );
       if ("engine" in options) expect(evictionCount).toBeGreaterThan(0);
       expect(missCount).toBeGreaterThan(0);

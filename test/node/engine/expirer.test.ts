@@ -4,6 +4,7 @@ import { RECORD_SET, RECORD_STRING, type RecordType, writeRecordHeader } from ".
 import type { Transaction } from "../../../node/engine/transaction.ts";
 import { readText, scanAll } from "../../contract/transaction.contract.ts";
 import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
+import { budget } from "../../support/random-budget.ts";
 
 interface Expiring {
   readonly expireAtMs: number;
@@ -94,7 +95,7 @@ test("the index has one entry for each record that expires, however often that w
       expect([await stored(harness, 1), await stored(harness, 3)]).toEqual([expiries.size, expiring.length]);
       await harness.close();
     }),
-    { numRuns: 200 },
+    { numRuns: budget(200) },
   );
 });
 

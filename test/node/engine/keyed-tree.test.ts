@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { KeyedTree } from "../../../node/engine/keyed-tree.ts";
 import { View } from "../../../node/engine/transaction.ts";
 import { TreeCursor } from "../../../node/engine/tree-cursor.ts";
+import { budget } from "../../support/random-budget.ts";
 import { StoredTree } from "../../support/stored-tree.ts";
 import { checkTree } from "../../support/tree-invariants.ts";
 
@@ -131,8 +132,8 @@ function runStep(stored: Stored, model: Map<string, string>, next: Step): void {
 }
 
 describe.each([
-  { name: "warm", missEverything: false, numRuns: 150 },
-  { name: "missing", missEverything: true, numRuns: 30 },
+  { name: "warm", missEverything: false, numRuns: budget(150) },
+  { name: "missing", missEverything: true, numRuns: budget(30) },
 ])("a keyed tree, $name", ({ missEverything, numRuns }) => {
   test("holds what a sorted map holds, and keeps its invariants", () => {
     fc.assert(

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { ListTree } from "../../../node/engine/list-tree.ts";
 import { View } from "../../../node/engine/transaction.ts";
 import { TreeCursor } from "../../../node/engine/tree-cursor.ts";
+import { budget } from "../../support/random-budget.ts";
 import { StoredTree } from "../../support/stored-tree.ts";
 import { checkTree } from "../../support/tree-invariants.ts";
 
@@ -136,8 +137,8 @@ test("small leaves that meet when their parents are merged are merged, too", () 
 });
 
 describe.each([
-  { name: "warm", missEverything: false, numRuns: 150 },
-  { name: "missing", missEverything: true, numRuns: 30 },
+  { name: "warm", missEverything: false, numRuns: budget(150) },
+  { name: "missing", missEverything: true, numRuns: budget(30) },
 ])("a tree list, $name", ({ missEverything, numRuns }) => {
   test("holds what an array holds, and keeps its invariants", () => {
     fc.assert(

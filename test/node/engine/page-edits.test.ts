@@ -8,6 +8,7 @@ import { type Transaction, View } from "../../../node/engine/transaction.ts";
 import { DESCRIPTOR_BYTES } from "../../../node/engine/tree-pages.ts";
 import { applyOperation, compareWithModel, operation, SlotModel } from "../../contract/transaction.contract.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
+import { budget } from "../../support/random-budget.ts";
 
 /** An engine whose log can refuse a flush, and that holds what it has frozen until it is told to flush. */
 async function openHolding(): Promise<{ harness: EngineHarness; log: { refuses: boolean } }> {
@@ -64,7 +65,7 @@ test("what is edited in the cache's memory and rolled back is as before, in the 
       await restarted.run((tx) => compareWithModel(tx, model));
       await restarted.close();
     }),
-    { numRuns: 150 },
+    { numRuns: budget(150) },
   );
 });
 
@@ -92,7 +93,7 @@ test("however many parts of a page are edited, a rollback brings all of it back"
         expect(view.buf.subarray(view.start, view.end).equals(page)).toBe(true);
       });
     }),
-    { numRuns: 300 },
+    { numRuns: budget(300) },
   );
   await harness.close();
 });
@@ -181,7 +182,7 @@ test("trees that miss in the middle of their changes, or are given up, agree wit
       missCount += harness.missCount;
       await harness.close();
     }),
-    { numRuns: 25 },
+    { numRuns: budget(25) },
   );
   expect(missCount).toBeGreaterThan(0);
 });

@@ -36,6 +36,7 @@ import {
   slotCount,
 } from "../../../node/engine/page.ts";
 import { View } from "../../../node/engine/transaction.ts";
+import { budget } from "../../support/random-budget.ts";
 
 function put(page: View, index: number, [key, value]: readonly [string, string]): void {
   insertElement(page, index, elementOf(key, value));
@@ -185,7 +186,7 @@ test("an element is found where looking at each one finds it", () => {
         expect(findElement(page, searchOf(wanted))).toBe(above < 0 ? keys.length : above);
       }
     }),
-    { numRuns: 400 },
+    { numRuns: budget(400) },
   );
 });
 
@@ -206,7 +207,7 @@ test("a child is found where looking at each separator finds it", () => {
         expect(findChild(page, searchOf(wanted))).toBe(index);
       }
     }),
-    { numRuns: 400 },
+    { numRuns: budget(400) },
   );
 });
 
@@ -261,6 +262,6 @@ test("counts below children are those that were set, whatever is put in and take
         }
       },
     ),
-    { numRuns: 300 },
+    { numRuns: budget(300) },
   );
 });

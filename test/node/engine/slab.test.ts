@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { DirtyTracker } from "../../../node/engine/dirty-tracker.ts";
 import { RecordCache } from "../../../node/engine/record-cache.ts";
 import { type Ref, Slab } from "../../../node/engine/slab.ts";
+import { budget } from "../../support/random-budget.ts";
 
 const CHUNK_BYTES = 16 * 1024;
 
@@ -62,7 +63,7 @@ test("items never overlap, whatever is allocated, freed and compacted", () => {
       while (slab.compact(() => {}));
       expect(slab.usedBytes).toBe(0);
     }),
-    { numRuns: 60 },
+    { numRuns: budget(60) },
   );
 });
 

@@ -6,6 +6,7 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import type { ForwardHandler, ForwardResult } from "../../../node/calls/forwarding.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import { PeerNode } from "../../support/peer-node.ts";
+import { budget } from "../../support/random-budget.ts";
 import { TRANSPORTS } from "../../support/transports.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -85,9 +86,7 @@ async function until(clock: VirtualClock, isDone: () => boolean, step: Step) {
 }
 
 describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
-  it("executes at most once and never lies about it, wherever the stream is cut or changed", {
-    timeout: 60_000,
-  }, async () => {
+  it("executes at most once and never lies about it, wherever the stream is cut or changed", async () => {
     const fault = fc.record({ bytes: fc.nat(1500), isToAcceptor: fc.boolean(), flips: fc.boolean() });
     await fc.assert(
       fc.asyncProperty(fault, fc.integer({ min: 1, max: 30 }), async (where, count) => {
@@ -144,7 +143,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
         await asker.stop();
         await answerer.stop();
       }),
-      { numRuns: 60 },
+      { numRuns: budget(60) },
     );
   });
 

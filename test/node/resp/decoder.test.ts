@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Decoder } from "../../../node/resp/decoder.ts";
 import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../../../node/resp/limits.ts";
+import { budget } from "../../support/random-budget.ts";
 
 interface Result {
   commands: string[][];
@@ -162,7 +163,7 @@ describe("any cut of the bytes", () => {
         const bytes = Buffer.from(pieces.join(""), "latin1");
         expect(decode(cut(bytes, places))).toEqual(decode([bytes]));
       }),
-      { numRuns: 500 },
+      { numRuns: budget(500) },
     );
   });
 });

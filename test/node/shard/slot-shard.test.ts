@@ -4,6 +4,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { BLOCK, type DataCommand } from "../../../node/commands/command.ts";
 import { MISS } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
+import { budget } from "../../support/random-budget.ts";
 import { TestShards } from "../../support/test-shards.ts";
 
 test("a write makes an entry, a read or a write without effect makes none", async () => {
@@ -334,6 +335,6 @@ test("after any crash the state is that of a prefix with all that was acknowledg
         }
       }
     }),
-    { numRuns: 200 },
+    { numRuns: budget(200) },
   );
 });

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { CertificateRole } from "../../../../operator/resources/child-names.ts";
 import { CertificateWorld } from "../../../support/certificate-world.ts";
+import { budget } from "../../../support/random-budget.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_HOURS = 24;
@@ -83,7 +84,7 @@ test("over twenty years with an operator that is away and dies", () => {
       expect(taken.get("issue")).toBeGreaterThan(4 * 20 * 5);
       expect(taken.get("issue")).toBeLessThan(4 * 20 * 9);
     }),
-    { numRuns: 20 },
+    { numRuns: budget(20) },
   );
 });
 
@@ -101,7 +102,7 @@ test("also where the authority's Secret is lost now and then", () => {
       expect(taken.get("create")).toBe(1);
       expect(taken.get("adopt") ?? 0).toBeGreaterThanOrEqual((taken.get("lost") ?? 0) - 1);
     }),
-    { numRuns: 20 },
+    { numRuns: budget(20) },
   );
 });
 

@@ -10,6 +10,7 @@ import { matchRoute, ROUTES } from "../../../../operator/manager/api/routes.ts";
 import type { Manager } from "../../../../operator/manager/manager.ts";
 import { registerRequest } from "../../../support/cluster-states.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../../support/managers.ts";
+import { budget } from "../../../support/random-budget.ts";
 
 const play = new Playground();
 const clock = new SystemClock();
@@ -107,7 +108,7 @@ describe("bodies that break the schema", () => {
           }
         },
       ),
-      { numRuns: 100 },
+      { numRuns: budget(100) },
     );
     expect((await call("GET", "/v1/status")).status).toBe(200);
   });

@@ -1,0 +1,35 @@
+/**
+ * How much work random tests do, and from which seed. A budget is a count of cases and never a time, so a slow machine
+ * checks as much as a fast one.
+ *
+ *   TEST_BUDGET=20    multiplies every budget; 0.1 gives a quick look
+ *   TEST_SEED=1234    replays the seed that a run printed, or that is in a test's name
+ */
+
+function readNumber(name: string, isValid: (value: number) => boolean): number | undefined {
+  const text = process.env[name];
+  if (!text) return undefined;
+  if (!isValid(Number(text))) throw new Error(`${name} cannot be ${text}`);
+  return Number(text);
+}
+
+/** The usual count of cases times TEST_BUDGET, and at least one. */
+export function budget(usualCount: number): number {
+  const factor = readNumber("TEST_BUDGET", (value) => Number.isFinite(value) && value > 0);
+  return Math.ceil(usualCount * (factor ?? 1));
+}
+
+/** TEST_SEED where it is set, else the usual seed. */
+export function seedOr(usualSeed: number): number {
+  return readNumber("TEST_SEED", Number.isSafeInteger) ?? usualSeed;
+}
+
+/** Consecutive seeds for a test that runs once with each. The test must have the seed in its name. */
+export function seeds(usual: { readonly first: number; readonly count: number }): number[] {
+  return Array.from({ length: budget(usual.count) }, (_, index) => seedOr(usual.first) + index);
+}
+
+/** The time limit of a random test. It only ends a test that hangs, and grows with the budget up to what a timer holds. */
+export function hangLimitMs(): number {
+  return Math.min(budget(1) * 300_000, 2 ** 31 - 1);
+}
