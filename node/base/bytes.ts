@@ -3,11 +3,13 @@
  * field they are several times faster than a native call, and allocate nothing.
  */
 
+import { assert } from "./assert.ts";
+
 export function readU16(buf: Buffer, at: number): number {
   return ((buf[at] as number) << 8) | (buf[at + 1] as number);
 }
 
-export function readU32(buf: Buffer, at: number): number {
+export function readU32(buf: Uint8Array, at: number): number {
   return (
     (((buf[at] as number) << 24) |
       ((buf[at + 1] as number) << 16) |
@@ -26,16 +28,32 @@ export function writeU16(buf: Buffer, at: number, value: number): void {
   buf[at + 1] = value;
 }
 
-export function writeU32(buf: Buffer, at: number, value: number): void {
+/** Returns the offset behind the four bytes. */
+export function writeU32(buf: Buffer, at: number, value: number): number {
   buf[at] = value >>> 24;
   buf[at + 1] = value >>> 16;
   buf[at + 2] = value >>> 8;
   buf[at + 3] = value;
+  return at + 4;
 }
 
 export function writeU48(buf: Buffer, at: number, value: number): void {
   writeU16(buf, at, Math.floor(value / 0x100000000));
   writeU32(buf, at + 2, value >>> 0);
+}
+
+/** Asserts that the number is below 2^53. Nothing that this program counts comes near that. */
+export function readU64(buf: Uint8Array, at: number): number {
+  const value = readU32(buf, at) * 0x100000000 + readU32(buf, at + 4);
+  assert(value <= Number.MAX_SAFE_INTEGER, "a u64 field must fit a safe whole number");
+  return value;
+}
+
+/** Writes a whole number of 0 … 2^53−1 and returns the offset behind it. */
+export function writeU64(buf: Buffer, at: number, value: number): number {
+  assert(Number.isSafeInteger(value) && value >= 0, "a u64 field must be a safe whole number");
+  writeU32(buf, at, Math.floor(value / 0x100000000));
+  return writeU32(buf, at + 4, value >>> 0);
 }
 
 /** Orders two byte ranges: negative, 0 or positive as a comes before, is, or comes after b. */

@@ -31,10 +31,12 @@ export function varintSize(value: number): number {
 export function writeVarint(buf: Uint8Array, at: number, value: number): number {
   let rest = value;
   let next = at;
-  while (rest >= 0x80) {
+  // Shifts are faster than divisions, but work on 32 bits only.
+  while (rest > 0x7fffffff) {
     buf[next++] = (rest % 0x80) | 0x80;
     rest = Math.floor(rest / 0x80);
   }
+  for (; rest >= 0x80; rest >>>= 7) buf[next++] = (rest & 0x7f) | 0x80;
   buf[next++] = rest;
   return next;
 }

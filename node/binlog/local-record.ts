@@ -4,17 +4,9 @@
  * Refuses nothing: what is read here has passed its CRC, and its size is checked by the reader.
  */
 
+import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from "../base/bytes.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
-import {
-  ENTRY_HEADER_BYTES,
-  EntryHeader,
-  KIND_RAFT_STATE,
-  readHeader,
-  readU64,
-  viewOf,
-  writeHeader,
-  writeU64,
-} from "./entry.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeader, viewOf, writeHeader } from "./entry.ts";
 
 export const FIRST_LOCAL_KIND = 0x80;
 export const KIND_CHECKPOINT = 0x81;
@@ -56,58 +48,54 @@ export interface SlotPositionRecord {
 
 export function encodeRaftState(state: RaftState): Buffer {
   const body = Buffer.alloc(ENTRY_HEADER_BYTES + 8);
-  const view = viewOf(body);
   const header = new EntryHeader();
   header.kind = KIND_RAFT_STATE;
   header.table = state.table;
   header.slot = state.slot;
   header.term = state.term;
   header.index = state.commit;
-  writeHeader(view, 0, header);
-  writeU64(view, ENTRY_HEADER_BYTES, state.vote);
+  writeHeader(viewOf(body), 0, header);
+  writeU64(body, ENTRY_HEADER_BYTES, state.vote);
   return body;
 }
 
 export function decodeRaftState(body: Buffer): RaftState {
-  const view = viewOf(body);
   const header = new EntryHeader();
-  readHeader(view, 0, header);
+  readHeader(viewOf(body), 0, header);
   return {
     table: header.table as TableId,
     slot: header.slot,
     term: header.term,
-    vote: readU64(view, ENTRY_HEADER_BYTES),
+    vote: readU64(body, ENTRY_HEADER_BYTES),
     commit: header.index,
   };
 }
 
 export function encodeCheckpoint(states: readonly RaftState[]): Buffer {
   const body = Buffer.alloc(CHECKPOINT_HEADER_BYTES + CHECKPOINT_SLOT_BYTES * states.length);
-  const view = viewOf(body);
   body[0] = KIND_CHECKPOINT;
-  view.setUint32(4, states.length);
+  writeU32(body, 4, states.length);
   let at = CHECKPOINT_HEADER_BYTES;
   for (const state of states) {
-    view.setUint32(at, state.table);
-    view.setUint16(at + 4, state.slot);
-    writeU64(view, at + 8, state.term);
-    writeU64(view, at + 16, state.vote);
-    writeU64(view, at + 24, state.commit);
+    writeU32(body, at, state.table);
+    writeU16(body, at + 4, state.slot);
+    writeU64(body, at + 8, state.term);
+    writeU64(body, at + 16, state.vote);
+    writeU64(body, at + 24, state.commit);
     at += CHECKPOINT_SLOT_BYTES;
   }
   return body;
 }
 
 export function decodeCheckpoint(body: Buffer): readonly RaftState[] {
-  const view = viewOf(body);
-  return Array.from({ length: view.getUint32(4) }, (_, i) => {
+  return Array.from({ length: readU32(body, 4) }, (_, i) => {
     const at = CHECKPOINT_HEADER_BYTES + CHECKPOINT_SLOT_BYTES * i;
     return {
-      table: view.getUint32(at) as TableId,
-      slot: view.getUint16(at + 4),
-      term: readU64(view, at + 8),
-      vote: readU64(view, at + 16),
-      commit: readU64(view, at + 24),
+      table: readU32(body, at) as TableId,
+      slot: readU16(body, at + 4),
+      term: readU64(body, at + 8),
+      vote: readU64(body, at + 16),
+      commit: readU64(body, at + 24),
     };
   });
 }
@@ -115,48 +103,45 @@ export function decodeCheckpoint(body: Buffer): readonly RaftState[] {
 /** @param seal that of the segment that the record is written to. */
 export function encodeDurable(place: LogPlace, seal: number): Buffer {
   const body = Buffer.alloc(DURABLE_BODY_BYTES);
-  const view = viewOf(body);
   body[0] = KIND_DURABLE;
-  view.setUint32(4, seal);
-  writeU64(view, 8, place.segment);
-  writeU64(view, 16, place.offset);
+  writeU32(body, 4, seal);
+  writeU64(body, 8, place.segment);
+  writeU64(body, 16, place.offset);
   return body;
 }
 
 export function decodeDurable(body: Buffer): LogPlace {
-  const view = viewOf(body);
-  return { segment: readU64(view, 8), offset: readU64(view, 16) };
+  // Recovery also tries bytes of a value that look like such a record, so a huge number must not fail an assertion.
+  return { segment: Number(body.readBigUInt64BE(8)), offset: Number(body.readBigUInt64BE(16)) };
 }
 
 /** The seal of a durable record. */
 export function sealOf(body: Buffer): number {
-  return viewOf(body).getUint32(4);
+  return readU32(body, 4);
 }
 
 export function encodePosition(position: SlotPositionRecord): Buffer {
   const body = Buffer.alloc(POSITION_BODY_BYTES);
-  const view = viewOf(body);
   body[0] = KIND_POSITION;
-  view.setUint16(2, position.slot);
-  view.setUint32(4, position.table);
-  writeU64(view, 8, position.replica);
-  writeU64(view, 16, position.term);
-  writeU64(view, 24, position.index);
-  view.setUint32(32, position.crc);
-  view.setUint32(36, position.replacedCrc ?? 0);
+  writeU16(body, 2, position.slot);
+  writeU32(body, 4, position.table);
+  writeU64(body, 8, position.replica);
+  writeU64(body, 16, position.term);
+  writeU64(body, 24, position.index);
+  writeU32(body, 32, position.crc);
+  writeU32(body, 36, position.replacedCrc ?? 0);
   return body;
 }
 
 export function decodePosition(body: Buffer): SlotPositionRecord {
-  const view = viewOf(body);
   return {
-    slot: view.getUint16(2),
-    table: view.getUint32(4) as TableId,
-    replica: readU64(view, 8) as ReplicaId,
-    term: readU64(view, 16),
-    index: readU64(view, 24),
-    crc: view.getUint32(32),
-    replacedCrc: view.getUint32(36),
+    slot: readU16(body, 2),
+    table: readU32(body, 4) as TableId,
+    replica: readU64(body, 8) as ReplicaId,
+    term: readU64(body, 16),
+    index: readU64(body, 24),
+    crc: readU32(body, 32),
+    replacedCrc: readU32(body, 36),
   };
 }
 

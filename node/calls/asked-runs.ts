@@ -6,10 +6,10 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
-import { protocolError } from "../wire/byte-reader.ts";
-import { ByteWriter } from "../wire/byte-writer.ts";
 import { type ForwardRunReply, MAX_RUN_COMMANDS, writeRunCommand } from "../wire/forward-run.ts";
+import { protocolError } from "../wire/protocol-error.ts";
 import type { ForwardedOne } from "./forwarding.ts";
 
 /** A longer command goes alone: its bytes are not worth another copy, nor others the wait for it. */

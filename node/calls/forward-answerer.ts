@@ -9,12 +9,12 @@
 
 import { tableId } from "../meta/ids.ts";
 import type { PeerLink, PeerLinkEvents } from "../peers/peer-link.ts";
-import { protocolError } from "../wire/byte-reader.ts";
 import type { Forward } from "../wire/forward.ts";
 import type { ForwardReply } from "../wire/forward-reply.ts";
 import type { ForwardRun } from "../wire/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
 import type { Empty } from "../wire/message-codec.ts";
+import { protocolError } from "../wire/protocol-error.ts";
 import type { Unwatch, Watch } from "../wire/watch.ts";
 import type {
   ForwardedRun,

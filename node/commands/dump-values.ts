@@ -4,8 +4,9 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import type { ByteWriter } from "../base/byte-writer.ts";
 import type { Collection } from "../datatypes/collection.ts";
-import type { DumpReader, DumpWriter } from "../datatypes/dump-format.ts";
+import type { DumpReader } from "../datatypes/dump-format.ts";
 import { Hash } from "../datatypes/hash.ts";
 import { List } from "../datatypes/list.ts";
 import { LiveRecord } from "../datatypes/record.ts";
@@ -19,7 +20,7 @@ import type { Transaction } from "../engine/transaction.ts";
 /** One type's part in DUMP and RESTORE. */
 interface ValueDump {
   /** Writes the live value of the command's key. */
-  dump(tx: Transaction, argv: Argv, writer: DumpWriter): void;
+  dump(tx: Transaction, argv: Argv, writer: ByteWriter): void;
   /** Whether the rest of the payload is a value of this type. */
   isValid(reader: DumpReader): boolean;
   /** Makes the checked value the command's key's, in place of what it held. One named twice: the last counts. */
@@ -40,7 +41,7 @@ const scoreBytes = Buffer.alloc(SCORE_BYTES);
 const stringDump: ValueDump = {
   dump(tx, argv, writer) {
     record.findArgument(tx, argv, KEY_INDEX);
-    visitString(tx, { record, start: 0, end: stringSize(record) }, (buf, start, end) => writer.bytes(buf, start, end));
+    visitString(tx, { record, start: 0, end: stringSize(record) }, (buf, start, end) => writer.raw(buf, start, end));
   },
   isValid: () => true,
   restore(tx, argv, { reader, expireAtMs }) {
@@ -56,7 +57,7 @@ interface ElementDump<C extends Collection> {
   readonly collection: C;
   /** Stands on each element in turn and calls `visit`. */
   readonly walk: (collection: C, visit: () => void) => void;
-  readonly write: (collection: C, writer: DumpWriter) => void;
+  readonly write: (collection: C, writer: ByteWriter) => void;
   /** Goes over one element; false where it is none. */
   readonly skip: (reader: DumpReader) => boolean;
   readonly add: (collection: C, reader: DumpReader) => void;
@@ -72,7 +73,7 @@ function makeCollectionDump<C extends Collection>(elements: ElementDump<C>): Val
   return {
     dump(tx, argv, writer) {
       collection.open(tx, argv, KEY_INDEX);
-      writer.count(collection.count());
+      writer.varint(collection.count());
       elements.walk(collection, () => elements.write(collection, writer));
     },
     isValid(reader) {
@@ -98,7 +99,7 @@ const listDump = makeCollectionDump<List>({
       return true;
     });
   },
-  write: ({ element }, writer) => writer.sized(element.buf, element.start, element.end),
+  write: ({ element }, writer) => writer.bytes(element.buf, element.start, element.end),
   skip: (reader) => reader.takeSized(),
   add(list, reader) {
     reader.takeSized();
@@ -110,8 +111,8 @@ const hashDump = makeCollectionDump<Hash>({
   collection: new Hash(),
   walk: walkSeekable,
   write({ element, value }, writer) {
-    writer.sized(element.buf, element.start, element.end);
-    writer.sized(value.buf, value.start, value.end);
+    writer.bytes(element.buf, element.start, element.end);
+    writer.bytes(value.buf, value.start, value.end);
   },
   skip: (reader) => reader.takeSized() && reader.takeSized(),
   add(hash, reader) {
@@ -125,7 +126,7 @@ const hashDump = makeCollectionDump<Hash>({
 const setDump = makeCollectionDump<RedisSet>({
   collection: new RedisSet(),
   walk: walkSeekable,
-  write: ({ element }, writer) => writer.sized(element.buf, element.start, element.end),
+  write: ({ element }, writer) => writer.bytes(element.buf, element.start, element.end),
   skip: (reader) => reader.takeSized(),
   add(set, reader) {
     reader.takeSized();
@@ -138,8 +139,8 @@ const zsetDump = makeCollectionDump<Zset>({
   walk: walkSeekable,
   write(zset, writer) {
     writeScore(scoreBytes, 0, zset.score);
-    writer.bytes(scoreBytes, 0, SCORE_BYTES);
-    writer.sized(zset.element.buf, zset.element.start, zset.element.end);
+    writer.raw(scoreBytes, 0, SCORE_BYTES);
+    writer.bytes(zset.element.buf, zset.element.start, zset.element.end);
   },
   skip: (reader) =>
     reader.take(SCORE_BYTES) && !Number.isNaN(readScore(reader.buf, reader.start)) && reader.takeSized(),

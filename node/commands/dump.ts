@@ -2,7 +2,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
-import { DumpReader, DumpWriter } from "../datatypes/dump-format.ts";
+import { DumpReader, encodeDump } from "../datatypes/dump-format.ts";
 import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../datatypes/expiry.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
@@ -24,9 +24,8 @@ function executeDump({ argv, reply, tx }: DataContext): void {
     reply.nil();
     return;
   }
-  const writer = new DumpWriter(record.type);
-  present(valueDumpOf(record.type), "a way to dump a stored type").dump(tx, argv, writer);
-  reply.bulk(writer.finish());
+  const value = present(valueDumpOf(record.type), "a way to dump a stored type");
+  reply.bulk(encodeDump(record.type, (writer) => value.dump(tx, argv, writer)));
 }
 
 interface RestoreOptions {

@@ -8,59 +8,23 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
 import { crc32 } from "../base/crc32.ts";
-import { varintSize, writeVarint } from "../base/varint.ts";
 
 const VERSION = 1;
 const FOOTER_BYTES = 6;
-const INITIAL_BYTES = 256;
+const INITIAL_BYTES = 1024;
 /** A varint of a length or count takes at most this many bytes: 2^35 is beyond any payload. */
 const MAX_VARINT_BYTES = 5;
 
-/** Writes a payload piece by piece. */
-export class DumpWriter {
-  #buf: Buffer = Buffer.allocUnsafe(INITIAL_BYTES);
-  #length = 1;
-
-  /** @param type of the value, as in a record. */
-  constructor(type: number) {
-    this.#buf[0] = type;
-  }
-
-  /** A number of elements. */
-  count(value: number): void {
-    this.#reserve(varintSize(value));
-    this.#length = writeVarint(this.#buf, this.#length, value);
-  }
-
-  /** Bytes as they are. */
-  bytes(buf: Buffer, start: number, end: number): void {
-    this.#reserve(end - start);
-    this.#length += buf.copy(this.#buf, this.#length, start, end);
-  }
-
-  /** A length, and as many bytes. */
-  sized(buf: Buffer, start: number, end: number): void {
-    this.count(end - start);
-    this.bytes(buf, start, end);
-  }
-
-  /** The whole payload, with its version and checksum. */
-  finish(): Buffer {
-    this.#reserve(FOOTER_BYTES);
-    const buf = this.#buf;
-    const crcAt = buf.writeUInt16BE(VERSION, this.#length);
-    const end = buf.writeUInt32BE(crc32(buf, 0, crcAt), crcAt);
-    return buf.subarray(0, end);
-  }
-
-  #reserve(sizeBytes: number): void {
-    const needed = this.#length + sizeBytes;
-    if (needed <= this.#buf.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.#buf.length));
-    this.#buf.copy(grown, 0, 0, this.#length);
-    this.#buf = grown;
-  }
+/** The payload of the value that `write` writes. @param type of the value, as in a record. */
+export function encodeDump(type: number, write: (writer: ByteWriter) => void): Buffer {
+  const writer = new ByteWriter(Buffer.allocUnsafe(INITIAL_BYTES));
+  writer.u8(type);
+  write(writer);
+  writer.u16(VERSION);
+  writer.u32(crc32(writer.buf, 0, writer.length));
+  return writer.written();
 }
 
 /**

@@ -11,8 +11,8 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { readU64, writeU64 } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
-import { readU64, writeU64 } from "../base/u64.ts";
 import type { DirtyList } from "./dirty-list.ts";
 import { DirtyTracker } from "./dirty-tracker.ts";
 import { chunkBytesFor, type EngineOptions } from "./engine-options.ts";

@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readU32, readU64, writeU32, writeU64 } from "../base/u64.ts";
+import { readU32, readU64, writeU32, writeU64 } from "../base/bytes.ts";
 import type { StoreRange } from "./store.ts";
 import type { PageNumber, TreeId } from "./transaction.ts";
 

@@ -13,6 +13,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
+import { ByteReader } from "../base/byte-reader.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
 
 export interface LevelTable {
@@ -109,50 +110,37 @@ function* readRecords(log: Buffer): Generator<Buffer> {
 }
 
 function applyEdit(edit: Buffer, sizes: Map<number, number>): void {
-  let at = 0;
-  const number = () => {
-    let value = 0;
-    for (let scale = 1; ; scale *= 128) {
-      const byte = edit[at++];
-      if (byte === undefined) throw new RangeError("the edit ends within a number");
-      value += (byte & 127) * scale;
-      if (byte < 128) return value;
-    }
-  };
-  const skipText = () => {
-    const length = number();
-    at += length;
-  };
-  while (at < edit.length) {
-    const tag = number();
+  const input = new ByteReader((problem) => new RangeError(`the manifest has ${problem}`), edit);
+  while (input.remaining > 0) {
+    const tag = input.varint();
     switch (tag) {
       case COMPARATOR:
-        skipText();
+        input.bytes();
         break;
       case LOG_NUMBER:
       case NEXT_FILE:
       case LAST_SEQUENCE:
       case PREVIOUS_LOG:
-        number();
+        input.varint();
         break;
       case COMPACT_POINTER:
-        number();
-        skipText();
+        input.varint();
+        input.bytes();
         break;
       case REMOVED:
-        number();
-        sizes.delete(number());
+        input.varint();
+        sizes.delete(input.varint());
         break;
       case ADDED: {
-        number();
-        const table = number();
-        sizes.set(table, number());
-        skipText();
-        skipText();
+        input.varint();
+        const table = input.varint();
+        sizes.set(table, input.varint());
+        input.bytes();
+        input.bytes();
         break;
       }
       default:
-        throw new RangeError(`the manifest has an unknown field ${tag}`);
+        throw input.fault(`an unknown field ${tag}`);
     }
   }
 }

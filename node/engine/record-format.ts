@@ -8,7 +8,7 @@
  * All functions take the value where it lies, `buf` from `start`, and allocate nothing.
  */
 
-import { readU64, writeU64 } from "../base/u64.ts";
+import { readU64, writeU64 } from "../base/bytes.ts";
 
 export const RECORD_STRING = 1;
 export const RECORD_LIST = 2;

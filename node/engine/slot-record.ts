@@ -11,8 +11,8 @@
  * Refuses a version or a length that it does not know.
  */
 
+import { readU32, readU64, writeU32, writeU64 } from "../base/bytes.ts";
 import { OperatingError } from "../base/errors.ts";
-import { readU32, readU64, writeU32, writeU64 } from "../base/u64.ts";
 
 const SLOT_RECORD_BYTES = 80;
 const VERSION = 1;

@@ -11,6 +11,8 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { ByteReader } from "../base/byte-reader.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
 import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { type NodeId, type ReplicaId, replicaId } from "./ids.ts";
@@ -35,21 +37,24 @@ export function encodeAssignment(slots: readonly SlotAssignment[]): Buffer {
   writer.u8(0);
   writer.varint(slots.length);
   writer.varint(nodeIndex.size);
-  for (const node of nodeIndex.keys()) writer.bytes(Buffer.from(node, "hex"));
+  for (const node of nodeIndex.keys()) writer.id128(node);
   let previousId = 0;
   for (const slot of slots) {
     assert(slot.replicas.length <= MAX_REPLICAS, "a slot has at most 15 replicas");
     assert(slot.leader >= -1 && slot.leader < slot.replicas.length, "a slot's leader is one of its replicas");
+    assert(Number.isSafeInteger(slot.term) && slot.term >= 0, "a term is a safe integer from 0");
     writer.u8(((slot.leader + 1) << 4) | slot.replicas.length);
     writer.varint(slot.term);
     for (const replica of slot.replicas) {
       writer.varint(nodeIndex.get(replica.node) ?? 0);
       const difference = replica.id - previousId;
+      assert(Number.isSafeInteger(2 * difference), "the zigzag of two ids' difference is a safe integer");
       writer.varint(difference >= 0 ? 2 * difference : -2 * difference - 1);
       previousId = replica.id;
     }
   }
-  return writer.finish();
+  writer.u32(crc32(writer.buf, 0, writer.length));
+  return writer.written();
 }
 
 /**
@@ -57,13 +62,12 @@ export function encodeAssignment(slots: readonly SlotAssignment[]): Buffer {
  * @throws OperatingError `BadAssignment` that names `where` (the key or path it comes from), the offset and the fault.
  */
 export function decodeAssignment(value: Buffer, where: string): readonly SlotAssignment[] {
-  const reader = new ByteReader(value, where);
-  reader.checkEnvelope();
+  const reader = openValue(value, where);
   const slotCount = reader.varint();
   if (!isSlotCount(slotCount)) throw reader.fault(`${slotCount} slots are not a power of two up to 16384`);
   const nodeCount = reader.varint();
   const nodes: NodeId[] = [];
-  for (let i = 0; i < nodeCount; i++) nodes.push(reader.nodeId());
+  for (let i = 0; i < nodeCount; i++) nodes.push(reader.id128() as NodeId);
   const slots: SlotAssignment[] = [];
   let previousId = 0;
   for (let slot = 0; slot < slotCount; slot++) {
@@ -84,108 +88,22 @@ export function decodeAssignment(value: Buffer, where: string): readonly SlotAss
     }
     slots.push({ term, leader, replicas });
   }
-  reader.checkEnd();
+  reader.finish();
   return slots;
 }
 
-class ByteWriter {
-  #buffer: Buffer;
-  #size = 0;
-
-  constructor(capacityBytes: number) {
-    this.#buffer = Buffer.allocUnsafe(capacityBytes);
-  }
-
-  u8(value: number): void {
-    this.#reserve(1);
-    this.#buffer[this.#size++] = value;
-  }
-
-  varint(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, "a varint is a safe integer from 0");
-    this.#reserve(8);
-    let rest = value;
-    while (rest >= 128) {
-      this.#buffer[this.#size++] = (rest % 128) | 128;
-      rest = Math.floor(rest / 128);
-    }
-    this.#buffer[this.#size++] = rest;
-  }
-
-  bytes(bytes: Buffer): void {
-    this.#reserve(bytes.length);
-    this.#size += bytes.copy(this.#buffer, this.#size);
-  }
-
-  /** Adds the checksum and gives the value. */
-  finish(): Buffer {
-    this.#reserve(4);
-    this.#buffer.writeUInt32BE(crc32(this.#buffer, 0, this.#size), this.#size);
-    return this.#buffer.subarray(0, this.#size + 4);
-  }
-
-  #reserve(sizeBytes: number): void {
-    if (this.#size + sizeBytes <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafe(2 * (this.#size + sizeBytes));
-    this.#buffer.copy(grown, 0, 0, this.#size);
-    this.#buffer = grown;
-  }
-}
-
-class ByteReader {
-  readonly #buffer: Buffer;
-  readonly #where: string;
-  #at = 0;
-  #end = 0;
-
-  constructor(buffer: Buffer, where: string) {
-    this.#buffer = buffer;
-    this.#where = where;
-  }
-
-  /** Version, flags and checksum. */
-  checkEnvelope(): void {
-    const size = this.#buffer.length;
-    if (size < 8) throw this.fault(`${size} bytes are too few`);
-    const version = this.#buffer[0];
-    if (version !== VERSION) throw this.fault(`version ${version} is not known, this program knows ${VERSION}`);
-    this.#end = size - 4;
-    if (crc32(this.#buffer, 0, this.#end) !== this.#buffer.readUInt32BE(this.#end)) throw this.fault("wrong checksum");
-    if (this.#buffer[1] !== 0) throw this.fault(`flags ${this.#buffer[1]} are not known`);
-    this.#at = 2;
-  }
-
-  u8(): number {
-    if (this.#at >= this.#end) throw this.fault("ends too early");
-    return this.#buffer[this.#at++] as number;
-  }
-
-  varint(): number {
-    let value = 0;
-    for (let scale = 1; scale <= 2 ** 49; scale *= 128) {
-      const byte = this.u8();
-      value += (byte & 127) * scale;
-      if (byte < 128) {
-        if (!Number.isSafeInteger(value)) break;
-        return value;
-      }
-    }
-    throw this.fault("a number is too large");
-  }
-
-  nodeId(): NodeId {
-    if (this.#at + NODE_ID_BYTES > this.#end) throw this.fault("ends too early");
-    this.#at += NODE_ID_BYTES;
-    return this.#buffer.toString("hex", this.#at - NODE_ID_BYTES, this.#at) as NodeId;
-  }
-
-  checkEnd(): void {
-    if (this.#at !== this.#end) throw this.fault(`${this.#end - this.#at} bytes too many`);
-  }
-
-  fault(problem: string): OperatingError {
-    return new OperatingError("BadAssignment", `${this.#where}: assignment value, offset ${this.#at}: ${problem}`, {
-      data: { where: this.#where, offset: this.#at },
+/** Checks version, checksum and flags, and returns a reader of what lies between them. */
+function openValue(value: Buffer, where: string): ByteReader {
+  const fault = (problem: string): OperatingError =>
+    new OperatingError("BadAssignment", `${where}: assignment value, offset ${reader.at}: ${problem}`, {
+      data: { where, offset: reader.at },
     });
-  }
+  const reader = new ByteReader(fault);
+  const crcAt = value.length - 4;
+  if (value.length < 8) throw fault(`${value.length} bytes are too few`);
+  if (value[0] !== VERSION) throw fault(`version ${value[0]} is not known, this program knows ${VERSION}`);
+  if (crc32(value, 0, crcAt) !== value.readUInt32BE(crcAt)) throw fault("wrong checksum");
+  if (value[1] !== 0) throw fault(`flags ${value[1]} are not known`);
+  reader.reset(value, 2, crcAt);
+  return reader;
 }

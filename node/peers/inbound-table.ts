@@ -3,11 +3,12 @@
  * The record of handlers is keyed by the protocol's table, so a message without one does not compile.
  */
 
+import { ByteReader } from "../base/byte-reader.ts";
 import { OperatingError } from "../base/errors.ts";
-import { ByteReader, protocolError } from "../wire/byte-reader.ts";
 import type { FrameReader } from "../wire/frame.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
 import { type HandlersOf, type LinkRole, MESSAGES, type MessageName } from "../wire/messages.ts";
+import { protocolError } from "../wire/protocol-error.ts";
 
 interface Entry<Source> {
   readonly codec: MessageCodec<unknown>;
@@ -17,7 +18,7 @@ interface Entry<Source> {
 export class InboundTable<Source> {
   readonly #sender: LinkRole;
   readonly #entries: (Entry<Source> | undefined)[] = new Array(256).fill(undefined);
-  readonly #input = new ByteReader();
+  readonly #input = new ByteReader(protocolError);
 
   /** @param sender the side whose messages these handlers take. */
   constructor(sender: "dialer", handlers: HandlersOf<"dialer", Source>);

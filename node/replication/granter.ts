@@ -10,8 +10,8 @@
 
 import type { Clock } from "../base/clock.ts";
 import { type NodeId, tableId } from "../meta/ids.ts";
-import { protocolError } from "../wire/byte-reader.ts";
 import type { GrantedSlot, GrantSet, Heartbeat, RefusedGrant } from "../wire/heartbeat.ts";
+import { protocolError } from "../wire/protocol-error.ts";
 import { type Channel, slotKey } from "./channel.ts";
 import type { ReplicaFinder } from "./shown-replicas.ts";
 

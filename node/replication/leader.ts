@@ -19,7 +19,7 @@ import type {
   LogPosition,
   SyncRefusalCode,
 } from "../wire/binlog-sync.ts";
-import { protocolError } from "../wire/byte-reader.ts";
+import { protocolError } from "../wire/protocol-error.ts";
 import type { SnapshotAbort, SnapshotAck } from "../wire/snapshot.ts";
 import { type Channel, slotKey } from "./channel.ts";
 import { type FollowerMode, FollowerTrack, progressOf } from "./core/follower-track.ts";

@@ -11,9 +11,9 @@
 import { createHash } from "node:crypto";
 import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
+import { writeU64 } from "../base/bytes.ts";
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
-import { writeU64 } from "../base/u64.ts";
 import type { Command, DataCommand } from "../commands/command.ts";
 import type { Engine } from "../engine/engine.ts";
 import {

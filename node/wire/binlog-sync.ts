@@ -6,9 +6,10 @@
  * `00 00 00 00 00 00 00 04  00 00 00 00 00 00 00 0c  01  02 ab cd`.
  */
 
-import { type ByteReader, protocolError } from "./byte-reader.ts";
-import type { ByteWriter } from "./byte-writer.ts";
+import type { ByteReader } from "../base/byte-reader.ts";
+import type { ByteWriter } from "../base/byte-writer.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 /** A place in a slot's log: an entry and its CRC. All 0 before the first entry. */
 export interface LogPosition {

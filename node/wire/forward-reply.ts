@@ -6,8 +6,8 @@
  */
 
 import { unreachable } from "../base/assert.ts";
-import { protocolError } from "./byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 const REPLY = 0;
 const REFUSED = 1;

@@ -9,9 +9,10 @@
  */
 
 import { Argv } from "../base/argv.ts";
-import { type ByteReader, protocolError } from "./byte-reader.ts";
-import type { ByteWriter } from "./byte-writer.ts";
+import type { ByteReader } from "../base/byte-reader.ts";
+import type { ByteWriter } from "../base/byte-writer.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 const FLAG_RESP3 = 1;
 /** Most commands of a run. */

@@ -7,9 +7,9 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
 import { crc32 } from "../base/crc32.ts";
-import { protocolError } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
+import { protocolError } from "./protocol-error.ts";
 
 export const FRAME_HEADER_BYTES = 16;
 /** The longest payload of one frame: what an urgent message may have to wait for. */

@@ -5,8 +5,8 @@
  * Example: Refused, badProof, "no" = `06 02 6e 6f`.
  */
 
-import { protocolError } from "./byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 export const HANDSHAKE_MAGIC = 0x504b504c;
 export const NONCE_BYTES = 32;

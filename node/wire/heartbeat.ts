@@ -6,8 +6,8 @@
  * `00 00 00 05  00 00 00 00 00 00 00 09  00 00 03 e8  00 00 00 02`.
  */
 
-import { protocolError } from "./byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 export interface Heartbeat {
   readonly sequence: number;

@@ -7,9 +7,10 @@
  * `01  00 00 00 01  00 03  01  00 00 00 00 00 00 00 04` and 20 bytes 00.
  */
 
+import type { ByteReader } from "../base/byte-reader.ts";
 import { type LogPosition, readPosition, writePosition } from "./binlog-sync.ts";
-import { type ByteReader, protocolError } from "./byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 /** A slot that the asker means to lead. */
 export interface AskedSlot {

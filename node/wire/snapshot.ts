@@ -6,8 +6,8 @@
  */
 
 import { type LogPosition, readPosition, writePosition } from "./binlog-sync.ts";
-import { protocolError } from "./byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 const CAUSES = { logGone: 1, diverged: 2, emptyFollower: 3 } as const;
 

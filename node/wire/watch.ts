@@ -4,8 +4,8 @@
  * Example: watch `k` in slot 3 of table 1 = `00 00 00 01  00 03  01  01 6b`; made as 7 = `01 00 00 00 07`.
  */
 
-import { protocolError } from "./byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { protocolError } from "./protocol-error.ts";
 
 export interface Watch {
   readonly table: number;

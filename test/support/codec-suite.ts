@@ -5,10 +5,11 @@
 
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { ByteReader } from "../../node/base/byte-reader.ts";
+import { ByteWriter } from "../../node/base/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { ByteReader } from "../../node/wire/byte-reader.ts";
-import { ByteWriter } from "../../node/wire/byte-writer.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
+import { protocolError } from "../../node/wire/protocol-error.ts";
 
 export interface CodecCase<T> {
   readonly name: string;
@@ -26,7 +27,7 @@ export function encodeMessage<T>(codec: MessageCodec<T>, message: T): Buffer {
 }
 
 function decodeMessage<T>(codec: MessageCodec<T>, payload: Buffer): T {
-  const input = new ByteReader();
+  const input = new ByteReader(protocolError);
   input.reset(payload, 0, payload.length);
   const message = codec.read(input);
   input.finish();

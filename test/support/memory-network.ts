@@ -3,13 +3,14 @@
  * real codecs. A broken link loses what is on its way and is told to both sides as closed.
  */
 
+import { ByteReader } from "../../node/base/byte-reader.ts";
+import { ByteWriter } from "../../node/base/byte-writer.ts";
 import type { Prng } from "../../node/base/prng.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { Channel } from "../../node/replication/channel.ts";
-import { ByteReader } from "../../node/wire/byte-reader.ts";
-import { ByteWriter } from "../../node/wire/byte-writer.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
 import { MESSAGES, type MessageName, type MessageOf } from "../../node/wire/messages.ts";
+import { protocolError } from "../../node/wire/protocol-error.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
 
 type Handlers = Readonly<Record<string, (channel: Channel, id: number, message: never) => void>>;
@@ -111,7 +112,7 @@ export class MemoryLink {
     this.#clock.after(from.lastArrivalMs - now, () => {
       from.queuedCount--;
       if (!this.isOpen) return;
-      const input = new ByteReader();
+      const input = new ByteReader(protocolError);
       input.reset(payload, 0, payload.length);
       const received = codec.read(input);
       input.finish();

@@ -10,13 +10,14 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { ByteReader } from "../../base/byte-reader.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type ClusterId, type NodeId, parseNodeId } from "../../meta/ids.ts";
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
 import { HANDSHAKE_MAGIC, type HandshakeRefusalCode, type Hello, PROOF_BYTES } from "../../wire/handshake-messages.ts";
 import type { MessageCodec } from "../../wire/message-codec.ts";
 import { HANDSHAKE_MESSAGES, type LinkRole } from "../../wire/messages.ts";
+import { protocolError } from "../../wire/protocol-error.ts";
 import { chooseVersion, NEWEST_PROTOCOL_VERSION, OLDEST_PROTOCOL_VERSION } from "../../wire/protocol-version.ts";
 
 /** Why a link was closed before it was open: what the acceptor refused, or what this side found. */
@@ -236,7 +237,7 @@ function encode<T>(codec: MessageCodec<T>, message: T): Buffer {
 }
 
 function decode<T>(codec: MessageCodec<T>, payload: Buffer): T {
-  const input = new ByteReader();
+  const input = new ByteReader(protocolError);
   input.reset(payload, 0, payload.length);
   const message = codec.read(input);
   input.finish();

@@ -5,7 +5,7 @@ import { listCommands } from "../../../node/commands/lists.ts";
 import { setCommands } from "../../../node/commands/sets.ts";
 import { sortedSetCommands } from "../../../node/commands/sorted-sets.ts";
 import { stringCommands } from "../../../node/commands/strings.ts";
-import { DumpWriter } from "../../../node/datatypes/dump-format.ts";
+import { encodeDump } from "../../../node/datatypes/dump-format.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
 let run: CommandRunner;
@@ -23,9 +23,7 @@ beforeEach(() => {
 
 /** A payload with a right checksum, whatever the value. */
 function pack(type: number, ...value: number[]): string {
-  const writer = new DumpWriter(type);
-  writer.bytes(Buffer.from(value), 0, value.length);
-  return writer.finish().toString("latin1");
+  return encodeDump(type, (writer) => writer.raw(Buffer.from(value), 0, value.length)).toString("latin1");
 }
 
 function dump(key: string): string {

@@ -1,17 +1,16 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { DumpReader, DumpWriter } from "../../../node/datatypes/dump-format.ts";
+import { DumpReader, encodeDump } from "../../../node/datatypes/dump-format.ts";
 
 function pack(type: number, ...parts: readonly Uint8Array[]): Buffer {
-  const writer = new DumpWriter(type);
-  for (const part of parts) writer.sized(Buffer.from(part), 0, part.length);
-  return writer.finish();
+  return encodeDump(type, (writer) => {
+    for (const part of parts) writer.bytes(Buffer.from(part), 0, part.length);
+  });
 }
 
 test("the example of the format", () => {
-  const writer = new DumpWriter(1);
-  writer.bytes(Buffer.from("#hi#"), 1, 3);
-  expect(writer.finish().toString("hex")).toBe("016869000135d1c178");
+  const dump = encodeDump(1, (writer) => writer.raw(Buffer.from("#hi#"), 1, 3));
+  expect(dump.toString("hex")).toBe("016869000135d1c178");
 });
 
 test("a payload is read as it was written, wherever it lies", () => {
@@ -31,13 +30,9 @@ test("a payload is read as it was written, wherever it lies", () => {
 });
 
 test("lengths that go beyond the payload are refused", () => {
-  const writer = new DumpWriter(3);
-  writer.bytes(Buffer.from([5, 1, 2, 3]), 0, 4);
-  const dump = writer.finish();
+  const dump = encodeDump(3, (writer) => writer.raw(Buffer.from([5, 1, 2, 3]), 0, 4));
   expect(DumpReader.open(dump, 0, dump.length)?.takeSized()).toBe(false);
-  const endless = new DumpWriter(3);
-  endless.bytes(Buffer.alloc(20, 0xff), 0, 20);
-  const other = endless.finish();
+  const other = encodeDump(3, (writer) => writer.raw(Buffer.alloc(20, 0xff), 0, 20));
   expect(DumpReader.open(other, 0, other.length)?.takeCount()).toBe(-1);
 });
 

@@ -1,9 +1,10 @@
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { ByteReader } from "../../../node/wire/byte-reader.ts";
-import { ByteWriter } from "../../../node/wire/byte-writer.ts";
+import { ByteReader } from "../../../node/base/byte-reader.ts";
+import { ByteWriter } from "../../../node/base/byte-writer.ts";
 import { forwardRunCodec, forwardRunReplyCodec, writeRunCommand } from "../../../node/wire/forward-run.ts";
 import { FrameWriter } from "../../../node/wire/frame.ts";
+import { protocolError } from "../../../node/wire/protocol-error.ts";
 
 const hex = (text: string) => text.replaceAll(" ", "");
 
@@ -22,7 +23,7 @@ function runOf(...commands: readonly [slot: number, argv: Argv][]) {
 }
 
 function read<T>(codec: { read(input: ByteReader): T }, bytes: Buffer): T {
-  const input = new ByteReader();
+  const input = new ByteReader(protocolError);
   input.reset(bytes, 0, bytes.length);
   const message = codec.read(input);
   input.finish();

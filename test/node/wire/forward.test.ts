@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { ByteReader } from "../../../node/wire/byte-reader.ts";
+import { ByteReader } from "../../../node/base/byte-reader.ts";
 import { type Forward, forwardCodec, forwardSizeBytes } from "../../../node/wire/forward.ts";
+import { protocolError } from "../../../node/wire/protocol-error.ts";
 import { anyBytes, anyU32, anyU64, describeCodec, encodeMessage } from "../../support/codec-suite.ts";
 
 const anyCommand = fc.array(anyBytes, { minLength: 1, maxLength: 20 }).map((parts) => Argv.of(...parts));
@@ -54,7 +55,7 @@ it("is never larger than its bound says", () => {
 });
 
 it.each([0, 2])("refuses %i commands that are no EXEC", (count) => {
-  const input = new ByteReader();
+  const input = new ByteReader(protocolError);
   const commands = Array.from({ length: count }, () => Argv.of("PING"));
   const scope = { slot: 3 };
   const bytes = encodeMessage(forwardCodec, {

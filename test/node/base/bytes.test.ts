@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readU32, readU64, writeU32, writeU64 } from "../../../node/base/u64.ts";
+import { readU32, readU64, writeU32, writeU64 } from "../../../node/base/bytes.ts";
 
 test("writes what Buffer's own big-endian functions read", () => {
   fc.assert(

@@ -1,9 +1,12 @@
 /**
- * Writes the primitives of docs/formats/peer-wire.md into a buffer that grows. Big-endian.
+ * Writes fields one after the other into a buffer that grows: big-endian integers, varints, byte strings and ids
+ * (docs/formats/peer-wire.md defines them). Fields at known offsets are written with bytes.ts instead.
  * Numbers out of range are programmer's errors: they come from this node.
  */
 
-import { assert } from "../base/assert.ts";
+import { assert } from "./assert.ts";
+import { writeU32, writeU64 } from "./bytes.ts";
+import { writeVarint } from "./varint.ts";
 
 const HEX_128_DIGITS = 32;
 
@@ -12,8 +15,9 @@ export class ByteWriter {
   buf: Buffer;
   length = 0;
 
-  constructor(initialBytes = 1024) {
-    this.buf = Buffer.allocUnsafeSlow(initialBytes);
+  /** @param initial the size of the first buffer, or that buffer. */
+  constructor(initial: number | Buffer = 1024) {
+    this.buf = typeof initial === "number" ? Buffer.allocUnsafeSlow(initial) : initial;
   }
 
   u8(value: number): void {
@@ -29,30 +33,19 @@ export class ByteWriter {
 
   u32(value: number): void {
     this.reserve(4);
-    this.putU32At(this.length, value);
-    this.length += 4;
+    this.length = writeU32(this.buf, this.length, value);
   }
 
   /** A whole number of 0 … 2^53−1. */
   u64(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, "a u64 on the wire is a whole number below 2^53");
-    this.u32(Math.floor(value / 0x100000000));
-    this.u32(value >>> 0);
+    this.reserve(8);
+    this.length = writeU64(this.buf, this.length, value);
   }
 
   /** LEB128 of a whole number of 0 … 2^53−1. */
   varint(value: number): void {
     this.reserve(8);
-    let rest = value;
-    while (rest > 0x7fffffff) {
-      this.buf[this.length++] = (rest % 128) | 128;
-      rest = Math.floor(rest / 128);
-    }
-    while (rest > 127) {
-      this.buf[this.length++] = (rest & 127) | 128;
-      rest >>>= 7;
-    }
-    this.buf[this.length++] = rest;
+    this.length = writeVarint(this.buf, this.length, value);
   }
 
   /** `buf[start, end)` without a length. */
@@ -93,10 +86,7 @@ export class ByteWriter {
 
   /** Overwrites four bytes already written. */
   putU32At(offset: number, value: number): void {
-    this.buf[offset] = value >>> 24;
-    this.buf[offset + 1] = value >>> 16;
-    this.buf[offset + 2] = value >>> 8;
-    this.buf[offset + 3] = value;
+    writeU32(this.buf, offset, value);
   }
 
   /** What was written, as a view. */

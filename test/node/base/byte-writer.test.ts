@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { AssertionError } from "../../../node/base/assert.ts";
-import { ByteWriter } from "../../../node/wire/byte-writer.ts";
+import { ByteWriter } from "../../../node/base/byte-writer.ts";
 
 it("writes big-endian numbers, varints and fields, growing as it must", () => {
   const out = new ByteWriter(1);

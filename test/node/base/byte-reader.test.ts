@@ -1,11 +1,12 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { ByteReader } from "../../../node/wire/byte-reader.ts";
-import { ByteWriter } from "../../../node/wire/byte-writer.ts";
+import { ByteReader } from "../../../node/base/byte-reader.ts";
+import { ByteWriter } from "../../../node/base/byte-writer.ts";
+import { protocolError } from "../../../node/wire/protocol-error.ts";
 
 function readerOf(hex: string): ByteReader {
   const buf = Buffer.from(hex, "hex");
-  const input = new ByteReader();
+  const input = new ByteReader(protocolError);
   input.reset(buf, 0, buf.length);
   return input;
 }
@@ -24,7 +25,7 @@ it("reads each primitive back", () => {
         out.u16(word & 0xffff);
         out.u8(word & 0xff);
         out.text(text);
-        const input = new ByteReader();
+        const input = new ByteReader(protocolError);
         input.reset(out.buf, 0, out.length);
         expect([input.varint(), input.u64(), input.u32(), input.u16(), input.u8(), input.text()]).toEqual([
           big,

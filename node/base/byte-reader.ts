@@ -1,0 +1,112 @@
+/**
+ * Reads what ByteWriter writes, one field after the other, from a range of a buffer. The bytes are not trusted:
+ * what does not fit throws the error that the format chose, never an assertion, and nothing is read out of range.
+ */
+
+import { readU16, readU32 } from "./bytes.ts";
+
+const NO_BYTES = Buffer.alloc(0);
+
+export class ByteReader {
+  buf: Buffer;
+  at = 0;
+  end = 0;
+  /** Makes the format's error from what was found, such as "a payload that ends too early". */
+  readonly fault: (problem: string) => Error;
+
+  constructor(fault: (problem: string) => Error, buf: Buffer = NO_BYTES) {
+    this.fault = fault;
+    this.buf = buf;
+    this.end = buf.length;
+  }
+
+  /** Reads `buf[start, end)` from now on. */
+  reset(buf: Buffer, start: number, end: number): void {
+    this.buf = buf;
+    this.at = start;
+    this.end = end;
+  }
+
+  get remaining(): number {
+    return this.end - this.at;
+  }
+
+  u8(): number {
+    this.#want(1);
+    return this.buf[this.at++] as number;
+  }
+
+  u16(): number {
+    return readU16(this.buf, this.skip(2));
+  }
+
+  u32(): number {
+    return readU32(this.buf, this.skip(4));
+  }
+
+  u64(): number {
+    const high = this.u32();
+    const low = this.u32();
+    if (high >= 0x200000) throw this.fault("a number of 2^53 or more");
+    return high * 0x100000000 + low;
+  }
+
+  varint(): number {
+    let value = 0;
+    for (let scale = 1; ; scale *= 128) {
+      const byte = this.u8();
+      value += (byte & 127) * scale;
+      if (value > Number.MAX_SAFE_INTEGER) throw this.fault("a number of 2^53 or more");
+      if (byte < 128) return value;
+      if (scale > 2 ** 49) throw this.fault("a number of too many bytes");
+    }
+  }
+
+  /** A count of items of which each takes at least `minBytes`: no more than can still follow. */
+  count(minBytes: number): number {
+    const count = this.varint();
+    if (count * minBytes > this.remaining) throw this.fault("a count of more than its payload holds");
+    return count;
+  }
+
+  /** The length of a `bytes` field whose bytes are all there; they start at `at` and the caller moves on. */
+  byteLength(): number {
+    const size = this.varint();
+    this.#want(size);
+    return size;
+  }
+
+  /** A `bytes` field as a view. */
+  bytes(): Buffer {
+    return this.raw(this.byteLength());
+  }
+
+  /** The next `size` bytes as a view. */
+  raw(size: number): Buffer {
+    return this.buf.subarray(this.skip(size), this.at);
+  }
+
+  text(): string {
+    return this.bytes().toString("utf8");
+  }
+
+  id128(): string {
+    return this.buf.toString("hex", this.skip(16), this.at);
+  }
+
+  /** Goes past `size` bytes and returns the offset of the first. */
+  skip(size: number): number {
+    this.#want(size);
+    this.at += size;
+    return this.at - size;
+  }
+
+  /** Every payload is read to its end. */
+  finish(): void {
+    if (this.at !== this.end) throw this.fault(`${this.remaining} bytes too many`);
+  }
+
+  #want(size: number): void {
+    if (size > this.end - this.at) throw this.fault("a payload that ends too early");
+  }
+}
