@@ -5,11 +5,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { z } from "zod";
 import { SystemClock } from "../node/base/clock.ts";
+import { decodeJson } from "../node/base/decode.ts";
 import { OperatingError } from "../node/base/errors.ts";
 import { createLogger } from "../node/base/log.ts";
 import { randomHex } from "../node/base/mac.ts";
 import { flagName, type OptionValues } from "../node/base/options.ts";
-import { decodeJson } from "../node/meta/decode.ts";
 import { connectManagers } from "./connect-managers.ts";
 import { type EnvironmentSettings, readEnvironment } from "./etcd-member-environment.ts";
 import type { etcdMemberOptions } from "./etcd-member-options.ts";

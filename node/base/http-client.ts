@@ -17,7 +17,7 @@ export interface HttpRequest {
   /** `http://host:port/path?query`, or https. */
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
+  readonly body?: string | undefined;
   /** For the whole exchange. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;

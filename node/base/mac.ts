@@ -1,5 +1,5 @@
 /**
- * Keyed hashes, hashes and random ids, as Node's crypto gives them. Pure parts take these functions as arguments.
+ * Keyed hashes, hashes and random ids, as Node's crypto gives them.
  */
 
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";

@@ -7,6 +7,7 @@
  * Refuses: a manager that does not prove the secret, a topology of another cluster, one that does not decode.
  */
 
+import type { ZodType } from "zod";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, delay } from "../base/clock.ts";
 import { type SecretSource, secretIdOf, secretsOf } from "../base/cluster-secret.ts";
@@ -14,8 +15,8 @@ import { codeOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { randomHex } from "../base/mac.ts";
+import { readRefusal, readReply } from "../base/proven-caller.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
-import { decodeJson } from "../meta/decode.ts";
 import { forgetUnheld, keepDisplaced, listDisplaced } from "../meta/displaced-tables.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../meta/ids.ts";
 import {
@@ -423,28 +424,25 @@ export class ManagerAgent implements Service, TopologySource {
     method: string,
     path: string,
     call: {
-      readonly schema: Parameters<typeof decodeJson<T>>[0];
+      readonly schema: ZodType<T>;
       readonly body?: object;
       readonly timeoutMs?: number;
       readonly signal?: AbortSignal;
     },
   ): Promise<T> {
-    const answer = await this.#link.call({
+    const reply = await this.#link.call({
       method,
       path,
-      ...(call.body === undefined ? {} : { body: call.body }),
+      body: call.body,
       cluster: this.#clusterId,
       timeoutMs: call.timeoutMs ?? CALL_TIMEOUT_MS,
       signal: call.signal ?? this.#stopping.signal,
     });
-    if (answer.status === 200) {
-      const decoded = decodeJson(call.schema, answer.text);
-      if (decoded.ok) return decoded.value;
-      throw new OperatingError("BadReply", `a manager's reply is not understood, ${decoded.path}: ${decoded.message}`);
-    }
-    const text = `a manager refuses ${method} ${path}: ${answer.code} ${answer.message}`;
-    if (FATAL_CODES.includes(answer.code)) this.#fail(answer.code, text);
-    throw new OperatingError(answer.code || "BadReply", text);
+    const refusal = readRefusal(reply);
+    if (refusal === undefined) return readReply(reply, call.schema);
+    const text = `a manager refuses ${method} ${path}: ${refusal.code} ${refusal.message}`;
+    if (FATAL_CODES.includes(refusal.code)) this.#fail(refusal.code, text);
+    throw new OperatingError(refusal.code, text);
   }
 
   #retiredText(): string {

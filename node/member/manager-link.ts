@@ -5,14 +5,10 @@
  */
 
 import type { Clock } from "../base/clock.ts";
-import { type SecretSource, secretsOf } from "../base/cluster-secret.ts";
-import { OperatingError } from "../base/errors.ts";
-import { HttpClient } from "../base/http-client.ts";
-import { hmacSha256, isSameSecret, randomHex, sha256 } from "../base/mac.ts";
+import type { SecretSource } from "../base/cluster-secret.ts";
+import type { HttpReply } from "../base/http-client.ts";
+import { ProvenCaller } from "../base/proven-caller.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
-import { decodeJson } from "../meta/decode.ts";
-import { errorReplySchema } from "../meta/manager-api.ts";
-import { CallerProof } from "../meta/request-proof.ts";
 
 export interface ManagerLinkOptions {
   /** Base URLs of the managers that are known at the start. */
@@ -22,29 +18,18 @@ export interface ManagerLinkOptions {
   readonly tls?: TlsSource | undefined;
 }
 
-/** What a manager answered to a proven call: status, body as text, and code and message of an error. */
-export interface ManagerAnswer {
-  readonly status: number;
-  readonly text: string;
-  readonly code: string;
-  readonly message: string;
-}
-
 export interface ManagerCall {
   readonly method: string;
   readonly path: string;
-  readonly body?: object;
+  readonly body?: object | undefined;
   /** The cluster that the node belongs to; undefined before it joined one. */
   readonly cluster: string | undefined;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-type Verdict = ReturnType<CallerProof["check"]>;
-
 export class ManagerLink {
-  readonly #http: HttpClient;
-  readonly #proof: CallerProof;
+  readonly #caller: ProvenCaller;
   readonly #configured: readonly string[];
   #managers: readonly string[];
   #next = 0;
@@ -52,10 +37,7 @@ export class ManagerLink {
 
   /** @param caller the node's id. */
   constructor(options: ManagerLinkOptions, caller: string, clock: Clock) {
-    this.#http = new HttpClient(clock, options.tls);
-    const functions = { mac: hmacSha256, isSame: isSameSecret };
-    const secret = () => secretsOf(options.secret)[0] ?? "";
-    this.#proof = new CallerProof({ secret, caller }, { functions, makeNonce: () => randomHex(16) });
+    this.#caller = new ProvenCaller({ secret: options.secret, caller }, clock, options.tls);
     this.#configured = options.managers.map((url) => url.replace(/\/+$/, ""));
     this.#managers = this.#configured;
   }
@@ -75,18 +57,12 @@ export class ManagerLink {
    * Calls one manager.
    * @throws OperatingError `HttpFailed` without an answer, `ManagerUnproven` where it does not prove the secret.
    */
-  async call(call: ManagerCall): Promise<ManagerAnswer> {
+  async call(call: ManagerCall): Promise<HttpReply> {
     const baseUrl = this.#leaderUrl ?? this.#managers[this.#next % this.#managers.length] ?? "";
     try {
-      let answer = await this.#once(baseUrl, call);
-      if (answer.verdict === "stale") answer = await this.#once(baseUrl, call);
-      if (answer.verdict === "unproven") {
-        const said = answer.code === "" ? "" : `, ${answer.code}: ${answer.message}`;
-        const text = `${baseUrl} did not prove the cluster's secret (HTTP ${answer.status}${said})`;
-        throw new OperatingError("ManagerUnproven", text, { data: { url: baseUrl, status: answer.status } });
-      }
-      if (answer.status === 503) this.#moveOn();
-      return answer;
+      const reply = await this.#caller.call({ ...call, baseUrl, body: call.body && JSON.stringify(call.body) });
+      if (reply.status === 503) this.#moveOn();
+      return reply;
     } catch (error) {
       if (!call.signal.aborted) this.#moveOn();
       throw error;
@@ -94,31 +70,11 @@ export class ManagerLink {
   }
 
   close(): void {
-    this.#http.close();
+    this.#caller.close();
   }
 
   #moveOn(): void {
     this.#leaderUrl = undefined;
     this.#next++;
-  }
-
-  async #once(baseUrl: string, call: ManagerCall): Promise<ManagerAnswer & { readonly verdict: Verdict }> {
-    const body = call.body === undefined ? "" : JSON.stringify(call.body);
-    const content = { method: call.method, path: call.path, bodyHash: sha256(body) };
-    const asked = this.#proof.prove(baseUrl, call.cluster, content);
-    const reply = await this.#http.send({
-      method: call.method,
-      url: baseUrl + call.path,
-      headers: { ...asked.headers, "content-type": "application/json" },
-      ...(body === "" ? {} : { body }),
-      timeoutMs: call.timeoutMs,
-      signal: call.signal,
-    });
-    const received = { asked, status: reply.status, headers: reply.headers, bodyHash: sha256(reply.body) };
-    const verdict = this.#proof.check(baseUrl, received);
-    const text = reply.body.toString("utf8");
-    const said = reply.status === 200 ? undefined : decodeJson(errorReplySchema, text);
-    const { code, message } = said?.ok ? said.value.error : { code: "", message: "" };
-    return { status: reply.status, text, code, message, verdict };
   }
 }

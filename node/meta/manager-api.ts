@@ -363,8 +363,3 @@ export const replaceMemberReplySchema = z.object({
   members: z.array(z.object({ name: z.string(), peerUrls: z.array(z.string()) })),
 });
 export type ReplaceMemberReply = z.infer<typeof replaceMemberReplySchema>;
-
-export const errorReplySchema = z.object({
-  error: z.object({ code: z.string(), message: z.string(), path: z.string().optional() }),
-});
-export type ErrorReply = z.infer<typeof errorReplySchema>;

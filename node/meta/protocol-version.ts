@@ -1,11 +1,4 @@
-/**
- * Versions of the protocol between nodes, managers and administration. A caller and a manager of different versions
- * do not talk: the difference is an error at the first call, never a guess.
- * History: 1 the first.
- */
-
-/** What this program speaks. */
-export const MANAGER_PROTOCOL_VERSION = 1;
+/** The feature level: what all processes of a cluster must know before any of them uses it. */
 
 /**
  * The highest feature level that this program knows: forms of log entries, metadata and messages. The one place that says it.

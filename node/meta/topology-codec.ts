@@ -5,9 +5,9 @@
  */
 
 import { z } from "zod";
+import { type Decoded, decodeWith } from "../base/decode.ts";
 import { OperatingError } from "../base/errors.ts";
 import { decodeAssignment, encodeAssignment } from "./assignment-codec.ts";
-import { type Decoded, decodeWith } from "./decode.ts";
 import { type NodeId, type TableId, tableId } from "./ids.ts";
 import {
   clientRoutingSchema,

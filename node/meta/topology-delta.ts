@@ -6,8 +6,8 @@
  */
 
 import { z } from "zod";
+import { type Decoded, decodeWith } from "../base/decode.ts";
 import { encodeAssignment, MAX_REPLICAS } from "./assignment-codec.ts";
-import { type Decoded, decodeWith } from "./decode.ts";
 import type { NodeId, TableId } from "./ids.ts";
 import {
   clusterIdSchema,

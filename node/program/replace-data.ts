@@ -7,12 +7,12 @@
 
 import { type Clock, delay } from "../base/clock.ts";
 import { SecretFile } from "../base/cluster-secret.ts";
-import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import { codeOf, messageOf } from "../base/errors.ts";
 import { InnerTls } from "../base/inner-tls.ts";
 import type { Logger } from "../base/log.ts";
+import { readRefusal, readReply } from "../base/proven-caller.ts";
 import { identityOf } from "../engine/data-directory.ts";
 import { type ManagerCall, ManagerLink } from "../member/manager-link.ts";
-import { decodeJson } from "../meta/decode.ts";
 import { statusReplySchema } from "../meta/manager-api.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 
@@ -80,13 +80,9 @@ async function retireOnce(
   node: string,
   { damage, ...call }: Pick<ManagerCall, "cluster" | "timeoutMs" | "signal"> & { readonly damage: string },
 ): Promise<string | undefined> {
-  const status = await link.call({ ...call, method: "GET", path: "/v1/status" });
-  const decoded = decodeJson(statusReplySchema, status.text);
-  if (status.status !== 200 || !decoded.ok) {
-    throw new OperatingError("BadReply", `a manager does not tell its status: HTTP ${status.status} ${status.message}`);
-  }
-  link.learn(decoded.value.managers, decoded.value.leader.url);
-  const body = { expectedEpoch: decoded.value.epoch, isForced: true, damage };
-  const answer = await link.call({ ...call, method: "POST", path: `/v1/nodes/${node}/retire`, body });
-  return answer.status === 200 ? undefined : `${answer.code}: ${answer.message}`;
+  const status = readReply(await link.call({ ...call, method: "GET", path: "/v1/status" }), statusReplySchema);
+  link.learn(status.managers, status.leader.url);
+  const body = { expectedEpoch: status.epoch, isForced: true, damage };
+  const refusal = readRefusal(await link.call({ ...call, method: "POST", path: `/v1/nodes/${node}/retire`, body }));
+  return refusal && `${refusal.code}: ${refusal.message}`;
 }

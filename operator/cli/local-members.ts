@@ -6,7 +6,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { decodeJson } from "../../node/meta/decode.ts";
+import { decodeJson } from "../../node/base/decode.ts";
 
 const topologyFile = z.object({
   epoch: z.int(),

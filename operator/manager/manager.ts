@@ -13,11 +13,11 @@ import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
 import { randomHex } from "../../node/base/mac.ts";
 import type { Metrics } from "../../node/base/metrics.ts";
+import { ProvenCaller } from "../../node/base/proven-caller.ts";
 import type { TlsSource } from "../../node/base/tls-credentials.ts";
 import { type ClusterId, parseClusterId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { countAllNodes, countAllSlots } from "./api/answers.ts";
-import { ProvenCaller } from "./api/client.ts";
 import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
@@ -116,7 +116,7 @@ export class Manager implements Service {
         `announceUrl is ${announceUrl}; ${why} it must be ${scheme}://host:port`,
       );
     }
-    const caller = { secret: () => options.secrets[0] ?? "", caller: `manager-${this.#id}` };
+    const caller = { secret: options, caller: `manager-${this.#id}` };
     this.#caller = new ProvenCaller(caller, deps.clock, deps.tls);
     this.#server = new ApiServer(options, {
       clock: deps.clock,
@@ -309,14 +309,11 @@ export class Manager implements Service {
     const leader = this.#election?.leader;
     if (leader === undefined || leader.id === this.#id) return undefined;
     return await this.#caller.call({
+      ...call,
       baseUrl: leader.url,
-      method: call.method,
-      path: call.path,
       body: call.body === "" ? undefined : call.body,
-      cluster: call.cluster === "-" ? undefined : call.cluster,
       headers: { [PASSED_ON_HEADER]: "1" },
       timeoutMs: PASSED_CALL_TIMEOUT_MS,
-      signal: call.signal,
     });
   }
 

@@ -11,7 +11,7 @@ import { AdminHttp } from "../../node/base/admin-http.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { Metrics } from "../../node/base/metrics.ts";
-import { ProvenCaller } from "../../operator/manager/api/client.ts";
+import { ProvenCaller } from "../../node/base/proven-caller.ts";
 import { ROUTES } from "../../operator/manager/api/routes.ts";
 import type { Manager } from "../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../operator/manager/store/metadata-store.ts";

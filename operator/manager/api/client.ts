@@ -1,23 +1,20 @@
 /**
- * A proven call to one manager, and the typed client that the CLI and the operator use.
- * The call adds the proof, checks the reply's, and repeats once where only its challenge was old. The client tries the
- * managers in turn; a request that was sent and not answered is repeated only where the API makes that safe (all
- * calls of it are idempotent: desired state is put whole).
+ * The typed client of the managers' API that the CLI and the operator use. It tries the managers in turn. A request that
+ * was sent and not answered may go to the next one, because all calls are idempotent: desired state is put whole.
  */
 
 import { z } from "zod";
 import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { HttpClient, type HttpReply } from "../../../node/base/http-client.ts";
-import { hmacSha256, isSameSecret, randomHex, sha256 } from "../../../node/base/mac.ts";
-import { fixedTls, type TlsMaterial, type TlsSource } from "../../../node/base/tls-credentials.ts";
-import { decodeJson } from "../../../node/meta/decode.ts";
+import type { HttpReply } from "../../../node/base/http-client.ts";
+import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
+import type { CallerOptions } from "../../../node/base/request-proof.ts";
+import { fixedTls, type TlsMaterial } from "../../../node/base/tls-credentials.ts";
 import {
   type ClusterReply,
   clusterReplySchema,
   type DeleteTableRequest,
   type DrainRequest,
-  errorReplySchema,
   type NodeReply,
   type NodeStepReply,
   nodeReplySchema,
@@ -35,84 +32,10 @@ import {
   type TableReply,
   tableReplySchema,
 } from "../../../node/meta/manager-api.ts";
-import { CallerProof } from "../../../node/meta/request-proof.ts";
 
-export interface ProvenCall {
-  readonly baseUrl: string;
-  readonly method: string;
-  /** Path with query. */
-  readonly path: string;
-  readonly body?: string | undefined;
-  readonly cluster?: string | undefined;
-  readonly timeoutMs: number;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** Calls managers and proves it, to one manager at a time. */
-export class ProvenCaller {
-  readonly #http: HttpClient;
-  readonly #proof: CallerProof;
-
-  /** @param tls for https: only; absent: http: only. */
-  constructor(
-    options: { readonly secret: string | (() => string); readonly caller: string },
-    clock: Clock,
-    tls?: TlsSource,
-  ) {
-    this.#http = new HttpClient(clock, tls);
-    const functions = { mac: hmacSha256, isSame: isSameSecret };
-    this.#proof = new CallerProof(options, { functions, makeNonce: () => randomHex(16) });
-  }
-
-  /**
-   * The reply, of any status, from a manager that proved the secret.
-   * @throws OperatingError `HttpFailed` without a reply, `ManagerUnproven` when the reply's proof is not right.
-   */
-  async call(call: ProvenCall): Promise<HttpReply> {
-    const first = await this.#once(call);
-    if (first.verdict === "proven") return first.reply;
-    const second = first.verdict === "stale" ? await this.#once(call) : first;
-    if (second.verdict !== "unproven") return second.reply;
-    const said = decodeJson(errorReplySchema, second.reply.body.toString("utf8"));
-    const detail = said.ok ? `; it says ${said.value.error.code}: ${said.value.error.message}` : "";
-    throw new OperatingError(
-      "ManagerUnproven",
-      `${call.baseUrl} did not prove the cluster's secret (HTTP ${second.reply.status})${detail}`,
-      { data: { url: call.baseUrl, status: second.reply.status } },
-    );
-  }
-
-  close(): void {
-    this.#http.close();
-  }
-
-  async #once(call: ProvenCall): Promise<{ reply: HttpReply; verdict: "proven" | "stale" | "unproven" }> {
-    const content = { method: call.method, path: call.path, bodyHash: sha256(call.body ?? "") };
-    const asked = this.#proof.prove(call.baseUrl, call.cluster, content);
-    const reply = await this.#http.send({
-      method: call.method,
-      url: call.baseUrl + call.path,
-      headers: {
-        ...call.headers,
-        ...asked.headers,
-        ...(call.body === undefined ? {} : { "content-type": "application/json" }),
-      },
-      ...(call.body === undefined ? {} : { body: call.body }),
-      ...(call.signal === undefined ? {} : { signal: call.signal }),
-      timeoutMs: call.timeoutMs,
-    });
-    const received = { asked, status: reply.status, headers: reply.headers, bodyHash: sha256(reply.body) };
-    return { reply, verdict: this.#proof.check(call.baseUrl, received) };
-  }
-}
-
-export interface ManagerClientOptions {
+export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
   readonly managers: readonly string[];
-  readonly secret: string;
-  /** Who calls, for the manager's log: "cli", "operator". */
-  readonly caller: string;
   readonly timeoutMs?: number;
   /** PEM texts, for managers with TLS: their authority, and what they are shown. Absent: plain HTTP. */
   readonly tls?: TlsMaterial;
@@ -243,18 +166,4 @@ export class ManagerClient {
     const text = `no manager answered (${managers.join(", ")})${why}`;
     throw new OperatingError("ManagerUnavailable", text, { cause: failure });
   }
-}
-
-/** @throws OperatingError of the code that the manager answered, or `BadReply`. */
-function readReply<T>(reply: HttpReply, schema: z.ZodType<T>): T {
-  const text = reply.body.toString("utf8");
-  if (reply.status === 200) {
-    const decoded = decodeJson(schema, text);
-    if (decoded.ok) return decoded.value;
-    throw new OperatingError("BadReply", `the manager's reply is not understood, ${decoded.path}: ${decoded.message}`);
-  }
-  const said = decodeJson(errorReplySchema, text);
-  if (!said.ok) throw new OperatingError("BadReply", `the manager answered HTTP ${reply.status}`);
-  const { code, message, path } = said.value.error;
-  throw new OperatingError(code, message, { data: { path: path ?? null, status: reply.status } });
 }

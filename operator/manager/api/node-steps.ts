@@ -1,6 +1,7 @@
 /** The imperative steps of nodes, as calls of the API: the step, and the node as it is after it. */
 
-import type { DrainRequest, ErrorReply, NodeStepReply, RetireRequest } from "../../../node/meta/manager-api.ts";
+import type { ErrorReply } from "../../../node/base/error-reply.ts";
+import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/manager-api.ts";
 import { findNode } from "../core/cluster-state.ts";
 import { drainNode, retireNode } from "../core/node-steps.ts";
 import { describeOneNode, type Question } from "./answers.ts";

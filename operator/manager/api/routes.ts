@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { decodeWith } from "../../../node/meta/decode.ts";
+import { decodeWith } from "../../../node/base/decode.ts";
 import {
   clusterReplySchema,
   deleteTableRequestSchema,

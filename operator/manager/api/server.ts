@@ -12,10 +12,8 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Service } from "../../../node/base/lifecycle.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import { hmacSha256, isSameSecret, randomHex, sha256 } from "../../../node/base/mac.ts";
+import { sha256 } from "../../../node/base/mac.ts";
 import type { Metrics } from "../../../node/base/metrics.ts";
-import { listenerSettings, type TlsSource } from "../../../node/base/tls-credentials.ts";
-import { explainFailure, refusalOf } from "../../../node/base/tls-failures.ts";
 import {
   type CallIdentity,
   ChallengeBook,
@@ -24,7 +22,9 @@ import {
   proveReply,
   type RequestFault,
   UNKNOWN,
-} from "../../../node/meta/request-proof.ts";
+} from "../../../node/base/request-proof.ts";
+import { listenerSettings, type TlsSource } from "../../../node/base/tls-credentials.ts";
+import { explainFailure, refusalOf } from "../../../node/base/tls-failures.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { BodyReader, MAX_BODY_BYTES } from "./body-reader.ts";
@@ -72,7 +72,6 @@ export const PASSED_ON_HEADER = "pika-passed-on";
 const REQUEST_TIMEOUT_MS = 60_000;
 const MAX_CONNECTIONS = 2048;
 const NO_BODY: JsonBody = { ok: true, value: undefined };
-const PROOF_FUNCTIONS = { mac: hmacSha256, isSame: isSameSecret };
 
 const FAULT_TEXTS: Readonly<Record<RequestFault, string>> = {
   ProofMissing: "the request has no complete proof of the cluster's secret (headers pika-*)",
@@ -98,7 +97,7 @@ export class ApiServer implements Service {
   constructor(options: ApiServerOptions, deps: ApiServerDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#book = new ChallengeBook({ makeChallenge: () => randomHex(16), nowMs: () => deps.clock.monotonicMs() });
+    this.#book = new ChallengeBook(() => deps.clock.monotonicMs());
     this.#requests = deps.metrics.counter({
       name: "pika_manager_api_requests_total",
       help: "Calls of the manager's API.",
@@ -202,7 +201,7 @@ export class ApiServer implements Service {
     { path, body }: { readonly path: string; readonly body: Buffer },
   ): Promise<void> {
     const content = { method: incoming.method ?? "", path: incoming.url ?? "", bodyHash: sha256(body) };
-    const checked = checkRequest(this.#options.secrets, PROOF_FUNCTIONS, {
+    const checked = checkRequest(this.#options.secrets, {
       headers: incoming.headers,
       content,
       book: this.#book,
@@ -218,7 +217,7 @@ export class ApiServer implements Service {
     const proof =
       checked.secret === undefined
         ? {}
-        : proveReply(checked.secret, PROOF_FUNCTIONS, {
+        : proveReply(checked.secret, {
             nonce,
             status: reply.status,
             challenge: this.#book.current,

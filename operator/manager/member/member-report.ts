@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { decodeJson } from "../../../node/meta/decode.ts";
+import { decodeJson } from "../../../node/base/decode.ts";
 
 const memberReportSchema = z.object({
   /** `VolumeLost`: no manager could be asked. Else what the managers answered: `MemberPending`, `MemberRefused`, … */

@@ -9,9 +9,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFile
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { type Clock, delay } from "../../../node/base/clock.ts";
+import { decodeJson } from "../../../node/base/decode.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import { decodeJson } from "../../../node/meta/decode.ts";
 import type { ManagerClient } from "../api/client.ts";
 import { chooseStart, configFileOf, type EtcdFlags, joining, withEnvironment } from "../core/member-start.ts";
 import { encodeReport } from "./member-report.ts";

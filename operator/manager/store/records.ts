@@ -4,9 +4,9 @@
  */
 
 import { z } from "zod";
+import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { decodeAssignment } from "../../../node/meta/assignment-codec.ts";
-import { decodeJson } from "../../../node/meta/decode.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { ClusterId, NodeId, TableId } from "../../../node/meta/ids.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/manager-api.ts";

@@ -5,7 +5,8 @@
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { hmacSha256, isSameSecret, randomHex, sha256 } from "../../../node/base/mac.ts";
+import { randomHex, sha256 } from "../../../node/base/mac.ts";
+import { ChallengeBook, checkRequest, proveReply } from "../../../node/base/request-proof.ts";
 import type {
   ClusterReply,
   NodeReply,
@@ -14,11 +15,9 @@ import type {
   StatusReply,
   TableReply,
 } from "../../../node/meta/manager-api.ts";
-import { ChallengeBook, checkRequest, proveReply } from "../../../node/meta/request-proof.ts";
 
 /** Of all clusters: the bench gives it to the operator's clients in place of each cluster's own. */
 export const BENCH_SECRET = "bench-of-the-operator";
-const FUNCTIONS = { mac: hmacSha256, isSame: isSameSecret };
 
 interface Fake {
   readonly clusterId: string;
@@ -46,7 +45,7 @@ export class FakeManagers {
   readonly #options: FakeManagersOptions;
   readonly #servers: Server[] = [];
   readonly #fakes = new Map<number, Fake>();
-  readonly #book = new ChallengeBook({ makeChallenge: () => randomHex(16), nowMs: () => performance.now() });
+  readonly #book = new ChallengeBook(() => performance.now());
   callCount = 0;
 
   constructor(options: FakeManagersOptions) {
@@ -80,14 +79,14 @@ export class FakeManagers {
     for await (const part of request) parts.push(part as Buffer);
     const body = Buffer.concat(parts);
     const content = { method: request.method ?? "", path: request.url ?? "", bodyHash: sha256(body) };
-    const checked = checkRequest([BENCH_SECRET], FUNCTIONS, { headers: request.headers, content, book: this.#book });
+    const checked = checkRequest([BENCH_SECRET], { headers: request.headers, content, book: this.#book });
     const answer = checked.ok
       ? this.#answer(await this.#fakeOf(index), index, { ...content, body })
       : { status: 401, body: { error: { code: checked.fault, message: checked.fault } } };
     const text = JSON.stringify(answer.body);
     const nonce = checked.ok ? checked.identity.nonce : checked.nonce;
     const reply = { nonce, status: answer.status, challenge: this.#book.current, bodyHash: sha256(text) };
-    const proof = proveReply(BENCH_SECRET, FUNCTIONS, reply);
+    const proof = proveReply(BENCH_SECRET, reply);
     response.writeHead(answer.status, { "content-type": "application/json", ...proof });
     response.end(text);
   }

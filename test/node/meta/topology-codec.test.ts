@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { decodeJson } from "../../../node/meta/decode.ts";
+import { decodeJson } from "../../../node/base/decode.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import { decodeTopology, encodeTopology, topologyDocumentSchema } from "../../../node/meta/topology-codec.ts";

@@ -3,9 +3,9 @@ import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { HttpClient } from "../../../../node/base/http-client.ts";
-import { hmacSha256, isSameSecret, randomHex, sha256 } from "../../../../node/base/mac.ts";
-import { CallerProof } from "../../../../node/meta/request-proof.ts";
-import { ProvenCaller } from "../../../../operator/manager/api/client.ts";
+import { sha256 } from "../../../../node/base/mac.ts";
+import { ProvenCaller } from "../../../../node/base/proven-caller.ts";
+import { CallerProof } from "../../../../node/base/request-proof.ts";
 import { matchRoute, ROUTES } from "../../../../operator/manager/api/routes.ts";
 import type { Manager } from "../../../../operator/manager/manager.ts";
 import { registerRequest } from "../../../support/cluster-states.ts";
@@ -166,10 +166,7 @@ describe("the proof on the wire", () => {
   });
 
   test("a request that was seen on the wire cannot be played again, nor changed", async () => {
-    const proof = new CallerProof(
-      { secret: SECRET, caller: "x" },
-      { functions: { mac: hmacSha256, isSame: isSameSecret }, makeNonce: () => randomHex(16) },
-    );
+    const proof = new CallerProof({ secret: SECRET, caller: "x" });
     const body = JSON.stringify(putTableRequest());
     const content = { method: "PUT", path: "/v1/tables/replayed", bodyHash: sha256(body) };
     const first = proof.prove(manager.url, undefined, content);

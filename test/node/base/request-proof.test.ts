@@ -1,29 +1,26 @@
 import { describe, expect, test } from "vitest";
-import { hmacSha256, isSameSecret, sha256 } from "../../../node/base/mac.ts";
+import { sha256 } from "../../../node/base/mac.ts";
 import {
   CallerProof,
   ChallengeBook,
   checkRequest,
   type ProvenRequest,
   proveReply,
-} from "../../../node/meta/request-proof.ts";
+} from "../../../node/base/request-proof.ts";
 
-const functions = { mac: hmacSha256, isSame: isSameSecret };
 const content = { method: "GET", path: "/v1/status?x=1", bodyHash: sha256("") };
 const URL = "http://m:9230";
 
 function setUp(secrets: readonly string[] = ["s3cret"]) {
   let nowMs = 0;
-  let count = 0;
-  const fresh = () => (count++).toString(16).padStart(32, "0");
-  const book = new ChallengeBook({ makeChallenge: fresh, nowMs: () => nowMs });
-  const caller = (secret = "s3cret") => new CallerProof({ secret, caller: "cli" }, { functions, makeNonce: fresh });
+  const book = new ChallengeBook(() => nowMs);
+  const caller = (secret = "s3cret") => new CallerProof({ secret, caller: "cli" });
   const receive = (headers: Record<string, string>, over = {}) =>
-    checkRequest(secrets, functions, { headers, content: { ...content, ...over }, book });
+    checkRequest(secrets, { headers, content: { ...content, ...over }, book });
   const replyTo = (asked: ProvenRequest, checked: ReturnType<typeof receive>, status: number) => {
     const nonce = checked.ok ? checked.identity.nonce : checked.nonce;
     const reply = { nonce, status, challenge: book.current, bodyHash: sha256("body") };
-    const headers = checked.secret === undefined ? {} : proveReply(checked.secret, functions, reply);
+    const headers = checked.secret === undefined ? {} : proveReply(checked.secret, reply);
     return { asked, status, bodyHash: reply.bodyHash, headers };
   };
   /** A caller that has the current challenge. */
@@ -41,12 +38,10 @@ function setUp(secrets: readonly string[] = ["s3cret"]) {
 describe("the proof of the secret", () => {
   test("a secret that changes while a call is under way: its reply is of the one that it was made with", () => {
     const { receive, replyTo } = setUp(["old", "new"]);
-    let secret = "old";
-    let count = 0;
-    const makeNonce = () => (1000 + count++).toString(16).padStart(32, "0");
-    const proof = new CallerProof({ secret: () => secret, caller: "cli" }, { functions, makeNonce });
+    const secret = { secrets: ["old"] };
+    const proof = new CallerProof({ secret, caller: "cli" });
     const first = proof.prove(URL, undefined, content);
-    secret = "new";
+    secret.secrets = ["new"];
     expect(proof.check(URL, replyTo(first, receive(first.headers), 401))).toBe("stale");
     const second = proof.prove(URL, undefined, content);
     const checked = receive(second.headers);

@@ -1,12 +1,19 @@
 /**
  * The mutual proof of the cluster's secret on calls to the manager (docs/formats/metadata.md, "Proof of the secret").
- * Pure: the hash functions, the time and the randomness are arguments. A request is proven by headers over everything
- * that matters in it, a reply over the request's nonce, so neither can be forged, changed, or played again.
+ * A request is proven by headers over everything that matters in it, a reply over the request's nonce, so neither can
+ * be forged, changed, or played again.
  * Refuses: a missing or malformed header, a wrong proof, a challenge that is too old, a nonce used before.
  */
 
-import { assert } from "../base/assert.ts";
-import { MANAGER_PROTOCOL_VERSION } from "./protocol-version.ts";
+import { assert } from "./assert.ts";
+import { type SecretSource, secretsOf } from "./cluster-secret.ts";
+import { hmacSha256, isSameSecret, randomHex } from "./mac.ts";
+
+/**
+ * The version of the protocol between nodes, managers and administration. A caller and a manager of different versions
+ * do not talk: the difference is an error at the first call, never a guess. History: 1 the first.
+ */
+export const MANAGER_PROTOCOL_VERSION = 1;
 
 export const PROOF_HEADERS = {
   protocol: "pika-protocol",
@@ -19,12 +26,6 @@ export const PROOF_HEADERS = {
 
 /** Stands for a cluster id or a challenge that the caller does not know yet. */
 export const UNKNOWN = "-";
-
-/** Hex HMAC-SHA-256 of a text, and a comparison that does not tell where texts differ. */
-export interface ProofFunctions {
-  readonly mac: (secret: string, text: string) => string;
-  readonly isSame: (a: string, b: string) => boolean;
-}
 
 export interface CallIdentity {
   /** The cluster id, or UNKNOWN. */
@@ -66,18 +67,14 @@ function requestText(identity: CallIdentity, content: CallContent): string {
 }
 
 /** The headers of a proven request. */
-function proveRequest(
-  secret: string,
-  functions: ProofFunctions,
-  call: { readonly identity: CallIdentity; readonly content: CallContent },
-): Record<string, string> {
+function proveRequest(secret: string, identity: CallIdentity, content: CallContent): Record<string, string> {
   return {
     [PROOF_HEADERS.protocol]: String(MANAGER_PROTOCOL_VERSION),
-    [PROOF_HEADERS.cluster]: call.identity.cluster,
-    [PROOF_HEADERS.caller]: call.identity.caller,
-    [PROOF_HEADERS.nonce]: call.identity.nonce,
-    [PROOF_HEADERS.challenge]: call.identity.challenge,
-    [PROOF_HEADERS.proof]: functions.mac(secret, requestText(call.identity, call.content)),
+    [PROOF_HEADERS.cluster]: identity.cluster,
+    [PROOF_HEADERS.caller]: identity.caller,
+    [PROOF_HEADERS.nonce]: identity.nonce,
+    [PROOF_HEADERS.challenge]: identity.challenge,
+    [PROOF_HEADERS.proof]: hmacSha256(secret, requestText(identity, content)),
   };
 }
 
@@ -96,7 +93,6 @@ const CLUSTER = /^([0-9a-f]{32}|-)$/;
 /** Checks a request's headers against the secrets that are accepted, then its challenge and nonce. */
 export function checkRequest(
   secrets: readonly string[],
-  functions: ProofFunctions,
   request: { readonly headers: Headers; readonly content: CallContent; readonly book: ChallengeBook },
 ): CheckedRequest {
   const read = (name: string): string => {
@@ -122,7 +118,7 @@ export function checkRequest(
     return refuse("ProofMissing");
   }
   const text = requestText(identity, request.content);
-  const secret = secrets.find((candidate) => functions.isSame(functions.mac(candidate, text), proof));
+  const secret = secrets.find((candidate) => isSameSecret(hmacSha256(candidate, text), proof));
   if (secret === undefined) return refuse("ProofWrong");
   if (!request.book.use(identity.challenge, identity.nonce)) return refuse("ChallengeStale", secret);
   return { ok: true, identity, secret };
@@ -135,20 +131,11 @@ function replyText(reply: ReplyContent): string {
 }
 
 /** The headers of a proven reply. */
-export function proveReply(secret: string, functions: ProofFunctions, reply: ReplyContent): Record<string, string> {
+export function proveReply(secret: string, reply: ReplyContent): Record<string, string> {
   return {
     [PROOF_HEADERS.challenge]: reply.challenge,
-    [PROOF_HEADERS.proof]: functions.mac(secret, replyText(reply)),
+    [PROOF_HEADERS.proof]: hmacSha256(secret, replyText(reply)),
   };
-}
-
-/** Whether a reply's proof is of this secret and of the request with this nonce. */
-function isReplyProven(
-  secret: string,
-  functions: ProofFunctions,
-  reply: ReplyContent & { readonly proof: string },
-): boolean {
-  return functions.isSame(functions.mac(secret, replyText(reply)), reply.proof);
 }
 
 /** A challenge is replaced after so long … */
@@ -158,16 +145,14 @@ const CHALLENGE_NONCES = 50_000;
 
 /** The challenges of one manager process: the current one and the one before, each with the nonces used with it. */
 export class ChallengeBook {
-  readonly #makeChallenge: () => string;
   readonly #nowMs: () => number;
   #current: { text: string; madeMs: number; nonces: Set<string> };
   #previous: { text: string; nonces: Set<string> } | undefined;
 
-  /** @param sources a maker of fresh random texts, and a clock that never goes back, ms. */
-  constructor(sources: { readonly makeChallenge: () => string; readonly nowMs: () => number }) {
-    this.#makeChallenge = sources.makeChallenge;
-    this.#nowMs = sources.nowMs;
-    this.#current = { text: sources.makeChallenge(), madeMs: sources.nowMs(), nonces: new Set() };
+  /** @param nowMs a clock that never goes back. */
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+    this.#current = { text: randomHex(16), madeMs: nowMs(), nonces: new Set() };
   }
 
   /** The challenge to give to callers now. */
@@ -191,7 +176,7 @@ export class ChallengeBook {
     const age = this.#nowMs() - this.#current.madeMs;
     // A challenge that nobody asked to renew for two lifetimes is too old to be the previous one.
     this.#previous = age < 2 * CHALLENGE_LIFETIME_MS ? this.#current : undefined;
-    this.#current = { text: this.#makeChallenge(), madeMs: this.#nowMs(), nonces: new Set() };
+    this.#current = { text: randomHex(16), madeMs: this.#nowMs(), nonces: new Set() };
   }
 }
 
@@ -213,38 +198,35 @@ export interface ReceivedReply {
   readonly bodyHash: string;
 }
 
+export interface CallerOptions {
+  /** Of several secrets the first is used. */
+  readonly secret: string | SecretSource;
+  /** Who calls, for the manager's log: a node's id, "cli", "operator". */
+  readonly caller: string;
+}
+
 /**
  * The caller's side: proves requests, checks replies, and keeps the challenge of each manager.
  * A reply is `proven`, or `stale` (proven too: send the same request again, once), or `unproven` (drop it).
  */
 export class CallerProof {
-  readonly #secret: () => string;
-  readonly #caller: string;
-  readonly #functions: ProofFunctions;
-  readonly #makeNonce: () => string;
+  readonly #options: CallerOptions;
   readonly #challenges = new Map<string, string>();
 
-  constructor(
-    options: { readonly secret: string | (() => string); readonly caller: string },
-    sources: { readonly functions: ProofFunctions; readonly makeNonce: () => string },
-  ) {
-    const { secret } = options;
-    this.#secret = typeof secret === "string" ? () => secret : secret;
-    this.#caller = options.caller;
-    this.#functions = sources.functions;
-    this.#makeNonce = sources.makeNonce;
+  constructor(options: CallerOptions) {
+    this.#options = options;
   }
 
   /** Proves a request to the manager at `baseUrl`. */
   prove(baseUrl: string, cluster: string | undefined, content: CallContent): ProvenRequest {
     const identity: CallIdentity = {
       cluster: cluster ?? UNKNOWN,
-      caller: this.#caller,
+      caller: this.#options.caller,
       challenge: this.#challenges.get(baseUrl) ?? UNKNOWN,
-      nonce: this.#makeNonce(),
+      nonce: randomHex(16),
     };
-    const secret = this.#secret();
-    const headers = proveRequest(secret, this.#functions, { identity, content });
+    const [secret = ""] = secretsOf(this.#options.secret);
+    const headers = proveRequest(secret, identity, content);
     return { secret, headers, nonce: identity.nonce, challenge: identity.challenge };
   }
 
@@ -254,8 +236,8 @@ export class CallerProof {
     const challenge = reply.headers[PROOF_HEADERS.challenge];
     if (typeof proof !== "string" || typeof challenge !== "string") return "unproven";
     const { status, bodyHash, asked } = reply;
-    const content = { nonce: asked.nonce, status, challenge, bodyHash, proof };
-    if (!isReplyProven(asked.secret, this.#functions, content)) return "unproven";
+    const text = replyText({ nonce: asked.nonce, status, challenge, bodyHash });
+    if (!isSameSecret(hmacSha256(asked.secret, text), proof)) return "unproven";
     this.#challenges.set(baseUrl, challenge);
     // Compared with what this request used: of several at once all are told the new challenge.
     return status === 401 && asked.challenge !== challenge ? "stale" : "proven";
