@@ -142,3 +142,12 @@ export function isWord(argv: Argv, index: number, word: Uint8Array): boolean {
 export function isSameArgument(argv: Argv, one: number, other: number): boolean {
   return argv.buf.compare(argv.buf, argv.start(one), argv.end(one), argv.start(other), argv.end(other)) === 0;
 }
+
+/** The sum of two 64-bit integers; undefined where it overflows. */
+export function addIntegers(one: number | bigint, other: number | bigint): number | bigint | undefined {
+  if (typeof one === "number" && typeof other === "number") {
+    const sum = one + other;
+    if (Number.isSafeInteger(sum)) return sum;
+  }
+  return narrowInteger(BigInt(one) + BigInt(other));
+}

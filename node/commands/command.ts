@@ -1,6 +1,6 @@
 /**
  * What a command is: one declarative record that the dispatcher, the router, COMMAND and the generated
- * reference all read. A family's file exports a list of these; registry.ts joins the lists.
+ * reference all read. A family's file makes a list of these from rows (command-rows.ts); registry.ts joins the lists.
  * Syntax, options and error texts are those of Redis 7 (redis.io/docs/latest/commands).
  */
 
@@ -54,6 +54,9 @@ export interface DataContext {
 /** Returned by a blocking command that found nothing to serve: no reply was written, nothing was changed. */
 export const BLOCK: unique symbol = Symbol("block");
 
+/** Three columns: the version of Redis that introduced the command, its complexity here, and what it does. */
+export type CommandDocs = `${number}.${number}.${number} | ${string} | ${string}`;
+
 interface CommandBase {
   /** Lower case; a subcommand's is `container|sub`. */
   readonly name: string;
@@ -83,24 +86,24 @@ interface CommandBase {
  */
 export interface DataCommand extends CommandBase {
   readonly scope: "data";
-  readonly fanOut?: FanOut;
+  readonly fanOut?: FanOut | undefined;
   readonly execute: (context: DataContext) => typeof BLOCK | void;
   /** Of a blocking command: its timeout in ms (0 for ever), or the error to reply. */
-  readonly timeoutMs?: (argv: Argv) => number | string;
+  readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
   /**
    * Of a blocking command that waits for any of several keys: the same over the one that has something now. A command
    * without this waits for its first key.
    */
-  readonly overKey?: (argv: Argv, key: Buffer) => Argv;
+  readonly overKey?: ((argv: Argv, key: Buffer) => Argv) | undefined;
   /** Of a blocking command: writes the reply of a time-out (and of EXEC, where it may not wait). */
-  readonly replyTimeout?: (reply: ReplyWriter) => void;
+  readonly replyTimeout?: ((reply: ReplyWriter) => void) | undefined;
 }
 
 /** Writes a reply that could not be given at once. */
 export type LaterReply = (reply: ReplyWriter) => void;
 
 /**
- * A command of the connection or the node. `Session` is the port that server/ implements
+ * A command of the connection or the node. `Session` is the port that clients/ implements
  * (clients/commands/session.ts). It writes its reply, or gives a promise of what writes it: the connection waits for it,
  * and `reply` must then not be touched. The promise must not reject.
  */

@@ -8,7 +8,8 @@ import { LiveRecord } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { valueDumpOf } from "./dump-values.ts";
 
 const record = new LiveRecord();
@@ -95,29 +96,7 @@ function restore(tx: Transaction, argv: Argv, { ttl, isAbsolute }: RestoreTime):
   return undefined;
 }
 
-const COMMON = {
-  scope: "data",
-  keys: { kind: "range", first: 1, last: 1, step: 1 },
-  group: "generic",
-  since: "2.6.0",
-  complexity: "O(N) where N is the size of the value",
-} as const;
-
-export const dumpCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "dump",
-    arity: 2,
-    flags: ["readonly"],
-    summary: "Returns the value of a key as a payload for RESTORE; not in Redis's own format.",
-    execute: executeDump,
-  },
-  {
-    ...COMMON,
-    name: "restore",
-    arity: -4,
-    flags: ["write", "denyoom"],
-    summary: "Makes a key of a payload that DUMP gave.",
-    execute: executeRestore,
-  },
-];
+export const dumpCommands = defineCommands("generic", [
+  ["dump", 2, ["readonly"], ONE_KEY, executeDump],
+  ["restore", -4, ["write", "denyoom"], ONE_KEY, executeRestore],
+]);

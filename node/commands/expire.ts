@@ -17,7 +17,8 @@ import {
 import { LiveRecord } from "../datatypes/record.ts";
 import { ERRORS, invalidExpireText, unsupportedOptionText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 
 const record = new LiveRecord();
 const NX = optionWord("NX");
@@ -77,6 +78,10 @@ function makeQuery(describe: (expireAtMs: number, nowMs: number) => number): (co
   };
 }
 
+function remainingSeconds(expireAtMs: number, nowMs: number): number {
+  return toSeconds(remainingMs(expireAtMs, nowMs));
+}
+
 function executePersist({ argv, reply, tx }: DataContext): void {
   if (!record.findArgument(tx, argv, 1) || record.expireAtMs === 0) {
     reply.integer(0);
@@ -86,79 +91,14 @@ function executePersist({ argv, reply, tx }: DataContext): void {
   reply.integer(1);
 }
 
-const COMMON = {
-  scope: "data",
-  keys: { kind: "range", first: 1, last: 1, step: 1 },
-  group: "generic",
-  complexity: "O(1)",
-} as const;
-const SETTER = { ...COMMON, arity: -3, flags: ["write", "fast"] } as const;
-const QUERY = { ...COMMON, arity: 2, flags: ["readonly", "fast"] } as const;
-
-export const expireCommands: readonly DataCommand[] = [
-  {
-    ...SETTER,
-    name: "expire",
-    since: "1.0.0",
-    summary: "Sets the time to live of a key in seconds.",
-    execute: makeExpire("expire", SECONDS),
-  },
-  {
-    ...SETTER,
-    name: "pexpire",
-    since: "2.6.0",
-    summary: "Sets the time to live of a key in milliseconds.",
-    execute: makeExpire("pexpire", MILLISECONDS),
-  },
-  {
-    ...SETTER,
-    name: "expireat",
-    since: "1.2.0",
-    summary: "Sets the time at which a key expires, in seconds since 1970.",
-    execute: makeExpire("expireat", UNIX_SECONDS),
-  },
-  {
-    ...SETTER,
-    name: "pexpireat",
-    since: "2.6.0",
-    summary: "Sets the time at which a key expires, in milliseconds since 1970.",
-    execute: makeExpire("pexpireat", UNIX_MILLISECONDS),
-  },
-  {
-    ...QUERY,
-    name: "ttl",
-    since: "1.0.0",
-    summary: "Returns the time to live of a key in seconds.",
-    execute: makeQuery((expireAtMs, nowMs) => toSeconds(remainingMs(expireAtMs, nowMs))),
-  },
-  {
-    ...QUERY,
-    name: "pttl",
-    since: "2.6.0",
-    summary: "Returns the time to live of a key in milliseconds.",
-    execute: makeQuery(remainingMs),
-  },
-  {
-    ...QUERY,
-    name: "expiretime",
-    since: "7.0.0",
-    summary: "Returns the time at which a key expires, in seconds since 1970.",
-    execute: makeQuery(toSeconds),
-  },
-  {
-    ...QUERY,
-    name: "pexpiretime",
-    since: "7.0.0",
-    summary: "Returns the time at which a key expires, in milliseconds since 1970.",
-    execute: makeQuery((expireAtMs) => expireAtMs),
-  },
-  {
-    ...COMMON,
-    name: "persist",
-    arity: 2,
-    flags: ["write", "fast"],
-    since: "2.2.0",
-    summary: "Removes the expiry of a key.",
-    execute: executePersist,
-  },
-];
+export const expireCommands = defineCommands("generic", [
+  ["expire", -3, ["write", "fast"], ONE_KEY, makeExpire("expire", SECONDS)],
+  ["pexpire", -3, ["write", "fast"], ONE_KEY, makeExpire("pexpire", MILLISECONDS)],
+  ["expireat", -3, ["write", "fast"], ONE_KEY, makeExpire("expireat", UNIX_SECONDS)],
+  ["pexpireat", -3, ["write", "fast"], ONE_KEY, makeExpire("pexpireat", UNIX_MILLISECONDS)],
+  ["ttl", 2, ["readonly", "fast"], ONE_KEY, makeQuery(remainingSeconds)],
+  ["pttl", 2, ["readonly", "fast"], ONE_KEY, makeQuery(remainingMs)],
+  ["expiretime", 2, ["readonly", "fast"], ONE_KEY, makeQuery(toSeconds)],
+  ["pexpiretime", 2, ["readonly", "fast"], ONE_KEY, makeQuery((expireAtMs) => expireAtMs)],
+  ["persist", 2, ["write", "fast"], ONE_KEY, executePersist],
+]);

@@ -6,18 +6,13 @@
 import { Hash } from "../datatypes/hash.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../datatypes/long-double.ts";
 import { ERRORS, wrongArityText } from "../resp/error-texts.ts";
-import { narrowInteger, parseInteger, readInteger } from "./argument-reader.ts";
+import { addIntegers, parseInteger, readInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { hashReaderCommands } from "./hash-readers.ts";
+import { openCollection } from "./open-collection.ts";
 
 const hash = new Hash();
-
-/** Opens the hash of argument 1, or replies WRONGTYPE. */
-function isOpened({ argv, reply, tx }: DataContext): boolean {
-  if (hash.open(tx, argv, 1)) return true;
-  reply.error(ERRORS.wrongType);
-  return false;
-}
 
 function isFound({ argv }: DataContext, index: number): boolean {
   return hash.find(argv.buf, argv.start(index), argv.end(index));
@@ -35,7 +30,7 @@ function putPairs(context: DataContext, name: string): number {
     reply.error(wrongArityText(name));
     return -1;
   }
-  if (!isOpened(context)) return -1;
+  if (!openCollection(context, hash)) return -1;
   let added = 0;
   for (let i = 2; i < argv.count; i += 2) if (putPair(context, i)) added++;
   hash.close();
@@ -52,7 +47,7 @@ function executeHmset(context: DataContext): void {
 }
 
 function executeHsetnx(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, hash)) return;
   if (isFound(context, 2)) {
     context.reply.integer(0);
     return;
@@ -68,18 +63,18 @@ function replyField(context: DataContext, index: number): void {
 }
 
 function executeHget(context: DataContext): void {
-  if (isOpened(context)) replyField(context, 2);
+  if (openCollection(context, hash)) replyField(context, 2);
 }
 
 function executeHmget(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, hash)) return;
   const count = context.argv.count;
   context.reply.array(count - 2);
   for (let i = 2; i < count; i++) replyField(context, i);
 }
 
 function executeHdel(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, hash)) return;
   const { argv, reply } = context;
   let removed = 0;
   for (let i = 2; i < argv.count && hash.count() > 0; i++) {
@@ -90,15 +85,15 @@ function executeHdel(context: DataContext): void {
 }
 
 function executeHlen(context: DataContext): void {
-  if (isOpened(context)) context.reply.integer(hash.count());
+  if (openCollection(context, hash)) context.reply.integer(hash.count());
 }
 
 function executeHexists(context: DataContext): void {
-  if (isOpened(context)) context.reply.integer(isFound(context, 2) ? 1 : 0);
+  if (openCollection(context, hash)) context.reply.integer(isFound(context, 2) ? 1 : 0);
 }
 
 function executeHstrlen(context: DataContext): void {
-  if (isOpened(context)) context.reply.integer(isFound(context, 2) ? hash.value.end - hash.value.start : 0);
+  if (openCollection(context, hash)) context.reply.integer(isFound(context, 2) ? hash.value.end - hash.value.start : 0);
 }
 
 function executeHincrby(context: DataContext): void {
@@ -108,7 +103,7 @@ function executeHincrby(context: DataContext): void {
     reply.error(ERRORS.notInteger);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, hash)) return;
   const { value } = hash;
   const current = isFound(context, 2) ? parseInteger(value.buf, value.start, value.end) : 0;
   if (current === undefined) {
@@ -124,15 +119,6 @@ function executeHincrby(context: DataContext): void {
   reply.integer(sum);
 }
 
-/** The sum of two 64-bit integers; undefined where it overflows. */
-function addIntegers(one: number | bigint, other: number | bigint): number | bigint | undefined {
-  if (typeof one === "number" && typeof other === "number") {
-    const sum = one + other;
-    if (Number.isSafeInteger(sum)) return sum;
-  }
-  return narrowInteger(BigInt(one) + BigInt(other));
-}
-
 function executeHincrbyfloat(context: DataContext): void {
   const { argv, reply } = context;
   const amount = parseLongDouble(argv.text(3));
@@ -144,7 +130,7 @@ function executeHincrbyfloat(context: DataContext): void {
     reply.error(ERRORS.floatNotFinite);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, hash)) return;
   const { value } = hash;
   const current = isFound(context, 2) ? value.buf.toString("latin1", value.start, value.end) : "0";
   const parsed = parseLongDouble(current);
@@ -169,114 +155,19 @@ function putText({ argv }: DataContext, text: string): void {
   hash.close();
 }
 
-const COMMON = {
-  scope: "data",
-  keys: { kind: "range", first: 1, last: 1, step: 1 },
-  group: "hash",
-} as const;
-const WRITE = { ...COMMON, flags: ["write", "denyoom", "fast"] } as const;
-const READ = { ...COMMON, flags: ["readonly", "fast"] } as const;
-
 export const hashCommands: readonly DataCommand[] = [
-  {
-    ...WRITE,
-    name: "hset",
-    arity: -4,
-    since: "2.0.0",
-    summary: "Gives fields of a hash their values; answers how many are new.",
-    complexity: "O(N) where N is the number of pairs",
-    execute: executeHset,
-  },
-  {
-    ...WRITE,
-    name: "hmset",
-    arity: -4,
-    since: "2.0.0",
-    summary: "Gives fields of a hash their values.",
-    complexity: "O(N) where N is the number of pairs",
-    execute: executeHmset,
-  },
-  {
-    ...WRITE,
-    name: "hsetnx",
-    arity: 4,
-    since: "2.0.0",
-    summary: "Gives a field a value unless it has one.",
-    complexity: "O(1)",
-    execute: executeHsetnx,
-  },
-  {
-    ...READ,
-    name: "hget",
-    arity: 3,
-    since: "2.0.0",
-    summary: "Reads a field's value.",
-    complexity: "O(1)",
-    execute: executeHget,
-  },
-  {
-    ...READ,
-    name: "hmget",
-    arity: -3,
-    since: "2.0.0",
-    summary: "Reads the values of several fields.",
-    complexity: "O(N) where N is the number of fields",
-    execute: executeHmget,
-  },
-  {
-    ...COMMON,
-    flags: ["write", "fast"],
-    name: "hdel",
-    arity: -3,
-    since: "2.0.0",
-    summary: "Removes fields; answers how many there were.",
-    complexity: "O(N) where N is the number of fields",
-    execute: executeHdel,
-  },
-  {
-    ...READ,
-    name: "hlen",
-    arity: 2,
-    since: "2.0.0",
-    summary: "Counts the fields of a hash.",
-    complexity: "O(1)",
-    execute: executeHlen,
-  },
-  {
-    ...READ,
-    name: "hexists",
-    arity: 3,
-    since: "2.0.0",
-    summary: "Tells whether a field is there.",
-    complexity: "O(1)",
-    execute: executeHexists,
-  },
-  {
-    ...READ,
-    name: "hstrlen",
-    arity: 3,
-    since: "3.2.0",
-    summary: "The length of a field's value in bytes.",
-    complexity: "O(1)",
-    execute: executeHstrlen,
-  },
-  {
-    ...WRITE,
-    name: "hincrby",
-    arity: 4,
-    since: "2.0.0",
-    summary: "Adds to the integer in a field; 0 where it does not exist.",
-    complexity: "O(1)",
-    execute: executeHincrby,
-  },
-  {
-    ...WRITE,
-    name: "hincrbyfloat",
-    arity: 4,
-    since: "2.6.0",
-    summary: "Adds to the decimal number in a field; 0 where it does not exist.",
-    complexity: "O(1)",
-    execute: executeHincrbyfloat,
-  },
+  ...defineCommands("hash", [
+    ["hset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHset],
+    ["hmset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHmset],
+    ["hsetnx", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHsetnx],
+    ["hget", 3, ["readonly", "fast"], ONE_KEY, executeHget],
+    ["hmget", -3, ["readonly", "fast"], ONE_KEY, executeHmget],
+    ["hdel", -3, ["write", "fast"], ONE_KEY, executeHdel],
+    ["hlen", 2, ["readonly", "fast"], ONE_KEY, executeHlen],
+    ["hexists", 3, ["readonly", "fast"], ONE_KEY, executeHexists],
+    ["hstrlen", 3, ["readonly", "fast"], ONE_KEY, executeHstrlen],
+    ["hincrby", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHincrby],
+    ["hincrbyfloat", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHincrbyfloat],
+  ]),
   ...hashReaderCommands,
 ];

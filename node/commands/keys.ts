@@ -5,6 +5,7 @@ import type { View } from "../engine/transaction.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isWord, optionWord } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
+import { ALL_KEYS, type CommandExtras, defineCommands, NO_KEYS, ONE_KEY } from "./command-rows.ts";
 import { dumpCommands } from "./dump.ts";
 import { expireCommands } from "./expire.ts";
 import { objectCommands } from "./object.ts";
@@ -76,125 +77,26 @@ function executeFlush({ argv, reply, tx }: DataContext): void {
   reply.ok();
 }
 
-const KEYS = { kind: "range", first: 1, last: -1, step: 1 } as const;
-const NO_KEYS = { kind: "none" } as const;
-const BY_KEY = { over: "keys", join: "sum" } as const;
-const COMMON = { scope: "data", group: "generic" } as const;
-const PER_KEY = { ...COMMON, arity: -2, keys: KEYS, fanOut: BY_KEY, complexity: "O(N) for N keys" } as const;
+const SUM_OF_KEYS: CommandExtras = { fanOut: { over: "keys", join: "sum" } };
+const SUM_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "sum" } };
+const ANY_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "anyValue" } };
+const OK_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "ok" } };
 
-const wholeKeyCommands: readonly DataCommand[] = [
-  {
-    ...PER_KEY,
-    name: "del",
-    flags: ["write"],
-    since: "1.0.0",
-    summary: "Deletes keys; what a large value took is given back in the background.",
-    execute: executeDelete,
-  },
-  {
-    ...PER_KEY,
-    name: "unlink",
-    flags: ["write", "fast"],
-    since: "4.0.0",
-    summary: "Deletes keys; the same as DEL, which never waits for the space either.",
-    execute: executeDelete,
-  },
-  {
-    ...PER_KEY,
-    name: "exists",
-    flags: ["readonly", "fast"],
-    since: "1.0.0",
-    summary: "Counts the keys that exist; one named twice counts twice.",
-    execute: executeExists,
-  },
-  {
-    ...PER_KEY,
-    name: "touch",
-    flags: ["readonly", "fast"],
-    since: "3.2.1",
-    summary: "Counts the keys that exist and marks them as used.",
-    execute: executeExists,
-  },
-  {
-    ...COMMON,
-    name: "type",
-    arity: 2,
-    flags: ["readonly", "fast"],
-    keys: { kind: "range", first: 1, last: 1, step: 1 },
-    since: "1.0.0",
-    summary: "Returns the type of the value at a key.",
-    complexity: "O(1)",
-    execute: executeType,
-  },
-  {
-    ...COMMON,
-    name: "randomkey",
-    arity: 1,
-    flags: ["readonly", "random"],
-    keys: NO_KEYS,
-    fanOut: { over: "leaders", join: "anyValue" },
-    since: "1.0.0",
-    summary: "Returns some key.",
-    complexity: "O(1)",
-    execute: executeRandomkey,
-  },
-  {
-    ...COMMON,
-    name: "dbsize",
-    group: "server",
-    arity: 1,
-    flags: ["readonly", "fast"],
-    keys: NO_KEYS,
-    fanOut: { over: "leaders", join: "sum" },
-    since: "1.0.0",
-    summary: "Counts the keys of the table, expired ones that are not collected yet included.",
-    complexity: "O(1) for each slot",
-    execute: executeDbsize,
-  },
-  {
-    ...COMMON,
-    name: "pika|expiring",
-    group: "server",
-    arity: 2,
-    flags: ["readonly", "fast"],
-    keys: NO_KEYS,
-    fanOut: { over: "leaders", join: "sum" },
-    since: "1.0.0",
-    summary: "Counts the keys of the table that have an expiry, expired ones that are not collected yet included.",
-    complexity: "O(1) for each slot",
-    execute: executeExpiring,
-  },
-  {
-    ...COMMON,
-    name: "flushdb",
-    group: "server",
-    arity: -1,
-    flags: ["write"],
-    keys: NO_KEYS,
-    fanOut: { over: "leaders", join: "ok" },
-    since: "1.0.0",
-    summary: "Deletes all keys of the table, at once for clients and in the background on disk.",
-    complexity: "O(1) for each slot",
-    execute: executeFlush,
-  },
-  {
-    ...COMMON,
-    name: "flushall",
-    group: "server",
-    arity: -1,
-    flags: ["write"],
-    keys: NO_KEYS,
-    fanOut: { over: "leaders", join: "ok" },
-    since: "1.0.0",
-    summary: "Deletes all keys of the table: the same as FLUSHDB.",
-    complexity: "O(1) for each slot",
-    execute: executeFlush,
-  },
-];
-
-/** The generic family. */
 export const keyCommands: readonly DataCommand[] = [
-  ...wholeKeyCommands,
+  ...defineCommands("generic", [
+    ["del", -2, ["write"], ALL_KEYS, executeDelete, SUM_OF_KEYS],
+    ["unlink", -2, ["write", "fast"], ALL_KEYS, executeDelete, SUM_OF_KEYS],
+    ["exists", -2, ["readonly", "fast"], ALL_KEYS, executeExists, SUM_OF_KEYS],
+    ["touch", -2, ["readonly", "fast"], ALL_KEYS, executeExists, SUM_OF_KEYS],
+    ["type", 2, ["readonly", "fast"], ONE_KEY, executeType],
+    ["randomkey", 1, ["readonly", "random"], NO_KEYS, executeRandomkey, ANY_OF_LEADERS],
+  ]),
+  ...defineCommands("server", [
+    ["dbsize", 1, ["readonly", "fast"], NO_KEYS, executeDbsize, SUM_OF_LEADERS],
+    ["pika|expiring", 2, ["readonly", "fast"], NO_KEYS, executeExpiring, SUM_OF_LEADERS],
+    ["flushdb", -1, ["write"], NO_KEYS, executeFlush, OK_OF_LEADERS],
+    ["flushall", -1, ["write"], NO_KEYS, executeFlush, OK_OF_LEADERS],
+  ]),
   ...expireCommands,
   ...renameCommands,
   ...scanCommands,

@@ -5,11 +5,12 @@
 
 import { List } from "../datatypes/list.ts";
 import { ERRORS } from "../resp/error-texts.ts";
-import type { ReplyWriter } from "../resp/reply.ts";
 import { isSameArgument, isWord, optionWord } from "./argument-reader.ts";
+import { BLOCKING_MOVE } from "./blocking-hooks.ts";
 import { readTimeoutMs } from "./blocking-timeout.ts";
-import { BLOCK, type DataCommand, type DataContext } from "./command.ts";
-import { openList } from "./list-reply.ts";
+import { BLOCK, type DataContext } from "./command.ts";
+import { defineCommands, TWO_KEYS } from "./command-rows.ts";
+import { openCollection } from "./open-collection.ts";
 
 const source = new List();
 const target = new List();
@@ -35,10 +36,10 @@ function readEnds({ argv }: DataContext): Ends | undefined {
 /** Moves an element of argument 1 to argument 2 and replies with it. False, with no reply, where there is none. */
 function move(context: DataContext, ends: Ends): boolean {
   const { argv, reply } = context;
-  if (!openList(context, source, 1)) return true;
+  if (!openCollection(context, source)) return true;
   if (!source.exists()) return false;
   const isSame = isSameArgument(argv, 1, 2);
-  if (!isSame && !openList(context, target, 2)) return true;
+  if (!isSame && !openCollection(context, target, 2)) return true;
   const total = source.count();
   const from = ends.isFromLeft ? 0 : total - 1;
   source.get(from);
@@ -72,55 +73,12 @@ function executeBlockingMove(context: DataContext, ends: Ends | undefined): type
   return undefined;
 }
 
-const COMMON = {
-  scope: "data",
-  keys: { kind: "range", first: 1, last: 2, step: 1 },
-  group: "list",
-  complexity: "O(log N)",
-} as const;
+const executeBlmove = (context: DataContext) => executeBlockingMove(context, readEnds(context));
+const executeBrpoplpush = (context: DataContext) => executeBlockingMove(context, RIGHT_TO_LEFT);
 
-const BLOCKING = {
-  flags: ["write", "denyoom", "blocking"],
-  replyTimeout: (reply: ReplyWriter) => reply.nilArray(),
-} as const;
-
-export const listMoveCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "lmove",
-    arity: 5,
-    flags: ["write", "denyoom"],
-    since: "6.2.0",
-    summary: "Takes an element from an end of a list, puts it at an end of another list, and returns it.",
-    execute: (context) => executeMove(context, readEnds(context)),
-  },
-  {
-    ...COMMON,
-    name: "rpoplpush",
-    arity: 3,
-    flags: ["write", "denyoom"],
-    since: "1.2.0",
-    summary: "Takes an element from the tail of a list, puts it at the head of another list, and returns it.",
-    execute: (context) => executeMove(context, RIGHT_TO_LEFT),
-  },
-  {
-    ...COMMON,
-    ...BLOCKING,
-    name: "blmove",
-    arity: 6,
-    since: "6.2.0",
-    summary: "LMOVE that waits for an element of the source list.",
-    execute: (context) => executeBlockingMove(context, readEnds(context)),
-    timeoutMs: (argv) => readTimeoutMs(argv, 5),
-  },
-  {
-    ...COMMON,
-    ...BLOCKING,
-    name: "brpoplpush",
-    arity: 4,
-    since: "2.2.0",
-    summary: "RPOPLPUSH that waits for an element of the source list.",
-    execute: (context) => executeBlockingMove(context, RIGHT_TO_LEFT),
-    timeoutMs: (argv) => readTimeoutMs(argv, 3),
-  },
-];
+export const listMoveCommands = defineCommands("list", [
+  ["lmove", 5, ["write", "denyoom"], TWO_KEYS, (context) => executeMove(context, readEnds(context))],
+  ["rpoplpush", 3, ["write", "denyoom"], TWO_KEYS, (context) => executeMove(context, RIGHT_TO_LEFT)],
+  ["blmove", 6, ["write", "denyoom", "blocking"], TWO_KEYS, executeBlmove, BLOCKING_MOVE],
+  ["brpoplpush", 4, ["write", "denyoom", "blocking"], TWO_KEYS, executeBrpoplpush, BLOCKING_MOVE],
+]);

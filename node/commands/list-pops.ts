@@ -6,11 +6,11 @@
 import type { Argv } from "../base/argv.ts";
 import { List } from "../datatypes/list.ts";
 import { ERRORS } from "../resp/error-texts.ts";
-import type { ReplyWriter } from "../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
-import { numberedPopOverKey, popOverKey } from "./blocking-keys.ts";
+import { BLOCKING_MULTI_POP, BLOCKING_POP } from "./blocking-hooks.ts";
 import { readTimeoutMs } from "./blocking-timeout.ts";
-import { BLOCK, type DataCommand, type DataContext } from "./command.ts";
+import { BLOCK, type DataContext } from "./command.ts";
+import { type CommandExtras, defineCommands, keyRange } from "./command-rows.ts";
 import { popFirstElements, popLastElements } from "./list-reply.ts";
 import { numberedKeys } from "./numbered-keys.ts";
 
@@ -87,64 +87,22 @@ function executeBlockingPop(context: DataContext, isLeft: boolean): typeof BLOCK
   return executeBlocking(context, timeout, { firstKey: 1, keyCount: timeout - 1, isLeft, count: 0 });
 }
 
-const COMMON = { scope: "data", group: "list" } as const;
-const replyTimeout = (reply: ReplyWriter): void => reply.nilArray();
+function executeBlmpop(context: DataContext): typeof BLOCK | undefined {
+  return executeBlocking(context, 1, readRequest(context.argv, 2));
+}
 
-export const listPopCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "lmpop",
-    arity: -4,
-    flags: ["write", "movablekeys"],
-    keys: numberedKeys(1, 0),
-    since: "7.0.0",
-    summary: "Removes and returns elements from an end of the first list that has any.",
-    complexity: "O(M + log N) where M is the number of elements returned",
-    execute: executePopSeveral,
+/** BLMPOP reports a mistake in its other arguments before one in its timeout. */
+const BLMPOP_WAIT: CommandExtras = {
+  ...BLOCKING_MULTI_POP,
+  timeoutMs: (argv) => {
+    const request = readRequest(argv, 2);
+    return typeof request === "string" ? request : readTimeoutMs(argv, 1);
   },
-  {
-    ...COMMON,
-    name: "blpop",
-    arity: -3,
-    flags: ["write", "blocking"],
-    keys: { kind: "range", first: 1, last: -2, step: 1 },
-    since: "2.0.0",
-    summary: "Removes and returns the first element of the first list that has one, or waits for one.",
-    complexity: "O(K + log N) where K is the number of keys",
-    execute: (context) => executeBlockingPop(context, true),
-    timeoutMs: (argv) => readTimeoutMs(argv, argv.count - 1),
-    overKey: popOverKey,
-    replyTimeout,
-  },
-  {
-    ...COMMON,
-    name: "brpop",
-    arity: -3,
-    flags: ["write", "blocking"],
-    keys: { kind: "range", first: 1, last: -2, step: 1 },
-    since: "2.0.0",
-    summary: "Removes and returns the last element of the first list that has one, or waits for one.",
-    complexity: "O(K + log N) where K is the number of keys",
-    execute: (context) => executeBlockingPop(context, false),
-    timeoutMs: (argv) => readTimeoutMs(argv, argv.count - 1),
-    overKey: popOverKey,
-    replyTimeout,
-  },
-  {
-    ...COMMON,
-    name: "blmpop",
-    arity: -5,
-    flags: ["write", "blocking", "movablekeys"],
-    keys: numberedKeys(2, 0),
-    since: "7.0.0",
-    summary: "LMPOP that waits for an element of one of the lists.",
-    complexity: "O(M + log N) where M is the number of elements returned",
-    execute: (context) => executeBlocking(context, 1, readRequest(context.argv, 2)),
-    timeoutMs: (argv) => {
-      const request = readRequest(argv, 2);
-      return typeof request === "string" ? request : readTimeoutMs(argv, 1);
-    },
-    overKey: numberedPopOverKey,
-    replyTimeout,
-  },
-];
+};
+
+export const listPopCommands = defineCommands("list", [
+  ["lmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executePopSeveral],
+  ["blpop", -3, ["write", "blocking"], keyRange(1, -2), (context) => executeBlockingPop(context, true), BLOCKING_POP],
+  ["brpop", -3, ["write", "blocking"], keyRange(1, -2), (context) => executeBlockingPop(context, false), BLOCKING_POP],
+  ["blmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBlmpop, BLMPOP_WAIT],
+]);

@@ -3,8 +3,9 @@
 import { List } from "../datatypes/list.ts";
 import { ERRORS, outsideRangeText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
-import { openList } from "./list-reply.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
+import { openCollection } from "./open-collection.ts";
 
 const list = new List();
 const RANK = optionWord("rank");
@@ -51,7 +52,7 @@ function executePosition(context: DataContext): void {
     reply.error(request);
     return;
   }
-  if (!openList(context, list, 1)) return;
+  if (!openCollection(context, list)) return;
   const found = list.exists() ? findPositions(request, { buf: argv.buf, start: argv.start(2), end: argv.end(2) }) : [];
   if (request.count !== undefined) {
     reply.array(found.length);
@@ -78,17 +79,4 @@ function findPositions(request: PositionRequest, wanted: { buf: Buffer; start: n
   return found;
 }
 
-export const listPositionCommands: readonly DataCommand[] = [
-  {
-    name: "lpos",
-    scope: "data",
-    arity: -3,
-    flags: ["readonly"],
-    keys: { kind: "range", first: 1, last: 1, step: 1 },
-    group: "list",
-    since: "6.0.6",
-    summary: "Returns the index of elements of a list that are equal to a value.",
-    complexity: "O(N) where N is the number of elements compared",
-    execute: executePosition,
-  },
-];
+export const listPositionCommands = defineCommands("list", [["lpos", -3, ["readonly"], ONE_KEY, executePosition]]);

@@ -1,16 +1,7 @@
-/** What the list commands share: opening a list, replying with elements, and taking them from an end. */
+/** What the list commands share: replying with elements and taking them from an end. */
 
 import type { List } from "../datatypes/list.ts";
-import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import type { DataContext } from "./command.ts";
-
-/** Opens the list of argument `index`; false, with WRONGTYPE replied, where the key holds another type. */
-export function openList({ argv, reply, tx }: DataContext, list: List, index: number): boolean {
-  if (list.open(tx, argv, index)) return true;
-  reply.error(ERRORS.wrongType);
-  return false;
-}
 
 /** Replies with the element that `list` stands on. */
 export function replyElement(reply: ReplyWriter, list: List): void {

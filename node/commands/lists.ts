@@ -4,14 +4,14 @@ import { List } from "../datatypes/list.ts";
 import { ERRORS, wrongArityText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { listMoveCommands } from "./list-moves.ts";
 import { listPopCommands } from "./list-pops.ts";
 import { listPositionCommands } from "./list-positions.ts";
-import { openList, popFirstElements, popLastElements, replyElement } from "./list-reply.ts";
+import { popFirstElements, popLastElements, replyElement } from "./list-reply.ts";
+import { openCollection } from "./open-collection.ts";
 
 const list = new List();
-const ONE_KEY = { kind: "range", first: 1, last: 1, step: 1 } as const;
-const COMMON = { scope: "data", keys: ONE_KEY, group: "list" } as const;
 const BEFORE = optionWord("before");
 const AFTER = optionWord("after");
 
@@ -19,7 +19,7 @@ type End = "left" | "right";
 
 function executePush(context: DataContext, end: End, mustExist: boolean): void {
   const { argv, reply } = context;
-  if (!openList(context, list, 1)) return;
+  if (!openCollection(context, list)) return;
   if (mustExist && !list.exists()) {
     reply.integer(0);
     return;
@@ -43,7 +43,7 @@ function executePop(context: DataContext, end: End): void {
     reply.error(ERRORS.notPositive);
     return;
   }
-  if (!openList(context, list, 1)) return;
+  if (!openCollection(context, list)) return;
   if (!list.exists()) {
     if (hasCount) reply.nilArray();
     else reply.nil();
@@ -56,7 +56,7 @@ function executePop(context: DataContext, end: End): void {
 }
 
 function executeLength(context: DataContext): void {
-  if (openList(context, list, 1)) context.reply.integer(list.count());
+  if (openCollection(context, list)) context.reply.integer(list.count());
 }
 
 /** First and last position of a range as given, or undefined, with the error replied, where they are no integers. */
@@ -78,7 +78,7 @@ function resolveRange(range: { first: number; last: number }, count: number): { 
 function executeRange(context: DataContext): void {
   const { reply } = context;
   const range = readRange(context);
-  if (range === undefined || !openList(context, list, 1)) return;
+  if (range === undefined || !openCollection(context, list)) return;
   const { from, to } = resolveRange(range, list.count());
   if (from >= to) {
     reply.array(0);
@@ -93,7 +93,7 @@ function executeRange(context: DataContext): void {
 
 function executeTrim(context: DataContext): void {
   const range = readRange(context);
-  if (range === undefined || !openList(context, list, 1)) return;
+  if (range === undefined || !openCollection(context, list)) return;
   const count = list.count();
   const { from, to } = resolveRange(range, count);
   if (from >= to) list.removeRange(0, count);
@@ -107,7 +107,7 @@ function executeTrim(context: DataContext): void {
 
 function executeIndex(context: DataContext): void {
   const { argv, reply } = context;
-  if (!openList(context, list, 1)) return;
+  if (!openCollection(context, list)) return;
   if (!list.exists()) {
     reply.nil();
     return;
@@ -128,7 +128,7 @@ function executeIndex(context: DataContext): void {
 
 function executeSet(context: DataContext): void {
   const { argv, reply } = context;
-  if (!openList(context, list, 1)) return;
+  if (!openCollection(context, list)) return;
   if (!list.exists()) {
     reply.error(ERRORS.noSuchKey);
     return;
@@ -155,7 +155,7 @@ function executeInsert(context: DataContext): void {
     reply.error(ERRORS.syntax);
     return;
   }
-  if (!openList(context, list, 1)) return;
+  if (!openCollection(context, list)) return;
   if (!list.exists()) {
     reply.integer(0);
     return;
@@ -182,7 +182,7 @@ function executeRemove(context: DataContext): void {
     reply.error(ERRORS.notInteger);
     return;
   }
-  if (!openList(context, list, 1)) return;
+  if (!openCollection(context, list)) return;
   const wanted = { buf: argv.buf, start: argv.start(3), end: argv.end(3) };
   const limit = count === 0 ? list.count() : Math.abs(count);
   const removed = list.exists() ? list.removeEqual(wanted, limit, count < 0) : 0;
@@ -190,146 +190,22 @@ function executeRemove(context: DataContext): void {
   reply.integer(removed);
 }
 
-const pushCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "lpush",
-    arity: -3,
-    flags: ["write", "denyoom", "fast"],
-    since: "1.0.0",
-    summary: "Puts elements at the head of a list; creates the key if it does not exist.",
-    complexity: "O(log N) for each element",
-    execute: (context) => executePush(context, "left", false),
-  },
-  {
-    ...COMMON,
-    name: "rpush",
-    arity: -3,
-    flags: ["write", "denyoom", "fast"],
-    since: "1.0.0",
-    summary: "Puts elements at the tail of a list; creates the key if it does not exist.",
-    complexity: "O(log N) for each element",
-    execute: (context) => executePush(context, "right", false),
-  },
-  {
-    ...COMMON,
-    name: "lpushx",
-    arity: -3,
-    flags: ["write", "denyoom", "fast"],
-    since: "2.2.0",
-    summary: "Puts elements at the head of a list only where the list exists.",
-    complexity: "O(log N) for each element",
-    execute: (context) => executePush(context, "left", true),
-  },
-  {
-    ...COMMON,
-    name: "rpushx",
-    arity: -3,
-    flags: ["write", "denyoom", "fast"],
-    since: "2.2.0",
-    summary: "Puts elements at the tail of a list only where the list exists.",
-    complexity: "O(log N) for each element",
-    execute: (context) => executePush(context, "right", true),
-  },
-  {
-    ...COMMON,
-    name: "lpop",
-    arity: -2,
-    flags: ["write", "fast"],
-    since: "1.0.0",
-    summary: "Removes and returns elements from the head of a list.",
-    complexity: "O(M + log N) where M is the number of elements returned",
-    execute: (context) => executePop(context, "left"),
-  },
-  {
-    ...COMMON,
-    name: "rpop",
-    arity: -2,
-    flags: ["write", "fast"],
-    since: "1.0.0",
-    summary: "Removes and returns elements from the tail of a list.",
-    complexity: "O(M + log N) where M is the number of elements returned",
-    execute: (context) => executePop(context, "right"),
-  },
-];
-
-const elementCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "llen",
-    arity: 2,
-    flags: ["readonly", "fast"],
-    since: "1.0.0",
-    summary: "Returns the length of a list.",
-    complexity: "O(1)",
-    execute: executeLength,
-  },
-  {
-    ...COMMON,
-    name: "lrange",
-    arity: 4,
-    flags: ["readonly"],
-    since: "1.0.0",
-    summary: "Returns a range of elements of a list.",
-    complexity: "O(log N + M) where M is the number of elements returned",
-    execute: executeRange,
-  },
-  {
-    ...COMMON,
-    name: "ltrim",
-    arity: 4,
-    flags: ["write"],
-    since: "1.0.0",
-    summary: "Removes all elements but those of a range.",
-    complexity: "O(log N) and the number of pages removed",
-    execute: executeTrim,
-  },
-  {
-    ...COMMON,
-    name: "lindex",
-    arity: 3,
-    flags: ["readonly"],
-    since: "1.0.0",
-    summary: "Returns the element at an index of a list.",
-    complexity: "O(log N)",
-    execute: executeIndex,
-  },
-  {
-    ...COMMON,
-    name: "lset",
-    arity: 4,
-    flags: ["write", "denyoom"],
-    since: "1.0.0",
-    summary: "Sets the element at an index of a list.",
-    complexity: "O(log N)",
-    execute: executeSet,
-  },
-  {
-    ...COMMON,
-    name: "linsert",
-    arity: 5,
-    flags: ["write", "denyoom"],
-    since: "2.2.0",
-    summary: "Puts an element before or after another element of a list.",
-    complexity: "O(N) where N is the number of elements up to the other one",
-    execute: executeInsert,
-  },
-  {
-    ...COMMON,
-    name: "lrem",
-    arity: 4,
-    flags: ["write"],
-    since: "1.0.0",
-    summary: "Removes elements of a list that are equal to a value.",
-    complexity: "O(N + M log N) where M is the number of elements removed",
-    execute: executeRemove,
-  },
-];
-
-/** The family of lists. */
 export const listCommands: readonly DataCommand[] = [
-  ...pushCommands,
-  ...elementCommands,
+  ...defineCommands("list", [
+    ["lpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", false)],
+    ["rpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", false)],
+    ["lpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", true)],
+    ["rpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", true)],
+    ["lpop", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "left")],
+    ["rpop", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "right")],
+    ["llen", 2, ["readonly", "fast"], ONE_KEY, executeLength],
+    ["lrange", 4, ["readonly"], ONE_KEY, executeRange],
+    ["ltrim", 4, ["write"], ONE_KEY, executeTrim],
+    ["lindex", 3, ["readonly"], ONE_KEY, executeIndex],
+    ["lset", 4, ["write", "denyoom"], ONE_KEY, executeSet],
+    ["linsert", 5, ["write", "denyoom"], ONE_KEY, executeInsert],
+    ["lrem", 4, ["write"], ONE_KEY, executeRemove],
+  ]),
   ...listPositionCommands,
   ...listMoveCommands,
   ...listPopCommands,

@@ -8,7 +8,8 @@ import { readU32, readU48 } from "../base/bytes.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
 import { ERRORS } from "../resp/error-texts.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, SUBCOMMAND_KEY } from "./command-rows.ts";
 
 /** Of a record or a page in the cache: its header, and its place in the index. */
 const ENTRY_BYTES = 48;
@@ -41,15 +42,6 @@ function executeUsage({ argv, reply, tx }: DataContext): void {
   reply.integer(sizeBytes);
 }
 
-export const memoryUsageCommand: DataCommand = {
-  scope: "data",
-  name: "memory|usage",
-  arity: -3,
-  flags: ["readonly"],
-  keys: { kind: "range", first: 2, last: 2, step: 1 },
-  group: "server",
-  since: "4.0.0",
-  complexity: "O(1)",
-  summary: "Estimates the bytes that a key and its value take.",
-  execute: executeUsage,
-};
+export const memoryUsageCommands = defineCommands("server", [
+  ["memory|usage", -3, ["readonly"], SUBCOMMAND_KEY, executeUsage],
+]);

@@ -5,7 +5,8 @@ import { copyValue, moveValue } from "../datatypes/move-value.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isSameArgument, isWord, optionWord, readInteger } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, TWO_KEYS } from "./command-rows.ts";
 
 const source = new LiveRecord();
 const target = new LiveRecord();
@@ -69,37 +70,8 @@ function executeCopy({ argv, reply, tx }: DataContext): void {
   reply.integer(1);
 }
 
-const COMMON = { scope: "data", keys: { kind: "range", first: 1, last: 2, step: 1 }, group: "generic" } as const;
-
-export const renameCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "rename",
-    arity: 3,
-    flags: ["write"],
-    since: "1.0.0",
-    summary: "Gives a key another name; what had that name is deleted.",
-    complexity: "O(1)",
-    execute: executeRename,
-  },
-  {
-    ...COMMON,
-    name: "renamenx",
-    arity: 3,
-    flags: ["write", "fast"],
-    since: "1.0.0",
-    summary: "Gives a key another name that no key has.",
-    complexity: "O(1)",
-    execute: executeRenamenx,
-  },
-  {
-    ...COMMON,
-    name: "copy",
-    arity: -3,
-    flags: ["write", "denyoom"],
-    since: "6.2.0",
-    summary: "Copies the value of a key to another key.",
-    complexity: "O(N) where N is the size of the value",
-    execute: executeCopy,
-  },
-];
+export const renameCommands = defineCommands("generic", [
+  ["rename", 3, ["write"], TWO_KEYS, executeRename],
+  ["renamenx", 3, ["write", "fast"], TWO_KEYS, executeRenamenx],
+  ["copy", -3, ["write", "denyoom"], TWO_KEYS, executeCopy],
+]);

@@ -9,7 +9,8 @@ import { type ByteRange, matchesAll, matchesGlob } from "../datatypes/glob.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import type { Transaction, View } from "../engine/transaction.ts";
 import { ERRORS } from "../resp/error-texts.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, NO_KEYS } from "./command-rows.ts";
 import { readCursor, readScanOptions, type ScanOptions } from "./scan-options.ts";
 
 const record = new LiveRecord();
@@ -81,27 +82,7 @@ function copyOf(key: View): Buffer {
   return Buffer.from(key.buf.subarray(key.start, key.end));
 }
 
-const COMMON = { scope: "data", group: "generic", keys: { kind: "none" }, flags: ["readonly"] } as const;
-
-export const scanCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "keys",
-    arity: 2,
-    fanOut: { over: "leaders", join: "arrays" },
-    since: "1.0.0",
-    summary: "Returns all keys that match a pattern.",
-    complexity: "O(N) where N is the number of keys of the table",
-    execute: executeKeys,
-  },
-  {
-    ...COMMON,
-    name: "scan",
-    arity: -2,
-    fanOut: { over: "cursor" },
-    since: "2.8.0",
-    summary: "Walks over the keys of the table, some at each call.",
-    complexity: "O(1) for a call, O(N) for the whole walk",
-    execute: executeScan,
-  },
-];
+export const scanCommands = defineCommands("generic", [
+  ["keys", 2, ["readonly"], NO_KEYS, executeKeys, { fanOut: { over: "leaders", join: "arrays" } }],
+  ["scan", -2, ["readonly"], NO_KEYS, executeScan, { fanOut: { over: "cursor" } }],
+]);

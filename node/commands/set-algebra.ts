@@ -15,7 +15,8 @@ import { MemberStream } from "../datatypes/member-stream.ts";
 import { RedisSet } from "../datatypes/set.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { ALL_KEYS, defineCommands } from "./command-rows.ts";
 import { numberedKeys } from "./numbered-keys.ts";
 
 type Operation = "intersection" | "union" | "difference";
@@ -99,68 +100,12 @@ function executeSintercard(context: DataContext): void {
   reply.integer(count);
 }
 
-const COMMON = { scope: "data", group: "set" } as const;
-const READ = {
-  ...COMMON,
-  flags: ["readonly"],
-  keys: { kind: "range", first: 1, last: -1, step: 1 },
-  arity: -2,
-  since: "1.0.0",
-} as const;
-const STORE = { ...READ, flags: ["write", "denyoom"], arity: -3 } as const;
-
-export const setAlgebraCommands: readonly DataCommand[] = [
-  {
-    ...READ,
-    name: "sinter",
-    summary: "Reads what several sets have in common.",
-    complexity: "O(N*M) where N is the size of the smallest set and M the number of sets",
-    execute: (context) => replyMerged(context, "intersection"),
-  },
-  {
-    ...READ,
-    name: "sunion",
-    summary: "Reads all that several sets have.",
-    complexity: "O(N) where N is the number of members of all sets",
-    execute: (context) => replyMerged(context, "union"),
-  },
-  {
-    ...READ,
-    name: "sdiff",
-    summary: "Reads what the first set has and the others do not.",
-    complexity: "O(N*M) where N is the size of the first set and M the number of sets",
-    execute: (context) => replyMerged(context, "difference"),
-  },
-  {
-    ...STORE,
-    name: "sinterstore",
-    summary: "Stores what several sets have in common.",
-    complexity: "O(N*M) where N is the size of the smallest set and M the number of sets",
-    execute: (context) => storeMerged(context, "intersection"),
-  },
-  {
-    ...STORE,
-    name: "sunionstore",
-    summary: "Stores all that several sets have.",
-    complexity: "O(N) where N is the number of members of all sets",
-    execute: (context) => storeMerged(context, "union"),
-  },
-  {
-    ...STORE,
-    name: "sdiffstore",
-    summary: "Stores what the first set has and the others do not.",
-    complexity: "O(N*M) where N is the size of the first set and M the number of sets",
-    execute: (context) => storeMerged(context, "difference"),
-  },
-  {
-    ...COMMON,
-    flags: ["readonly", "movablekeys"],
-    keys: numberedKeys(1, 0),
-    name: "sintercard",
-    arity: -3,
-    since: "7.0.0",
-    summary: "Counts what several sets have in common, up to a limit.",
-    complexity: "O(N*M) where N is the size of the smallest set and M the number of sets",
-    execute: executeSintercard,
-  },
-];
+export const setAlgebraCommands = defineCommands("set", [
+  ["sinter", -2, ["readonly"], ALL_KEYS, (context) => replyMerged(context, "intersection")],
+  ["sunion", -2, ["readonly"], ALL_KEYS, (context) => replyMerged(context, "union")],
+  ["sdiff", -2, ["readonly"], ALL_KEYS, (context) => replyMerged(context, "difference")],
+  ["sinterstore", -3, ["write", "denyoom"], ALL_KEYS, (context) => storeMerged(context, "intersection")],
+  ["sunionstore", -3, ["write", "denyoom"], ALL_KEYS, (context) => storeMerged(context, "union")],
+  ["sdiffstore", -3, ["write", "denyoom"], ALL_KEYS, (context) => storeMerged(context, "difference")],
+  ["sintercard", -3, ["readonly", "movablekeys"], numberedKeys(1, 0), executeSintercard],
+]);

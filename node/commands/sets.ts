@@ -8,19 +8,14 @@ import { RedisSet } from "../datatypes/set.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isSameArgument, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
+import { openCollection } from "./open-collection.ts";
 import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";
 
 const set = new RedisSet();
 const destination = new RedisSet();
-
-/** Opens the set of argument 1, or replies WRONGTYPE. */
-function isOpened({ argv, reply, tx }: DataContext): boolean {
-  if (set.open(tx, argv, 1)) return true;
-  reply.error(ERRORS.wrongType);
-  return false;
-}
 
 function isMember({ argv }: DataContext, index: number): boolean {
   return set.has(argv.buf, argv.start(index), argv.end(index));
@@ -31,7 +26,7 @@ function replyElement({ reply }: DataContext): void {
 }
 
 function executeSadd(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, set)) return;
   const { argv, reply } = context;
   let added = 0;
   for (let i = 2; i < argv.count; i++) if (set.add(argv.buf, argv.start(i), argv.end(i))) added++;
@@ -40,7 +35,7 @@ function executeSadd(context: DataContext): void {
 }
 
 function executeSrem(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, set)) return;
   const { argv, reply } = context;
   let removed = 0;
   for (let i = 2; i < argv.count && set.exists(); i++) {
@@ -51,22 +46,22 @@ function executeSrem(context: DataContext): void {
 }
 
 function executeSismember(context: DataContext): void {
-  if (isOpened(context)) context.reply.integer(isMember(context, 2) ? 1 : 0);
+  if (openCollection(context, set)) context.reply.integer(isMember(context, 2) ? 1 : 0);
 }
 
 function executeSmismember(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, set)) return;
   const count = context.argv.count;
   context.reply.array(count - 2);
   for (let i = 2; i < count; i++) context.reply.integer(isMember(context, i) ? 1 : 0);
 }
 
 function executeScard(context: DataContext): void {
-  if (isOpened(context)) context.reply.integer(set.count());
+  if (openCollection(context, set)) context.reply.integer(set.count());
 }
 
 function executeSmembers(context: DataContext): void {
-  if (isOpened(context)) replyAll(context);
+  if (openCollection(context, set)) replyAll(context);
 }
 
 function replyAll(context: DataContext): void {
@@ -77,7 +72,7 @@ function replyAll(context: DataContext): void {
 
 function executeSmove(context: DataContext): void {
   const { argv, reply, tx } = context;
-  if (!isOpened(context)) return;
+  if (!openCollection(context, set)) return;
   if (!set.exists()) {
     reply.integer(0);
     return;
@@ -110,7 +105,7 @@ function executeSpop(context: DataContext): void {
     popSeveral(context);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, set)) return;
   if (!set.exists()) {
     reply.nil();
     return;
@@ -130,7 +125,7 @@ function popSeveral(context: DataContext): void {
     reply.error(ERRORS.notPositive);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, set)) return;
   if (count >= set.count()) {
     replyAll(context);
     set.delete();
@@ -157,7 +152,7 @@ function executeSrandmember(context: DataContext): void {
     replyRandomMembers(context);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, set)) return;
   if (!set.exists()) {
     reply.nil();
     return;
@@ -169,7 +164,7 @@ function executeSrandmember(context: DataContext): void {
 
 function replyRandomMembers(context: DataContext): void {
   const count = readRandomCount(context, false);
-  if (count === undefined || !isOpened(context)) return;
+  if (count === undefined || !openCollection(context, set)) return;
   context.reply.array(countRandom(set, count));
   visitRandom(context, set, { count, visit: () => replyElement(context) });
 }
@@ -178,113 +173,18 @@ function executeSscan(context: DataContext): void {
   executeElementScan(context, set);
 }
 
-const COMMON = {
-  scope: "data",
-  keys: { kind: "range", first: 1, last: 1, step: 1 },
-  group: "set",
-} as const;
-
 export const setCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    flags: ["write", "denyoom", "fast"],
-    name: "sadd",
-    arity: -3,
-    since: "1.0.0",
-    summary: "Adds members to a set; answers how many are new.",
-    complexity: "O(N) where N is the number of members given",
-    execute: executeSadd,
-  },
-  {
-    ...COMMON,
-    flags: ["write", "fast"],
-    name: "srem",
-    arity: -3,
-    since: "1.0.0",
-    summary: "Removes members from a set; answers how many there were.",
-    complexity: "O(N) where N is the number of members given",
-    execute: executeSrem,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly", "fast"],
-    name: "sismember",
-    arity: 3,
-    since: "1.0.0",
-    summary: "Tells whether a member is in a set.",
-    complexity: "O(1)",
-    execute: executeSismember,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly", "fast"],
-    name: "smismember",
-    arity: -3,
-    since: "6.2.0",
-    summary: "Tells for each of several members whether it is in a set.",
-    complexity: "O(N) where N is the number of members given",
-    execute: executeSmismember,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly", "fast"],
-    name: "scard",
-    arity: 2,
-    since: "1.0.0",
-    summary: "Counts the members of a set.",
-    complexity: "O(1)",
-    execute: executeScard,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly"],
-    name: "smembers",
-    arity: 2,
-    since: "1.0.0",
-    summary: "Reads all members of a set.",
-    complexity: "O(N) where N is the size of the set",
-    execute: executeSmembers,
-  },
-  {
-    ...COMMON,
-    flags: ["write", "fast"],
-    keys: { kind: "range", first: 1, last: 2, step: 1 },
-    name: "smove",
-    arity: 4,
-    since: "1.0.0",
-    summary: "Moves a member from one set to another.",
-    complexity: "O(1)",
-    execute: executeSmove,
-  },
-  {
-    ...COMMON,
-    flags: ["write", "random", "fast"],
-    name: "spop",
-    arity: -2,
-    since: "1.0.0",
-    summary: "Takes members out of a set at random.",
-    complexity: "O(N) where N is the number of members taken",
-    execute: executeSpop,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly", "random"],
-    name: "srandmember",
-    arity: -2,
-    since: "1.0.0",
-    summary: "Picks members of a set at random.",
-    complexity: "O(N) where N is the number of members picked",
-    execute: executeSrandmember,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly"],
-    name: "sscan",
-    arity: -3,
-    since: "2.8.0",
-    summary: "Walks over a set in steps, from cursor to cursor.",
-    complexity: "O(1) a step, O(N) for the whole set",
-    execute: executeSscan,
-  },
+  ...defineCommands("set", [
+    ["sadd", -3, ["write", "denyoom", "fast"], ONE_KEY, executeSadd],
+    ["srem", -3, ["write", "fast"], ONE_KEY, executeSrem],
+    ["sismember", 3, ["readonly", "fast"], ONE_KEY, executeSismember],
+    ["smismember", -3, ["readonly", "fast"], ONE_KEY, executeSmismember],
+    ["scard", 2, ["readonly", "fast"], ONE_KEY, executeScard],
+    ["smembers", 2, ["readonly"], ONE_KEY, executeSmembers],
+    ["smove", 4, ["write", "fast"], TWO_KEYS, executeSmove],
+    ["spop", -2, ["write", "random", "fast"], ONE_KEY, executeSpop],
+    ["srandmember", -2, ["readonly", "random"], ONE_KEY, executeSrandmember],
+    ["sscan", -3, ["readonly"], ONE_KEY, executeSscan],
+  ]),
   ...setAlgebraCommands,
 ];

@@ -19,6 +19,7 @@ import { Zset } from "../datatypes/zset.ts";
 import { ERRORS, noInputKeyText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readDouble } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
+import { defineCommands } from "./command-rows.ts";
 import { numberedKeys } from "./numbered-keys.ts";
 
 type Operation = "union" | "intersection" | "difference";
@@ -148,76 +149,19 @@ function replyMembers({ reply }: DataContext, members: ScoredMembers, hasScores:
   }
 }
 
-const UNION_COST = "O(N*log(N)) where N is the number of members of all sets";
-const OTHER_COST = "O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result";
-const READ = {
-  scope: "data",
-  group: "sorted-set",
-  flags: ["readonly", "movablekeys"],
-  keys: numberedKeys(1, 0),
-  arity: -3,
-} as const;
-const STORE = {
-  ...READ,
-  flags: ["write", "denyoom", "movablekeys"],
-  keys: numberedKeys(2, 1),
-  arity: -4,
-  since: "2.0.0",
-} as const;
+function makeMerge(name: string, operation: Form["operation"], purpose: Form["purpose"]): DataCommand["execute"] {
+  return (context) => execute(context, { name, operation, purpose });
+}
 
-export const sortedSetAlgebraCommands: readonly DataCommand[] = [
-  {
-    ...READ,
-    name: "zunion",
-    since: "6.2.0",
-    summary: "Reads all that several sorted sets have, with combined scores.",
-    complexity: UNION_COST,
-    execute: (context) => execute(context, { name: "zunion", operation: "union", purpose: "reply" }),
-  },
-  {
-    ...READ,
-    name: "zinter",
-    since: "6.2.0",
-    summary: "Reads what several sorted sets have in common, with combined scores.",
-    complexity: OTHER_COST,
-    execute: (context) => execute(context, { name: "zinter", operation: "intersection", purpose: "reply" }),
-  },
-  {
-    ...READ,
-    name: "zdiff",
-    since: "6.2.0",
-    summary: "Reads what the first sorted set has and the others do not.",
-    complexity: OTHER_COST,
-    execute: (context) => execute(context, { name: "zdiff", operation: "difference", purpose: "reply" }),
-  },
-  {
-    ...STORE,
-    name: "zunionstore",
-    summary: "Stores all that several sorted sets have, with combined scores.",
-    complexity: UNION_COST,
-    execute: (context) => execute(context, { name: "zunionstore", operation: "union", purpose: "store" }),
-  },
-  {
-    ...STORE,
-    name: "zinterstore",
-    summary: "Stores what several sorted sets have in common, with combined scores.",
-    complexity: OTHER_COST,
-    execute: (context) => execute(context, { name: "zinterstore", operation: "intersection", purpose: "store" }),
-  },
-  {
-    ...STORE,
-    name: "zdiffstore",
-    since: "6.2.0",
-    summary: "Stores what the first sorted set has and the others do not.",
-    complexity: OTHER_COST,
-    execute: (context) => execute(context, { name: "zdiffstore", operation: "difference", purpose: "store" }),
-  },
-  {
-    ...READ,
-    name: "zintercard",
-    since: "7.0.0",
-    summary: "Counts what several sorted sets have in common, up to a limit.",
-    complexity: OTHER_COST,
-    execute: (context) => execute(context, { name: "zintercard", operation: "intersection", purpose: "count" }),
-  },
-];
+const READS = ["readonly", "movablekeys"] as const;
+const STORES = ["write", "denyoom", "movablekeys"] as const;
+
+export const sortedSetAlgebraCommands = defineCommands("sorted-set", [
+  ["zunion", -3, READS, numberedKeys(1, 0), makeMerge("zunion", "union", "reply")],
+  ["zinter", -3, READS, numberedKeys(1, 0), makeMerge("zinter", "intersection", "reply")],
+  ["zdiff", -3, READS, numberedKeys(1, 0), makeMerge("zdiff", "difference", "reply")],
+  ["zunionstore", -4, STORES, numberedKeys(2, 1), makeMerge("zunionstore", "union", "store")],
+  ["zinterstore", -4, STORES, numberedKeys(2, 1), makeMerge("zinterstore", "intersection", "store")],
+  ["zdiffstore", -4, STORES, numberedKeys(2, 1), makeMerge("zdiffstore", "difference", "store")],
+  ["zintercard", -3, READS, numberedKeys(1, 0), makeMerge("zintercard", "intersection", "count")],
+]);

@@ -7,10 +7,12 @@ import { Zset } from "../datatypes/zset.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
-import { numberedPopOverKey, popOverKey } from "./blocking-keys.ts";
+import { BLOCKING_MULTI_POP, BLOCKING_POP } from "./blocking-hooks.ts";
 import { readTimeoutMs } from "./blocking-timeout.ts";
-import { BLOCK, type DataCommand, type DataContext } from "./command.ts";
+import { BLOCK, type DataContext } from "./command.ts";
+import { defineCommands, keyRange, ONE_KEY } from "./command-rows.ts";
 import { numberedKeys } from "./numbered-keys.ts";
+import { openCollection } from "./open-collection.ts";
 
 const zset = new Zset();
 const MIN = optionWord("min");
@@ -18,13 +20,6 @@ const MAX = optionWord("max");
 const COUNT = optionWord("count");
 
 type End = "min" | "max";
-
-/** Opens the sorted set of argument `index`, or replies WRONGTYPE. */
-function isOpened({ argv, reply, tx }: DataContext, index: number): boolean {
-  if (zset.open(tx, argv, index)) return true;
-  reply.error(ERRORS.wrongType);
-  return false;
-}
 
 /** Takes `count` members, which the opened set has, from an end; `visit` is called while each is stood on. */
 function pop(end: End, count: number, visit: () => void): void {
@@ -58,7 +53,7 @@ function executePop(context: DataContext, end: End): void {
     reply.error(ERRORS.notPositive);
     return;
   }
-  if (!isOpened(context, 1)) return;
+  if (!openCollection(context, zset)) return;
   const count = Math.min(wanted, zset.count());
   const isPaired = hasCount && reply.protocol === 3;
   reply.array(isPaired ? count : 2 * count);
@@ -78,7 +73,7 @@ function executeBlockingPop(context: DataContext, end: End): typeof BLOCK | unde
     return undefined;
   }
   for (let i = 1; i < timeout; i++) {
-    if (!isOpened(context, i)) return undefined;
+    if (!openCollection(context, zset, i)) return undefined;
     if (!zset.exists()) continue;
     reply.array(3);
     reply.bulk(argv.buf, argv.start(i), argv.end(i));
@@ -119,7 +114,7 @@ function popSeveral(context: DataContext, request: SeveralRequest): boolean {
   const { argv, reply } = context;
   const { firstKey, keyCount, end } = request;
   for (let i = firstKey; i < firstKey + keyCount; i++) {
-    if (!isOpened(context, i)) return true;
+    if (!openCollection(context, zset, i)) return true;
     if (!zset.exists()) continue;
     const count = Math.min(request.count, zset.count());
     reply.array(2);
@@ -150,77 +145,13 @@ function executeBzmpop(context: DataContext): typeof BLOCK | undefined {
   return popSeveral(context, request) ? undefined : BLOCK;
 }
 
-const COMMON = { scope: "data", group: "sorted-set" } as const;
-const POP = {
-  ...COMMON,
-  flags: ["write", "fast"],
-  keys: { kind: "range", first: 1, last: 1, step: 1 },
-  arity: -2,
-  since: "5.0.0",
-  complexity: "O(log(N)*M) where N is the size of the set and M the number of members taken",
-} as const;
-const BLOCKING_POP = {
-  ...COMMON,
-  flags: ["write", "blocking", "fast"],
-  keys: { kind: "range", first: 1, last: -2, step: 1 },
-  arity: -3,
-  since: "5.0.0",
-  complexity: "O(log(N)) where N is the size of the set",
-  overKey: popOverKey,
-  replyTimeout: (reply: ReplyWriter) => reply.nilArray(),
-} as const;
-const SEVERAL_COST = "O(K)+O(M*log(N)) where K is the number of keys, N the size of the set and M of members taken";
+const makeBlockingPop = (end: End) => (context: DataContext) => executeBlockingPop(context, end);
 
-export const sortedSetPopCommands: readonly DataCommand[] = [
-  {
-    ...POP,
-    name: "zpopmin",
-    summary: "Takes the members with the lowest scores.",
-    execute: (context) => executePop(context, "min"),
-  },
-  {
-    ...POP,
-    name: "zpopmax",
-    summary: "Takes the members with the highest scores.",
-    execute: (context) => executePop(context, "max"),
-  },
-  {
-    ...BLOCKING_POP,
-    name: "bzpopmin",
-    summary: "Takes the member with the lowest score of the first sorted set that has one; waits for one.",
-    execute: (context) => executeBlockingPop(context, "min"),
-    timeoutMs: (argv) => readTimeoutMs(argv, argv.count - 1),
-  },
-  {
-    ...BLOCKING_POP,
-    name: "bzpopmax",
-    summary: "Takes the member with the highest score of the first sorted set that has one; waits for one.",
-    execute: (context) => executeBlockingPop(context, "max"),
-    timeoutMs: (argv) => readTimeoutMs(argv, argv.count - 1),
-  },
-  {
-    ...COMMON,
-    flags: ["write", "movablekeys"],
-    keys: numberedKeys(1, 0),
-    name: "zmpop",
-    arity: -4,
-    since: "7.0.0",
-    summary: "Takes members from an end of the first sorted set that has any.",
-    complexity: SEVERAL_COST,
-    execute: executeZmpop,
-  },
-  {
-    ...COMMON,
-    flags: ["write", "blocking", "movablekeys"],
-    keys: numberedKeys(2, 0),
-    name: "bzmpop",
-    arity: -5,
-    since: "7.0.0",
-    summary: "Takes members from an end of the first sorted set that has any; waits for one.",
-    complexity: SEVERAL_COST,
-    execute: executeBzmpop,
-    timeoutMs: (argv) => readTimeoutMs(argv, 1),
-    overKey: numberedPopOverKey,
-    replyTimeout: (reply) => reply.nilArray(),
-  },
-];
+export const sortedSetPopCommands = defineCommands("sorted-set", [
+  ["zpopmin", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "min")],
+  ["zpopmax", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "max")],
+  ["bzpopmin", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("min"), BLOCKING_POP],
+  ["bzpopmax", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("max"), BLOCKING_POP],
+  ["zmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executeZmpop],
+  ["bzmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBzmpop, BLOCKING_MULTI_POP],
+]);

@@ -19,7 +19,8 @@ import {
 import { ERRORS } from "../resp/error-texts.ts";
 import { isWord, optionWord, parseDouble, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
-import { type RangeForm, type RangeKind, sortedSetRangeSpecs } from "./sorted-set-range-specs.ts";
+import { defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
+import { openCollection } from "./open-collection.ts";
 
 const zset = new Zset();
 const result = new Zset();
@@ -28,6 +29,17 @@ const LIMIT = optionWord("limit");
 const REV = optionWord("rev");
 const BYSCORE = optionWord("byscore");
 const BYLEX = optionWord("bylex");
+
+type RangeKind = "index" | "score" | "name";
+
+/** What a command of the ZRANGE family leaves to its options, or fixes. */
+interface RangeForm {
+  /** Undefined: BYSCORE and BYLEX say it. */
+  readonly by: RangeKind | undefined;
+  /** Undefined: REV says it. */
+  readonly isReverse: boolean | undefined;
+  readonly isStore: boolean;
+}
 
 interface RangeRequest {
   readonly by: RangeKind;
@@ -43,13 +55,6 @@ type Bounds =
   | { readonly by: "index"; readonly first: number; readonly last: number }
   | { readonly by: "score"; readonly min: ScoreBound; readonly max: ScoreBound }
   | { readonly by: "name"; readonly min: NameBound; readonly max: NameBound };
-
-/** Opens the sorted set of argument `index`, or replies WRONGTYPE. */
-function isOpened({ argv, reply, tx }: DataContext, index: number): boolean {
-  if (zset.open(tx, argv, index)) return true;
-  reply.error(ERRORS.wrongType);
-  return false;
-}
 
 /** Reads what follows the bounds, from argument `from` on; the error to reply where it is wrong. */
 function readRequest(argv: Argv, from: number, form: RangeForm): RangeRequest | string {
@@ -138,7 +143,7 @@ function readRange(
     reply.error(bounds);
     return undefined;
   }
-  if (!isOpened(context, keyIndex)) return undefined;
+  if (!openCollection(context, zset, keyIndex)) return undefined;
   const found = findRange(bounds);
   if (by !== "index") return { range: applyLimit(found, request), request };
   const count = zset.count();
@@ -191,7 +196,7 @@ function readPlainRange(context: DataContext, by: RangeKind): PositionRange | un
     context.reply.error(bounds);
     return undefined;
   }
-  return isOpened(context, 1) ? findRange(bounds) : undefined;
+  return openCollection(context, zset) ? findRange(bounds) : undefined;
 }
 
 function executeCount(context: DataContext, by: RangeKind): void {
@@ -207,9 +212,21 @@ function executeRemoveRange(context: DataContext, by: RangeKind): void {
   context.reply.integer(Math.max(0, range.to - range.from));
 }
 
-export const sortedSetRangeCommands: readonly DataCommand[] = sortedSetRangeSpecs({
-  executeRange,
-  executeRangeStore,
-  executeCount,
-  executeRemoveRange,
-});
+function makeReader(by: RangeForm["by"], isReverse: RangeForm["isReverse"]): DataCommand["execute"] {
+  return (context) => executeRange(context, { by, isReverse, isStore: false });
+}
+
+export const sortedSetRangeCommands = defineCommands("sorted-set", [
+  ["zrange", -4, ["readonly"], ONE_KEY, makeReader(undefined, undefined)],
+  ["zrangestore", -5, ["write", "denyoom"], TWO_KEYS, executeRangeStore],
+  ["zrevrange", -4, ["readonly"], ONE_KEY, makeReader("index", true)],
+  ["zrangebyscore", -4, ["readonly"], ONE_KEY, makeReader("score", false)],
+  ["zrevrangebyscore", -4, ["readonly"], ONE_KEY, makeReader("score", true)],
+  ["zrangebylex", -4, ["readonly"], ONE_KEY, makeReader("name", false)],
+  ["zrevrangebylex", -4, ["readonly"], ONE_KEY, makeReader("name", true)],
+  ["zcount", 4, ["readonly", "fast"], ONE_KEY, (context) => executeCount(context, "score")],
+  ["zlexcount", 4, ["readonly", "fast"], ONE_KEY, (context) => executeCount(context, "name")],
+  ["zremrangebyrank", 4, ["write"], ONE_KEY, (context) => executeRemoveRange(context, "index")],
+  ["zremrangebyscore", 4, ["write"], ONE_KEY, (context) => executeRemoveRange(context, "score")],
+  ["zremrangebylex", 4, ["write"], ONE_KEY, (context) => executeRemoveRange(context, "name")],
+]);

@@ -9,7 +9,9 @@ import { ERRORS } from "../resp/error-texts.ts";
 import { formatDouble, type ReplyWriter } from "../resp/reply.ts";
 import { isWord, optionWord, readDouble } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
+import { openCollection } from "./open-collection.ts";
 import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
 import { sortedSetAlgebraCommands } from "./sorted-set-algebra.ts";
 import { sortedSetPopCommands } from "./sorted-set-pops.ts";
@@ -35,13 +37,6 @@ const options = {
   /** Argument index of the first score. */
   first: 2,
 };
-
-/** Opens the sorted set of argument 1, or replies WRONGTYPE. */
-function isOpened({ argv, reply, tx }: DataContext): boolean {
-  if (zset.open(tx, argv, 1)) return true;
-  reply.error(ERRORS.wrongType);
-  return false;
-}
 
 function isFound({ argv }: DataContext, index: number): boolean {
   return zset.find(argv.buf, argv.start(index), argv.end(index));
@@ -79,7 +74,7 @@ function executeZadd(context: DataContext): void {
     reply.error(error);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   if (options.isIncr) {
     increment(context, options.first, options.first + 1);
     return;
@@ -144,13 +139,13 @@ function executeZincrby(context: DataContext): void {
     context.reply.error(ERRORS.notFloat);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   options.isNx = options.isXx = options.isGt = options.isLt = false;
   increment(context, 2, 3);
 }
 
 function executeZrem(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   const { argv, reply } = context;
   let removed = 0;
   for (let i = 2; i < argv.count && zset.exists(); i++) {
@@ -161,7 +156,7 @@ function executeZrem(context: DataContext): void {
 }
 
 function executeZcard(context: DataContext): void {
-  if (isOpened(context)) context.reply.integer(zset.count());
+  if (openCollection(context, zset)) context.reply.integer(zset.count());
 }
 
 function replyScoreOf(context: DataContext, index: number): void {
@@ -170,25 +165,25 @@ function replyScoreOf(context: DataContext, index: number): void {
 }
 
 function executeZscore(context: DataContext): void {
-  if (isOpened(context)) replyScoreOf(context, 2);
+  if (openCollection(context, zset)) replyScoreOf(context, 2);
 }
 
 function executeZmscore(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   const count = context.argv.count;
   context.reply.array(count - 2);
   for (let i = 2; i < count; i++) replyScoreOf(context, i);
 }
 
 function executeZrank(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   const { argv, reply } = context;
   if (isFound(context, 2)) reply.integer(zset.rankOf(argv.buf, argv.start(2), argv.end(2)));
   else reply.nil();
 }
 
 function executeZrevrank(context: DataContext): void {
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   const { argv, reply } = context;
   if (isFound(context, 2)) reply.integer(zset.count() - 1 - zset.rankOf(argv.buf, argv.start(2), argv.end(2)));
   else reply.nil();
@@ -204,7 +199,7 @@ function executeZrandmember(context: DataContext): void {
     replyRandomMembers(context);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   if (!zset.exists()) {
     reply.nil();
     return;
@@ -224,7 +219,7 @@ function replyRandomMembers(context: DataContext): void {
     reply.error(ERRORS.syntax);
     return;
   }
-  if (!isOpened(context)) return;
+  if (!openCollection(context, zset)) return;
   const isPaired = hasScores && reply.protocol === 3;
   const replies = countRandom(zset, count);
   reply.array(hasScores && !isPaired ? 2 * replies : replies);
@@ -244,108 +239,19 @@ function executeZscan(context: DataContext): void {
   executeElementScan(context, zset, replyScoreText);
 }
 
-const COMMON = {
-  scope: "data",
-  keys: { kind: "range", first: 1, last: 1, step: 1 },
-  group: "sorted-set",
-} as const;
-const WRITE = { ...COMMON, flags: ["write", "denyoom", "fast"] } as const;
-const READ = { ...COMMON, flags: ["readonly", "fast"] } as const;
-
 export const sortedSetCommands: readonly DataCommand[] = [
-  {
-    ...WRITE,
-    name: "zadd",
-    arity: -4,
-    since: "1.2.0",
-    summary: "Adds members with scores to a sorted set, or changes their scores.",
-    complexity: "O(log(N)) for each member, where N is the size of the set",
-    execute: executeZadd,
-  },
-  {
-    ...WRITE,
-    name: "zincrby",
-    arity: 4,
-    since: "1.2.0",
-    summary: "Adds to the score of a member.",
-    complexity: "O(log(N)) where N is the size of the set",
-    execute: executeZincrby,
-  },
-  {
-    ...COMMON,
-    flags: ["write", "fast"],
-    name: "zrem",
-    arity: -3,
-    since: "1.2.0",
-    summary: "Removes members; answers how many there were.",
-    complexity: "O(M*log(N)) where N is the size of the set and M the number of members given",
-    execute: executeZrem,
-  },
-  {
-    ...READ,
-    name: "zcard",
-    arity: 2,
-    since: "1.2.0",
-    summary: "Counts the members of a sorted set.",
-    complexity: "O(1)",
-    execute: executeZcard,
-  },
-  {
-    ...READ,
-    name: "zscore",
-    arity: 3,
-    since: "1.2.0",
-    summary: "Reads the score of a member.",
-    complexity: "O(log(N)) where N is the size of the set",
-    execute: executeZscore,
-  },
-  {
-    ...READ,
-    name: "zmscore",
-    arity: -3,
-    since: "6.2.0",
-    summary: "Reads the scores of several members.",
-    complexity: "O(M*log(N)) where N is the size of the set and M the number of members given",
-    execute: executeZmscore,
-  },
-  {
-    ...READ,
-    name: "zrank",
-    arity: 3,
-    since: "2.0.0",
-    summary: "The position of a member, counted from the lowest score.",
-    complexity: "O(log(N)) where N is the size of the set",
-    execute: executeZrank,
-  },
-  {
-    ...READ,
-    name: "zrevrank",
-    arity: 3,
-    since: "2.0.0",
-    summary: "The position of a member, counted from the highest score.",
-    complexity: "O(log(N)) where N is the size of the set",
-    execute: executeZrevrank,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly", "random"],
-    name: "zrandmember",
-    arity: -2,
-    since: "6.2.0",
-    summary: "Picks members of a sorted set at random.",
-    complexity: "O(M*log(N)) where N is the size of the set and M the number of members picked",
-    execute: executeZrandmember,
-  },
-  {
-    ...COMMON,
-    flags: ["readonly"],
-    name: "zscan",
-    arity: -3,
-    since: "2.8.0",
-    summary: "Walks over a sorted set in steps, from cursor to cursor.",
-    complexity: "O(1) a step, O(N) for the whole set",
-    execute: executeZscan,
-  },
+  ...defineCommands("sorted-set", [
+    ["zadd", -4, ["write", "denyoom", "fast"], ONE_KEY, executeZadd],
+    ["zincrby", 4, ["write", "denyoom", "fast"], ONE_KEY, executeZincrby],
+    ["zrem", -3, ["write", "fast"], ONE_KEY, executeZrem],
+    ["zcard", 2, ["readonly", "fast"], ONE_KEY, executeZcard],
+    ["zscore", 3, ["readonly", "fast"], ONE_KEY, executeZscore],
+    ["zmscore", -3, ["readonly", "fast"], ONE_KEY, executeZmscore],
+    ["zrank", 3, ["readonly", "fast"], ONE_KEY, executeZrank],
+    ["zrevrank", 3, ["readonly", "fast"], ONE_KEY, executeZrevrank],
+    ["zrandmember", -2, ["readonly", "random"], ONE_KEY, executeZrandmember],
+    ["zscan", -3, ["readonly"], ONE_KEY, executeZscan],
+  ]),
   ...sortedSetRangeCommands,
   ...sortedSetPopCommands,
   ...sortedSetAlgebraCommands,

@@ -6,7 +6,8 @@ import { writeString } from "../datatypes/string.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { wrongArityText } from "../resp/error-texts.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { ALL_KEYS, defineCommands, keyRange } from "./command-rows.ts";
 import { replyString } from "./string-reply.ts";
 
 const record = new LiveRecord();
@@ -51,40 +52,10 @@ function storePairs(tx: Transaction, argv: Argv): void {
   }
 }
 
-const PAIRS = { kind: "range", first: 1, last: -1, step: 2 } as const;
-const COMMON = { scope: "data", group: "string", complexity: "O(N) where N is the number of keys" } as const;
+const KEYS_OF_PAIRS = keyRange(1, -1, 2);
 
-export const stringBatchCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "mget",
-    arity: -2,
-    flags: ["readonly", "fast"],
-    keys: { kind: "range", first: 1, last: -1, step: 1 },
-    fanOut: { over: "keys", join: "array" },
-    since: "1.0.0",
-    summary: "Returns the string values of several keys.",
-    execute: executeMget,
-  },
-  {
-    ...COMMON,
-    name: "mset",
-    arity: -3,
-    flags: ["write", "denyoom"],
-    keys: PAIRS,
-    fanOut: { over: "keys", join: "ok" },
-    since: "1.0.1",
-    summary: "Sets the string values of several keys.",
-    execute: executeMset,
-  },
-  {
-    ...COMMON,
-    name: "msetnx",
-    arity: -3,
-    flags: ["write", "denyoom"],
-    keys: PAIRS,
-    since: "1.0.1",
-    summary: "Sets the string values of several keys if none of them exists.",
-    execute: executeMsetnx,
-  },
-];
+export const stringBatchCommands = defineCommands("string", [
+  ["mget", -2, ["readonly", "fast"], ALL_KEYS, executeMget, { fanOut: { over: "keys", join: "array" } }],
+  ["mset", -3, ["write", "denyoom"], KEYS_OF_PAIRS, executeMset, { fanOut: { over: "keys", join: "ok" } }],
+  ["msetnx", -3, ["write", "denyoom"], KEYS_OF_PAIRS, executeMsetnx],
+]);

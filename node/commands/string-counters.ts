@@ -11,12 +11,12 @@ import { stringSize } from "../datatypes/string.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { ERRORS } from "../resp/error-texts.ts";
-import { narrowInteger, parseInteger, readInteger } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import { addIntegers, narrowInteger, parseInteger, readInteger } from "./argument-reader.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 
 const record = new LiveRecord();
 const scratch = new Scratch();
-const ONE_KEY = { kind: "range", first: 1, last: 1, step: 1 } as const;
 const MAX_DIGITS = 20;
 /** Redis reads no longer text as a float. */
 const MAX_FLOAT_BYTES = 5 * 1024;
@@ -69,15 +69,6 @@ function add({ argv, reply, tx }: DataContext, amount: number | bigint): void {
   reply.integer(sum);
 }
 
-/** The sum of two 64-bit integers; undefined where it overflows. */
-function addIntegers(one: number | bigint, other: number | bigint): number | bigint | undefined {
-  if (typeof one === "number" && typeof other === "number") {
-    const sum = one + other;
-    if (Number.isSafeInteger(sum)) return sum;
-  }
-  return narrowInteger(BigInt(one) + BigInt(other));
-}
-
 function writeInteger(tx: Transaction, value: number | bigint): void {
   const end = scratch.take(MAX_DIGITS) + MAX_DIGITS;
   const buf = scratch.buf;
@@ -125,53 +116,10 @@ function executeIncrbyfloat({ argv, reply, tx }: DataContext): void {
   reply.bulk(text);
 }
 
-const COMMON = {
-  scope: "data",
-  keys: ONE_KEY,
-  group: "string",
-  flags: ["write", "denyoom", "fast"],
-  complexity: "O(1)",
-} as const;
-
-export const stringCounterCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "incr",
-    arity: 2,
-    since: "1.0.0",
-    summary: "Adds one to the integer at a key; 0 where it does not exist.",
-    execute: executeIncr,
-  },
-  {
-    ...COMMON,
-    name: "decr",
-    arity: 2,
-    since: "1.0.0",
-    summary: "Subtracts one from the integer at a key; 0 where it does not exist.",
-    execute: executeDecr,
-  },
-  {
-    ...COMMON,
-    name: "incrby",
-    arity: 3,
-    since: "1.0.0",
-    summary: "Adds a number to the integer at a key; 0 where it does not exist.",
-    execute: executeIncrby,
-  },
-  {
-    ...COMMON,
-    name: "decrby",
-    arity: 3,
-    since: "1.0.0",
-    summary: "Subtracts a number from the integer at a key; 0 where it does not exist.",
-    execute: executeDecrby,
-  },
-  {
-    ...COMMON,
-    name: "incrbyfloat",
-    arity: 3,
-    since: "2.6.0",
-    summary: "Adds a floating point number to the number at a key; 0 where it does not exist.",
-    execute: executeIncrbyfloat,
-  },
-];
+export const stringCounterCommands = defineCommands("string", [
+  ["incr", 2, ["write", "denyoom", "fast"], ONE_KEY, executeIncr],
+  ["decr", 2, ["write", "denyoom", "fast"], ONE_KEY, executeDecr],
+  ["incrby", 3, ["write", "denyoom", "fast"], ONE_KEY, executeIncrby],
+  ["decrby", 3, ["write", "denyoom", "fast"], ONE_KEY, executeDecrby],
+  ["incrbyfloat", 3, ["write", "denyoom", "fast"], ONE_KEY, executeIncrbyfloat],
+]);

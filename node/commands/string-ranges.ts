@@ -5,11 +5,11 @@ import { appendToString, MAX_STRING_BYTES, overwriteString, stringSize } from ".
 import { RECORD_STRING } from "../engine/record-format.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { readClampedInteger } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
+import type { DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { replyStringRange } from "./string-reply.ts";
 
 const record = new LiveRecord();
-const ONE_KEY = { kind: "range", first: 1, last: 1, step: 1 } as const;
 const EMPTY = Buffer.alloc(0);
 
 function executeAppend({ argv, reply, tx }: DataContext): void {
@@ -72,47 +72,9 @@ function executeSetrange({ argv, reply, tx }: DataContext): void {
   reply.integer(overwriteString(tx, record, { offset, buf: argv.buf, start: argv.start(3), end: argv.end(3) }));
 }
 
-const COMMON = { scope: "data", keys: ONE_KEY, group: "string" } as const;
-
-export const stringRangeCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "append",
-    arity: 3,
-    flags: ["write", "denyoom", "fast"],
-    since: "2.0.0",
-    summary: "Appends to the string value of a key; creates the key if it does not exist.",
-    complexity: "O(1) and the length of what is appended",
-    execute: executeAppend,
-  },
-  {
-    ...COMMON,
-    name: "getrange",
-    arity: 4,
-    flags: ["readonly"],
-    since: "2.4.0",
-    summary: "Returns a part of the string value of a key.",
-    complexity: "O(N) where N is the length of the part",
-    execute: executeGetrange,
-  },
-  {
-    ...COMMON,
-    name: "substr",
-    arity: 4,
-    flags: ["readonly"],
-    since: "1.0.0",
-    summary: "Returns a part of the string value of a key; the old name of GETRANGE.",
-    complexity: "O(N) where N is the length of the part",
-    execute: executeGetrange,
-  },
-  {
-    ...COMMON,
-    name: "setrange",
-    arity: 4,
-    flags: ["write", "denyoom"],
-    since: "2.2.0",
-    summary: "Overwrites a part of the string value of a key; fills a gap with zero bytes.",
-    complexity: "O(M) where M is the length of the part",
-    execute: executeSetrange,
-  },
-];
+export const stringRangeCommands = defineCommands("string", [
+  ["append", 3, ["write", "denyoom", "fast"], ONE_KEY, executeAppend],
+  ["getrange", 4, ["readonly"], ONE_KEY, executeGetrange],
+  ["substr", 4, ["readonly"], ONE_KEY, executeGetrange],
+  ["setrange", 4, ["write", "denyoom"], ONE_KEY, executeSetrange],
+]);

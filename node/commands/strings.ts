@@ -9,6 +9,7 @@ import { stringSize, writeString } from "../datatypes/string.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { DataCommand, DataContext } from "./command.ts";
+import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { readExpireAt, SetOptions } from "./set-options.ts";
 import { stringBatchCommands } from "./string-batches.ts";
 import { stringCounterCommands } from "./string-counters.ts";
@@ -17,7 +18,6 @@ import { replyString } from "./string-reply.ts";
 
 const record = new LiveRecord();
 const options = new SetOptions();
-const ONE_KEY = { kind: "range", first: 1, last: 1, step: 1 } as const;
 
 function executeGet(context: DataContext): void {
   replyCurrent(context);
@@ -158,95 +158,18 @@ function executeStrlen({ argv, reply, tx }: DataContext): void {
   else reply.integer(stringSize(record));
 }
 
-const COMMON = { scope: "data", keys: ONE_KEY, group: "string", complexity: "O(1)" } as const;
-
-const wholeValueCommands: readonly DataCommand[] = [
-  {
-    ...COMMON,
-    name: "get",
-    arity: 2,
-    flags: ["readonly", "fast"],
-    since: "1.0.0",
-    summary: "Returns the string value of a key.",
-    execute: executeGet,
-  },
-  {
-    ...COMMON,
-    name: "set",
-    arity: -3,
-    flags: ["write", "denyoom"],
-    since: "1.0.0",
-    summary: "Sets the string value of a key, whatever it held, with an expiry and conditions if wanted.",
-    execute: executeSet,
-  },
-  {
-    ...COMMON,
-    name: "setnx",
-    arity: 3,
-    flags: ["write", "denyoom", "fast"],
-    since: "1.0.0",
-    summary: "Sets the string value of a key that does not exist.",
-    execute: executeSetnx,
-  },
-  {
-    ...COMMON,
-    name: "setex",
-    arity: 4,
-    flags: ["write", "denyoom"],
-    since: "2.0.0",
-    summary: "Sets the string value and the time to live in seconds of a key.",
-    execute: executeSetex,
-  },
-  {
-    ...COMMON,
-    name: "psetex",
-    arity: 4,
-    flags: ["write", "denyoom"],
-    since: "2.6.0",
-    summary: "Sets the string value and the time to live in milliseconds of a key.",
-    execute: executePsetex,
-  },
-  {
-    ...COMMON,
-    name: "getset",
-    arity: 3,
-    flags: ["write", "denyoom", "fast"],
-    since: "1.0.0",
-    summary: "Sets the string value of a key and returns the one before.",
-    execute: executeGetset,
-  },
-  {
-    ...COMMON,
-    name: "getex",
-    arity: -2,
-    flags: ["write", "fast"],
-    since: "6.2.0",
-    summary: "Returns the string value of a key and sets or removes its expiry.",
-    execute: executeGetex,
-  },
-  {
-    ...COMMON,
-    name: "getdel",
-    arity: 2,
-    flags: ["write", "fast"],
-    since: "6.2.0",
-    summary: "Returns the string value of a key and deletes the key.",
-    execute: executeGetdel,
-  },
-  {
-    ...COMMON,
-    name: "strlen",
-    arity: 2,
-    flags: ["readonly", "fast"],
-    since: "2.2.0",
-    summary: "Returns the length in bytes of the string value of a key.",
-    execute: executeStrlen,
-  },
-];
-
-/** The string family. */
 export const stringCommands: readonly DataCommand[] = [
-  ...wholeValueCommands,
+  ...defineCommands("string", [
+    ["get", 2, ["readonly", "fast"], ONE_KEY, executeGet],
+    ["set", -3, ["write", "denyoom"], ONE_KEY, executeSet],
+    ["setnx", 3, ["write", "denyoom", "fast"], ONE_KEY, executeSetnx],
+    ["setex", 4, ["write", "denyoom"], ONE_KEY, executeSetex],
+    ["psetex", 4, ["write", "denyoom"], ONE_KEY, executePsetex],
+    ["getset", 3, ["write", "denyoom", "fast"], ONE_KEY, executeGetset],
+    ["getex", -2, ["write", "fast"], ONE_KEY, executeGetex],
+    ["getdel", 2, ["write", "fast"], ONE_KEY, executeGetdel],
+    ["strlen", 2, ["readonly", "fast"], ONE_KEY, executeStrlen],
+  ]),
   ...stringRangeCommands,
   ...stringCounterCommands,
   ...stringBatchCommands,

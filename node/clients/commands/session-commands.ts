@@ -1,7 +1,6 @@
 /** All commands of the connection, the node and the cluster: what registry.ts is for commands over data. */
 
 import type { SessionCommand } from "../../commands/command.ts";
-import { objectHelpCommand } from "../../commands/object.ts";
 import { aclCommands } from "./acl.ts";
 import { clientCommands } from "./client.ts";
 import { clusterCommands } from "./cluster.ts";
@@ -12,6 +11,7 @@ import { habitCommands } from "./habits.ts";
 import { latencyCommands } from "./latency.ts";
 import { memoryCommands } from "./memory-report.ts";
 import { moduleCommands } from "./modules.ts";
+import { objectHelpCommand } from "./object-help.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
 import { transactionCommands } from "./transactions.ts";

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { hashCommands } from "../../../node/commands/hashes.ts";
-import { memoryUsageCommand } from "../../../node/commands/memory.ts";
+import { memoryUsageCommands } from "../../../node/commands/memory.ts";
 import { sortedSetCommands } from "../../../node/commands/sorted-sets.ts";
 import { stringCommands } from "../../../node/commands/strings.ts";
 import { CommandRunner } from "../../support/run-command.ts";
 
-const run = new CommandRunner([...stringCommands, ...hashCommands, ...sortedSetCommands, memoryUsageCommand]);
+const run = new CommandRunner([...stringCommands, ...hashCommands, ...sortedSetCommands, ...memoryUsageCommands]);
 const usage = (...rest: readonly string[]) => run.call("memory|usage", "USAGE", ...rest);
 
 test("what a key takes grows with its value, in every form", () => {

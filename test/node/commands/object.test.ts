@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
+import { objectHelpCommand } from "../../../node/clients/commands/object-help.ts";
 import { keyCommands } from "../../../node/commands/keys.ts";
-import { objectHelpCommand } from "../../../node/commands/object.ts";
 import { stringCommands } from "../../../node/commands/strings.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { decodeReplies } from "../../support/reply-decoder.ts";

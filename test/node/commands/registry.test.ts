@@ -60,3 +60,7 @@ test("names are there once", () => {
   expect(registry.named("config|set")?.arity).toBe(-4);
   expect(registry.all.length).toBe(dataCommands.length + 4);
 });
+
+test("all records have the same fields in the same order, which gives them one hidden class", () => {
+  expect(new Set(dataCommands.map((command) => Object.keys(command).join())).size).toBe(1);
+});

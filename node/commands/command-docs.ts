@@ -1,0 +1,205 @@
+/**
+ * What COMMAND DOCS and the generated reference say about each data command.
+ * A command without a line here does not compile.
+ */
+
+import type { CommandDocs } from "./command.ts";
+
+export const DATA_COMMAND_DOCS = {
+  get: "1.0.0 | O(1) | Returns the string value of a key.",
+  set: "1.0.0 | O(1) | Sets the string value of a key, whatever it held, with an expiry and conditions if wanted.",
+  setnx: "1.0.0 | O(1) | Sets the string value of a key that does not exist.",
+  setex: "2.0.0 | O(1) | Sets the string value and the time to live in seconds of a key.",
+  psetex: "2.6.0 | O(1) | Sets the string value and the time to live in milliseconds of a key.",
+  getset: "1.0.0 | O(1) | Sets the string value of a key and returns the one before.",
+  getex: "6.2.0 | O(1) | Returns the string value of a key and sets or removes its expiry.",
+  getdel: "6.2.0 | O(1) | Returns the string value of a key and deletes the key.",
+  strlen: "2.2.0 | O(1) | Returns the length in bytes of the string value of a key.",
+  append:
+    "2.0.0 | O(1) and the length of what is appended | Appends to the string value of a key; creates the key if it does not exist.",
+  getrange: "2.4.0 | O(N) where N is the length of the part | Returns a part of the string value of a key.",
+  substr:
+    "1.0.0 | O(N) where N is the length of the part | Returns a part of the string value of a key; the old name of GETRANGE.",
+  setrange:
+    "2.2.0 | O(M) where M is the length of the part | Overwrites a part of the string value of a key; fills a gap with zero bytes.",
+  incr: "1.0.0 | O(1) | Adds one to the integer at a key; 0 where it does not exist.",
+  decr: "1.0.0 | O(1) | Subtracts one from the integer at a key; 0 where it does not exist.",
+  incrby: "1.0.0 | O(1) | Adds a number to the integer at a key; 0 where it does not exist.",
+  decrby: "1.0.0 | O(1) | Subtracts a number from the integer at a key; 0 where it does not exist.",
+  incrbyfloat: "2.6.0 | O(1) | Adds a floating point number to the number at a key; 0 where it does not exist.",
+  mget: "1.0.0 | O(N) where N is the number of keys | Returns the string values of several keys.",
+  mset: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys.",
+  msetnx: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys if none of them exists.",
+
+  del: "1.0.0 | O(N) for N keys | Deletes keys; what a large value took is given back in the background.",
+  unlink: "4.0.0 | O(N) for N keys | Deletes keys; the same as DEL, which never waits for the space either.",
+  exists: "1.0.0 | O(N) for N keys | Counts the keys that exist; one named twice counts twice.",
+  touch: "3.2.1 | O(N) for N keys | Counts the keys that exist and marks them as used.",
+  type: "1.0.0 | O(1) | Returns the type of the value at a key.",
+  randomkey: "1.0.0 | O(1) | Returns some key.",
+  expire: "1.0.0 | O(1) | Sets the time to live of a key in seconds.",
+  pexpire: "2.6.0 | O(1) | Sets the time to live of a key in milliseconds.",
+  expireat: "1.2.0 | O(1) | Sets the time at which a key expires, in seconds since 1970.",
+  pexpireat: "2.6.0 | O(1) | Sets the time at which a key expires, in milliseconds since 1970.",
+  ttl: "1.0.0 | O(1) | Returns the time to live of a key in seconds.",
+  pttl: "2.6.0 | O(1) | Returns the time to live of a key in milliseconds.",
+  expiretime: "7.0.0 | O(1) | Returns the time at which a key expires, in seconds since 1970.",
+  pexpiretime: "7.0.0 | O(1) | Returns the time at which a key expires, in milliseconds since 1970.",
+  persist: "2.2.0 | O(1) | Removes the expiry of a key.",
+  rename: "1.0.0 | O(1) | Gives a key another name; what had that name is deleted.",
+  renamenx: "1.0.0 | O(1) | Gives a key another name that no key has.",
+  copy: "6.2.0 | O(N) where N is the size of the value | Copies the value of a key to another key.",
+  keys: "1.0.0 | O(N) where N is the number of keys of the table | Returns all keys that match a pattern.",
+  scan: "2.8.0 | O(1) for a call, O(N) for the whole walk | Walks over the keys of the table, some at each call.",
+  "object|encoding": "2.2.3 | O(1) | Returns the encoding that Redis would give a value.",
+  "object|refcount": "2.2.3 | O(1) | Returns 1, the number of references to a value.",
+  "object|idletime": "2.2.3 | O(1) | Returns 0: how long a value was not used is not tracked.",
+  "object|freq": "4.0.0 | O(1) | Answers that access frequencies are not tracked.",
+  dump: "2.6.0 | O(N) where N is the size of the value | Returns the value of a key as a payload for RESTORE; not in Redis's own format.",
+  restore: "2.6.0 | O(N) where N is the size of the value | Makes a key of a payload that DUMP gave.",
+
+  dbsize:
+    "1.0.0 | O(1) for each slot | Counts the keys of the table, expired ones that are not collected yet included.",
+  "pika|expiring":
+    "1.0.0 | O(1) for each slot | Counts the keys of the table that have an expiry, expired ones that are not collected yet included.",
+  flushdb:
+    "1.0.0 | O(1) for each slot | Deletes all keys of the table, at once for clients and in the background on disk.",
+  flushall: "1.0.0 | O(1) for each slot | Deletes all keys of the table: the same as FLUSHDB.",
+  "debug|object": "1.0.0 | O(1) | Describes how a value is kept.",
+  "memory|usage": "4.0.0 | O(1) | Estimates the bytes that a key and its value take.",
+
+  lpush:
+    "1.0.0 | O(log N) for each element | Puts elements at the head of a list; creates the key if it does not exist.",
+  rpush:
+    "1.0.0 | O(log N) for each element | Puts elements at the tail of a list; creates the key if it does not exist.",
+  lpushx: "2.2.0 | O(log N) for each element | Puts elements at the head of a list only where the list exists.",
+  rpushx: "2.2.0 | O(log N) for each element | Puts elements at the tail of a list only where the list exists.",
+  lpop: "1.0.0 | O(M + log N) where M is the number of elements returned | Removes and returns elements from the head of a list.",
+  rpop: "1.0.0 | O(M + log N) where M is the number of elements returned | Removes and returns elements from the tail of a list.",
+  llen: "1.0.0 | O(1) | Returns the length of a list.",
+  lrange: "1.0.0 | O(log N + M) where M is the number of elements returned | Returns a range of elements of a list.",
+  ltrim: "1.0.0 | O(log N) and the number of pages removed | Removes all elements but those of a range.",
+  lindex: "1.0.0 | O(log N) | Returns the element at an index of a list.",
+  lset: "1.0.0 | O(log N) | Sets the element at an index of a list.",
+  linsert:
+    "2.2.0 | O(N) where N is the number of elements up to the other one | Puts an element before or after another element of a list.",
+  lrem: "1.0.0 | O(N + M log N) where M is the number of elements removed | Removes elements of a list that are equal to a value.",
+  lpos: "6.0.6 | O(N) where N is the number of elements compared | Returns the index of elements of a list that are equal to a value.",
+  lmove:
+    "6.2.0 | O(log N) | Takes an element from an end of a list, puts it at an end of another list, and returns it.",
+  rpoplpush:
+    "1.2.0 | O(log N) | Takes an element from the tail of a list, puts it at the head of another list, and returns it.",
+  blmove: "6.2.0 | O(log N) | LMOVE that waits for an element of the source list.",
+  brpoplpush: "2.2.0 | O(log N) | RPOPLPUSH that waits for an element of the source list.",
+  lmpop:
+    "7.0.0 | O(M + log N) where M is the number of elements returned | Removes and returns elements from an end of the first list that has any.",
+  blpop:
+    "2.0.0 | O(K + log N) where K is the number of keys | Removes and returns the first element of the first list that has one, or waits for one.",
+  brpop:
+    "2.0.0 | O(K + log N) where K is the number of keys | Removes and returns the last element of the first list that has one, or waits for one.",
+  blmpop:
+    "7.0.0 | O(M + log N) where M is the number of elements returned | LMPOP that waits for an element of one of the lists.",
+
+  hset: "2.0.0 | O(N) where N is the number of pairs | Gives fields of a hash their values; answers how many are new.",
+  hmset: "2.0.0 | O(N) where N is the number of pairs | Gives fields of a hash their values.",
+  hsetnx: "2.0.0 | O(1) | Gives a field a value unless it has one.",
+  hget: "2.0.0 | O(1) | Reads a field's value.",
+  hmget: "2.0.0 | O(N) where N is the number of fields | Reads the values of several fields.",
+  hdel: "2.0.0 | O(N) where N is the number of fields | Removes fields; answers how many there were.",
+  hlen: "2.0.0 | O(1) | Counts the fields of a hash.",
+  hexists: "2.0.0 | O(1) | Tells whether a field is there.",
+  hstrlen: "3.2.0 | O(1) | The length of a field's value in bytes.",
+  hincrby: "2.0.0 | O(1) | Adds to the integer in a field; 0 where it does not exist.",
+  hincrbyfloat: "2.6.0 | O(1) | Adds to the decimal number in a field; 0 where it does not exist.",
+  hgetall: "2.0.0 | O(N) where N is the size of the hash | Reads all fields and values of a hash.",
+  hkeys: "2.0.0 | O(N) where N is the size of the hash | Reads all fields of a hash.",
+  hvals: "2.0.0 | O(N) where N is the size of the hash | Reads all values of a hash.",
+  hrandfield: "6.2.0 | O(N) where N is the number of fields picked | Picks fields at random.",
+  hscan: "2.8.0 | O(1) a step, O(N) for the whole hash | Walks over a hash in steps, from cursor to cursor.",
+
+  sadd: "1.0.0 | O(N) where N is the number of members given | Adds members to a set; answers how many are new.",
+  srem: "1.0.0 | O(N) where N is the number of members given | Removes members from a set; answers how many there were.",
+  sismember: "1.0.0 | O(1) | Tells whether a member is in a set.",
+  smismember:
+    "6.2.0 | O(N) where N is the number of members given | Tells for each of several members whether it is in a set.",
+  scard: "1.0.0 | O(1) | Counts the members of a set.",
+  smembers: "1.0.0 | O(N) where N is the size of the set | Reads all members of a set.",
+  smove: "1.0.0 | O(1) | Moves a member from one set to another.",
+  spop: "1.0.0 | O(N) where N is the number of members taken | Takes members out of a set at random.",
+  srandmember: "1.0.0 | O(N) where N is the number of members picked | Picks members of a set at random.",
+  sscan: "2.8.0 | O(1) a step, O(N) for the whole set | Walks over a set in steps, from cursor to cursor.",
+  sinter:
+    "1.0.0 | O(N*M) where N is the size of the smallest set and M the number of sets | Reads what several sets have in common.",
+  sunion: "1.0.0 | O(N) where N is the number of members of all sets | Reads all that several sets have.",
+  sdiff:
+    "1.0.0 | O(N*M) where N is the size of the first set and M the number of sets | Reads what the first set has and the others do not.",
+  sinterstore:
+    "1.0.0 | O(N*M) where N is the size of the smallest set and M the number of sets | Stores what several sets have in common.",
+  sunionstore: "1.0.0 | O(N) where N is the number of members of all sets | Stores all that several sets have.",
+  sdiffstore:
+    "1.0.0 | O(N*M) where N is the size of the first set and M the number of sets | Stores what the first set has and the others do not.",
+  sintercard:
+    "7.0.0 | O(N*M) where N is the size of the smallest set and M the number of sets | Counts what several sets have in common, up to a limit.",
+
+  zadd: "1.2.0 | O(log(N)) for each member, where N is the size of the set | Adds members with scores to a sorted set, or changes their scores.",
+  zincrby: "1.2.0 | O(log(N)) where N is the size of the set | Adds to the score of a member.",
+  zrem: "1.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Removes members; answers how many there were.",
+  zcard: "1.2.0 | O(1) | Counts the members of a sorted set.",
+  zscore: "1.2.0 | O(log(N)) where N is the size of the set | Reads the score of a member.",
+  zmscore:
+    "6.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the scores of several members.",
+  zrank: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the lowest score.",
+  zrevrank:
+    "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the highest score.",
+  zrandmember:
+    "6.2.0 | O(M*log(N)) where N is the size of the set and M the number of members picked | Picks members of a sorted set at random.",
+  zscan: "2.8.0 | O(1) a step, O(N) for the whole set | Walks over a sorted set in steps, from cursor to cursor.",
+  zrange:
+    "1.2.0 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by position, score or name.",
+  zrangestore:
+    "6.2.0 | O(log(N)+M*log(M)) where N is the size of the set and M the number of members stored | Stores the members of a range by position, score or name.",
+  zrevrange:
+    "1.2.0 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by position, from the highest score.",
+  zrangebyscore:
+    "1.0.5 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by score.",
+  zrevrangebyscore:
+    "2.2.0 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by score, from the highest.",
+  zrangebylex:
+    "2.8.9 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by name.",
+  zrevrangebylex:
+    "2.8.9 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by name, from the highest.",
+  zcount: "2.0.0 | O(log(N)) where N is the size of the set | Counts the members of a range by score.",
+  zlexcount: "2.8.9 | O(log(N)) where N is the size of the set | Counts the members of a range by name.",
+  zremrangebyrank:
+    "2.0.0 | O(log(N)*M) where N is the size of the set and M the number of members removed | Removes the members of a range by position.",
+  zremrangebyscore:
+    "1.2.0 | O(log(N)*M) where N is the size of the set and M the number of members removed | Removes the members of a range by score.",
+  zremrangebylex:
+    "2.8.9 | O(log(N)*M) where N is the size of the set and M the number of members removed | Removes the members of a range by name.",
+  zpopmin:
+    "5.0.0 | O(log(N)*M) where N is the size of the set and M the number of members taken | Takes the members with the lowest scores.",
+  zpopmax:
+    "5.0.0 | O(log(N)*M) where N is the size of the set and M the number of members taken | Takes the members with the highest scores.",
+  bzpopmin:
+    "5.0.0 | O(log(N)) where N is the size of the set | Takes the member with the lowest score of the first sorted set that has one; waits for one.",
+  bzpopmax:
+    "5.0.0 | O(log(N)) where N is the size of the set | Takes the member with the highest score of the first sorted set that has one; waits for one.",
+  zmpop:
+    "7.0.0 | O(K)+O(M*log(N)) where K is the number of keys, N the size of the set and M of members taken | Takes members from an end of the first sorted set that has any.",
+  bzmpop:
+    "7.0.0 | O(K)+O(M*log(N)) where K is the number of keys, N the size of the set and M of members taken | Takes members from an end of the first sorted set that has any; waits for one.",
+  zunion:
+    "6.2.0 | O(N*log(N)) where N is the number of members of all sets | Reads all that several sorted sets have, with combined scores.",
+  zinter:
+    "6.2.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Reads what several sorted sets have in common, with combined scores.",
+  zdiff:
+    "6.2.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Reads what the first sorted set has and the others do not.",
+  zunionstore:
+    "2.0.0 | O(N*log(N)) where N is the number of members of all sets | Stores all that several sorted sets have, with combined scores.",
+  zinterstore:
+    "2.0.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Stores what several sorted sets have in common, with combined scores.",
+  zdiffstore:
+    "6.2.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Stores what the first sorted set has and the others do not.",
+  zintercard:
+    "7.0.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Counts what several sorted sets have in common, up to a limit.",
+} as const satisfies Record<string, CommandDocs>;
