@@ -5,7 +5,7 @@
 
 import { ByteReader } from "../base/byte-reader.ts";
 import { OperatingError } from "../base/errors.ts";
-import type { FrameReader } from "../wire/frame.ts";
+import type { ReceivedMessage } from "../wire/frame.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
 import { type HandlersOf, type LinkRole, MESSAGES, type MessageName } from "../wire/messages.ts";
 import { protocolError } from "../wire/protocol-error.ts";
@@ -31,14 +31,23 @@ export class InboundTable<Source> {
     }
   }
 
+  /** Whether a cut message of this type is read without being joined. */
+  takesPieces(type: number): boolean {
+    return this.#entries[type]?.codec.readPieces !== undefined;
+  }
+
   /**
-   * Reads the message that `frame` stands at and gives it to its handler.
+   * Reads a message and gives it to its handler. It is in pieces only where `takesPieces`.
    * @throws OperatingError PeerProtocolError for what the other side does not send.
    */
-  dispatch(source: Source, frame: FrameReader): void {
+  dispatch(source: Source, frame: ReceivedMessage): void {
     const entry = this.#entries[frame.type];
     if (entry === undefined) {
       throw protocolError(`a message of type ${frame.type}, which a ${this.#sender} does not send`);
+    }
+    if (frame.pieces !== undefined) {
+      entry.handle(source, frame.id, entry.codec.readPieces?.(frame.pieces));
+      return;
     }
     const input = this.#input;
     input.reset(frame.buf, frame.start, frame.end);

@@ -1,16 +1,15 @@
 /**
- * One TCP connection between two nodes: frames, CRC, handshake, liveness, bounded queues (docs/formats/peer-wire.md).
- * Frames of a turn are gathered and written at its end with one call.
+ * One TCP connection between two nodes: its handshake, its liveness and its limits (docs/formats/peer-wire.md).
+ * link-writer.ts decides what is written next, and link-reader.ts makes messages of what is read.
  *
  * Invariants
  * 1. No message is sent or handled before the handshake is done; what does not fit the protocol closes the link.
- * 2. Messages of one kind of urgency arrive in the order of sending.
+ * 2. Messages of one queue (urgent, small, large, bulk) arrive in the order of sending.
  * 3. `onClose` comes exactly once, after it nothing else does.
- * 4. While more than `maxQueuedBytes` wait to be written, an acceptor reads nothing more: who does not take answers gets
- *    none. A dialer always reads, or both would wait for each other for ever. What it reads makes it send little
- *    (acknowledgements), and the acceptor sends only so much before it has that.
- * 5. A link is alive while bytes come, or while a full socket takes more: a long message is not silence. What the peer
- *    needs to execute one is added to its time.
+ * 4. While `maxQueuedBytes` of small messages wait, an acceptor reads nothing more, so a peer that takes no answers
+ *    cannot ask for more. A dialer always reads, or both would wait for each other for ever.
+ * 5. A link is alive while bytes come, while a full socket takes more, and while this side chooses not to read.
+ *    An acceptor that does not read sends pongs unasked. A long message gives the peer more time to be silent in.
  */
 
 import type { Socket } from "node:net";
@@ -18,17 +17,19 @@ import { TLSSocket } from "node:tls";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { NodeId } from "../meta/ids.ts";
-import { FrameReader, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../wire/frame.ts";
-import { MAX_HANDSHAKE_PAYLOAD_BYTES } from "../wire/handshake-messages.ts";
-import type { MessageCodec } from "../wire/message-codec.ts";
+import type { ReceivedMessage } from "../wire/frame.ts";
 import { type LinkRole, MESSAGES, type MessageName, type MessageOf } from "../wire/messages.ts";
 import type { Handshake, HandshakeStep } from "./core/handshake.ts";
-import { type InboundTable, isProtocolError } from "./inbound-table.ts";
+import type { InboundTable } from "./inbound-table.ts";
+import { LinkReader } from "./link-reader.ts";
+import { LinkWriter, type MessageRow } from "./link-writer.ts";
 
 export interface PeerLinkLimits {
-  /** Bytes waiting to be written above which this side takes no more work for the link. */
+  /** Waiting bytes of small messages above which this side takes no more work for the link. */
   readonly maxQueuedBytes: number;
-  /** The same for bulk (logs, snapshots): answers to clients wait behind no more than this. */
+  /** The same for `sendLarge`. */
+  readonly maxLargeQueuedBytes: number;
+  /** The same for bulk (logs, snapshots). */
   readonly maxBulkQueuedBytes: number;
   /** How often the dialer says something, ms. */
   readonly pingIntervalMs: number;
@@ -41,6 +42,7 @@ export interface PeerLinkLimits {
 /** 64 MiB hold a second of a busy link, 2 MiB keep a fast one busy for a turn; five silent seconds are longer than any pause of a healthy node. */
 export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
   maxQueuedBytes: 64 * 1024 * 1024,
+  maxLargeQueuedBytes: 16 * 1024 * 1024,
   maxBulkQueuedBytes: 2 * 1024 * 1024,
   pingIntervalMs: 1000,
   maxSilentIntervals: 5,
@@ -50,7 +52,7 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
 export interface PeerLinkEvents {
   onOpen(link: PeerLink): void;
   onClose(link: PeerLink, reason: string): void;
-  /** What was queued has been written; there is room again. */
+  /** One of `hasRoom`, `hasLargeRoom` and `hasBulkRoom` has answered false and is true again. */
   onDrain(link: PeerLink): void;
 }
 
@@ -66,16 +68,10 @@ export interface PeerLinkOptions {
   readonly atTurnEnd: (run: () => void) => void;
 }
 
-/** A write of this size is handed over as its own: urgent messages wait for no more than one. */
-const CHUNK_BYTES = 256 * 1024;
 /** How long a closed link may take to write its last words (why it refused), ms. */
 const FAREWELL_MS = 1000;
-/** A message of this size gives the peer one interval more to be silent in: it is executed in one turn. */
+/** A message of this size gives the peer one more interval to be silent in: it may execute it in one turn. */
 const BYTES_AN_INTERVAL = 16 * 1024 * 1024;
-/** A buffer that grew beyond this is not kept. */
-const MAX_KEPT_BUFFER_BYTES = MAX_FRAME_PAYLOAD_BYTES;
-/** Buffers that are kept for what is written next, where a write takes until the next turn. */
-const MAX_SPARE_BUFFERS = 4;
 
 export class PeerLink {
   readonly role: LinkRole;
@@ -83,18 +79,17 @@ export class PeerLink {
   readonly #socket: Socket;
   /** A write is never done at once: the bytes are encrypted first. */
   readonly #isTls: boolean;
-  readonly #reader = new FrameReader();
-  readonly #out = new MessageWriter();
-  readonly #urgent = new MessageWriter(4096);
-  #chunks: Buffer[] = [];
-  #chunkBytes = 0;
+  readonly #reader: LinkReader;
+  readonly #writer: LinkWriter;
   #state: "handshake" | "open" | "closed" = "handshake";
   #peer: NodeId | undefined;
+  #version = 0;
   #isFlushScheduled = false;
-  #isReadingPaused = false;
   #isHeld = false;
-  /** Someone was told that there is no room, and waits to hear of it again. */
-  #wasFull = false;
+  /** The queues of which someone was told that they are full. `onDrain` is owed for each. */
+  #wasSmallFull = false;
+  #wasLargeFull = false;
+  #wasBulkFull = false;
   #hasHeard = false;
   #silentIntervals = 0;
   /** Intervals of silence that are allowed beyond the limit, for long messages; one less with each that was not silent. */
@@ -113,12 +108,23 @@ export class PeerLink {
     this.#options = options;
     this.#socket = options.socket;
     this.#isTls = options.socket instanceof TLSSocket;
-    this.#reader.maxPayloadBytes = MAX_HANDSHAKE_PAYLOAD_BYTES;
+    this.#writer = new LinkWriter(options.socket, () => this.#pump());
+    this.#reader = new LinkReader(options.socket, options.clock, {
+      isTaking: () => this.#state !== "closed" && !this.#isHeld && (this.role === "dialer" || this.hasRoom),
+      takesPieces: (type) => options.inbound.takesPieces(type),
+      take: (message) => this.#handle(message),
+      onFault: (reason) => this.close(reason),
+    });
   }
 
   /** The node at the other side; known once the link is open. */
   get peer(): NodeId | undefined {
     return this.#peer;
+  }
+
+  /** The protocol version that the handshake chose; 0 until the link is open. */
+  get version(): number {
+    return this.#version;
   }
 
   get isOpen(): boolean {
@@ -127,17 +133,29 @@ export class PeerLink {
 
   /** Bytes that wait to be written. */
   get queuedBytes(): number {
-    return this.#out.length + this.#urgent.length + this.#chunkBytes + this.#socket.writableLength;
+    const writer = this.#writer;
+    return writer.smallBytes + writer.largeBytes + writer.bulkBytes + this.#socket.writableLength;
   }
 
-  /** Whether more work may be put on the link. */
+  /** Whether more small messages may be put on the link. Large ones and bulk do not count. */
   get hasRoom(): boolean {
-    return this.#isBelow(this.#options.limits.maxQueuedBytes);
+    if (this.#writer.smallBytes < this.#options.limits.maxQueuedBytes) return true;
+    this.#wasSmallFull = true;
+    return false;
   }
 
-  /** Whether more bulk may be put on the link: less than that, so that what clients wait for is not held up. */
+  /** Whether more may be given to `sendLarge`. */
+  get hasLargeRoom(): boolean {
+    if (this.#writer.largeBytes < this.#options.limits.maxLargeQueuedBytes) return true;
+    this.#wasLargeFull = true;
+    return false;
+  }
+
+  /** Whether more bulk (logs, snapshots) may be put on the link. */
   get hasBulkRoom(): boolean {
-    return this.#isBelow(this.#options.limits.maxBulkQueuedBytes);
+    if (this.#writer.bulkBytes < this.#options.limits.maxBulkQueuedBytes) return true;
+    this.#wasBulkFull = true;
+    return false;
   }
 
   /** Begins the handshake on a connected socket. */
@@ -159,19 +177,27 @@ export class PeerLink {
    */
   send<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void {
     if (this.#state !== "open") return;
-    const out = this.#out;
-    const lengthBefore = out.length;
-    out.writeMessage(name, id, message);
-    const intervals = Math.floor((out.length - lengthBefore) / BYTES_AN_INTERVAL);
-    if (intervals > this.#extraIntervals) this.#extraIntervals = intervals;
-    if (out.length >= CHUNK_BYTES) this.#cutChunk();
-    this.#scheduleFlush();
+    const writer = this.#writer;
+    const bytesBefore = writer.smallBytes + writer.bulkBytes;
+    writer.add(MESSAGES[name] as MessageRow<unknown>, id, message);
+    this.#sent(writer.smallBytes + writer.bulkBytes - bytesBefore);
+  }
+
+  /**
+   * As `send`, for a payload in pieces that nobody changes any more. It is written over as many turns as it needs.
+   * What is sent later with `send` overtakes it, unless that has the same name and id. It overtakes nothing but bulk.
+   */
+  sendLarge(name: MessageName, id: number, pieces: readonly Buffer[]): void {
+    if (this.#state !== "open") return;
+    const bytesBefore = this.#writer.largeBytes;
+    this.#writer.addLarge(MESSAGES[name].type, id, pieces);
+    this.#sent(this.#writer.largeBytes - bytesBefore);
   }
 
   /** As `send`, but ahead of all that waits: for pings, heartbeats and their answers. */
   sendUrgent<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void {
     if (this.#state !== "open") return;
-    this.#urgent.writeMessage(name, id, message);
+    this.#writer.addUrgent(MESSAGES[name] as MessageRow<unknown>, id, message);
     this.#scheduleFlush();
   }
 
@@ -185,7 +211,7 @@ export class PeerLink {
     this.#pump();
   }
 
-  /** No message is taken from the link, whatever it is, until `release`: for a turn or so, as pings wait, too. */
+  /** No message is taken from the link, whatever it is, until `release`. The link stays alive meanwhile. */
   hold(): void {
     this.#isHeld = true;
   }
@@ -194,7 +220,7 @@ export class PeerLink {
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
-    this.#readOn();
+    this.#reader.readOn();
   }
 
   /** Ends the link; what is queued is dropped. */
@@ -203,11 +229,17 @@ export class PeerLink {
     this.#state = "closed";
     this.#timer?.cancel();
     this.#handshakeTimer?.cancel();
-    this.#chunks = [];
-    this.#chunkBytes = 0;
+    this.#writer.clear();
     this.#socket.destroySoon();
     this.#options.clock.after(FAREWELL_MS, () => this.#socket.destroy());
     this.#options.events.onClose(this, reason);
+  }
+
+  #sent(sizeBytes: number): void {
+    if (sizeBytes >= BYTES_AN_INTERVAL) {
+      this.#extraIntervals = Math.max(this.#extraIntervals, Math.floor(sizeBytes / BYTES_AN_INTERVAL));
+    }
+    this.#scheduleFlush();
   }
 
   #scheduleFlush(): void {
@@ -216,57 +248,11 @@ export class PeerLink {
     this.#options.atTurnEnd(this.#flush);
   }
 
-  #cutChunk(): void {
-    const out = this.#out;
-    this.#chunks.push(...out.pieces(CHUNK_BYTES));
-    this.#chunkBytes += out.length;
-    out.replace();
-  }
-
-  /** Writes what waits, urgent first, as long as the socket takes it. */
   #pump(): void {
     if (this.#state === "closed") return;
-    const socket = this.#socket;
-    while (!socket.writableNeedDrain) {
-      const chunk = this.#urgent.length === 0 ? this.#chunks.shift() : undefined;
-      if (chunk !== undefined) {
-        this.#chunkBytes -= chunk.length;
-        socket.write(chunk);
-      } else if (this.#urgent.length > 0) this.#writeOut(this.#urgent);
-      else if (this.#out.length > 0) this.#writeOut(this.#out);
-      else break;
-    }
-    if (!this.#isTls) this.#isBlocked = socket.writableLength > 0;
-    // The system may take all at once, without a drain of the socket ever to come.
-    if (this.#wasFull && this.hasBulkRoom) this.#tellRoom();
-  }
-
-  #isBelow(limitBytes: number): boolean {
-    if (this.queuedBytes < limitBytes) return true;
-    this.#wasFull = true;
-    return false;
-  }
-
-  #writeOut(out: MessageWriter): void {
-    if (this.#isTls) {
-      this.#writeSlowly(out);
-      return;
-    }
-    this.#socket.write(out.written());
-    // Nothing waits in the socket: the system has taken all bytes, and the buffer is ours again.
-    if (this.#socket.writableLength === 0 && out.buf.length <= MAX_KEPT_BUFFER_BYTES) out.clear();
-    else out.replace();
-  }
-
-  /** The buffer is ours again once the socket says so; meanwhile others are used in turn. A new one for each is dear. */
-  #writeSlowly(out: MessageWriter): void {
-    const { buf, spares } = out;
-    this.#socket.write(out.written(), () => {
-      if (spares.length < MAX_SPARE_BUFFERS && buf.length <= MAX_KEPT_BUFFER_BYTES) spares.push(buf);
-      // No drain comes where the socket was never full by its own limit.
-      if (this.#wasFull && this.hasBulkRoom) this.#tellRoom();
-    });
-    out.replace(spares.pop());
+    this.#writer.pump();
+    if (!this.#isTls) this.#isBlocked = this.#socket.writableLength > 0;
+    if (this.#wasSmallFull || this.#wasLargeFull || this.#wasBulkFull) this.#tellRoom();
   }
 
   #drained(): void {
@@ -276,64 +262,40 @@ export class PeerLink {
   }
 
   #tellRoom(): void {
-    this.#wasFull = false;
-    if (this.#state !== "open") return;
-    this.#readOn();
-    this.#options.events.onDrain(this);
-  }
-
-  #readOn(): void {
-    if (this.#state !== "open" || !this.#isReadingPaused) return;
-    this.#isReadingPaused = false;
-    this.#handleFrames();
-    if (!this.#isReadingPaused) this.#socket.resume();
+    const hasSmall = this.#wasSmallFull && this.hasRoom;
+    const hasLarge = this.#wasLargeFull && this.hasLargeRoom;
+    const hasBulk = this.#wasBulkFull && this.hasBulkRoom;
+    if (hasSmall) this.#wasSmallFull = false;
+    if (hasLarge) this.#wasLargeFull = false;
+    if (hasBulk) this.#wasBulkFull = false;
+    if (hasSmall || hasLarge || hasBulk) this.#options.events.onDrain(this);
+    if (hasSmall) this.#reader.readOn();
   }
 
   #received(chunk: Buffer): void {
     this.#hasHeard = true;
-    if (this.#state === "closed") return;
-    this.#reader.push(chunk);
-    this.#handleFrames();
+    if (this.#state !== "closed") this.#reader.push(chunk);
   }
 
-  #handleFrames(): void {
-    const reader = this.#reader;
-    try {
-      while (this.#state !== "closed") {
-        if (this.#state === "open" && (this.#isHeld || (this.role === "acceptor" && !this.hasRoom))) {
-          this.#isReadingPaused = true;
-          this.#socket.pause();
-          return;
-        }
-        if (!reader.next()) return;
-        if (this.#state === "open") this.#options.inbound.dispatch(this, reader);
-        else
-          this.#take(
-            this.#options.handshake.receive(reader.type, Buffer.from(reader.buf.subarray(reader.start, reader.end))),
-          );
-      }
-    } catch (error) {
-      if (!isProtocolError(error)) throw error;
-      this.close(messageOf(error));
-    }
+  #handle(message: ReceivedMessage): void {
+    const { inbound, handshake } = this.#options;
+    if (this.#state === "open") inbound.dispatch(this, message);
+    else this.#take(handshake.receive(message.type, Buffer.from(message.buf.subarray(message.start, message.end))));
   }
 
   #take(steps: readonly HandshakeStep[]): void {
     for (const step of steps) {
-      if (step.kind === "send") {
-        this.#out.beginFrame(step.type, 0);
-        this.#out.raw(step.payload, 0, step.payload.length);
-        this.#out.endFrame();
-        this.#pump();
-      } else if (step.kind === "open") this.#opened(step.peer);
+      if (step.kind === "send") this.#writer.writeHandshake(step.type, step.payload);
+      else if (step.kind === "open") this.#opened(step.peer, step.version);
       else this.close(step.text);
     }
   }
 
-  #opened(peer: NodeId): void {
+  #opened(peer: NodeId, version: number): void {
     this.#state = "open";
     this.#peer = peer;
-    this.#reader.maxPayloadBytes = MAX_FRAME_PAYLOAD_BYTES;
+    this.#version = version;
+    this.#reader.open();
     this.#handshakeTimer?.cancel();
     this.#timer = every(this.#options.clock, this.#options.limits.pingIntervalMs, () => this.#tick());
     this.#options.events.onOpen(this);
@@ -341,9 +303,11 @@ export class PeerLink {
 
   /** Counts intervals and not time: a node that was stopped for long has had no chance to hear. */
   #tick(): void {
-    if (this.#hasHeard) {
+    // An acceptor that has stopped reading because its answers are not taken must still find a dead peer.
+    const isNotListening = this.#reader.isPaused && (this.role === "dialer" || this.hasRoom);
+    if (this.#hasHeard || isNotListening) {
       this.#silentIntervals = 0;
-      if (this.#chunks.length === 0 && this.#extraIntervals > 0) this.#extraIntervals--;
+      if (this.queuedBytes < BYTES_AN_INTERVAL && this.#extraIntervals > 0) this.#extraIntervals--;
     } else this.#silentIntervals++;
     this.#hasHeard = false;
     // A TLS socket waits for every write; one that is full for long is.
@@ -354,18 +318,6 @@ export class PeerLink {
       return;
     }
     if (this.role === "dialer") this.sendUrgent("ping", 0, {});
-  }
-}
-
-/** Writes messages as frames. */
-class MessageWriter extends FrameWriter {
-  /** Buffers that were written out. */
-  readonly spares: Buffer[] = [];
-
-  writeMessage<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void {
-    const { type, codec } = MESSAGES[name];
-    this.beginFrame(type, id);
-    (codec as MessageCodec<MessageOf<N>>).write(this, message);
-    this.endFrame();
+    else if (isNotListening) this.sendUrgent("pong", 0, {});
   }
 }

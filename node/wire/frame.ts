@@ -1,5 +1,5 @@
 /**
- * Frames: header, CRC, cutting long messages and joining them again. Grammar: docs/formats/peer-wire.md.
+ * Frames: header, CRC, cutting long messages and collecting their parts. Grammar: docs/formats/peer-wire.md.
  * FrameWriter makes frames into one buffer that the link writes as a whole; FrameReader takes chunks as they come
  * from a socket. A frame that lies within one chunk is not copied; what is given out stays valid while it is kept.
  *
@@ -22,11 +22,16 @@ const MAX_OPEN_MESSAGES = 64;
 const MAX_OPEN_PARTS = 65_536;
 
 /** What a longer message is cut into: small enough that urgent ones pass often, large enough to cost nothing. */
-const PART_BYTES = 256 * 1024;
+export const PART_BYTES = 256 * 1024;
 
 const FLAG_MORE = 1;
 const HEADER_CRC_FROM = 8;
 const INITIAL_BYTES = 64 * 1024;
+
+/** Type and id as one number. The parts of a cut message are known by it. */
+export function messageKey(type: number, id: number): number {
+  return type * 0x100000000 + id;
+}
 
 export class FrameWriter extends ByteWriter {
   #frameStart = -1;
@@ -70,6 +75,12 @@ export class FrameWriter extends ByteWriter {
       this.#seal(at, partSize, part < lastPart ? FLAG_MORE : 0);
     }
     this.length += lastPart * FRAME_HEADER_BYTES;
+  }
+
+  /** Closes the frame as a part of a message of which more follows. */
+  endPart(): void {
+    this.#seal(this.#frameStart, this.length - this.#frameStart - FRAME_HEADER_BYTES, FLAG_MORE);
+    this.#frameStart = -1;
   }
 
   /** Forgets the frame that is open. */
@@ -122,13 +133,24 @@ interface OpenMessage {
   sizeBytes: number;
 }
 
-export class FrameReader {
-  /** Of the message that `next` found: payload = `buf[start, end)`. */
+/** A whole message. Its payload is `pieces` where it came cut, and else `buf[start, end)`. */
+export interface ReceivedMessage {
+  readonly type: number;
+  readonly id: number;
+  readonly buf: Buffer;
+  readonly start: number;
+  readonly end: number;
+  readonly pieces: readonly Buffer[] | undefined;
+}
+
+/** Its fields are those of the message that `next` found. */
+export class FrameReader implements ReceivedMessage {
   type = 0;
   id = 0;
   buf: Buffer = Buffer.alloc(0);
   start = 0;
   end = 0;
+  pieces: readonly Buffer[] | undefined;
 
   /** No payload may be longer. Lowered while a handshake is going on: then no message may be cut, either. */
   maxPayloadBytes: number = MAX_FRAME_PAYLOAD_BYTES;
@@ -154,12 +176,13 @@ export class FrameReader {
    * @throws OperatingError PeerProtocolError for a frame that no correct peer sends.
    */
   next(): boolean {
+    this.pieces = undefined;
     for (;;) {
       if (!this.#findFrame()) return false;
       const flags = this.buf[this.start - FRAME_HEADER_BYTES + 9] as number;
-      const key = this.type * 0x100000000 + this.id;
+      const key = messageKey(this.type, this.id);
       if (flags === 0 && (this.#open.size === 0 || !this.#open.has(key))) return true;
-      if (this.#joinPart(key, flags)) return true;
+      if (this.#addPart(key, flags)) return true;
     }
   }
 
@@ -234,7 +257,7 @@ export class FrameReader {
   }
 
   /** Adds a part of a cut message; true when it was the last, and the whole message is set. */
-  #joinPart(key: number, flags: number): boolean {
+  #addPart(key: number, flags: number): boolean {
     if (this.maxPayloadBytes < MAX_FRAME_PAYLOAD_BYTES) throw protocolError("a cut message in a handshake");
     let open = this.#open.get(key);
     if (open === undefined) {
@@ -255,9 +278,7 @@ export class FrameReader {
     this.#open.delete(key);
     this.#openBytes -= open.sizeBytes;
     this.#openParts -= open.parts.length;
-    this.buf = Buffer.concat(open.parts, open.sizeBytes);
-    this.start = 0;
-    this.end = open.sizeBytes;
+    this.pieces = open.parts;
     return true;
   }
 }

@@ -7,6 +7,10 @@ export interface MessageCodec<T> {
   write(out: ByteWriter, message: T): void;
   /** Reads a whole payload, but leaves the check for left-over bytes to its caller. */
   read(input: ByteReader): T;
+  /** Reads a payload that came cut, instead of `read`. The pieces have any sizes, also none, and may be kept. */
+  readPieces?(pieces: readonly Buffer[]): T;
+  /** For bulk: the payload as pieces that nobody changes any more, or undefined where it is small enough for `write`. */
+  writePieces?(message: T): readonly Buffer[] | undefined;
 }
 
 /** A message without payload. */

@@ -72,6 +72,22 @@ type Table = typeof MESSAGES;
 export type MessageName = keyof Table;
 export type MessageOf<N extends MessageName> = Table[N]["codec"] extends MessageCodec<infer M> ? M : never;
 
+const BULK_NAMES: readonly MessageName[] = [
+  "binlogSync",
+  "binlogSyncRefused",
+  "binlogSyncProbe",
+  "snapshotBegin",
+  "snapshotChunk",
+  "snapshotEnd",
+  "snapshotAbort",
+];
+const IS_BULK = Array.from({ length: 256 }, (_, type) => BULK_NAMES.some((name) => MESSAGES[name].type === type));
+
+/** Bulk is all that a leader says on a stream. It keeps its own order, and other messages may overtake it. */
+export function isBulk(type: number): boolean {
+  return IS_BULK[type] === true;
+}
+
 /** The side of a link: who dialled, or who listens. */
 export type LinkRole = "dialer" | "acceptor";
 

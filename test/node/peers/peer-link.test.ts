@@ -148,7 +148,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   });
 
   it("tells of room again whenever it said that there was none, and only then", async () => {
-    const asker = new PeerNode({ tls, number: 1, limits: { maxBulkQueuedBytes: 20_000 } });
+    const asker = new PeerNode({ tls, number: 1, limits: { maxLargeQueuedBytes: 20_000 } });
     const answerer = new PeerNode({ tls, number: 2 });
     for (const node of [asker, answerer]) {
       await node.start();
@@ -157,10 +157,10 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     asker.knows([{ number: 2, port: answerer.server.port }]);
     const link = await asker.linked(answerer);
     for (let round = 1; round <= 5; round++) {
-      while (link.hasBulkRoom) link.send("unwatch", 0, { watchId: 1 });
+      while (link.hasLargeRoom) link.sendLarge("cancel", 0, []);
       expect(link.hasRoom).toBe(true);
       await waitFor(() => asker.drainCount === round, { what: "room again" });
-      expect(link.hasBulkRoom).toBe(true);
+      expect(link.hasLargeRoom).toBe(true);
     }
     link.send("unwatch", 0, { watchId: 1 });
     await waitFor(() => link.queuedBytes === 0);

@@ -38,7 +38,7 @@ function readAll(stream: Buffer, sizes: readonly number[]): Message[] {
       messages.push({
         type: reader.type,
         id: reader.id,
-        payload: Buffer.from(reader.buf.subarray(reader.start, reader.end)),
+        payload: Buffer.concat(reader.pieces ?? [reader.buf.subarray(reader.start, reader.end)]),
       });
     }
   }
@@ -169,7 +169,7 @@ describe("frames", () => {
     await waitFor(isGivenBack, { what });
     reader.push(framesOf([{ type: 16, id: 1, payload: Buffer.alloc(10) }]));
     expect(reader.next()).toBe(true);
-    expect(reader.end - reader.start).toBe(20_010);
+    expect(Buffer.concat(reader.pieces ?? []).length).toBe(20_010);
   });
 });
 

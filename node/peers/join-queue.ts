@@ -1,0 +1,66 @@
+/**
+ * Messages of a link that have arrived but cannot be handled yet: cut ones, which are copied into one buffer a step at
+ * a time, and those that must not overtake them. They leave in the order of their arrival.
+ */
+
+import { FRAME_HEADER_BYTES, type ReceivedMessage } from "../wire/frame.ts";
+import { isBulk } from "../wire/messages.ts";
+
+/** Bytes that may wait behind the message that is being joined before the link stops reading. */
+const MAX_WAITING_BYTES = 16 * 1024 * 1024;
+const MAX_WAITING_MESSAGES = 4096;
+
+interface Waiting {
+  readonly type: number;
+  readonly id: number;
+  /** Those that are not copied yet, the next one last. */
+  readonly pieces: Buffer[];
+  readonly sizeBytes: number;
+}
+
+export class JoinQueue {
+  #waiting: Waiting[] = [];
+  #sizeBytes = 0;
+  #joined: Buffer | undefined;
+  #joinedBytes = 0;
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  /** Whether the link may read on. Only bulk may be overtaken, so nothing is read behind another message. */
+  get hasRoom(): boolean {
+    const waiting = this.#waiting;
+    if (waiting.length === 0) return true;
+    const behindBytes = this.#sizeBytes - (waiting[0] as Waiting).sizeBytes;
+    const isFull = behindBytes >= MAX_WAITING_BYTES || waiting.length >= MAX_WAITING_MESSAGES;
+    return !isFull && isBulk((waiting.at(-1) as Waiting).type);
+  }
+
+  /** The size of what the next `step` works on. */
+  get stepBytes(): number {
+    return FRAME_HEADER_BYTES + (this.#waiting[0]?.pieces.at(-1)?.length ?? 0);
+  }
+
+  push(message: ReceivedMessage): void {
+    const pieces = message.pieces?.toReversed() ?? [message.buf.subarray(message.start, message.end)];
+    const sizeBytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
+    this.#waiting.push({ type: message.type, id: message.id, pieces, sizeBytes });
+    this.#sizeBytes += sizeBytes;
+  }
+
+  /** Copies one piece of the first message, and answers that message once it is whole. The queue must not be empty. */
+  step(): ReceivedMessage | undefined {
+    const { type, id, pieces, sizeBytes } = this.#waiting[0] as Waiting;
+    const piece = pieces.pop() as Buffer;
+    if (pieces.length > 0) this.#joined ??= Buffer.allocUnsafeSlow(sizeBytes);
+    if (this.#joined !== undefined) this.#joinedBytes += piece.copy(this.#joined, this.#joinedBytes);
+    if (pieces.length > 0) return undefined;
+    const buf = this.#joined ?? piece;
+    this.#waiting.shift();
+    this.#sizeBytes -= sizeBytes;
+    this.#joined = undefined;
+    this.#joinedBytes = 0;
+    return { type, id, buf, start: 0, end: sizeBytes, pieces: undefined };
+  }
+}

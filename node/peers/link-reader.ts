@@ -1,0 +1,152 @@
+/**
+ * The receiving half of a link: from the socket's chunks to whole messages, a bounded amount in a turn of the event loop.
+ * Messages are handed on in the order in which their last frames came. The one exception: while a cut message of bulk
+ * (logs, snapshots) is being joined, only other bulk waits for it.
+ */
+
+import type { Socket } from "node:net";
+import type { Clock } from "../base/clock.ts";
+import { messageOf } from "../base/errors.ts";
+import { FrameReader, MAX_FRAME_PAYLOAD_BYTES, type ReceivedMessage } from "../wire/frame.ts";
+import { MAX_HANDSHAKE_PAYLOAD_BYTES } from "../wire/handshake-messages.ts";
+import { isBulk } from "../wire/messages.ts";
+import { isProtocolError } from "./inbound-table.ts";
+import { JoinQueue } from "./join-queue.ts";
+
+/** Bytes that a link reads, and bytes that it joins, before the event loop gets its turn. */
+export const TURN_READ_BYTES = 2 * 1024 * 1024;
+/** The same as a time, since small messages cost far more for each byte than large ones. */
+const TURN_READ_MS = 4;
+/** A shorter chunk has emptied the socket, so it is not counted. This is the size of a TLS record. */
+const FULL_CHUNK_BYTES = 16 * 1024;
+
+export interface MessageTaker {
+  /** Whether messages are taken now. After a no, `readOn` must be called when that may have changed. */
+  isTaking(): boolean;
+  /** Whether a cut message of this type is taken unjoined. */
+  takesPieces(type: number): boolean;
+  take(message: ReceivedMessage): void;
+  /** The peer has sent what does not fit the protocol. */
+  onFault(reason: string): void;
+}
+
+export class LinkReader {
+  readonly #socket: Socket;
+  readonly #clock: Clock;
+  readonly #taker: MessageTaker;
+  readonly #frames = new FrameReader();
+  readonly #joins = new JoinQueue();
+  #isPaused = false;
+  #isReading = false;
+  #isTurnScheduled = false;
+  #turnBytes = 0;
+  #turnMs = 0;
+
+  constructor(socket: Socket, clock: Clock, taker: MessageTaker) {
+    this.#socket = socket;
+    this.#clock = clock;
+    this.#taker = taker;
+    this.#frames.maxPayloadBytes = MAX_HANDSHAKE_PAYLOAD_BYTES;
+  }
+
+  /** Whether this side has stopped reading from the socket. */
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** The handshake is done: frames may have their full size. */
+  open(): void {
+    this.#frames.maxPayloadBytes = MAX_FRAME_PAYLOAD_BYTES;
+  }
+
+  /** Takes the next bytes of the socket. */
+  push(chunk: Buffer): void {
+    this.#frames.push(chunk);
+    if (chunk.length < FULL_CHUNK_BYTES) {
+      this.readOn();
+      return;
+    }
+    const startMs = this.#clock.monotonicMs();
+    this.readOn();
+    this.#turnMs += this.#clock.monotonicMs() - startMs;
+    this.#turnBytes += chunk.length;
+    this.#scheduleTurn();
+    if (this.#isTurnSpent()) this.#setPaused(true);
+  }
+
+  /** Hands on the messages that have come, and lets the socket go on if all were taken. */
+  readOn(): void {
+    if (this.#isReading) return;
+    this.#isReading = true;
+    try {
+      this.#setPaused(!this.#readFrames() || this.#isTurnSpent());
+      if (!this.#joins.isEmpty && this.#taker.isTaking()) this.#scheduleTurn();
+    } catch (error) {
+      this.#fail(error);
+    } finally {
+      this.#isReading = false;
+    }
+  }
+
+  /** True where the chunk was read to its end. */
+  #readFrames(): boolean {
+    const frames = this.#frames;
+    const joins = this.#joins;
+    const taker = this.#taker;
+    while (taker.isTaking() && joins.hasRoom) {
+      if (!frames.next()) return true;
+      const mustJoin = frames.pieces !== undefined && !taker.takesPieces(frames.type);
+      if (mustJoin || (!joins.isEmpty && isBulk(frames.type))) joins.push(frames);
+      else taker.take(frames);
+    }
+    return false;
+  }
+
+  #join(): void {
+    const joins = this.#joins;
+    const endMs = this.#clock.monotonicMs() + TURN_READ_MS;
+    for (let bytes = 0; bytes < TURN_READ_BYTES && !joins.isEmpty && this.#taker.isTaking(); ) {
+      bytes += joins.stepBytes;
+      const message = joins.step();
+      if (message !== undefined) this.#taker.take(message);
+      if (this.#clock.monotonicMs() >= endMs) return;
+    }
+  }
+
+  #isTurnSpent(): boolean {
+    return this.#turnBytes >= TURN_READ_BYTES || this.#turnMs >= TURN_READ_MS;
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
+    setImmediate(this.#beginTurn);
+  }
+
+  readonly #beginTurn = (): void => {
+    this.#isTurnScheduled = false;
+    this.#turnBytes = 0;
+    this.#turnMs = 0;
+    this.#isReading = true;
+    try {
+      if (!this.#joins.isEmpty) this.#join();
+    } catch (error) {
+      this.#fail(error);
+    } finally {
+      this.#isReading = false;
+    }
+    this.readOn();
+  };
+
+  #setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    if (isPaused) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  #fail(error: unknown): void {
+    if (!isProtocolError(error)) throw error;
+    this.#taker.onFault(messageOf(error));
+  }
+}

@@ -1,0 +1,215 @@
+/**
+ * The sending half of a link: four queues in front of one socket. Each queue keeps its own order.
+ *
+ *   urgent   pings and heartbeats           go ahead of everything
+ *   small    forwards, replies, the rest    overtake large and bulk, but yield one part for each part's size of their own
+ *   large    payloads given in pieces       take turns with bulk, a bounded amount in a turn of the event loop
+ *   bulk     logs and snapshots             take turns with large
+ *
+ * A large or bulk message never overtakes a small one that was sent before it.
+ */
+
+import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
+import { ByteWriter } from "../base/byte-writer.ts";
+import { FrameWriter, MAX_FRAME_PAYLOAD_BYTES, PART_BYTES } from "../wire/frame.ts";
+import type { MessageCodec } from "../wire/message-codec.ts";
+import { isBulk } from "../wire/messages.ts";
+import { PieceQueue } from "./piece-queue.ts";
+
+/** Large and bulk bytes that a link writes before the event loop gets its turn: about a millisecond of work. */
+export const TURN_WRITE_BYTES = 1024 * 1024;
+/** While less than this waits, bulk goes with the small messages, which saves a write in each turn. */
+const SHARED_WRITE_BYTES = 64 * 1024;
+/** A buffer that grew beyond this is not kept. */
+const MAX_KEPT_BUFFER_BYTES = MAX_FRAME_PAYLOAD_BYTES;
+/** Buffers that are kept for what is written next, where a write takes until the next turn. */
+const MAX_SPARE_BUFFERS = 4;
+
+/** A row of the protocol's table. */
+export interface MessageRow<T> {
+  readonly type: number;
+  readonly codec: MessageCodec<T>;
+}
+
+export class LinkWriter {
+  readonly #socket: Socket;
+  /** A write to a TLS socket is never done at once: the bytes are encrypted first. */
+  readonly #isTls: boolean;
+  readonly #pumpAgain: () => void;
+  readonly #urgent = new MessageWriter(4096);
+  readonly #small = new MessageWriter();
+  /** Small messages older than those in `#small`, in chunks between which other frames may go. */
+  #chunks: Buffer[] = [];
+  #chunkBytes = 0;
+  readonly #large = new PieceQueue();
+  readonly #bulk = new PieceQueue();
+  /** Where the next frames of large or bulk are made. */
+  readonly #part = new MessageWriter(0);
+  #smallBytesWritten = 0;
+  #smallBytesAtLastPart = 0;
+  #wasLargeLast = false;
+  #turnBytes = 0;
+
+  /** @param pumpAgain is called in a later turn where `pump` left work although the socket had room. */
+  constructor(socket: Socket, pumpAgain: () => void) {
+    this.#socket = socket;
+    this.#isTls = socket instanceof TLSSocket;
+    this.#pumpAgain = pumpAgain;
+  }
+
+  /** Bytes of small and urgent messages that wait. */
+  get smallBytes(): number {
+    return this.#small.length + this.#chunkBytes + this.#urgent.length;
+  }
+
+  get largeBytes(): number {
+    return this.#large.sizeBytes;
+  }
+
+  get bulkBytes(): number {
+    return this.#bulk.sizeBytes;
+  }
+
+  /** Queues a message as small, or as bulk where the protocol's table says so. */
+  add<T>(row: MessageRow<T>, id: number, message: T): void {
+    if (isBulk(row.type)) this.#addBulk(row, id, message);
+    else if (this.#large.sizeBytes > 0 && this.#large.has(row.type, id)) {
+      // Between the parts of a message of the same type and id, the peer would take this one for the last part.
+      this.addLarge(row.type, id, encode(row.codec, message));
+    } else this.#addSmall(row, id, message);
+  }
+
+  addUrgent<T>(row: MessageRow<T>, id: number, message: T): void {
+    this.#urgent.writeMessage(row, id, message);
+  }
+
+  addLarge(type: number, id: number, pieces: readonly Buffer[]): void {
+    this.#large.push({ type, id, pieces, smallBytesBefore: this.#smallBytesSent() });
+  }
+
+  /** Writes a message of the handshake at once. */
+  writeHandshake(type: number, payload: Buffer): void {
+    this.#urgent.beginFrame(type, 0);
+    this.#urgent.raw(payload, 0, payload.length);
+    this.#urgent.endFrame();
+    this.pump();
+  }
+
+  /** Writes what waits, as long as the socket takes it. */
+  pump(): void {
+    while (!this.#socket.writableNeedDrain) {
+      const hasSmall = this.#small.length + this.#chunkBytes > 0;
+      const isPartDue = !hasSmall || this.#smallBytesWritten - this.#smallBytesAtLastPart >= PART_BYTES;
+      if (this.#urgent.length > 0) this.#writeOut(this.#urgent);
+      else if (isPartDue && this.#writePart()) continue;
+      else if (hasSmall) this.#writeSmall();
+      else return;
+    }
+  }
+
+  /** Drops what takes much memory. Nothing is pumped after it. */
+  clear(): void {
+    this.#chunks = [];
+    this.#chunkBytes = 0;
+    this.#large.clear();
+    this.#bulk.clear();
+  }
+
+  #smallBytesSent(): number {
+    return this.#smallBytesWritten + this.#chunkBytes + this.#small.length;
+  }
+
+  #addSmall<T>(row: MessageRow<T>, id: number, message: T): void {
+    const small = this.#small;
+    small.writeMessage(row, id, message);
+    if (small.length < PART_BYTES) return;
+    this.#chunks.push(...small.pieces(PART_BYTES));
+    this.#chunkBytes += small.length;
+    small.replace();
+  }
+
+  #addBulk<T>(row: MessageRow<T>, id: number, message: T): void {
+    const large = row.codec.writePieces?.(message);
+    if (large === undefined && this.#bulk.sizeBytes === 0 && this.smallBytes < SHARED_WRITE_BYTES) {
+      this.#addSmall(row, id, message);
+      return;
+    }
+    const pieces = large ?? encode(row.codec, message);
+    this.#bulk.push({ type: row.type, id, pieces, smallBytesBefore: this.#smallBytesSent() });
+  }
+
+  #writeSmall(): void {
+    const chunk = this.#chunks.shift();
+    this.#smallBytesWritten += (chunk ?? this.#small).length;
+    if (chunk === undefined) this.#writeOut(this.#small);
+    else {
+      this.#chunkBytes -= chunk.length;
+      this.#socket.write(chunk);
+    }
+  }
+
+  /** Writes one part of large or bulk, whichever is next. False where none may go now. */
+  #writePart(): boolean {
+    const written = this.#smallBytesWritten;
+    const hasLarge = this.#large.isReady(written);
+    const hasBulk = this.#bulk.isReady(written);
+    if (!(hasLarge || hasBulk) || this.#turnBytes >= TURN_WRITE_BYTES) return false;
+    this.#wasLargeLast = hasLarge && !(hasBulk && this.#wasLargeLast);
+    (this.#wasLargeLast ? this.#large : this.#bulk).takeFrames(this.#part, written);
+    this.#smallBytesAtLastPart = written;
+    this.#turnBytes += this.#part.length;
+    this.#writeOut(this.#part);
+    if (this.#turnBytes >= TURN_WRITE_BYTES) setImmediate(this.#beginTurn);
+    return true;
+  }
+
+  readonly #beginTurn = (): void => {
+    this.#turnBytes = 0;
+    this.#pumpAgain();
+  };
+
+  #writeOut(out: MessageWriter): void {
+    if (this.#isTls || out === this.#part) {
+      this.#lend(out);
+      return;
+    }
+    this.#socket.write(out.written());
+    // Nothing waits in the socket: the system has taken all bytes, and the buffer is ours again.
+    if (this.#socket.writableLength === 0 && out.buf.length <= MAX_KEPT_BUFFER_BYTES) out.clear();
+    else out.replace();
+  }
+
+  /** Leaves the buffer with the socket until it is written, and goes on in a spare one: new buffers are expensive. */
+  #lend(out: MessageWriter): void {
+    const { buf, spares } = out;
+    this.#socket.write(out.written(), () => {
+      if (spares.length < MAX_SPARE_BUFFERS && buf.length <= MAX_KEPT_BUFFER_BYTES) spares.push(buf);
+    });
+    out.replace(spares.pop());
+  }
+}
+
+/** Writes messages as frames. */
+class MessageWriter extends FrameWriter {
+  /** Buffers that the socket is done with. */
+  readonly spares: Buffer[] = [];
+
+  writeMessage<T>({ type, codec }: MessageRow<T>, id: number, message: T): void {
+    this.beginFrame(type, id);
+    codec.write(this, message);
+    this.endFrame();
+  }
+}
+
+let scratch = new ByteWriter();
+
+/** The payload of a message, in bytes of its own. */
+function encode<T>(codec: MessageCodec<T>, message: T): Buffer[] {
+  scratch.length = 0;
+  codec.write(scratch, message);
+  const payload = scratch.written();
+  if (scratch.buf.length <= MAX_KEPT_BUFFER_BYTES) return [Buffer.from(payload)];
+  scratch = new ByteWriter();
+  return [payload];
+}

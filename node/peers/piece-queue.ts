@@ -1,0 +1,96 @@
+/**
+ * Messages that wait for a link as the pieces of their payloads. They become frames only when the socket has room,
+ * one part at a time, so a large message is never copied or checksummed as a whole.
+ */
+
+import { assert } from "../base/assert.ts";
+import { FRAME_HEADER_BYTES, type FrameWriter, MAX_MESSAGE_BYTES, messageKey, PART_BYTES } from "../wire/frame.ts";
+
+export interface PiecedMessage {
+  readonly type: number;
+  readonly id: number;
+  /** The payload. Nobody changes these bytes any more. */
+  readonly pieces: readonly Buffer[];
+  /** How many bytes of small messages were sent before it. It waits until those are written. */
+  readonly smallBytesBefore: number;
+}
+
+interface Waiting extends PiecedMessage {
+  leftBytes: number;
+  next: Waiting | undefined;
+}
+
+export class PieceQueue {
+  /** Bytes that wait, with one frame header for each message. */
+  sizeBytes = 0;
+  #first: Waiting | undefined;
+  #last: Waiting | undefined;
+  /** Where the next part of the first message begins. */
+  #pieceIndex = 0;
+  #pieceOffset = 0;
+  readonly #lastByKey = new Map<number, Waiting>();
+
+  push({ type, id, pieces, smallBytesBefore }: PiecedMessage): void {
+    let leftBytes = 0;
+    for (const piece of pieces) leftBytes += piece.length;
+    assert(leftBytes <= MAX_MESSAGE_BYTES, "a message is checked against the limit before it is sent");
+    const message: Waiting = { type, id, pieces, smallBytesBefore, leftBytes, next: undefined };
+    if (this.#last === undefined) this.#first = message;
+    else this.#last.next = message;
+    this.#last = message;
+    this.#lastByKey.set(messageKey(type, id), message);
+    this.sizeBytes += FRAME_HEADER_BYTES + leftBytes;
+  }
+
+  /** Whether a message of this type and id waits, wholly or in part. */
+  has(type: number, id: number): boolean {
+    return this.#lastByKey.has(messageKey(type, id));
+  }
+
+  /** Whether there is a message that may go, now that so many bytes of small messages are written. */
+  isReady(smallBytesWritten: number): boolean {
+    return this.#first !== undefined && this.#first.smallBytesBefore <= smallBytesWritten;
+  }
+
+  /** Writes the next frames into `out`, until it holds at least a part's size or nothing is ready. */
+  takeFrames(out: FrameWriter, smallBytesWritten: number): void {
+    while (out.length < PART_BYTES && this.isReady(smallBytesWritten)) {
+      const message = this.#first as Waiting;
+      const partBytes = Math.min(PART_BYTES, message.leftBytes);
+      out.beginFrame(message.type, message.id);
+      this.#copy(message.pieces, out, partBytes);
+      message.leftBytes -= partBytes;
+      this.sizeBytes -= partBytes;
+      if (message.leftBytes > 0) out.endPart();
+      else {
+        out.endFrame();
+        this.#removeFirst(message);
+      }
+    }
+  }
+
+  clear(): void {
+    while (this.#first !== undefined) this.#removeFirst(this.#first);
+  }
+
+  #copy(pieces: readonly Buffer[], out: FrameWriter, sizeBytes: number): void {
+    for (let leftBytes = sizeBytes; leftBytes > 0; ) {
+      const piece = pieces[this.#pieceIndex] as Buffer;
+      const end = Math.min(piece.length, this.#pieceOffset + leftBytes);
+      out.raw(piece, this.#pieceOffset, end);
+      leftBytes -= end - this.#pieceOffset;
+      this.#pieceOffset = end < piece.length ? end : 0;
+      if (end === piece.length) this.#pieceIndex++;
+    }
+  }
+
+  #removeFirst(message: Waiting): void {
+    const key = messageKey(message.type, message.id);
+    if (this.#lastByKey.get(key) === message) this.#lastByKey.delete(key);
+    this.sizeBytes -= FRAME_HEADER_BYTES + message.leftBytes;
+    this.#first = message.next;
+    if (this.#first === undefined) this.#last = undefined;
+    this.#pieceIndex = 0;
+    this.#pieceOffset = 0;
+  }
+}

@@ -1,0 +1,59 @@
+import { randomBytes } from "node:crypto";
+import type { Socket } from "node:net";
+import { Readable } from "node:stream";
+import { expect, it } from "vitest";
+import { LinkReader, TURN_READ_BYTES } from "../../../node/peers/link-reader.ts";
+import { MESSAGES } from "../../../node/wire/messages.ts";
+import { framesOf, payloadOf } from "../../support/link-ends.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+const LONG = randomBytes(4 * TURN_READ_BYTES);
+const SHORT = Buffer.from("x");
+const { forward, forwardReply, binlogSync } = MESSAGES;
+
+/** Reads chunks that are all there at once, one message in each, and notes the turn in which each is handed on. */
+async function read(chunks: readonly Buffer[], messageMs = 0) {
+  const socket = new Readable({ objectMode: true, read: () => {} });
+  const clock = new VirtualClock();
+  const taken: { id: number; turn: number; isCut: boolean; payload: Buffer }[] = [];
+  let turn = 0;
+  const reader = new LinkReader(socket as Socket, clock, {
+    isTaking: () => true,
+    takesPieces: (type) => type === forwardReply.type,
+    take: (message) => {
+      clock.advance(messageMs);
+      taken.push({ id: message.id, turn, isCut: message.pieces !== undefined, payload: payloadOf(message) });
+    },
+    onFault: (reason) => expect.fail(reason),
+  });
+  reader.open();
+  for (const chunk of chunks) socket.push(chunk);
+  socket.on("data", (chunk) => reader.push(chunk));
+  for (; taken.length < chunks.length; turn++) await new Promise(setImmediate);
+  return taken;
+}
+
+it("joins a cut forward over several turns, and no forward passes it", async () => {
+  const [long, short] = await read([framesOf(forward.type, 1, LONG), framesOf(forward.type, 2, SHORT)]);
+  expect([long?.isCut, long?.payload.equals(LONG), short?.id]).toEqual([false, true, 2]);
+  expect(long?.turn).toBeGreaterThanOrEqual(3);
+});
+
+it("lets replies pass bulk that is being joined, but no other bulk", async () => {
+  const bulk = [framesOf(binlogSync.type, 1, LONG), framesOf(binlogSync.type, 2, SHORT)];
+  const taken = await read([...bulk, framesOf(forwardReply.type, 3, SHORT)]);
+  expect(taken.map(({ id }) => id)).toEqual([3, 1, 2]);
+});
+
+it("hands on the pieces where they are wanted", async () => {
+  const [long] = await read([framesOf(forwardReply.type, 1, LONG)]);
+  expect([long?.isCut, long?.payload.equals(LONG)]).toEqual([true, true]);
+});
+
+it.each([
+  ["many bytes", TURN_READ_BYTES / 2, 0],
+  ["much work", 20_000, 2],
+])("spreads %s over turns", async (_what, sizeBytes, messageMs) => {
+  const taken = await read(new Array(10).fill(framesOf(forward.type, 1, Buffer.alloc(sizeBytes))), messageMs);
+  expect(taken.at(-1)?.turn).toBeGreaterThanOrEqual(3);
+});

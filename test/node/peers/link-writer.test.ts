@@ -1,0 +1,70 @@
+import type { Socket } from "node:net";
+import { expect, it } from "vitest";
+import { LinkWriter, type MessageRow, TURN_WRITE_BYTES } from "../../../node/peers/link-writer.ts";
+import { PART_BYTES } from "../../../node/wire/frame.ts";
+import { MESSAGES } from "../../../node/wire/messages.ts";
+import { messagesIn } from "../../support/link-ends.ts";
+
+const MIB = 1024 * 1024;
+const rowOf = (type: number): MessageRow<Buffer> => ({
+  type,
+  codec: { write: (out, bytes) => out.raw(bytes, 0, bytes.length), read: () => Buffer.alloc(0) },
+});
+const REPLY = rowOf(MESSAGES.forwardReply.type);
+const LOG = rowOf(MESSAGES.binlogSync.type);
+
+/** A writer on a socket that takes all at once. */
+function open() {
+  const written: Buffer[] = [];
+  const socket = { writableLength: 0, write: (bytes: Buffer) => written.push(Buffer.from(bytes)) };
+  const writer: LinkWriter = new LinkWriter(socket as unknown as Socket, () => writer.pump());
+  const arrived = async () => {
+    writer.pump();
+    while (writer.largeBytes + writer.bulkBytes > 0) await new Promise(setImmediate);
+    return messagesIn(Buffer.concat(written));
+  };
+  return { writer, written, arrived, order: async () => (await arrived()).map(({ id }) => id) };
+}
+
+it("writes a bounded amount of a large message in a turn, and small ones pass it", async () => {
+  const { writer, written, order } = open();
+  writer.addLarge(REPLY.type, 1, [Buffer.alloc(5 * MIB)]);
+  writer.addLarge(REPLY.type, 2, [Buffer.alloc(1)]);
+  writer.pump();
+  writer.add(REPLY, 3, Buffer.alloc(1));
+  writer.pump();
+  expect(Buffer.concat(written).length).toBeLessThan(TURN_WRITE_BYTES + PART_BYTES);
+  expect(await order()).toEqual([3, 1, 2]);
+});
+
+it("keeps a small message out of a cut one of the same type and id", async () => {
+  const { writer, arrived } = open();
+  writer.addLarge(REPLY.type, 1, [Buffer.alloc(3 * MIB)]);
+  writer.pump();
+  writer.add(REPLY, 1, Buffer.alloc(1));
+  expect((await arrived()).map(({ payload }) => payload.length)).toEqual([3 * MIB, 1]);
+});
+
+it("lets a large message wait for earlier small ones, but not for all later ones", async () => {
+  const { writer, order } = open();
+  for (const id of [1, 2, 3]) writer.add(REPLY, id, Buffer.alloc(PART_BYTES));
+  writer.addLarge(REPLY.type, 4, [Buffer.alloc(2 * PART_BYTES)]);
+  for (const id of [5, 6, 7]) writer.add(REPLY, id, Buffer.alloc(PART_BYTES));
+  expect(await order()).toEqual([1, 2, 3, 5, 4, 6, 7]);
+});
+
+it("lets bulk and large take turns, and small ones pass both", async () => {
+  const { writer, order } = open();
+  for (const id of [1, 2, 3, 4]) writer.add(LOG, id, Buffer.alloc(id === 1 ? PART_BYTES / 2 : PART_BYTES));
+  for (const id of [11, 12, 13]) writer.addLarge(REPLY.type, id, [Buffer.alloc(PART_BYTES)]);
+  writer.add(REPLY, 20, Buffer.alloc(1));
+  expect(await order()).toEqual([1, 20, 11, 2, 12, 3, 13, 4]);
+});
+
+it("writes a little bulk and the replies of a turn with one call", () => {
+  const { writer, written } = open();
+  writer.add(LOG, 1, Buffer.alloc(100));
+  writer.add(REPLY, 2, Buffer.alloc(5));
+  writer.pump();
+  expect(written.map((bytes) => messagesIn(bytes).length)).toEqual([2]);
+});
