@@ -97,7 +97,7 @@ const SOLE_OWNERS: readonly { readonly what: string; readonly pattern: RegExp; r
   { what: "the environment", pattern: /\bprocess\.env\b/, owner: "bin/pika.ts" },
 ];
 const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: readonly string[] }[] = [
-  { specifier: "classic-level", owners: ["node/engine/leveldb-store.ts", "operator/manager/store/embedded-store.ts"] },
+  { specifier: "classic-level", owners: ["node/base/level-database.ts"] },
   {
     specifier: "etcd3",
     owners: ["client", "store", "members"].map((what) => `operator/manager/store/etcd-${what}.ts`),

@@ -1,13 +1,13 @@
 /**
- * The Store over LevelDB (package classic-level): the only file that imports it.
+ * The Store over LevelDB (base/level-database.ts).
  * Invariants: every error that leaves this file is an OperatingError; `close` waits for what is under way;
  * after `close` the same object can be opened again, the way out of a full disk: after an ENOSPC every write gets that error
  * until then. LevelDB 1.20 itself may take one again, behind a torn record of its log, and lose it at the next opening.
  */
 
-import { ClassicLevel } from "classic-level";
 import { assert } from "../base/assert.ts";
-import { messageOf, OperatingError } from "../base/errors.ts";
+import { OperatingError } from "../base/errors.ts";
+import { createLevelDatabase, explainLevelError, type LevelDatabase } from "../base/level-database.ts";
 import { LEVEL_TABLE_BYTES, openTablesWithin } from "./engine-options.ts";
 import type { Store, StoreBatch, StoreEntry, StoreIterator, StoreRange, StoreSnapshot } from "./store.ts";
 
@@ -29,8 +29,7 @@ export interface LevelStoreOptions {
   readonly maxOpenFiles?: number;
 }
 
-type Level = ClassicLevel<Buffer, Buffer>;
-type LevelSnapshotHandle = ReturnType<Level["snapshot"]>;
+type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
 
 /**
  * The memory for indexes of open tables where nobody says how many may be open, in write buffers, which are smaller where
@@ -39,7 +38,6 @@ type LevelSnapshotHandle = ReturnType<Level["snapshot"]>;
 const INDEX_BUFFERS = 6;
 /** What an iterator reads in one go on the library's thread; the library's 16 KiB are four pages. */
 const HIGH_WATER_BYTES = 256 * 1024;
-const BUFFERS = { keyEncoding: "buffer", valueEncoding: "buffer" } as const;
 
 /**
  * The library's batch by the methods that its public ones end in. The public ones close a batch for good when it is
@@ -62,13 +60,7 @@ const MAX_SPARE_BYTES = 8 * 1024 * 1024;
 /** Converts whatever the library throws. */
 function storeError(thrown: unknown, doing: string, location: string): OperatingError {
   if (thrown instanceof OperatingError) return thrown;
-  const causes: string[] = [];
-  let code = "";
-  for (let at: unknown = thrown; at instanceof Error; at = at.cause) {
-    causes.push(at.message);
-    if ("code" in at && typeof at.code === "string") code += ` ${at.code}`;
-  }
-  const text = causes.length > 0 ? causes.join(": ") : messageOf(thrown);
+  const { text, code } = explainLevelError(thrown);
   const options = { cause: thrown, data: { location } };
   if (/no space left|disk quota exceeded|ENOSPC|EDQUOT/i.test(text + code)) {
     return new OperatingError(
@@ -103,11 +95,11 @@ class LevelBatchWriter implements StoreBatch {
   sizeBytes = 0;
   operationCount = 0;
   /** The database that it was made by: closed or opened anew it takes the batch no more. */
-  readonly db: Level;
+  readonly db: LevelDatabase;
   #native: NativeBatch | undefined;
   readonly #giveBack: (native: NativeBatch, sizeBytes: number) => void;
 
-  constructor(db: Level, native: NativeBatch, giveBack: (native: NativeBatch, sizeBytes: number) => void) {
+  constructor(db: LevelDatabase, native: NativeBatch, giveBack: (native: NativeBatch, sizeBytes: number) => void) {
     this.db = db;
     this.#native = native;
     this.#giveBack = giveBack;
@@ -170,7 +162,7 @@ class LevelStoreSnapshot implements StoreSnapshot {
 
 export class LevelStore implements Store {
   readonly #options: LevelStoreOptions;
-  #db: Level | undefined;
+  #db: LevelDatabase | undefined;
   /** Of the open database. */
   #spareBatches: NativeBatch[] = [];
   /** Why the open database takes no writes any more. */
@@ -184,8 +176,7 @@ export class LevelStore implements Store {
 
   async open(): Promise<void> {
     assert(this.#db === undefined, "a store is opened once before it is closed");
-    const db: Level = new ClassicLevel(this.#options.location, {
-      ...BUFFERS,
+    const db = createLevelDatabase(this.#options.location, {
       writeBufferSize: this.#options.writeBufferBytes,
       cacheSize: this.#options.blockCacheBytes,
       maxFileSize: LEVEL_TABLE_BYTES,
@@ -269,7 +260,7 @@ export class LevelStore implements Store {
     };
   }
 
-  #opened(): Level {
+  #opened(): LevelDatabase {
     if (this.#db) return this.#db;
     throw this.#notOpen();
   }

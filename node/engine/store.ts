@@ -1,6 +1,6 @@
 /**
  * The database as a port: an ordered map of byte strings with atomic batches and snapshots.
- * Implementations: LevelStore (classic-level, the only file that imports it) and MemoryStore (tests, simulation).
+ * Implementations: LevelStore (LevelDB) and MemoryStore (tests, simulation).
  * Keys and their meaning are in docs/formats/keys.md; nothing here knows them.
  */
 

@@ -9,10 +9,16 @@
  * Keys in the database: `r` → revision (u64); `k` + key → created u64, modified u64, flags u8 (1: under a lease), value.
  */
 
-import { type BatchOperation, ClassicLevel } from "classic-level";
 import { assert } from "../../../node/base/assert.ts";
+import { readU64, writeU64 } from "../../../node/base/bytes.ts";
 import type { Clock, Timer } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import {
+  createLevelDatabase,
+  explainLevelError,
+  type LevelDatabase,
+  type LevelOperation,
+} from "../../../node/base/level-database.ts";
 import {
   type CommitResult,
   MAX_TRANSACTION_BYTES,
@@ -39,8 +45,6 @@ interface Watcher {
   readonly listener: MetadataWatchListener;
 }
 
-type Batch = BatchOperation<ClassicLevel<Buffer, Buffer>, Buffer, Buffer>[];
-
 const HEADER_BYTES = 17;
 const LEASED = 1;
 const REVISION_KEY = Buffer.from("r");
@@ -48,7 +52,7 @@ const REVISION_KEY = Buffer.from("r");
 const HISTORY_COUNT = 1000;
 
 export class EmbeddedMetadataStore implements MetadataStore {
-  readonly #db: ClassicLevel<Buffer, Buffer>;
+  readonly #db: LevelDatabase;
   readonly #clock: Clock;
   readonly #entries = new Map<string, StoredEntry>();
   readonly #watchers = new Set<Watcher>();
@@ -61,7 +65,7 @@ export class EmbeddedMetadataStore implements MetadataStore {
   /** What batches that failed would have changed; empty: the database is as the entries in memory. */
   readonly #doubtful = new Set<string>();
 
-  private constructor(db: ClassicLevel<Buffer, Buffer>, clock: Clock) {
+  private constructor(db: LevelDatabase, clock: Clock) {
     this.#db = db;
     this.#clock = clock;
   }
@@ -71,13 +75,13 @@ export class EmbeddedMetadataStore implements MetadataStore {
    * @throws OperatingError `StoreUnavailable` when another process has it open, or it cannot be read.
    */
   static async open(directory: string, clock: Clock): Promise<EmbeddedMetadataStore> {
-    const db = new ClassicLevel<Buffer, Buffer>(directory, { keyEncoding: "buffer", valueEncoding: "buffer" });
+    const db = createLevelDatabase(directory);
     const store = new EmbeddedMetadataStore(db, clock);
     try {
       await db.open();
       await store.#load();
     } catch (error) {
-      const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : messageOf(error);
+      const cause = explainLevelError(error).text;
       const text = `the metadata in ${directory} cannot be opened: ${cause}; if another manager runs there, stop it first`;
       throw new OperatingError("StoreUnavailable", text, { cause: error, data: { directory } });
     }
@@ -147,18 +151,18 @@ export class EmbeddedMetadataStore implements MetadataStore {
   }
 
   async #load(): Promise<void> {
-    const leased: Batch = [];
+    const leased: LevelOperation[] = [];
     for await (const [key, value] of this.#db.iterator()) {
       if (key.equals(REVISION_KEY)) {
-        this.#revision = Number(value.readBigUInt64BE(0));
+        this.#revision = readU64(value, 0);
       } else if (value[16] === LEASED) {
         leased.push({ type: "del", key });
       } else {
         const entry: StoredEntry = {
           key: key.toString("utf8", 1),
           value: value.subarray(HEADER_BYTES),
-          createdRevision: Number(value.readBigUInt64BE(0)),
-          modifiedRevision: Number(value.readBigUInt64BE(8)),
+          createdRevision: readU64(value, 0),
+          modifiedRevision: readU64(value, 8),
           lease: undefined,
         };
         this.#entries.set(entry.key, entry);
@@ -184,30 +188,36 @@ export class EmbeddedMetadataStore implements MetadataStore {
       if (write.kind === "put" && write.lease !== undefined) asLease(write.lease).check();
     }
     const revision = this.#revision + 1;
-    const batch: Batch = [];
-    const changes: MetadataChange[] = [];
-    const updates: { key: string; entry: StoredEntry | undefined }[] = [];
-    for (const write of transaction.writes) this.#prepare(write, revision, { batch, changes, updates });
-    if (changes.length === 0) return { isCommitted: true, revision: this.#revision };
-    await this.#write([...batch, this.#revisionWrite(revision)], updates);
+    const updates = transaction.writes
+      .filter(({ kind, key }) => kind === "put" || this.#entries.has(key))
+      .map((write) => ({ key: write.key, entry: this.#entryAfter(write, revision) }));
+    if (updates.length === 0) return { isCommitted: true, revision: this.#revision };
+    await this.#write(updates, revision);
     this.#revision = revision;
     for (const { key, entry } of updates) {
       if (entry === undefined) this.#entries.delete(key);
       else this.#entries.set(key, entry);
     }
+    const changes = updates.map(
+      ({ key, entry }): MetadataChange =>
+        entry === undefined
+          ? { kind: "delete", key, modifiedRevision: revision }
+          : { kind: "put", entry: toEntry(entry) },
+    );
     this.#remember(revision, changes);
     return { isCommitted: true, revision };
   }
 
   /** @throws OperatingError `StoreUnavailable`: nothing has happened, unless the process ends before the next commit. */
-  async #write(batch: Batch, updates: readonly { readonly key: string }[]): Promise<void> {
+  async #write(updates: readonly { key: string; entry: StoredEntry | undefined }[], revision: number): Promise<void> {
     try {
       if (this.#doubtful.size > 0) {
         await this.#db.close();
         await this.#db.open();
       }
       const restored = [...this.#doubtful].map((key) => writeOf(key, this.#entries.get(key)));
-      await this.#db.batch([...restored, ...batch], { sync: true });
+      const writes = updates.map(({ key, entry }) => writeOf(key, entry));
+      await this.#db.batch([...restored, ...writes, this.#revisionWrite(revision)], { sync: true });
       this.#doubtful.clear();
     } catch (error) {
       for (const { key } of updates) this.#doubtful.add(key);
@@ -217,29 +227,15 @@ export class EmbeddedMetadataStore implements MetadataStore {
     }
   }
 
-  #prepare(
-    write: MetadataWrite,
-    revision: number,
-    out: { batch: Batch; changes: MetadataChange[]; updates: { key: string; entry: StoredEntry | undefined }[] },
-  ): void {
-    const before = this.#entries.get(write.key);
-    if (write.kind === "delete") {
-      if (before === undefined) return;
-      out.batch.push(writeOf(write.key, undefined));
-      out.updates.push({ key: write.key, entry: undefined });
-      out.changes.push({ kind: "delete", key: write.key, modifiedRevision: revision });
-      return;
-    }
-    const entry: StoredEntry = {
+  #entryAfter(write: MetadataWrite, revision: number): StoredEntry | undefined {
+    if (write.kind === "delete") return undefined;
+    return {
       key: write.key,
       value: Buffer.from(write.value),
-      createdRevision: before?.createdRevision ?? revision,
+      createdRevision: this.#entries.get(write.key)?.createdRevision ?? revision,
       modifiedRevision: revision,
       lease: write.lease === undefined ? undefined : asLease(write.lease),
     };
-    out.batch.push(writeOf(write.key, entry));
-    out.updates.push({ key: write.key, entry });
-    out.changes.push({ kind: "put", entry: toEntry(entry) });
   }
 
   #holds(compare: MetadataCompare): boolean {
@@ -265,9 +261,9 @@ export class EmbeddedMetadataStore implements MetadataStore {
     });
   }
 
-  #revisionWrite(revision: number): { type: "put"; key: Buffer; value: Buffer } {
+  #revisionWrite(revision: number): LevelOperation {
     const value = Buffer.alloc(8);
-    value.writeBigUInt64BE(BigInt(revision));
+    writeU64(value, 0, revision);
     return { type: "put", key: REVISION_KEY, value };
   }
 
@@ -327,12 +323,12 @@ function asLease(lease: MetadataLease): EmbeddedLease {
 }
 
 /** What makes a key in the database as this entry is; undefined: there is none. */
-function writeOf(name: string, entry: StoredEntry | undefined): Batch[number] {
+function writeOf(name: string, entry: StoredEntry | undefined): LevelOperation {
   const key = Buffer.from(`k${name}`);
   if (entry === undefined) return { type: "del", key };
   const header = Buffer.alloc(HEADER_BYTES);
-  header.writeBigUInt64BE(BigInt(entry.createdRevision), 0);
-  header.writeBigUInt64BE(BigInt(entry.modifiedRevision), 8);
+  writeU64(header, 0, entry.createdRevision);
+  writeU64(header, 8, entry.modifiedRevision);
   header[16] = entry.lease === undefined ? 0 : LEASED;
   return { type: "put", key, value: Buffer.concat([header, entry.value]) };
 }
