@@ -78,7 +78,7 @@ install-yaml: install ## render the chart to dist/install.yaml (needs helm, or m
 	$(NODE) test/chart/write-install-manifest.ts $(IMAGE)
 
 .PHONY: docs
-docs: install ## write docs/reference/, crds/ and the chart's copy of them from the program
+docs: install ## write docs/reference/ and the chart's CRDs (crds/ links to them) from the program
 	$(NODE) test/support/write-references.ts
 
 .PHONY: bench

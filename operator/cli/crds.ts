@@ -11,19 +11,12 @@ interface Metadata {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** Each definition by its file name in crds/, as a YAML document. @param annotations to add. */
-export function crdDocuments(
-  version: string,
-  annotations?: Readonly<Record<string, string>>,
-): ReadonlyMap<string, string> {
+/** Each definition by its file name in crds/, as a YAML document. */
+export function crdDocuments(version: string): ReadonlyMap<string, string> {
   return new Map(
     customResourceDefinitions().map((definition) => {
       const { name, labels } = definition.metadata as Metadata;
-      const metadata = {
-        name,
-        labels: { ...labels, "app.kubernetes.io/version": version },
-        ...(annotations ? { annotations } : {}),
-      };
+      const metadata = { name, labels: { ...labels, "app.kubernetes.io/version": version } };
       return [`${name}.yaml`, stringify({ ...definition, metadata }, { lineWidth: 0, aliasDuplicateObjects: false })];
     }),
   );

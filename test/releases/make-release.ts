@@ -5,7 +5,7 @@
  * copies of the commit's own files.
  */
 
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
@@ -103,10 +103,14 @@ const SETS: Readonly<Record<string, (cluster: VersionedCluster, program: string)
 async function main(commit: string, wanted: readonly string[]): Promise<void> {
   const target = join(import.meta.dirname, commit);
   mkdirSync(target, { recursive: true });
-  const copy = new ProgramCopy(commit, ["examples", "crds", "docs/reference"]);
+  const copy = new ProgramCopy(commit, ["examples", "crds", "charts", "docs/reference"]);
   try {
     const { program } = copy;
-    for (const name of ["examples", "crds"]) cpSync(copy.path(name), join(target, name), { recursive: true });
+    cpSync(copy.path("examples"), join(target, "examples"), { recursive: true });
+    // The definitions are links into the chart, and a release keeps their contents.
+    mkdirSync(join(target, "crds"), { recursive: true });
+    for (const name of readdirSync(copy.path("crds")))
+      copyFileSync(copy.path(`crds/${name}`), join(target, "crds", name));
     const surface = copy.path("docs/reference/surface.txt");
     if (existsSync(surface)) cpSync(surface, join(target, "surface.txt"));
     for (const name of wanted.length === 0 ? Object.keys(SETS) : wanted) {

@@ -32,8 +32,8 @@ export function references(): ReadonlyMap<string, string> {
     ["docs/reference/commands.md", commandsText()],
     ["docs/reference/options.md", optionsText()],
     ["docs/reference/metrics.md", metricsText()],
-    ...definitionTexts("crds"),
-    ...definitionTexts("charts/pika-operator/files/crds", { "helm.sh/resource-policy": "keep" }),
+    // The files in crds/ are links to these: a chart must hold its files itself to be copied or packaged.
+    ...definitionTexts("charts/pika-operator/files/crds"),
   ]);
 }
 
@@ -44,8 +44,8 @@ export async function surfaceReference(): Promise<readonly [path: string, text: 
   return ["docs/reference/surface.txt", await surfaceText(metrics)];
 }
 
-function definitionTexts(folder: string, annotations?: Readonly<Record<string, string>>): [string, string][] {
-  const documents = crdDocuments(manifest.version, annotations);
+function definitionTexts(folder: string): [string, string][] {
+  const documents = crdDocuments(manifest.version);
   return [...documents].map(([name, text]) => [`${folder}/${name}`, `# ${NOTE}\n${text}`]);
 }
 

@@ -1,6 +1,6 @@
 {{- /* Also an older chart may be installed: it leaves newer definitions alone, and the keep annotation keeps Helm from
 removing what is not rendered. Argo CD keeps what it prunes by its own annotation alone. */ -}}
-{{- $keep := "helm.sh/resource-policy: keep" }}
+{{- $keep := "\n  annotations:\n    helm.sh/resource-policy: keep\n    argocd.argoproj.io/sync-options: Prune=false" }}
 {{- if .Values.crds.install }}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
 {{- $text := $.Files.Get $path }}
@@ -11,7 +11,7 @@ removing what is not rendered. Argo CD keeps what it prunes by its own annotatio
 {{- if $newer }}
 # {{ $metadata.name }} {{ $newer }} is there, which is newer than {{ $version }}.
 {{- else }}
-{{ $text | replace $keep (print $keep "\n    argocd.argoproj.io/sync-options: Prune=false") }}
+{{ $text | replace "\nmetadata:" (print "\nmetadata:" $keep) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 /**
- * The CustomResourceDefinitions of the project, made from the schemas: `pika crds` prints them, crds/ holds them.
+ * The CustomResourceDefinitions of the project, made from the schemas: `pika crds` prints them, the chart holds them.
  * Pure. What is in them is API: columns, short names and the scale subresource are used by people's scripts.
  */
 

@@ -6,8 +6,6 @@ metadata:
   labels:
     app.kubernetes.io/part-of: pika
     app.kubernetes.io/version: 0.2.0
-  annotations:
-    helm.sh/resource-policy: keep
 spec:
   group: pika.io
   scope: Namespaced
