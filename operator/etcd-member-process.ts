@@ -38,7 +38,6 @@ export async function runEtcdMember(
       flags: flags.value,
       configFile: options.configFile,
       isBootstrapped: options.clusterId !== "",
-      environment: {},
       reportFile: options.reportFile,
       noteFile: options.noteFile,
     },

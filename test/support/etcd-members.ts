@@ -86,7 +86,6 @@ export class EtcdMembersGround {
       flags,
       configFile: this.configFile(name),
       isBootstrapped: this.isBootstrapped,
-      environment: {},
       reportFile: join(this.#root, `${name}.report`),
       noteFile: join(this.#root, `${name}.note`),
     };

@@ -30,30 +30,6 @@ export function joining(
   return { ...flags, "initial-cluster": cluster.join(","), "initial-cluster-state": "existing" };
 }
 
-/** etcd has them as text, whatever they look like. */
-const TEXTS: ReadonlySet<string> = new Set(["name", "auto-compaction-retention", "initial-cluster-token"]);
-
-/**
- * Adds what `ETCD_…` variables say: with a configuration file etcd itself reads no environment. Flags that are given win.
- */
-export function withEnvironment(
-  flags: EtcdFlags,
-  environment: Readonly<Record<string, string | undefined>>,
-): EtcdFlags {
-  const found = Object.entries(environment).flatMap(([name, value]) => {
-    const [, rest] = /^ETCD_([A-Z0-9_]+)$/.exec(name) ?? [];
-    if (rest === undefined || value === undefined || value === "") return [];
-    const flag = rest.toLowerCase().replaceAll("_", "-");
-    return [[flag, TEXTS.has(flag) ? value : toValue(value)]];
-  });
-  return { ...Object.fromEntries(found), ...flags };
-}
-
-function toValue(text: string): string | number | boolean {
-  if (text === "true" || text === "false") return text === "true";
-  return /^\d{1,15}$/.test(text) ? Number(text) : text;
-}
-
 const CLIENTS = "client-transport-security";
 const PEERS = "peer-transport-security";
 

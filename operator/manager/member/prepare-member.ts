@@ -13,7 +13,7 @@ import { decodeJson } from "../../../node/base/decode.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import type { ManagerClient } from "../api/client.ts";
-import { chooseStart, configFileOf, type EtcdFlags, joining, withEnvironment } from "../core/member-start.ts";
+import { chooseStart, configFileOf, type EtcdFlags, joining } from "../core/member-start.ts";
 import { encodeReport } from "./member-report.ts";
 
 export interface PrepareMemberOptions {
@@ -23,8 +23,6 @@ export interface PrepareMemberOptions {
   readonly configFile: string;
   /** Whether the cluster's metadata exist. */
   readonly isBootstrapped: boolean;
-  /** Of the whole process; `ETCD_…` is passed on. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
   /** Where the report is left; "": nowhere. */
   readonly reportFile: string;
   /** Where it keeps what it reported last; it goes with the pod. */
@@ -43,9 +41,8 @@ const ASK_AGAIN_MS = 1000;
 
 /** Resolves when etcd may start. @throws OperatingError of the code that the report has. */
 export async function prepareMember(options: PrepareMemberOptions, deps: PrepareMemberDeps): Promise<void> {
-  const { isBootstrapped, configFile, environment } = options;
-  const dataDirectory = textOf(options.flags, "data-dir");
-  const flags = withEnvironment(options.flags, environment);
+  const { isBootstrapped, configFile, flags } = options;
+  const dataDirectory = textOf(flags, "data-dir");
   const start = chooseStart({ hasLog: hasLog(dataDirectory), isBootstrapped });
   deps.logger.info({ start, dataDirectory }, "how this member of etcd starts");
   if (start !== "ask") return writeWhole(configFile, configFileOf(flags));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { chooseStart, configFileOf, joining, withEnvironment } from "../../../../operator/manager/core/member-start.ts";
+import { chooseStart, configFileOf, joining } from "../../../../operator/manager/core/member-start.ts";
 
 describe("how a member of etcd starts", () => {
   test.each([
@@ -38,25 +38,6 @@ describe("how a member of etcd starts", () => {
       "quota-backend-bytes": 5,
       "client-transport-security": { "cert-file": "c", "client-cert-auth": true, "allowed-hostname": ["x", "y"] },
       "peer-transport-security": { "cert-file": "p", "allowed-hostname": ["z"] },
-    });
-  });
-
-  test("variables of etcd are passed on as what etcd takes them for; what is given otherwise wins", () => {
-    const environment = {
-      ETCD_HEARTBEAT_INTERVAL: "250",
-      ETCD_ENABLE_PPROF: "true",
-      ETCD_LOG_LEVEL: "debug",
-      ETCD_NAME: "other",
-      ETCD_AUTO_COMPACTION_RETENTION: "8",
-      ETCD_EMPTY: "",
-      PATH: "/bin",
-    };
-    expect(withEnvironment({ name: "a" }, environment)).toEqual({
-      name: "a",
-      "heartbeat-interval": 250,
-      "enable-pprof": true,
-      "log-level": "debug",
-      "auto-compaction-retention": "8",
     });
   });
 });
