@@ -4,7 +4,7 @@
  */
 
 import { AdminHttp } from "../node/base/admin-http.ts";
-import { type Clock, SystemClock } from "../node/base/clock.ts";
+import { aborted, type Clock, SystemClock } from "../node/base/clock.ts";
 import { SecretFile } from "../node/base/cluster-secret.ts";
 import { makeDirectory } from "../node/base/directories.ts";
 import { OperatingError } from "../node/base/errors.ts";
@@ -129,11 +129,4 @@ async function openStore(
 async function openMembers(endpoints: readonly string[], credentials: EtcdCredentials, clock: Clock) {
   const { EtcdMembers } = await import("./manager/store/etcd-members.ts");
   return new EtcdMembers({ endpoints, credentials, timeoutMs: MEMBER_TIMEOUT_MS }, clock);
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener("abort", () => resolve(), { once: true });
-  });
 }

@@ -4,7 +4,7 @@
 
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
-import { type Clock, SystemClock } from "../node/base/clock.ts";
+import { aborted, type Clock, SystemClock } from "../node/base/clock.ts";
 import { OperatingError } from "../node/base/errors.ts";
 import { createLogger } from "../node/base/log.ts";
 import { randomHex } from "../node/base/mac.ts";
@@ -93,11 +93,4 @@ function ownNamespace(): string {
       cause: error,
     });
   }
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener("abort", () => resolve(), { once: true });
-  });
 }

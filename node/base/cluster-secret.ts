@@ -5,9 +5,9 @@
  */
 
 import { readFileSync } from "node:fs";
-import { type Clock, delay } from "./clock.ts";
+import type { Clock } from "./clock.ts";
 import { messageOf, OperatingError } from "./errors.ts";
-import type { Service } from "./lifecycle.ts";
+import { FollowedFile } from "./followed-file.ts";
 import type { Logger } from "./log.ts";
 import { hmacSha256 } from "./mac.ts";
 
@@ -18,8 +18,6 @@ export interface SecretSource {
 }
 
 const MAX_SECRETS = 2;
-/** The kubelet takes a minute to bring a changed Secret; a small file costs nothing. */
-const REREAD_MS = 2000;
 
 /** The secrets of a file. @throws OperatingError `InvalidOption` or `CannotRead`. */
 export function readSecrets(file: string): readonly string[] {
@@ -56,57 +54,24 @@ export function secretsOf(secret: string | SecretSource): readonly string[] {
   return typeof secret === "string" ? [secret] : secret.secrets;
 }
 
-export class SecretFile implements Service, SecretSource {
-  readonly #file: string;
-  readonly #deps: { readonly clock: Clock; readonly logger: Logger };
-  readonly #stopping = new AbortController();
-  #secrets: readonly string[];
-  #fault = "";
-  #loop: Promise<void> = Promise.resolve();
-
+export class SecretFile extends FollowedFile<readonly string[]> implements SecretSource {
   /** @throws OperatingError as `readSecrets`. */
-  constructor(file: string, deps: { readonly clock: Clock; readonly logger: Logger }) {
-    this.#file = file;
-    this.#deps = deps;
-    this.#secrets = readSecrets(file);
+  constructor(file: string, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
+    super(
+      {
+        read: () => readSecrets(file),
+        onChange: (secrets) =>
+          logger.info(
+            { inUse: secretIdOf(secrets[0] ?? ""), count: secrets.length },
+            "the cluster's secret has changed",
+          ),
+        onFault: (fault) => logger.warn({ fault }, "the cluster's secret cannot be read: the one in use stays"),
+      },
+      clock,
+    );
   }
 
   get secrets(): readonly string[] {
-    return this.#secrets;
-  }
-
-  /** Begins to follow the file. */
-  async start(): Promise<void> {
-    this.#loop = this.#follow();
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#loop;
-  }
-
-  async #follow(): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      await delay(this.#deps.clock, REREAD_MS, signal).catch(() => undefined);
-      if (!signal.aborted) this.#read();
-    }
-  }
-
-  #read(): void {
-    const { logger } = this.#deps;
-    let secrets: readonly string[];
-    try {
-      secrets = readSecrets(this.#file);
-    } catch (error) {
-      const fault = messageOf(error);
-      if (fault !== this.#fault) logger.warn({ fault }, "the cluster's secret cannot be read: the one in use stays");
-      this.#fault = fault;
-      return;
-    }
-    this.#fault = "";
-    if (secrets.join("\n") === this.#secrets.join("\n")) return;
-    this.#secrets = secrets;
-    logger.info({ inUse: secretIdOf(secrets[0] ?? ""), count: secrets.length }, "the cluster's secret has changed");
+    return this.value;
   }
 }

@@ -7,15 +7,13 @@
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, delay } from "./clock.ts";
+import { type Clock, every, type RepeatingTimer } from "./clock.ts";
 import { messageOf, OperatingError } from "./errors.ts";
+import { REREAD_MS } from "./followed-file.ts";
 import type { Service } from "./lifecycle.ts";
 import type { Logger } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
 import { createTlsCredentials, type TlsCredentials, type TlsMaterial, type TlsSource } from "./tls-credentials.ts";
-
-/** The kubelet takes a minute to bring a renewed Secret; three small files cost nothing. */
-const REREAD_MS = 2000;
 
 export interface InnerTlsDeps {
   readonly clock: Clock;
@@ -25,9 +23,9 @@ export interface InnerTlsDeps {
 export class InnerTls implements Service, TlsSource {
   readonly #names: Required<TlsMaterial>;
   readonly #deps: InnerTlsDeps;
-  readonly #stopping = new AbortController();
   readonly #listeners = new Set<() => void>();
-  #loop: Promise<void> = Promise.resolve();
+  #timer: RepeatingTimer | undefined;
+  #isStopped = false;
   #current: TlsCredentials | undefined;
   /** The files as the current ones were read. */
   #taken = "";
@@ -61,12 +59,12 @@ export class InnerTls implements Service, TlsSource {
     const fault = this.#validityFault(this.#current);
     // No reason to end: it may be renewed any moment, and a node serves clients without its peers, too.
     if (fault !== undefined) this.#deps.logger.error({}, `${fault}: other processes refuse it`);
-    this.#loop = this.#follow();
+    if (!this.#isStopped) this.#timer = every(this.#deps.clock, REREAD_MS, () => this.#reread());
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#loop;
+    this.#isStopped = true;
+    await this.#timer?.stop();
   }
 
   observe(metrics: Metrics): void {
@@ -90,17 +88,12 @@ export class InnerTls implements Service, TlsSource {
     );
   }
 
-  async #follow(): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      await delay(this.#deps.clock, REREAD_MS, signal).catch(() => undefined);
-      if (signal.aborted) return;
-      try {
-        await this.#look();
-        this.#fault = "";
-      } catch (error) {
-        this.#refuse(messageOf(error));
-      }
+  async #reread(): Promise<void> {
+    try {
+      await this.#look();
+      this.#fault = "";
+    } catch (error) {
+      this.#refuse(messageOf(error));
     }
   }
 

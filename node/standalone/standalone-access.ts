@@ -5,19 +5,19 @@
  * begun open, and who uses them from elsewhere goes on; the log says so.
  */
 
-import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Clock, delay } from "../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
+import { FollowedFile } from "../base/followed-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { sha256 } from "../base/mac.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 
 const MARK = "protected";
-const REREAD_MS = 2000;
 
 /** Whether protected mode is on at the start. A directory that is new gets the mark. */
 export function startsProtected(
@@ -43,28 +43,28 @@ export class PasswordedTopology implements TopologySource, Service {
   readonly isConfirmed = true;
   readonly grantedUntilMs = Number.POSITIVE_INFINITY;
   readonly #inner: TopologySource;
-  readonly #file: string;
-  readonly #deps: { readonly clock: Clock; readonly log: Logger };
+  readonly #hashes: FollowedFile<readonly string[]>;
   readonly #listeners = new Set<() => void>();
-  readonly #stopping = new AbortController();
-  #hashes: readonly string[];
   #changeCount = 0;
-  #fault = "";
-  #loop: Promise<void> = Promise.resolve();
 
   /** @throws OperatingError `InvalidOption` where the file cannot be read or has no password. */
   constructor(inner: TopologySource, file: string, deps: { readonly clock: Clock; readonly log: Logger }) {
     this.#inner = inner;
-    this.#file = file;
-    this.#deps = deps;
-    this.#hashes = readHashes(file);
+    const onChange = (hashes: readonly string[]): void => {
+      this.#changeCount++;
+      deps.log.info({ count: hashes.length }, "the password has changed");
+      for (const changed of [...this.#listeners]) changed();
+    };
+    const onFault = (fault: string) => deps.log.warn({ fault }, "the password cannot be read: the one in use stays");
+    this.#hashes = new FollowedFile({ read: () => readHashes(file), onChange, onFault }, deps.clock);
   }
 
   current(): Topology | undefined {
     const topology = this.#inner.current();
     if (topology === undefined) return undefined;
+    const passwordHashes = this.#hashes.value;
     const tables = [...topology.tables].map(
-      ([id, table]) => [id, table.name === "default" ? { ...table, passwordHashes: this.#hashes } : table] as const,
+      ([id, table]) => [id, table.name === "default" ? { ...table, passwordHashes } : table] as const,
     );
     return { ...topology, epoch: topology.epoch + this.#changeCount, tables: new Map(tables) };
   }
@@ -74,40 +74,12 @@ export class PasswordedTopology implements TopologySource, Service {
     return () => this.#listeners.delete(changed);
   }
 
-  async start(): Promise<void> {
-    this.#loop = this.#follow();
+  start(): Promise<void> {
+    return this.#hashes.start();
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#loop;
-  }
-
-  async #follow(): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      await delay(this.#deps.clock, REREAD_MS, signal).catch(() => undefined);
-      if (!signal.aborted) this.#read();
-    }
-  }
-
-  #read(): void {
-    const { log } = this.#deps;
-    let hashes: readonly string[];
-    try {
-      hashes = readHashes(this.#file);
-    } catch (error) {
-      const fault = messageOf(error);
-      if (fault !== this.#fault) log.warn({ fault }, "the password cannot be read: the one in use stays");
-      this.#fault = fault;
-      return;
-    }
-    this.#fault = "";
-    if (hashes.join() === this.#hashes.join()) return;
-    this.#hashes = hashes;
-    this.#changeCount++;
-    log.info({ count: hashes.length }, "the password has changed");
-    for (const changed of [...this.#listeners]) changed();
+  stop(): Promise<void> {
+    return this.#hashes.stop();
   }
 }
 
@@ -125,5 +97,5 @@ function readHashes(file: string): readonly string[] {
       `--password-file ${file} is empty: it holds a password, or several, one a line`,
     );
   }
-  return passwords.map((password) => createHash("sha256").update(password).digest("hex"));
+  return passwords.map(sha256);
 }

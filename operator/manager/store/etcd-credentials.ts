@@ -6,8 +6,9 @@
  */
 
 import { readFileSync } from "node:fs";
-import { type Clock, delay } from "../../../node/base/clock.ts";
+import { aborted, type Clock } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { FollowedFile } from "../../../node/base/followed-file.ts";
 import type { Logger } from "../../../node/base/log.ts";
 
 /** What etcd is shown and known by. Empty: plain HTTP without a user. */
@@ -75,24 +76,21 @@ export async function followEtcdCredentials(
     readonly renewed: (credentials: EtcdCredentials) => void;
   },
 ): Promise<void> {
-  let known = fingerprint(readEtcdCredentials(options));
-  while (!deps.signal.aborted) {
-    await delay(deps.clock, REREAD_MS, deps.signal).catch(() => undefined);
-    if (deps.signal.aborted) return;
-    try {
-      const credentials = readEtcdCredentials(options);
-      if (fingerprint(credentials) === known) continue;
-      known = fingerprint(credentials);
-      deps.renewed(credentials);
-      deps.logger.info({}, "the credentials for etcd were renewed");
-    } catch (error) {
-      deps.logger.warn({ error: messageOf(error) }, "the credentials for etcd cannot be read: the old ones stay");
-    }
-  }
-}
-
-function fingerprint(credentials: EtcdCredentials): string {
-  return JSON.stringify(credentials);
+  const files = new FollowedFile(
+    {
+      read: () => readEtcdCredentials(options),
+      onChange: (credentials) => {
+        deps.renewed(credentials);
+        deps.logger.info({}, "the credentials for etcd were renewed");
+      },
+      onFault: (error) => deps.logger.warn({ error }, "the credentials for etcd cannot be read: the old ones stay"),
+      rereadMs: REREAD_MS,
+    },
+    deps.clock,
+  );
+  await files.start();
+  await aborted(deps.signal);
+  await files.stop();
 }
 
 /** Whether it is `http://host:port` or `https://host:port`. */
