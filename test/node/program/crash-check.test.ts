@@ -2,12 +2,15 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import type { Clock } from "../../../node/base/clock.ts";
 import { listLevelTables } from "../../../node/engine/level-tables.ts";
 import { LevelStore } from "../../../node/engine/leveldb-store.ts";
 import { CrashCheck } from "../../../node/program/crash-check.ts";
 import { HastyClock } from "../../support/hasty-clock.ts";
 
-const clock = new HastyClock(1000);
+const hasty = new HastyClock(1000);
+/** Pauses end at once, and the time stands still: how much is read does not depend on the machine's speed. */
+const clock: Clock = { wallMs: () => 0, monotonicMs: () => 0, after: (delayMs, run) => hasty.after(delayMs, run) };
 const { signal } = new AbortController();
 let directory: string;
 beforeEach(async () => {

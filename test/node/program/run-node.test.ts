@@ -4,7 +4,7 @@ import { existsSync, truncateSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { readOptions } from "../../../node/base/options.ts";
 import { DataDirectory, identityOf } from "../../../node/engine/data-directory.ts";
 import { listLevelTables } from "../../../node/engine/level-tables.ts";
@@ -47,6 +47,7 @@ test("SIGTERM ends a process in order that waits for managers at its first start
     value,
   ]);
   const child = spawn(process.execPath, [join(ROOT, "bin/pika-start.ts"), "node", ...args], { stdio: "pipe" });
+  onTestFinished(() => void child.kill("SIGKILL"));
   let said = "";
   for (const stream of [child.stdout, child.stderr]) {
     stream.on("data", (chunk: Buffer) => {
@@ -54,7 +55,7 @@ test("SIGTERM ends a process in order that waits for managers at its first start
     });
   }
   const gone = once(child, "exit");
-  await waitFor(() => said.includes("managers failed"), { what: `the node to look for managers: ${said}` });
+  await waitFor(() => said.includes("waiting for the managers"), { what: "the node to look for managers" });
   child.kill("SIGTERM");
   expect(await gone).toEqual([0, null]);
   // The data directory can be taken by the next one.
