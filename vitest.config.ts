@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
-import { defineConfig } from "vitest/config";
+import { join } from "node:path";
+import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { ClosingLine } from "./test/support/closing-line.ts";
 import { hangLimitMs, seedOr } from "./test/support/random-budget.ts";
 
@@ -27,89 +28,35 @@ const SWEEP = "test/sweep/**/*.test.ts";
 /** The Dockerfile by a real builder: run by `make image-check`, not by `make test`. */
 const IMAGE = "test/image/**/*.test.ts";
 
+// Workers, and the programs that tests start, keep what Node compiled in the same place as bin/pika does.
+process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, "node_modules/.cache/pika");
+
+const ON_WHOLE_KUBERNETES = { testTimeout: 180_000, hookTimeout: 240_000, fileParallelism: false };
+
+function project(name: string, options: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration {
+  // Node runs the sources itself, as it does in a checkout. Vite would transform each file and turn each use of an import into a call.
+  const experimental = { viteModuleRunner: false, nodeLoader: false };
+  return { test: { name, pool: "forks", testTimeout: 60_000, hookTimeout: 60_000, experimental, ...options } };
+}
+
 export default defineConfig({
   test: {
     reporters: ["default", new ClosingLine(seed)],
     projects: [
-      {
-        test: {
-          name: "unit",
-          include: ["test/**/*.test.ts"],
-          exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, IMAGE],
-          provide: { seed },
-          setupFiles: ["test/support/property-setup.ts"],
-          testTimeout: hangLimitMs(),
-          hookTimeout: 60_000,
-          pool: "forks",
-        },
-      },
-      {
-        test: {
-          name: "kube",
-          include: [CONTROL_PLANE],
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
-          pool: "forks",
-        },
-      },
-      {
-        test: {
-          name: "e2e",
-          include: [E2E],
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
-          pool: "forks",
-        },
-      },
-      {
-        test: {
-          name: "sweep",
-          include: [SWEEP],
-          testTimeout: 120_000,
-          hookTimeout: 60_000,
-          pool: "forks",
-        },
-      },
-      {
-        test: {
-          name: "cluster",
-          include: [CLUSTER],
-          exclude: [CLUSTER_MORE, CLUSTER_LONG],
-          testTimeout: 180_000,
-          hookTimeout: 240_000,
-          pool: "forks",
-          fileParallelism: false,
-        },
-      },
-      {
-        test: {
-          name: "cluster-more",
-          include: [CLUSTER_MORE],
-          testTimeout: 180_000,
-          hookTimeout: 240_000,
-          pool: "forks",
-          fileParallelism: false,
-        },
-      },
-      {
-        test: {
-          name: "cluster-long",
-          include: [CLUSTER_LONG],
-          testTimeout: 180_000,
-          hookTimeout: 240_000,
-          pool: "forks",
-          fileParallelism: false,
-        },
-      },
-      {
-        test: {
-          name: "image",
-          include: [IMAGE],
-          testTimeout: 60_000,
-          hookTimeout: 600_000,
-          pool: "forks",
-        },
-      },
+      project("unit", {
+        include: ["test/**/*.test.ts"],
+        exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, IMAGE],
+        provide: { seed },
+        setupFiles: ["test/support/unit-setup.ts"],
+        testTimeout: hangLimitMs(),
+      }),
+      project("kube", { include: [CONTROL_PLANE] }),
+      project("e2e", { include: [E2E] }),
+      project("sweep", { include: [SWEEP], testTimeout: 120_000 }),
+      project("cluster", { include: [CLUSTER], exclude: [CLUSTER_MORE, CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
+      project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),
+      project("cluster-long", { include: [CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
+      project("image", { include: [IMAGE], hookTimeout: 600_000 }),
     ],
   },
 });

@@ -3,7 +3,7 @@
  * sizes and order of inline forms, both trees of a sorted set, and that no pages are left without a record.
  */
 
-import { expect } from "vitest";
+import assert from "node:assert/strict";
 import { hash32 } from "../../node/base/hash.ts";
 import { readVarint, varintSize } from "../../node/base/varint.ts";
 import { KeyedTree } from "../../node/engine/keyed-tree.ts";
@@ -35,12 +35,15 @@ export function checkCollections(tx: MapTransaction): void {
     } else checkInlineForm(tx, type, payload);
   }
   const withPages = new Set([...tx.pages.keys()].map((name) => Number(name.split(":")[0])));
-  expect([...withPages].filter((id) => !trees.has(id))).toEqual([]);
+  assert.deepEqual(
+    [...withPages].filter((id) => !trees.has(id)),
+    [],
+  );
 }
 
 function checkInlineForm(tx: MapTransaction, type: number, payload: Buffer): void {
   if (type !== RECORD_HASH && type !== RECORD_SET && type !== RECORD_ZSET) return;
-  expect(payload.length).toBeLessThanOrEqual(INLINE_LIMIT_BYTES);
+  assert.ok(payload.length <= INLINE_LIMIT_BYTES);
   const names: Buffer[] = [];
   const keys: Buffer[] = [];
   let at = varintSize(readVarint(payload, 0));
@@ -58,11 +61,11 @@ function checkInlineForm(tx: MapTransaction, type: number, payload: Buffer): voi
     names.push(name);
     keys.push(Buffer.concat([type === RECORD_SET ? hashOf(tx, name) : score, name]));
   }
-  expect(at).toBe(payload.length);
-  expect(names.length).toBe(readVarint(payload, 0));
-  expect(names.length).toBeGreaterThan(0);
-  expect(new Set(names.map((name) => name.toString("latin1"))).size).toBe(names.length);
-  if (type !== RECORD_HASH) expect(keys).toEqual(keys.toSorted(Buffer.compare));
+  assert.equal(at, payload.length);
+  assert.equal(names.length, readVarint(payload, 0));
+  assert.ok(names.length > 0);
+  assert.equal(new Set(names.map((name) => name.toString("latin1"))).size, names.length);
+  if (type !== RECORD_HASH) assert.deepEqual(keys, keys.toSorted(Buffer.compare));
 }
 
 /** Answers the ids of the trees. */
@@ -77,7 +80,10 @@ function checkTreeForm(tx: MapTransaction, type: number, payload: Buffer): numbe
   const scores = readTree(tx, payload, DESCRIPTOR_BYTES);
   for (const { key } of members.entries) expectHashed(tx, key);
   const byScore = members.entries.map(({ key, value }) => Buffer.concat([value, key.subarray(HASH_BYTES)]));
-  expect(scores.entries.map(({ key }) => key)).toEqual(byScore.toSorted(Buffer.compare));
+  assert.deepEqual(
+    scores.entries.map(({ key }) => key),
+    byScore.toSorted(Buffer.compare),
+  );
   return [members.id, scores.id];
 }
 
@@ -90,7 +96,7 @@ function readTree(tx: MapTransaction, payload: Buffer, at: number): StoredEntrie
   const tree = new KeyedTree();
   const cursor = new TreeCursor();
   tree.open(tx, payload, at);
-  expect(tree.count).toBeGreaterThan(0);
+  assert.ok(tree.count > 0);
   checkTree(tx, tree);
   const entries: { key: Buffer; value: Buffer }[] = [];
   for (let isThere = cursor.seekRank(tree, 0); isThere; isThere = cursor.next()) {
@@ -104,7 +110,7 @@ function readTree(tx: MapTransaction, payload: Buffer, at: number): StoredEntrie
 }
 
 function expectHashed(tx: MapTransaction, key: Buffer): void {
-  expect(key.subarray(0, HASH_BYTES)).toEqual(hashOf(tx, key.subarray(HASH_BYTES)));
+  assert.deepEqual(key.subarray(0, HASH_BYTES), hashOf(tx, key.subarray(HASH_BYTES)));
 }
 
 function hashOf(tx: MapTransaction, name: Buffer): Buffer {

@@ -285,7 +285,7 @@ export class MapTransaction implements Transaction {
   #page(name: string): Buffer {
     const isOwn = this.#pages.has(name);
     if (!isOwn) this.#touch(`page:${name}`);
-    assert(!this.#discarded.has(Number(name.split(":")[0])), "no page of a discarded tree is read");
+    assert(!this.#discarded.has(Number.parseInt(name, 10)), "no page of a discarded tree is read");
     const bytes = isOwn || this.#isFlushed ? this.#pages.get(name) : this.pages.get(name);
     assert(bytes !== undefined, `page ${name} that is read exists`);
     return bytes;

@@ -3,7 +3,7 @@
  * MapTransaction: order, counts, sizes, fill, and that the store has the tree's pages and no others.
  */
 
-import { expect } from "vitest";
+import assert from "node:assert/strict";
 import { present } from "../../node/base/assert.ts";
 import { compareRanges } from "../../node/base/bytes.ts";
 import { childCount, childPage, childSize, viewSeparator } from "../../node/engine/inner-page.ts";
@@ -53,19 +53,19 @@ class TreeCheck {
   run(): void {
     const tree = this.#tree;
     const totals = this.#check(tree.root, tree.height, undefined);
-    expect({ count: tree.count, sizeBytes: tree.sizeBytes }).toEqual(totals);
+    assert.deepEqual({ count: tree.count, sizeBytes: tree.sizeBytes }, totals);
     const stored = [...this.#tx.pages.keys()].filter((name) => name.startsWith(`${tree.id}:`));
-    expect(stored.toSorted()).toEqual([...this.#seen].toSorted());
-    if (tree.height > 0) expect(slotCount(this.#page(tree.root))).toBeGreaterThan(1);
+    assert.deepEqual(stored.toSorted(), [...this.#seen].toSorted());
+    if (tree.height > 0) assert.ok(slotCount(this.#page(tree.root)) > 1);
   }
 
   /** Checks the subtree of a page whose keys are not below `low`; returns what is in it. */
   #check(number: number, level: number, low: Buffer | undefined): Totals {
     const page = this.#page(number);
     this.#seen.add(`${this.#tree.id}:${number}`);
-    expect(kindOf(page)).toBe(this.#tree.kind);
-    expect(isInner(page)).toBe(level > 0);
-    expect(freeBytes(page)).toBeGreaterThanOrEqual(0);
+    assert.equal(kindOf(page), this.#tree.kind);
+    assert.equal(isInner(page), level > 0);
+    assert.ok(freeBytes(page) >= 0);
     return level > 0 ? this.#checkInner(page, level, low) : this.#checkLeaf(page, number, low);
   }
 
@@ -73,14 +73,14 @@ class TreeCheck {
     const totals = { count: 0, sizeBytes: 0 };
     for (let i = 0; i < slotCount(page); i++) {
       const separator = this.#separator(page, i);
-      if (i === 0) expect(separator?.length ?? 0).toBe(0);
+      if (i === 0) assert.equal(separator?.length ?? 0, 0);
       const below = this.#checkChild(page, i, { level: level - 1, low: i === 0 ? low : separator });
-      expect({ count: childCount(page, i), sizeBytes: childSize(page, i) }).toEqual(below);
-      expect(below.count).toBeGreaterThan(0);
+      assert.deepEqual({ count: childCount(page, i), sizeBytes: childSize(page, i) }, below);
+      assert.ok(below.count > 0);
       totals.count += below.count;
       totals.sizeBytes += below.sizeBytes;
       const next = this.#separator(page, i + 1);
-      if (next && this.#lastKey) expect(Buffer.compare(this.#lastKey, next)).toBeLessThan(0);
+      if (next && this.#lastKey) assert.ok(Buffer.compare(this.#lastKey, next) < 0);
       if (i > 0) this.#checkFill(page, i, level);
     }
     return totals;
@@ -90,7 +90,7 @@ class TreeCheck {
     const number = childPage(page, index);
     if (number !== HOLE) return this.#check(number, below.level, below.low);
     // A hole is in the place of a chunk, and a tree does not begin with one.
-    expect([kindOf(page), below.level, this.#hasChunk]).toEqual([BYTES, 0, true]);
+    assert.deepEqual([kindOf(page), below.level, this.#hasChunk], [BYTES, 0, true]);
     return { count: childCount(page, index), sizeBytes: childCount(page, index) };
   }
 
@@ -98,25 +98,25 @@ class TreeCheck {
   #checkFill(page: View, index: number, level: number): void {
     if (level === 1) {
       const both = childSize(page, index - 1) + childSize(page, index);
-      if (this.#tree.kind !== BYTES) expect(HEADER_BYTES + both).toBeGreaterThan((3 * LEAF_MAX_BYTES) / 4);
+      if (this.#tree.kind !== BYTES) assert.ok(HEADER_BYTES + both > (3 * LEAF_MAX_BYTES) / 4);
       return;
     }
     const both =
       contentBytes(this.#page(childPage(page, index - 1))) + contentBytes(this.#page(childPage(page, index)));
     const joint = this.#separator(page, index)?.length ?? 0;
-    expect(HEADER_BYTES + both + joint + 8).toBeGreaterThan((3 * INNER_MAX_BYTES) / 4);
+    assert.ok(HEADER_BYTES + both + joint + 8 > (3 * INNER_MAX_BYTES) / 4);
   }
 
   #checkLeaf(page: View, number: number, low: Buffer | undefined): Totals {
     const count = slotCount(page);
     if (kindOf(page) === BYTES) {
       this.#hasChunk = true;
-      expect(page.end - page.start).toBeLessThanOrEqual(LEAF_MAX_BYTES);
+      assert.ok(page.end - page.start <= LEAF_MAX_BYTES);
       return { count: heapEnd(page) - HEADER_BYTES, sizeBytes: heapEnd(page) - HEADER_BYTES };
     }
-    if (number !== this.#tree.root) expect(count).toBeGreaterThan(0);
-    if (count > 1) expect(page.end - page.start).toBeLessThanOrEqual(LEAF_MAX_BYTES);
-    expect(elementsContentBytes(page, 0, count)).toBe(contentBytes(page));
+    if (number !== this.#tree.root) assert.ok(count > 0);
+    if (count > 1) assert.ok(page.end - page.start <= LEAF_MAX_BYTES);
+    assert.equal(elementsContentBytes(page, 0, count), contentBytes(page));
     if (kindOf(page) === KEYED) this.#checkKeys(page, low);
     return { count, sizeBytes: contentBytes(page) };
   }
@@ -127,10 +127,10 @@ class TreeCheck {
       viewKey(page, elementAt(page, i), key);
       const bytes = Buffer.from(key.buf.subarray(key.start, key.end));
       const last = this.#lastKey;
-      if (last) expect(compareRanges(last, 0, last.length, bytes, 0, bytes.length)).toBeLessThan(0);
-      if (low && i === 0) expect(Buffer.compare(low, bytes)).toBeLessThanOrEqual(0);
+      if (last) assert.ok(compareRanges(last, 0, last.length, bytes, 0, bytes.length) < 0);
+      if (low && i === 0) assert.ok(Buffer.compare(low, bytes) <= 0);
       this.#search.begin(bytes, 0, bytes.length);
-      expect(findElement(page, this.#search)).toBe(i);
+      assert.equal(findElement(page, this.#search), i);
       this.#lastKey = bytes;
     }
   }

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
@@ -37,7 +38,7 @@ function makeEntry(slab: Slab, entry: Entry): Ref {
 const find = (index: ByteIndex, entry: Entry) => {
   const { generation, pageFlag, hash, key } = entry;
   const found = index.findLoaded(entry);
-  if (pageFlag === 0) expect(index.find(generation, hash, key, 0, key.length)).toBe(found);
+  if (pageFlag === 0) assert.equal(index.find(generation, hash, key, 0, key.length), found);
   return found;
 };
 
@@ -56,10 +57,10 @@ test("finds what is in it and nothing else, through growth, splits and removals"
   }
   expect(index.count).toBe(150_000);
   expect(index.sizeBytes).toBeLessThan(32 * 150_000);
-  for (const { entry, ref } of known) expect(find(index, entry)).toBe(ref);
+  for (const { entry, ref } of known) assert.equal(find(index, entry), ref);
   const isGone = (i: number) => i % 3 !== 0;
   for (const [i, { ref }] of known.entries()) if (isGone(i)) index.remove(ref);
-  for (const [i, { entry, ref }] of known.entries()) expect(find(index, entry)).toBe(isGone(i) ? 0 : ref);
+  for (const [i, { entry, ref }] of known.entries()) assert.equal(find(index, entry), isGone(i) ? 0 : ref);
   expect(index.count).toBe(50_000);
 });
 
@@ -120,7 +121,7 @@ test("a page is found by its number while it is in the index, wherever it went, 
         const entry = { generation, pageFlag: FLAG_PAGE, hash: key.hash, key: key.bytes };
         const name = `${generation} ${id} ${number}`;
         const ref = refs.get(name) ?? 0;
-        expect(index.findPage(generation, key, look)).toBe(ref);
+        assert.equal(index.findPage(generation, key, look), ref);
         if (what === "put" && ref === 0) {
           const made = makeEntry(slab, entry);
           index.insert(made);
@@ -135,7 +136,7 @@ test("a page is found by its number while it is in the index, wherever it went, 
           slab.free(ref);
           refs.delete(name);
         }
-        expect(index.findPage(generation, key, look)).toBe(refs.get(name) ?? 0);
+        assert.equal(index.findPage(generation, key, look), refs.get(name) ?? 0);
       }
     }),
     { numRuns: budget(60) },

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -146,14 +147,14 @@ class TwoTrees {
     this.list.open(tx, this.descriptors[1], 0);
     const out = new View();
     const textOf = () => out.buf.toString("latin1", out.start, out.end);
-    expect([this.keyed.count, this.list.count]).toEqual([this.keys.size, this.elements.length]);
+    assert.deepEqual([this.keyed.count, this.list.count], [this.keys.size, this.elements.length]);
     for (const [name, text] of this.keys) {
       const key = Buffer.from(name);
-      expect(this.keyed.get(key, 0, key.length, out) && textOf()).toBe(text);
+      assert.equal(this.keyed.get(key, 0, key.length, out) && textOf(), text);
     }
     for (const [position, text] of this.elements.entries()) {
       this.list.get(position, out);
-      expect(textOf()).toBe(text);
+      assert.equal(textOf(), text);
     }
   }
 }

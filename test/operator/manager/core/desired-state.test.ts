@@ -1,4 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
 import { MAX_TABLES } from "../../../../node/meta/schemas.ts";
 import { emptyState, findTable } from "../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster, putTable } from "../../../../operator/manager/core/desired-state.ts";
@@ -112,8 +114,13 @@ describe("desired state", () => {
   });
 
   test("a cluster takes so many tables and not one more", () => {
-    let full = emptyState(CLUSTER);
-    for (let number = 0; number < MAX_TABLES; number++) full = withTable(full, `t${number}`, { slots: 1 });
+    // Each putTable copies all tables, so only the first and the last are made by it.
+    const first = withTable(emptyState(CLUSTER), "t1", { slots: 1 });
+    const record = present(findTable(first, "t1"), "the first table");
+    const ids = Array.from({ length: MAX_TABLES - 1 }, (_, index) => tableId(index + 1));
+    const tables = new Map(ids.map((id) => [id, { ...record, table: { ...record.table, id, name: `t${id}` } }]));
+    const counters = { ...first.counters, nextTableId: MAX_TABLES };
+    const full = withTable({ ...first, tables, counters }, "last", { slots: 1 });
     const request = { owner: "o", generation: 1, spec: tableSpec({ slots: 1 }) };
     const one = putTable(full, { name: "more", request, nowMs: 0, hashSeed: "f".repeat(16) });
     expect(codeOf(one)).toBe("NotSupported undefined");
