@@ -1,10 +1,10 @@
 /** What it costs to ask a node that does not lead: CPU of both nodes, against asking the one that does. */
 
+import { BenchCluster, type ClusterNode } from "./bench-cluster.ts";
 import { formatJudgement, type Judged } from "./judgement.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { cpuSecondsOf, findFreePorts } from "./server-process.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
-import { type ClusterNode, TwoNodeCluster } from "./two-node-cluster.ts";
 
 const REQUESTS: Readonly<Record<number, number>> = { 1: 100_000, 16: 300_000, 100: 500_000 };
 
@@ -15,7 +15,7 @@ interface Sample {
 }
 
 export async function benchForwarded(options: { readonly rounds: number }): Promise<string> {
-  const cluster = new TwoNodeCluster();
+  const cluster = new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1 });
   try {
     await cluster.start(await findFreePorts(50));
     const { leader, other } = await cluster.roles();
@@ -74,7 +74,7 @@ function cells(samples: readonly Sample[]): string {
 }
 
 async function sample(
-  cluster: TwoNodeCluster,
+  cluster: BenchCluster,
   load: { readonly node: ClusterNode; readonly command: string; readonly pipeline: number },
 ): Promise<Sample> {
   const cpu = () => cluster.nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);

@@ -11,6 +11,7 @@ import { benchForwarded } from "./forwarded.ts";
 import { benchForwardedTls } from "./forwarded-tls.ts";
 import { judgeBesideRedis, judgeLimit } from "./judge-rows.ts";
 import { formatJudgement, type Judged } from "./judgement.ts";
+import { benchLargeValues } from "./large-values.ts";
 import { benchLargerThanCache } from "./larger-than-cache.ts";
 import { loadsOf } from "./loads.ts";
 import { benchMemory } from "./memory.ts";
@@ -44,6 +45,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   forwarded: ["Forwarded", benchForwarded],
   "forwarded-tls": ["Forwarded over TLS", benchForwardedTls],
   collections: ["Large collections", benchCollections],
+  "large-values": ["Small commands beside large values", () => benchLargeValues()],
   "larger-than-cache": ["Random writes over ten times the cache", benchLargerThanCache],
   "table-files": ["Tables of the database", benchTableFiles],
   "slow-reads": ["Slow reads", benchSlowReads],

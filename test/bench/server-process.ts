@@ -125,8 +125,7 @@ export class ServerProcess {
 
   /** Anonymous resident memory: what is not page cache. */
   rssAnonBytes(): number {
-    const match = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.pid}/status`, "utf8"));
-    return Number(match?.[1] ?? Number.NaN) * 1024;
+    return rssAnonBytesOf(this.pid);
   }
 
   async kill(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
@@ -143,6 +142,11 @@ export class ServerProcess {
     await this.kill("SIGTERM");
     rmSync(this.directory, { recursive: true, force: true });
   }
+}
+
+export function rssAnonBytesOf(pid: number): number {
+  const match = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
+  return Number(match?.[1] ?? Number.NaN) * 1024;
 }
 
 /** CPU seconds that a process used so far, all threads. */

@@ -1,4 +1,4 @@
-/** A cluster of two nodes, started as a user does with `pika up -d`; its one table has one slot, so one node leads all. */
+/** A cluster with one table, started as a user does with `pika up -d`. */
 
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -8,13 +8,21 @@ import { promisify } from "node:util";
 import { RespClient } from "./resp-client.ts";
 import { ROOT } from "./server-process.ts";
 
-const MANIFEST = `apiVersion: pika.io/v1alpha1
+export interface ClusterShape {
+  readonly nodeCount: number;
+  readonly slotCount: number;
+  readonly replicaCount: number;
+  /** The checkout whose program runs; this one by default. */
+  readonly root?: string | undefined;
+}
+
+const manifestOf = (shape: ClusterShape) => `apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata:
   name: bench
 spec:
   nodes:
-    replicas: 2
+    replicas: ${shape.nodeCount}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
@@ -23,8 +31,8 @@ metadata:
 spec:
   clusterRef:
     name: bench
-  slots: 1
-  replicas: 1
+  slots: ${shape.slotCount}
+  replicas: ${shape.replicaCount}
 `;
 
 const execute = promisify(execFile);
@@ -41,13 +49,18 @@ interface ClusterFile {
   readonly children: readonly { readonly name: string; readonly pid: number }[];
 }
 
-export class TwoNodeCluster {
+export class BenchCluster {
   readonly #directory = mkdtempSync(join(tmpdir(), "pika-bench-"));
   nodes: readonly ClusterNode[] = [];
+  readonly #shape: ClusterShape;
+
+  constructor(shape: ClusterShape) {
+    this.#shape = shape;
+  }
 
   async start(portBase: number): Promise<void> {
     const manifest = join(this.#directory, "cluster.yaml");
-    writeFileSync(manifest, MANIFEST);
+    writeFileSync(manifest, manifestOf(this.#shape));
     await this.#pika("up", "-f", manifest, "-d", "--port-base", `${portBase}`);
     const file = JSON.parse(readFileSync(join(this.#directory, "data/bench/cluster.json"), "utf8")) as ClusterFile;
     this.nodes = file.nodes.map(({ name, clientPort }, index) => ({
@@ -57,7 +70,7 @@ export class TwoNodeCluster {
     }));
   }
 
-  /** The node that leads the table's slot, and the other one. */
+  /** Of two nodes, the one that leads the first slot, and the other one. */
   async roles(): Promise<{ readonly leader: ClusterNode; readonly other: ClusterNode }> {
     const [first, second] = this.nodes;
     if (!first || !second) throw new Error("the cluster has not two nodes");
@@ -68,14 +81,29 @@ export class TwoNodeCluster {
     return port === first.port ? { leader: first, other: second } : { leader: second, other: first };
   }
 
+  /** Stops all processes. `start` goes on with their data. */
+  async stop(): Promise<void> {
+    await this.#pika("down");
+  }
+
+  /** How many links between nodes have ended so far, as their acceptors logged it. */
+  endedLinkCount(): number {
+    const logs = this.nodes.map((_, i) => readFileSync(join(this.#directory, `data/bench/logs/node-${i}.log`), "utf8"));
+    return logs.join("").split("a peer's link has ended").length - 1;
+  }
+
   async remove(): Promise<void> {
     await this.#pika("down").catch(() => undefined);
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
   async #pika(verb: string, ...args: string[]): Promise<void> {
-    await execute(join(ROOT, "bin/pika"), [verb, ...args, "--data-dir", join(this.#directory, "data")], {
-      timeout: START_DEADLINE_MS,
-    });
+    await execute(
+      join(this.#shape.root ?? ROOT, "bin/pika"),
+      [verb, ...args, "--data-dir", join(this.#directory, "data")],
+      {
+        timeout: START_DEADLINE_MS,
+      },
+    );
   }
 }
