@@ -11,7 +11,8 @@
  * Invariants
  * 1. However the bytes are cut into chunks, the commands are the same.
  * 2. A command that lies in one chunk is given in place; only what spans chunks is copied, in linear time altogether.
- * 3. Memory held is at most twice what arrived and was not consumed: claimed sizes allocate nothing.
+ * 3. Only bytes that arrived are written to, so claimed sizes cost no resident memory. The bytes of a command that was
+ *    given out are never overwritten.
  * 4. After an error nothing more is decoded: the connection must be closed.
  * 5. Nothing of an HTTP request is run behind its `POST` or `Host:`: a web page that a developer opens, or a server that
  *    fetches what strangers name, could else send commands.
@@ -35,6 +36,13 @@ const EMPTY = Buffer.alloc(0);
 const NUMBER_BYTES = 20;
 /** Room for arguments that is kept between commands; what one huge command needed beyond is given back. */
 const KEPT_ARGUMENTS = 1024;
+
+/** A command that is expected to be this large gets all its room early, so that no long copy is needed later. */
+const LARGE_COMMAND_BYTES = 256 * 1024;
+/** Room is reserved for at most this many times the bytes that have arrived. */
+const MAX_RESERVE_FACTOR = 64;
+/** Room behind a large command for the rest of the chunk that it ends in. */
+const SPARE_BYTES = 128 * 1024;
 
 /** What #number answers beside numbers. */
 const INCOMPLETE = -2;
@@ -232,12 +240,22 @@ export class Decoder {
     this.#isOwned = isOwned;
   }
 
-  /** Moves the unconsumed rest to a buffer of our own, twice as large as needed, or just right for a known bulk string. */
+  /** The size of a buffer for `needed` bytes: what the command is expected to take, or else twice as much. */
+  #capacityFor(needed: number): number {
+    const readBytes = this.#pos - this.#start;
+    const isInBulk = this.#bulkBytes >= 0;
+    const known = isInBulk ? readBytes + this.#bulkBytes + 2 : readBytes;
+    // Arguments that are not announced yet are taken to be a quarter longer than those so far.
+    const unknownCount = this.#argumentsLeft - (isInBulk ? 1 : 0);
+    const expected = known + Math.ceil((1.25 * unknownCount * readBytes) / Math.max(1, this.argv.count));
+    if (expected < LARGE_COMMAND_BYTES) return known >= needed && known < 2 * needed ? known : 2 * needed;
+    if (expected > MAX_RESERVE_FACTOR * needed) return 2 * needed;
+    return Math.max(2 * needed, Math.min(expected, commandLimit.bytes) + SPARE_BYTES);
+  }
+
+  /** Moves the unconsumed rest to a new buffer of our own. */
   #move(rest: number, addedBytes: number): void {
-    const needed = rest + addedBytes;
-    const known = this.#bulkBytes < 0 ? 0 : this.#pos - this.#start + this.#bulkBytes + 2;
-    const capacity = known >= needed && known < 2 * needed ? known : 2 * needed;
-    const own = Buffer.allocUnsafeSlow(capacity);
+    const own = Buffer.allocUnsafeSlow(this.#capacityFor(rest + addedBytes));
     this.#buf.copy(own, 0, this.#start, this.#end);
     const shift = this.#start;
     const pos = this.#pos - shift;

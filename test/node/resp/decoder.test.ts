@@ -204,3 +204,32 @@ describe("memory", () => {
     expect(decoder.argv.offsets.length).toBeLessThan(5000);
   });
 });
+
+describe("a large command", () => {
+  const bulk = (sizeBytes: number) => `$${sizeBytes}\r\n${"x".repeat(sizeBytes)}\r\n`;
+
+  it.each([
+    ["one long argument and options", () => `*5\r\n${[3, 1, 20_000_000, 2, 2].map(bulk).join("")}`],
+    ["many arguments", () => `*20002\r\n${bulk(5)}${bulk(1)}${bulk(1000).repeat(20_000)}`],
+  ])("of %s is moved only while little of it has come, though others follow it", (_what, make) => {
+    const bytes = Buffer.from(make() + "PING\r\n".repeat(20_000), "latin1");
+    const decoder = new Decoder();
+    let lastMoveAt = 0;
+    for (let at = 0; decoder.next() === "more"; at += 65_536) {
+      const before = decoder.argv.buf;
+      decoder.feed(bytes.subarray(at, at + 65_536));
+      if (decoder.argv.buf !== before) lastMoveAt = at;
+    }
+    expect(decoder.argv.sizeBytes()).toBeGreaterThan(20_000_000);
+    expect(lastMoveAt).toBeLessThan(1_000_000);
+  });
+
+  it("gets no room for its claim alone", () => {
+    const decoder = new Decoder();
+    for (const text of ["*1\r\n$500000000\r\n", "x".repeat(1000)]) {
+      decoder.feed(Buffer.from(text));
+      expect(decoder.next()).toBe("more");
+    }
+    expect(decoder.argv.buf.length).toBeLessThan(3000);
+  });
+});
