@@ -51,3 +51,30 @@ export function crc32(buf: Uint8Array, start: number, end: number, seed = 0): nu
   for (; at < end; at++) crc = (crc >>> 8) ^ (TABLE[(crc ^ (buf[at] as number)) & 255] as number);
   return ~crc >>> 0;
 }
+
+/**
+ * The CRC-32 of two runs of bytes in a row, from the CRC of each and the size of the second. A CRC is a remainder of
+ * polynomials, so each byte that follows multiplies the first run's share by x^8.
+ */
+export function joinCrc32(firstCrc: number, secondCrc: number, secondBytes: number): number {
+  let share = firstCrc;
+  let factor = X_TO_THE_8;
+  for (let left = secondBytes; left > 0; left >>>= 1) {
+    if (left & 1) share = multiply(share, factor);
+    factor = multiply(factor, factor);
+  }
+  return (share ^ secondCrc) >>> 0;
+}
+
+/** In this CRC the highest bit of a word stands for x^0. */
+const X_TO_THE_8 = 0x80000000 >>> 8;
+
+/** The product of two polynomials modulo the CRC's own, by Horner's rule. */
+function multiply(a: number, b: number): number {
+  let product = 0;
+  for (let bit = 0; bit < 32; bit++) {
+    product = product & 1 ? (product >>> 1) ^ 0xedb88320 : product >>> 1;
+    if ((a >>> bit) & 1) product ^= b;
+  }
+  return product;
+}

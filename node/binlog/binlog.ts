@@ -4,6 +4,7 @@
  */
 
 import type { FileSystem } from "./file-system.ts";
+import { LargeBodies } from "./large-bodies.ts";
 import type { SlotPositionRecord } from "./local-record.ts";
 import { type LogIndex, type Segment, SlotLog } from "./log-index.ts";
 import type { RaftStates } from "./raft-states.ts";
@@ -52,13 +53,14 @@ export class Binlog {
     files.makeDirectory(options.directory);
     const recovered = recoverLog(options, files);
     const tail = new LogTail(options.tailBytes ?? DEFAULT_TAIL_BYTES);
+    const largeBodies = new LargeBodies(files);
     this.#files = files;
     this.#directory = options.directory;
     this.index = recovered.index;
     this.raftStates = recovered.raftStates;
     this.recovered = { entryCount: recovered.entryCount, cutBytes: recovered.cutBytes };
     this.syncer = new LogSyncer(options.fsync, recovered.durable, deps);
-    this.reader = new LogReader(files, tail);
+    this.reader = new LogReader(files, tail, largeBodies);
     this.writer = new LogWriter(
       {
         directory: options.directory,
@@ -69,6 +71,7 @@ export class Binlog {
         files,
         index: this.index,
         tail,
+        largeBodies,
         syncer: this.syncer,
         raftStates: this.raftStates,
         unstoredPositions: deps.unstoredPositions,

@@ -7,8 +7,9 @@
 import { assert } from "../base/assert.ts";
 import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
-import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, type Output, readU64, viewOf } from "./entry.ts";
+import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, LARGE_ENTRY_BYTES, type Output, readU64, viewOf } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
+import type { LargeBodies, LargeRecord } from "./large-bodies.ts";
 import { FIRST_LOCAL_KIND } from "./local-record.ts";
 import type { Segment, SlotLog, SlotRange } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
@@ -19,7 +20,7 @@ const WINDOW_BYTES = 256 * 1024;
 /** … and at first, or where a slot's entries lie far apart. */
 const LEAST_WINDOW_BYTES = 16 * 1024;
 
-/** An entry's body: `buf[start, end)`, valid until the visitor returns. */
+/** An entry's body: `buf[start, end)`, valid until the visitor returns. The bytes of a large one stay valid. */
 export class EntryBytes implements Output {
   buf: Buffer = Buffer.alloc(0);
   view: DataView = viewOf(this.buf);
@@ -33,14 +34,29 @@ export class EntryBytes implements Output {
 /** Returns false to stop. */
 export type EntryVisitor = (entry: EntryBytes) => boolean;
 
+export interface ReadSpan {
+  readonly from: number;
+  readonly to: number;
+  /**
+   * With this, the read ends before a large entry that is not in memory, which is then loaded in steps.
+   * The caller reads again as soon as `loaded` resolves. It never rejects.
+   */
+  readonly onLoading?: ((loaded: Promise<void>) => void) | undefined;
+}
+
+/** What was found of a record: its bytes, with or without a check of their CRC, or nothing yet. */
+type Found = "checked" | "unchecked" | "loading";
+
 export class LogReader {
   readonly #files: FileSystem;
   readonly #tail: LogTail;
+  readonly #largeBodies: LargeBodies;
   readonly #entry = new EntryBytes();
   #window: Buffer = Buffer.alloc(0);
   #open: { readonly segment: Segment; readonly file: LogFile } | undefined;
 
-  constructor(files: FileSystem, tail: LogTail) {
+  constructor(files: FileSystem, tail: LogTail, largeBodies: LargeBodies) {
+    this.#largeBodies = largeBodies;
     this.#files = files;
     this.#tail = tail;
   }
@@ -49,7 +65,7 @@ export class LogReader {
    * Visits the entries of a slot from index `from` to index `to`, both included, in order.
    * Returns false, without a visit, where the log does not hold `from` any more.
    */
-  read(log: SlotLog, span: { readonly from: number; readonly to: number }, visit: EntryVisitor): boolean {
+  read(log: SlotLog, span: ReadSpan, visit: EntryVisitor): boolean {
     if (span.from > span.to) return true;
     if (span.from < log.firstIndex() || span.to > log.index) return false;
     let next = span.from;
@@ -57,7 +73,7 @@ export class LogReader {
       for (const range of log.ranges) {
         if (range.lastIndex < next) continue;
         const last = Math.min(range.lastIndex, span.to);
-        if (!this.#readRange(log, range, { from: next, to: last, visit })) return true;
+        if (!this.#readRange(log, range, { from: next, to: last, onLoading: span.onLoading, visit })) return true;
         next = last + 1;
         if (next > span.to) return true;
       }
@@ -86,7 +102,7 @@ export class LogReader {
    * from end to end (log-scan.ts). `release` when done.
    */
   readRecord(segment: Segment, offset: number): EntryBytes {
-    if (this.#point(segment, offset)) this.#check(segment, offset);
+    if (this.#point(segment, offset) === "unchecked") this.#check(segment, offset);
     return this.#entry;
   }
 
@@ -95,8 +111,8 @@ export class LogReader {
     this.#close();
   }
 
-  /** Reads one range; false when the visitor stopped. */
-  #readRange(log: SlotLog, range: SlotRange, span: { from: number; to: number; visit: EntryVisitor }): boolean {
+  /** Reads one range; false when the visitor stopped, or an entry is being loaded. */
+  #readRange(log: SlotLog, range: SlotRange, span: ReadSpan & { readonly visit: EntryVisitor }): boolean {
     const { segment } = range;
     const { markIndexes, markOffsets } = range;
     const entry = this.#entry;
@@ -104,10 +120,11 @@ export class LogReader {
     let next = markIndexes[mark] as number;
     for (let at = 0; next <= span.to; ) {
       if (markIndexes[mark] === next) at = markOffsets[mark++] as number;
-      const isFromFile = this.#point(segment, at);
+      const found = this.#point(segment, at, span.onLoading);
+      if (found === "loading") return false;
       const { view, start, end } = entry;
       if (isEntryOf(view, { start, end }, log) && readU64(view, start + 16) === next) {
-        if (isFromFile) this.#check(segment, at);
+        if (found === "unchecked") this.#check(segment, at);
         if (next >= span.from) {
           entry.index = next;
           if (!span.visit(entry)) return false;
@@ -119,8 +136,8 @@ export class LogReader {
     return true;
   }
 
-  /** Points the entry at the record at `offset` of `segment`. @returns whether it comes from the file: unchecked. */
-  #point(segment: Segment, offset: number): boolean {
+  /** Points the entry at the record at `offset` of `segment`. */
+  #point(segment: Segment, offset: number, onLoading?: ReadSpan["onLoading"]): Found {
     const entry = this.#entry;
     const chunk = this.#tail.find(segment, offset);
     if (chunk) {
@@ -130,15 +147,31 @@ export class LogReader {
       entry.start = at + RECORD_HEADER_BYTES;
       entry.end = entry.start + chunk.view.getUint32(at);
       entry.crc = chunk.view.getUint32(at + 4);
-      return false;
+      return "checked";
     }
     const at = this.#loadWindow(segment, offset, RECORD_HEADER_BYTES);
     const size = entry.view.getUint32(at);
+    if (size >= LARGE_ENTRY_BYTES) {
+      return this.#pointAtLarge({ segment, offset, sizeBytes: size, crc: entry.view.getUint32(at + 4) }, onLoading);
+    }
     const again = this.#loadWindow(segment, offset, RECORD_HEADER_BYTES + size);
     entry.start = again + RECORD_HEADER_BYTES;
     entry.end = entry.start + size;
     entry.crc = entry.view.getUint32(again + 4);
-    return true;
+    return "unchecked";
+  }
+
+  #pointAtLarge(record: LargeRecord, onLoading: ReadSpan["onLoading"]): Found {
+    const known = this.#largeBodies.find(record);
+    const loaded = known === undefined && onLoading !== undefined ? this.#largeBodies.load(record) : undefined;
+    if (loaded !== undefined) {
+      onLoading?.(loaded);
+      return "loading";
+    }
+    const buf = known ?? this.#largeBodies.readNow(record);
+    if (buf === undefined) throw corrupt(record.segment.path, record.offset);
+    Object.assign(this.#entry, { buf, view: viewOf(buf), start: 0, end: buf.length, crc: record.crc });
+    return "checked";
   }
 
   #check(segment: Segment, offset: number): void {
@@ -195,6 +228,7 @@ export class LogReader {
     this.#windowSegment = undefined;
     // A window that grew for one large entry is not kept.
     if (this.#window.length > WINDOW_BYTES) this.#window = Buffer.alloc(0);
+    if (this.#entry.buf.length >= LARGE_ENTRY_BYTES) Object.assign(this.#entry, new EntryBytes());
   }
 }
 

@@ -1,7 +1,8 @@
 /**
  * The youngest part of the log in memory: the turn's records are encoded straight into it, and followers read what they
  * need from it without touching the disk. It is a row of chunks; the oldest is reused when the limit is reached.
- * Invariants: chunks are contiguous within a segment; bytes before `writtenBytes` of a chunk are in the file.
+ * Invariants: chunks are contiguous within a segment, but for large entries that were written from their own memory;
+ * bytes before `writtenBytes` of a chunk are in the file.
  */
 
 import { type Output, viewOf } from "./entry.ts";

@@ -1,6 +1,7 @@
 /**
  * Writes the log: records are encoded into the turn's buffer as commands execute, and the end of the turn writes them
- * with one synchronous call (measured cheaper than an asynchronous one) and syncs them by the policy.
+ * with one synchronous call (measured cheaper than an asynchronous one) and syncs them by the policy. A large entry
+ * is not copied into that buffer: the end of the turn writes it from where it lies.
  *
  * Invariants
  * 1. A turn is in the file as a whole or not at all: after a failed write the file is cut back, and until that has
@@ -13,7 +14,7 @@
 import { randomInt } from "node:crypto";
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { crc32 } from "../base/crc32.ts";
+import { crc32, joinCrc32 } from "../base/crc32.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import {
   commandSizeBytes,
@@ -21,12 +22,14 @@ import {
   EntryHeader,
   KIND_COMMANDS,
   KIND_NOOP,
+  LARGE_ENTRY_BYTES,
   readHeader,
   viewOf,
   writeCommand,
   writeHeader,
 } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
+import type { LargeBodies } from "./large-bodies.ts";
 import {
   encodeCheckpoint,
   encodeDurable,
@@ -38,6 +41,7 @@ import {
   type SlotPositionRecord,
 } from "./local-record.ts";
 import type { LogIndex, Segment, SlotLog, SlotPosition } from "./log-index.ts";
+import type { PreparedCommands } from "./prepared-commands.ts";
 import type { RaftStates } from "./raft-states.ts";
 import {
   encodeSegmentHeader,
@@ -61,10 +65,18 @@ export interface WriterDeps {
   readonly files: FileSystem;
   readonly index: LogIndex;
   readonly tail: LogTail;
+  readonly largeBodies: LargeBodies;
   readonly syncer: LogSyncer;
   readonly raftStates: RaftStates;
   /** The positions of replicas that the database does not name (yet): said again in each segment. */
   readonly unstoredPositions: () => Iterable<SlotPositionRecord>;
+}
+
+/** A record of the current turn that lies outside the tail. */
+interface OutsideRecord {
+  readonly offset: number;
+  readonly header: Buffer;
+  readonly body: readonly Buffer[];
 }
 
 export class LogWriter {
@@ -78,6 +90,7 @@ export class LogWriter {
   /** See SegmentHeader. */
   #seal = 0;
   #chunk: Chunk | undefined;
+  #outside: OutsideRecord[] = [];
   /** Number of the turn, from 1. */
   #turn = 1;
   #turnRecordCount = 0;
@@ -145,6 +158,16 @@ export class LogWriter {
     this.#finish(log, chunk, at);
   }
 
+  /** As `appendAll`, for commands that were encoded in steps. It does the steps that are left. */
+  appendPrepared(log: SlotLog, stamp: EntryStamp, prepared: PreparedCommands): void {
+    while (!prepared.step());
+    const head = Buffer.allocUnsafe(ENTRY_HEADER_BYTES);
+    this.#stamp(log, stamp, prepared.count);
+    writeHeader(viewOf(head), 0, this.#header);
+    const crc = joinCrc32(crc32(head, 0, head.length), prepared.crc, prepared.sizeBytes);
+    this.#appendOutside(log, [head, ...prepared.pieces], crc);
+  }
+
   /** Appends an entry without commands, which moves the slot's term and time on. */
   appendNoop(log: SlotLog, stamp: EntryStamp): void {
     const chunk = this.#room(RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES);
@@ -153,15 +176,22 @@ export class LogWriter {
     this.#finish(log, chunk, writeHeader(chunk.view, chunk.length + RECORD_HEADER_BYTES, this.#header));
   }
 
-  /** Appends an entry as a leader made it. It must follow the slot's last one (the caller has checked the chain). */
-  appendBody(log: SlotLog, body: Buffer): void {
+  /**
+   * Appends an entry as a leader made it. It must follow the slot's last one (the caller has checked the chain).
+   * A large body is kept, so it must never change; `crc` is its CRC, where the caller has computed that in steps.
+   */
+  appendBody(log: SlotLog, body: Buffer, crc?: number): void {
     readHeader(viewOf(body), 0, this.#header);
     assert(
       this.#header.index === log.index + 1 && this.#header.previousCrc === log.crc,
       "an entry follows the one before it",
     );
-    const chunk = this.#room(RECORD_HEADER_BYTES + body.length);
     this.#touch(log);
+    if (body.length >= LARGE_ENTRY_BYTES) {
+      this.#appendOutside(log, [body], crc ?? crc32(body, 0, body.length));
+      return;
+    }
+    const chunk = this.#room(RECORD_HEADER_BYTES + body.length);
     const end = chunk.length + RECORD_HEADER_BYTES + body.copy(chunk.buf, chunk.length + RECORD_HEADER_BYTES);
     this.#finish(log, chunk, end);
   }
@@ -205,7 +235,8 @@ export class LogWriter {
     const segment = this.#segment as Segment;
     try {
       this.#cutBack();
-      for (const chunk of this.#deps.tail.chunks) if (chunk.writtenBytes < chunk.length) this.#writeChunk(chunk);
+      if (this.#outside.length > 0) this.#writeWithOutside(segment);
+      else for (const chunk of this.#deps.tail.chunks) if (chunk.writtenBytes < chunk.length) this.#writeChunk(chunk);
     } catch (thrown) {
       this.#undo(thrown);
     }
@@ -264,6 +295,22 @@ export class LogWriter {
     log.crc = crc;
   }
 
+  /** Makes a body that stays where it lies the slot's last entry. The tail goes on behind its place in the file. */
+  #appendOutside(log: SlotLog, body: readonly Buffer[], crc: number): void {
+    const { segment, baseOffset, length } = this.#room(0);
+    const offset = baseOffset + length;
+    const sizeBytes = body.reduce((sum, piece) => sum + piece.length, 0);
+    const header = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
+    header.writeUInt32BE(sizeBytes, 0);
+    header.writeUInt32BE(crc, 4);
+    this.#outside.push({ offset, header, body });
+    this.#chunk = this.#deps.tail.open(segment, offset + RECORD_HEADER_BYTES + sizeBytes, 0);
+    this.#turnRecordCount++;
+    log.advance(segment, offset);
+    log.term = this.#header.term;
+    log.crc = crc;
+  }
+
   #local(body: Buffer): void {
     const chunk = this.#room(RECORD_HEADER_BYTES + body.length);
     chunk.length += frameRecord(body).copy(chunk.buf, chunk.length);
@@ -297,10 +344,30 @@ export class LogWriter {
     (this.#file as LogFile).write(chunk.buf, range, chunk.baseOffset + chunk.writtenBytes);
   }
 
+  /** Writes the turn's chunks and the records between them, in the order of the file. */
+  #writeWithOutside(segment: Segment): void {
+    const chunks = this.#deps.tail.chunks.filter((chunk) => chunk.writtenBytes < chunk.length);
+    for (const { offset, header, body } of this.#outside) {
+      while (chunks[0] !== undefined && chunks[0].baseOffset < offset) this.#writeChunk(chunks.shift() as Chunk);
+      let position = offset;
+      for (const piece of [header, ...body]) {
+        (this.#file as LogFile).write(piece, { start: 0, end: piece.length }, position);
+        position += piece.length;
+      }
+    }
+    for (const chunk of chunks) this.#writeChunk(chunk);
+    // A follower executes the entry next, and need not read it back.
+    for (const { offset, body } of this.#outside.splice(0)) {
+      if (body.length === 1) this.#deps.largeBodies.remember({ segment, offset }, body[0] as Buffer);
+    }
+  }
+
   #undo(cause: unknown): never {
+    this.#outside = [];
     this.#deps.tail.dropUnwritten();
     const last = this.#deps.tail.chunks.at(-1);
-    this.#chunk = last && last.segment === this.#segment ? last : undefined;
+    const isAtEnd = last && last.segment === this.#segment && last.baseOffset + last.length === last.segment.sizeBytes;
+    this.#chunk = isAtEnd ? last : undefined;
     for (const log of this.#touched) log.restore();
     this.#recordedDurable = { segment: 0, offset: 0 };
     this.#mustCutBack = true;

@@ -76,7 +76,7 @@ export class LinkWriter {
     if (isBulk(row.type)) this.#addBulk(row, id, message);
     else if (this.#large.sizeBytes > 0 && this.#large.has(row.type, id)) {
       // Between the parts of a message of the same type and id, the peer would take this one for the last part.
-      this.addLarge(row.type, id, encode(row.codec, message));
+      this.addLarge(row.type, id, encode(row.codec, message, false));
     } else this.#addSmall(row, id, message);
   }
 
@@ -130,12 +130,12 @@ export class LinkWriter {
   }
 
   #addBulk<T>(row: MessageRow<T>, id: number, message: T): void {
-    const large = row.codec.writePieces?.(message);
-    if (large === undefined && this.#bulk.sizeBytes === 0 && this.smallBytes < SHARED_WRITE_BYTES) {
+    const isLarge = row.codec.isLarge?.(message) === true;
+    if (!isLarge && this.#bulk.sizeBytes === 0 && this.smallBytes < SHARED_WRITE_BYTES) {
       this.#addSmall(row, id, message);
       return;
     }
-    const pieces = large ?? encode(row.codec, message);
+    const pieces = encode(row.codec, message, isLarge);
     this.#bulk.push({ type: row.type, id, pieces, smallBytesBefore: this.#smallBytesSent() });
   }
 
@@ -202,14 +202,22 @@ class MessageWriter extends FrameWriter {
   }
 }
 
-let scratch = new ByteWriter();
+/** Writes a payload as pieces, of which each long run of bytes is one: such a run is not copied. */
+class PieceWriter extends ByteWriter {
+  readonly pieces: Buffer[] = [];
 
-/** The payload of a message, in bytes of its own. */
-function encode<T>(codec: MessageCodec<T>, message: T): Buffer[] {
-  scratch.length = 0;
-  codec.write(scratch, message);
-  const payload = scratch.written();
-  if (scratch.buf.length <= MAX_KEPT_BUFFER_BYTES) return [Buffer.from(payload)];
-  scratch = new ByteWriter();
-  return [payload];
+  override raw(buf: Buffer, start: number, end: number): void {
+    if (end - start < PART_BYTES) super.raw(buf, start, end);
+    else {
+      this.pieces.push(Buffer.from(this.written()), buf.subarray(start, end));
+      this.length = 0;
+    }
+  }
+}
+
+/** The payload of a message. Unless `keepsLongRuns`, all of it is in bytes of its own. */
+function encode<T>(codec: MessageCodec<T>, message: T, keepsLongRuns: boolean): Buffer[] {
+  const out = keepsLongRuns ? new PieceWriter() : new ByteWriter(256);
+  codec.write(out, message);
+  return out instanceof PieceWriter ? [...out.pieces, out.written()] : [out.written()];
 }

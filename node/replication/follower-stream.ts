@@ -14,7 +14,8 @@
  */
 
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
+import { crc32 } from "../base/crc32.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
@@ -27,6 +28,8 @@ import { SnapshotReceiver } from "./snapshot-receiver.ts";
 
 /** Bytes of entries on their way to one replica: 1 MiB is a millisecond at 1 GB/s, and 64 slots' fill a link's queue. */
 const WINDOW_BYTES = 1024 * 1024;
+/** Bytes of an entry that are checksummed in one turn: about a millisecond. */
+const CHECK_STEP_BYTES = 4 * 1024 * 1024;
 /** Soon at first (the leader learns of its role in these moments), then at most every two seconds. */
 const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
 
@@ -65,6 +68,8 @@ export class FollowerStream {
   #bounds: ProbeBounds = UNPROBED;
   #wantsSnapshot = false;
   #receiver: SnapshotReceiver | undefined;
+  /** Entries that wait while the last of them, a large one, is checksummed. */
+  #checking: readonly Buffer[] | undefined;
   #attempts = 0;
   #timer: Timer | undefined;
   #isStopped = false;
@@ -128,15 +133,38 @@ export class FollowerStream {
   }
 
   onBinlogSync(message: BinlogSync): void {
+    // A large entry fills the window, so a leader sends nothing behind it. If one does, the order holds all the same.
+    if (this.#checking !== undefined) this.#append(this.#checking);
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
     this.#state = "streaming";
     this.leaderLastIndex = message.lastIndex;
-    this.#sentIndex += message.entries.length;
-    if (message.entries.length === 0 && this.isInSync) this.#attempts = 0;
-    const result = this.log.appendFromLeader(message.entries);
+    const { entries } = message;
+    if (entries.length === 0 && this.isInSync) this.#attempts = 0;
+    if ((entries.at(-1)?.length ?? 0) > CHECK_STEP_BYTES) void this.#checkAndAppend(entries);
+    else this.#append(entries);
+  }
+
+  /** A large entry ends its message, so only the last one needs steps. */
+  async #checkAndAppend(entries: readonly Buffer[]): Promise<void> {
+    const body = entries.at(-1) as Buffer;
+    this.#checking = entries;
+    let crc = 0;
+    for (let at = 0; at < body.length; at += CHECK_STEP_BYTES) {
+      await nextTurn();
+      if (this.#checking !== entries) return;
+      crc = crc32(body, at, Math.min(body.length, at + CHECK_STEP_BYTES), crc);
+    }
+    this.#append(entries, crc);
+  }
+
+  #append(entries: readonly Buffer[], lastCrc?: number): void {
+    this.#checking = undefined;
+    if (this.#state !== "streaming") return;
+    this.#sentIndex += entries.length;
+    const result = this.log.appendFromLeader(entries, lastCrc);
     if (result.kind === "appended") {
       // What an earlier stream sent may all be in the file: then no turn ends with it.
-      const isWritten = message.entries.length > 0 && this.log.last.index >= this.#sentIndex;
+      const isWritten = entries.length > 0 && this.log.last.index >= this.#sentIndex;
       if (isWritten && this.#channel !== undefined) this.#host.acknowledge(this, this.#channel);
       return;
     }
@@ -261,6 +289,7 @@ export class FollowerStream {
   }
 
   #leaveStream(): void {
+    this.#checking = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#receiver?.cancel();

@@ -43,6 +43,15 @@ export class LeaderStream {
   #windowBytes = 0;
   #sender: SnapshotSender | undefined;
   #isClosed = false;
+  /** The next entry is large, and the log is reading it in steps. */
+  #isLoading = false;
+  readonly #onLoading = (loaded: Promise<void>): void => {
+    this.#isLoading = true;
+    void loaded.then(() => {
+      this.#isLoading = false;
+      this.pump();
+    });
+  };
 
   constructor(options: LeaderStreamOptions) {
     this.#options = options;
@@ -99,12 +108,13 @@ export class LeaderStream {
     const { channel, log, track, term, id } = this.#options;
     this.#sender?.wake();
     while (!this.#isClosed && track.mode === "streaming" && track.sentIndex < log.last.index) {
-      if (track.roomBytes === 0 || !channel.hasBulkRoom) return;
-      const entries = log.entriesFrom(track.sentIndex + 1, Math.min(MESSAGE_BYTES, track.roomBytes));
+      if (this.#isLoading || track.roomBytes === 0 || !channel.hasBulkRoom) return;
+      const entries = log.entriesFrom(track.sentIndex + 1, Math.min(MESSAGE_BYTES, track.roomBytes), this.#onLoading);
       if (entries === undefined) {
         this.#copy("logGone");
         return;
       }
+      if (entries.length === 0) return;
       let sizeBytes = 0;
       for (const entry of entries) sizeBytes += entry.length;
       channel.send("binlogSync", id, { term, lastIndex: log.last.index, entries });

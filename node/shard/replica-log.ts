@@ -129,15 +129,23 @@ export interface ReplicaLog {
   setLease(untilMonotonicMs: number): void;
   setFollowerProgress(progress: FollowerProgress): void;
 
-  /** Bodies of the entries from `index` on, up to about `maxBytes` (at least one); undefined: the log lacks `index`. */
-  entriesFrom(index: number, maxBytes: number): readonly Buffer[] | undefined;
+  /**
+   * Bodies of the entries from `index` on, up to about `maxBytes` (at least one); undefined: the log lacks `index`.
+   * With `onLoading` they end before a large entry that must be read first, so there may be none: ask again when `loaded`.
+   */
+  entriesFrom(
+    index: number,
+    maxBytes: number,
+    onLoading?: (loaded: Promise<void>) => void,
+  ): readonly Buffer[] | undefined;
   /** The position of the entry at `index`; undefined where the log does not hold it. */
   positionAt(index: number): LogPosition | undefined;
   /**
    * Takes entries of the leader: appended in this turn, executed in the background after it. None at all say that what is
    * here is the leader's: a follower that came back executes the rest of it.
+   * @param lastCrc the CRC of the last body, where that is large and the caller has computed it in steps.
    */
-  appendFromLeader(bodies: readonly Buffer[]): AppendResult;
+  appendFromLeader(bodies: readonly Buffer[], lastCrc?: number): AppendResult;
   /** Sets the entries behind `position` aside (a divergent tail) and goes on from there. */
   cutBehind(position: LogPosition): Promise<CutResult>;
   /**

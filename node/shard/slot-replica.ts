@@ -9,7 +9,14 @@ import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
-import { EntryHeader, isWellFormedEntry, KIND_RAFT_STATE, readHeader, viewOf } from "../binlog/entry.ts";
+import {
+  EntryHeader,
+  isWellFormedEntry,
+  KIND_RAFT_STATE,
+  LARGE_ENTRY_BYTES,
+  readHeader,
+  viewOf,
+} from "../binlog/entry.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { DurableIndex } from "./durable-index.ts";
@@ -172,11 +179,17 @@ export class SlotReplica implements ReplicaLog {
     this.shard.followersAcknowledged = progress.acknowledged;
   }
 
-  entriesFrom(index: number, maxBytes: number): readonly Buffer[] | undefined {
+  entriesFrom(
+    index: number,
+    maxBytes: number,
+    onLoading?: (loaded: Promise<void>) => void,
+  ): readonly Buffer[] | undefined {
     const bodies: Buffer[] = [];
     let sizeBytes = 0;
-    const isHeld = this.#deps.node.log.reader.read(this.shard.log, { from: index, to: this.last.index }, (entry) => {
-      bodies.push(Buffer.from(entry.buf.subarray(entry.start, entry.end)));
+    const span = { from: index, to: this.last.index, onLoading };
+    const isHeld = this.#deps.node.log.reader.read(this.shard.log, span, (entry) => {
+      const body = entry.buf.subarray(entry.start, entry.end);
+      bodies.push(body.length < LARGE_ENTRY_BYTES ? Buffer.from(body) : body);
       sizeBytes += entry.end - entry.start;
       return sizeBytes < maxBytes;
     });
@@ -191,7 +204,7 @@ export class SlotReplica implements ReplicaLog {
     return this.#deps.node.log.reader.positionAt(this.shard.log, index);
   }
 
-  appendFromLeader(bodies: readonly Buffer[]): AppendResult {
+  appendFromLeader(bodies: readonly Buffer[], lastCrc?: number): AppendResult {
     assert(this.role !== "leader", "a leader takes no entries of others");
     const { log } = this.shard;
     const { header } = scratch;
@@ -211,7 +224,7 @@ export class SlotReplica implements ReplicaLog {
       }
       if (previousCrc !== log.crc)
         return { kind: "conflict", ours: { term: log.term, index: log.index, crc: log.crc } };
-      this.#deps.node.log.writer.appendBody(log, body);
+      this.#deps.node.log.writer.appendBody(log, body, body === bodies[bodies.length - 1] ? lastCrc : undefined);
       isAppended = true;
     }
     if (isAppended) this.#deps.shards.requestEnd();

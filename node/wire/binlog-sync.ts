@@ -8,6 +8,7 @@
 
 import type { ByteReader } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
+import { PART_BYTES } from "./frame.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 
@@ -85,6 +86,7 @@ export interface BinlogSync {
 }
 
 export const binlogSyncCodec: MessageCodec<BinlogSync> = {
+  isLarge: (m) => m.entries.some((entry) => entry.length >= PART_BYTES),
   write(out, m) {
     out.u64(m.term);
     out.u64(m.lastIndex);

@@ -9,8 +9,8 @@ export interface MessageCodec<T> {
   read(input: ByteReader): T;
   /** Reads a payload that came cut, instead of `read`. The pieces have any sizes, also none, and may be kept. */
   readPieces?(pieces: readonly Buffer[]): T;
-  /** For bulk: the payload as pieces that nobody changes any more, or undefined where it is small enough for `write`. */
-  writePieces?(message: T): readonly Buffer[] | undefined;
+  /** For bulk: whether the message holds a long run of bytes. Such runs are sent from where they lie and must not change. */
+  isLarge?(message: T): boolean;
 }
 
 /** A message without payload. */

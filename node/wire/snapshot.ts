@@ -6,6 +6,7 @@
  */
 
 import { type LogPosition, readPosition, writePosition } from "./binlog-sync.ts";
+import { PART_BYTES } from "./frame.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 
@@ -66,6 +67,7 @@ export interface SnapshotChunk {
 }
 
 export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
+  isLarge: (m) => m.entries.some(({ value }) => value.length >= PART_BYTES),
   write(out, m) {
     out.u32(m.number);
     out.varint(m.entries.length);

@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { crc32 } from "../../../node/base/crc32.ts";
+import { crc32, joinCrc32 } from "../../../node/base/crc32.ts";
 
 test("agrees with zlib on any range and in parts", () => {
   const bytes = fc.uint8Array({ maxLength: 1200 });
@@ -15,4 +15,9 @@ test("agrees with zlib on any range and in parts", () => {
       expect(crc32(data, middle, end, crc32(data, start, middle))).toBe(expected);
     }),
   );
+});
+
+test.each([0, 1, 255, 70_001, 3_000_000])("joins the CRCs of two runs, the second of %i bytes", (sizeBytes) => {
+  const [first, second] = [Buffer.from("the first run"), Buffer.alloc(sizeBytes, "second")];
+  expect(joinCrc32(zlibCrc32(first), zlibCrc32(second), sizeBytes)).toBe(zlibCrc32(Buffer.concat([first, second])));
 });

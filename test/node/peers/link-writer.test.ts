@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { expect, it } from "vitest";
 import { LinkWriter, type MessageRow, TURN_WRITE_BYTES } from "../../../node/peers/link-writer.ts";
-import { PART_BYTES } from "../../../node/wire/frame.ts";
+import { FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
 import { messagesIn } from "../../support/link-ends.ts";
 
@@ -67,4 +67,15 @@ it("writes a little bulk and the replies of a turn with one call", () => {
   writer.add(REPLY, 2, Buffer.alloc(5));
   writer.pump();
   expect(written.map((bytes) => messagesIn(bytes).length)).toEqual([2]);
+});
+
+it("sends a large log entry a bounded amount in a turn, between the small ones of its message", async () => {
+  const { writer, written, arrived } = open();
+  const message = { term: 1, lastIndex: 3, entries: [Buffer.from("a"), Buffer.alloc(3 * MIB, "bc"), Buffer.from("d")] };
+  writer.add(MESSAGES.binlogSync, 1, message);
+  writer.pump();
+  expect(Buffer.concat(written).length).toBeLessThan(TURN_WRITE_BYTES + PART_BYTES);
+  const whole = new FrameWriter();
+  MESSAGES.binlogSync.codec.write(whole, message);
+  expect((await arrived())[0]?.payload.equals(whole.written())).toBe(true);
 });

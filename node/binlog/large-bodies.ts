@@ -1,0 +1,97 @@
+/**
+ * The bodies of large entries, which the tail does not hold. They are read from their files and checked in steps, one
+ * body at a time. A body is found again only for as long as the collector leaves it, so this keeps no memory of its own.
+ */
+
+import { nextTurn } from "../base/clock.ts";
+import { crc32 } from "../base/crc32.ts";
+import type { FileSystem } from "./file-system.ts";
+import type { Segment } from "./log-index.ts";
+import { RECORD_HEADER_BYTES } from "./segment.ts";
+
+/** Bytes that are read and checked in one turn: two or three milliseconds. */
+const LOAD_STEP_BYTES = 2 * 1024 * 1024;
+
+/** Where a record lies. */
+export interface RecordPlace {
+  readonly segment: Segment;
+  readonly offset: number;
+}
+
+/** A record with what its header says of its body. */
+export interface LargeRecord extends RecordPlace {
+  readonly sizeBytes: number;
+  readonly crc: number;
+}
+
+export class LargeBodies {
+  readonly #files: FileSystem;
+  readonly #known = new WeakMap<Segment, Map<number, WeakRef<Buffer>>>();
+  #loading: Promise<void> | undefined;
+  #failed: RecordPlace | undefined;
+
+  constructor(files: FileSystem) {
+    this.#files = files;
+  }
+
+  /** Notes the body of a record that is in the file. Nobody changes it any more. */
+  remember({ segment, offset }: RecordPlace, body: Buffer): void {
+    const bodies = this.#known.get(segment) ?? new Map<number, WeakRef<Buffer>>();
+    this.#known.set(segment, bodies.set(offset, new WeakRef(body)));
+  }
+
+  find({ segment, offset }: RecordPlace): Buffer | undefined {
+    return this.#known.get(segment)?.get(offset)?.deref();
+  }
+
+  /**
+   * Loads the body unless another is being loaded, and resolves when it is worth looking again.
+   * Undefined where loading it has failed: then `readNow` meets the fault in the caller's own stack.
+   */
+  load(record: LargeRecord): Promise<void> | undefined {
+    if (this.#failed?.segment === record.segment && this.#failed.offset === record.offset) return undefined;
+    this.#loading ??= this.#readInTurns(record)
+      .catch(() => undefined)
+      .then((body) => {
+        this.#loading = undefined;
+        // A new WeakRef keeps its target until the microtasks end, and those who wait run before that.
+        if (body !== undefined) this.remember(record, body);
+        else this.#failed = record;
+      });
+    return this.#loading;
+  }
+
+  /** Reads the body in one go. Undefined where it is damaged. */
+  readNow(record: LargeRecord): Buffer | undefined {
+    for (const steps = this.#read(record); ; ) {
+      const step = steps.next();
+      if (step.done) return step.value;
+    }
+  }
+
+  async #readInTurns(record: LargeRecord): Promise<Buffer | undefined> {
+    for (const steps = this.#read(record); ; await nextTurn()) {
+      const step = steps.next();
+      if (step.done) return step.value;
+    }
+  }
+
+  *#read({ segment, offset, sizeBytes, crc }: LargeRecord): Generator<void, Buffer | undefined> {
+    const start = offset + RECORD_HEADER_BYTES;
+    if (start + sizeBytes > segment.sizeBytes) return undefined;
+    const body = Buffer.allocUnsafeSlow(sizeBytes);
+    const file = this.#files.open(segment.path, "read");
+    try {
+      let foundCrc = 0;
+      for (let at = 0; at < sizeBytes; at += LOAD_STEP_BYTES) {
+        yield;
+        const part = body.subarray(at, at + LOAD_STEP_BYTES);
+        if (file.read(part, start + at) < part.length) return undefined;
+        foundCrc = crc32(part, 0, part.length, foundCrc);
+      }
+      return foundCrc === crc ? body : undefined;
+    } finally {
+      file.close();
+    }
+  }
+}

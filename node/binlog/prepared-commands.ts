@@ -1,0 +1,96 @@
+/**
+ * The payload of a large entry, encoded and checksummed in steps before it is appended. Long arguments are not copied:
+ * the log writes them from where they lie. The payload does not depend on the entry's place in the log, so other
+ * entries may be appended between the steps.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import { copyRange } from "../base/bytes.ts";
+import { crc32 } from "../base/crc32.ts";
+
+/** Bytes that one step copies or checksums: about a millisecond. */
+export const STEP_BYTES = 1024 * 1024;
+/** An argument costs as much time as this many bytes, beside its own. */
+const ARGUMENT_COST_BYTES = 64;
+/** Shorter arguments are copied together, since each piece costs a write. */
+const OWN_PIECE_BYTES = 64 * 1024;
+const PACK_BYTES = 256 * 1024;
+
+export class PreparedCommands {
+  readonly count: number;
+  /** The payload so far, with its size and CRC-32. */
+  readonly pieces: Buffer[] = [];
+  sizeBytes = 0;
+  crc = 0;
+  readonly #steps: Generator<void>;
+  /** Lengths and short arguments gather in `#pack[0, #packedBytes)`. */
+  #pack = Buffer.alloc(0);
+  #packedBytes = 0;
+
+  /** The commands must not change before the last step, and their bytes not before the entry is written. */
+  constructor(commands: readonly Argv[]) {
+    this.count = commands.length;
+    this.#steps = this.#encode(commands);
+  }
+
+  /** Does a bounded amount of the work. True when all is done. */
+  step(): boolean {
+    return this.#steps.next().done === true;
+  }
+
+  *#encode(commands: readonly Argv[]): Generator<void> {
+    let workBytes = 0;
+    for (const argv of commands) {
+      this.#packNumber(argv.count);
+      for (let i = 0; i < argv.count; i++) {
+        const end = argv.end(i);
+        let at = argv.start(i);
+        this.#packNumber(end - at);
+        do {
+          const stop = Math.min(end, at + STEP_BYTES);
+          this.#addBytes(argv.buf, at, stop);
+          workBytes += ARGUMENT_COST_BYTES + stop - at;
+          at = stop;
+          if (workBytes < STEP_BYTES) continue;
+          workBytes = 0;
+          yield;
+        } while (at < end);
+      }
+    }
+    this.#closePack();
+  }
+
+  #packNumber(value: number): void {
+    this.#reserve(4);
+    this.#packedBytes = this.#pack.writeUInt32BE(value, this.#packedBytes);
+  }
+
+  #addBytes(buf: Buffer, start: number, end: number): void {
+    if (end - start < OWN_PIECE_BYTES) {
+      this.#reserve(end - start);
+      this.#packedBytes = copyRange(buf, start, end, this.#pack, this.#packedBytes);
+    } else {
+      this.#closePack();
+      this.#addPiece(buf.subarray(start, end));
+    }
+  }
+
+  #reserve(sizeBytes: number): void {
+    if (this.#packedBytes + sizeBytes <= this.#pack.length) return;
+    this.#closePack();
+    this.#pack = Buffer.allocUnsafeSlow(PACK_BYTES);
+  }
+
+  #closePack(): void {
+    if (this.#packedBytes === 0) return;
+    this.#addPiece(this.#pack.subarray(0, this.#packedBytes));
+    this.#pack = this.#pack.subarray(this.#packedBytes);
+    this.#packedBytes = 0;
+  }
+
+  #addPiece(piece: Buffer): void {
+    this.pieces.push(piece);
+    this.sizeBytes += piece.length;
+    this.crc = crc32(piece, 0, piece.length, this.crc);
+  }
+}

@@ -1,0 +1,60 @@
+import { randomBytes } from "node:crypto";
+import { expect, test } from "vitest";
+import { nextTurn } from "../../../node/base/clock.ts";
+import type { Binlog } from "../../../node/binlog/binlog.ts";
+import { appendSet, REPLICA, TABLE, TestLog } from "../../support/test-log.ts";
+
+const VALUES = [randomBytes(7_000_000), randomBytes(7_000_000)];
+
+/** A log of two slots with one large entry each, which are only in the file. */
+function reopened(machine = new TestLog()): Binlog {
+  const log = machine.open();
+  for (const [slot, value] of VALUES.entries()) appendSet(log, slot, value);
+  log.writer.endTurn();
+  return machine.open();
+}
+
+async function firstBody(log: Binlog, slot: number): Promise<Buffer> {
+  let body: Buffer | undefined;
+  while (body === undefined) {
+    const loads: Promise<void>[] = [];
+    log.reader.read(
+      log.slot(TABLE, slot, REPLICA),
+      { from: 1, to: 1, onLoading: (loaded) => loads.push(loaded) },
+      (entry) => {
+        body = entry.buf.subarray(entry.start, entry.end);
+        return true;
+      },
+    );
+    await loads[0];
+  }
+  return body;
+}
+
+test("large entries are read over several turns, one at a time, and once for all who wait", async () => {
+  const log = reopened();
+  const bodies: Buffer[] = [];
+  void Promise.all([0, 1, 0].map((slot) => firstBody(log, slot))).then((all) => bodies.push(...all));
+  let turnCount = 0;
+  for (; bodies.length === 0; turnCount++) await nextTurn();
+  expect(turnCount).toBeGreaterThanOrEqual(7);
+  expect(VALUES.map((value, slot) => bodies[slot]?.subarray(-value.length).equals(value))).toEqual([true, true]);
+  expect(bodies[0]?.buffer === bodies[2]?.buffer).toBe(true);
+});
+
+test("a follower reads the very body that it appended", async () => {
+  const body = await firstBody(reopened(), 0);
+  const machine = new TestLog();
+  const follower = machine.open();
+  follower.writer.appendBody(follower.slot(TABLE, 0, REPLICA), body);
+  follower.writer.endTurn();
+  expect((await firstBody(follower, 0)).buffer === body.buffer).toBe(true);
+  expect((await firstBody(machine.open(), 0)).equals(body)).toBe(true);
+});
+
+test("damage in a large entry is refused with file and offset", async () => {
+  const machine = new TestLog();
+  const log = reopened(machine);
+  machine.files.files.get(log.index.segments[0]?.path ?? "")?.bytes.fill(0, 5_000_000, 5_000_100);
+  await expect(firstBody(log, 0)).rejects.toThrow(/\.log: no valid record at offset \d+/);
+});
