@@ -47,11 +47,14 @@ export class NodeReporter implements NodeReport {
     for (const { replica, state, isInSync } of this.#sources.peering()?.following() ?? []) {
       states.set(replica, isInSync ? "inSync" : state);
     }
-    for (const { replica, role, term, last } of plane.replicas.all()) {
+    for (const { replica, role, term, last, shard } of plane.replicas.all()) {
       const state = states.get(replica);
       const isInSync = role === "leader" || state === "inSync";
       const shown = isInSync ? REPLICA_IN_SYNC : state === "copying" ? REPLICA_COPYING : REPLICA_CATCHING_UP;
-      yield [replica, term, last.index, shown];
+      // A leader begins its log with an entry without commands (ReplicaLog.begin). While that is all, it reports an empty
+      // log, so that the manager knows that a follower which never connected lacks nothing.
+      const isUnwritten = last.index === 1 && shard.isServing && shard.recordCount === 0;
+      yield [replica, term, isUnwritten ? 0 : last.index, shown];
     }
   }
 

@@ -212,7 +212,7 @@ const slotCountsSchema = z.object({
   withLeader: countSchema,
   /** Slots with fewer replicas than wanted, or with one that is not in sync. */
   underReplicated: countSchema,
-  /** Slots whose only replica was on a node that is gone. */
+  /** Slots whose data were only on nodes that are gone: no replica is left, or only empty ones. */
   lost: countSchema,
 });
 export type SlotCounts = z.infer<typeof slotCountsSchema>;
@@ -347,6 +347,9 @@ export const nodeStepReplySchema = z.object({
   node: nodeReplySchema,
 });
 export type NodeStepReply = z.infer<typeof nodeStepReplySchema>;
+
+export const acceptLossRequestSchema = z.object(stepSchema);
+export type AcceptLossRequest = z.infer<typeof acceptLossRequestSchema>;
 
 export const moveSlotRequestSchema = z.object({ ...stepSchema, from: nodeIdSchema, to: nodeIdSchema });
 

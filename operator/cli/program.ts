@@ -7,6 +7,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { environmentName, flagName, type OptionLayer, type OptionTable } from "../../node/base/options.ts";
 import { isEtcdEndpoint } from "../manager/store/etcd-credentials.ts";
+import { type LossSource, runAcceptLoss } from "./accept-loss.ts";
 import { runApply } from "./apply.ts";
 import { crdDocuments } from "./crds.ts";
 import { startDetached } from "./detach.ts";
@@ -35,7 +36,7 @@ export interface ProgramDeps extends UpDeps {
   readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly processes: readonly ProcessVerb[];
-  readonly connectManagers: (access: ManagerAccess) => StatusSource & NodeStepSource;
+  readonly connectManagers: (access: ManagerAccess) => StatusSource & NodeStepSource & LossSource;
   /** Tells the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
   readonly reportLostWrites: (
     paths: readonly string[],
@@ -60,6 +61,7 @@ export function createProgram(deps: ProgramDeps): Command {
   addStatus(program, deps);
   addDrain(program, deps);
   addRetire(program, deps);
+  addAcceptLoss(program, deps);
   addCrds(program, deps);
   addLostWrites(program, deps);
   for (const verb of deps.processes) addProcess(program, verb, deps);
@@ -234,6 +236,18 @@ function addRetire(program: Command, deps: ProgramDeps): void {
       { node, isForced: flags.force ?? false },
       deps.output,
     ),
+  );
+}
+
+function addAcceptLoss(program: Command, deps: ProgramDeps): void {
+  addClusterOptions(
+    program
+      .command("accept-loss")
+      .description("let the slots of a table whose data no node has any more start again empty")
+      .argument("<table>")
+      .option("--cluster <name>", "a local cluster; needed where several run"),
+  ).action((table: string, flags: ClusterFlags & { readonly cluster?: string }) =>
+    runAcceptLoss(deps.connectManagers(findManagers(flags.cluster, flags)), table, deps.output),
   );
 }
 

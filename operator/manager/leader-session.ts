@@ -9,6 +9,7 @@ import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
 import type {
+  AcceptLossRequest,
   DeleteTableRequest,
   HeartbeatReply,
   HeartbeatRequest,
@@ -22,6 +23,7 @@ import type {
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
 import { type ClusterState, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
+import { acceptLoss } from "./core/lost-slots.ts";
 import type { StepFault, StepResult } from "./core/node-steps.ts";
 import { beginNumbers } from "./core/numbers.ts";
 import { planState } from "./core/plan.ts";
@@ -293,8 +295,21 @@ export class LeaderSession {
     return await this.#putDesired((state) => deleteTable(state, name, request));
   }
 
-  /** Does one step of a node; why it was refused, if it was. */
-  async stepNode(change: (state: ClusterState) => StepResult): Promise<StepFault | undefined> {
+  async acceptLoss(name: string, { expectedEpoch }: AcceptLossRequest): Promise<ApiReply> {
+    const { settlingReason, observed } = this;
+    if (settlingReason !== undefined || !this.#mayReplaceLeaders(this.#loaded)) {
+      return fault(
+        "ManagerSettling",
+        settlingReason ?? "a former leader may still hold a grant: try again in a moment",
+      );
+    }
+    const refusal = await this.step((state) => acceptLoss(state, name, { expectedEpoch, observed }));
+    const { clusterId, epoch } = this.#loaded;
+    return refusal ? fault(refusal.code, refusal.message) : answer({ clusterId, epoch });
+  }
+
+  /** Does one imperative step; why it was refused, if it was. */
+  async step(change: (state: ClusterState) => StepResult): Promise<StepFault | undefined> {
     let result: StepResult | undefined;
     let epoch: number | undefined;
     await this.#executor.mutate((current) => {

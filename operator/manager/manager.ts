@@ -360,7 +360,7 @@ export class Manager implements Service {
     );
     observe(
       "slots_lost",
-      "Slots whose replicas were all on nodes that are retired",
+      "Slots whose data were only on nodes that are retired",
       (session) => countAllSlots(session).lost,
     );
     observe("nodes_alive", "Nodes heard of lately", (session) => countAllNodes(session).alive);

@@ -118,6 +118,37 @@ async function readAside(directory: string): Promise<string[]> {
   return keys;
 }
 
+/** Runs `pika accept-loss default` and waits until every slot is served; returns what it printed. */
+async function acceptLoss(): Promise<string> {
+  const process = new PikaProcess(["accept-loss", "default", "--manager", url, "--secret-file", join(root, "secret")]);
+  expect(await process.ended(), process.output).toBe(0);
+  await waitFor(async () => (await client.status()).isReady, { timeoutMs: 60_000, what: "all slots to be served" });
+  return process.output;
+}
+
+test("where the follower never connected, unwritten slots outlive their leader's disk, and a written one waits for a person", async () => {
+  await client.putCluster(putClusterRequest(2));
+  const [leader, follower] = [await startMember("a"), await startMember("b")];
+  for (const { process } of [leader, follower]) await saysReady(process);
+  follower.process.signal("SIGKILL");
+  await follower.process.ended();
+  await client.putTable("default", putTableRequest({ slots: 8, replicas: 2 }));
+  const table = () => client.table("default");
+  await waitFor(async () => (await table()).slots.withLeader === 4, { timeoutMs: 60_000 });
+  // The key "b" is in the first half of the slots, which the first node leads.
+  await connect(leader.port).set("b", "only here");
+  await waitFor(async () => (await table()).keys === 1, { timeoutMs: 60_000 });
+  leader.process.signal("SIGKILL");
+  await leader.process.ended();
+  rmSync(directoryOf("a"), { recursive: true });
+  const { port } = await startMember("a");
+  await startMember("b");
+  await expect.poll(async () => (await table()).slots, { timeout: 60_000 }).toMatchObject({ withLeader: 7, lost: 1 });
+  expect((await table()).notes.join()).toContain("pika accept-loss default");
+  expect(await acceptLoss()).toContain("1 of 8 slots of default start again empty");
+  expect(await connect(port).set("b", "again", "GET")).toBeNull();
+}, 300_000);
+
 test("a retired id that returns sets its data aside, joins as a new node, and what it left can be read", async () => {
   await loseSecond();
   const lost = (await client.table("default")).slots.lost;
@@ -147,6 +178,8 @@ test("a retired id that returns sets its data aside, joins as a new node, and wh
   const [kept, served] = [await readAside(aside), await readAll(connections[0] as Redis)];
   expect(kept.length).toBeGreaterThan(0);
   expect([...kept, ...served].sort()).toEqual([...KEYS].sort());
+  expect(await acceptLoss()).toContain("4 of 8 slots of default start again empty");
+  expect((await connect(back.port).keys("*")).sort()).toEqual([...served].sort());
 }, 300_000);
 
 test("a member's data are not served by a node on its own", async () => {

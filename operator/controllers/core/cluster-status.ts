@@ -242,7 +242,7 @@ function judgeRisk({ live, manager }: ClusterObservation): Condition | undefined
   if (manager.kind === "Away") return live.status?.conditions?.find(({ type }) => type === "DataAtRisk");
   const { lost } = manager.status.slots;
   if (lost === 0) return undefined;
-  const message = `${lost} slots had their only replica on a node that is gone`;
+  const message = `${lost} slots had their data only on a node that is gone`;
   return makeCondition("DataAtRisk", true, { reason: "SlotsLost", message });
 }
 

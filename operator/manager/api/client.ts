@@ -11,6 +11,7 @@ import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
 import { fixedTls, type TlsMaterial } from "../../../node/base/tls-credentials.ts";
 import {
+  type AcceptLossRequest,
   type ClusterReply,
   clusterReplySchema,
   type DeleteTableRequest,
@@ -120,6 +121,11 @@ export class ManagerClient {
       { method: "DELETE", path: `/v1/tables/${encodeURIComponent(name)}`, body: request },
       changedSchema,
     );
+  }
+
+  acceptLoss(name: string, body: AcceptLossRequest): Promise<{ clusterId: string; epoch: number }> {
+    const path = `/v1/tables/${encodeURIComponent(name)}/accept-loss`;
+    return this.#ask({ method: "POST", path, body }, changedSchema);
   }
 
   /** For a member of the metadata store whose volume is empty. */

@@ -32,11 +32,11 @@ export async function answerRetire(question: Question, idOrName: string, request
 async function step(
   question: Question,
   idOrName: string,
-  change: Parameters<Question["session"]["stepNode"]>[0],
+  change: Parameters<Question["session"]["step"]>[0],
 ): Promise<ApiReply> {
   const known = describeOneNode(question, idOrName);
   const { session } = question;
-  const refusal = await session.stepNode(change);
+  const refusal = await session.step(change);
   if (refusal) return fault(refusal.code, refusal.message);
   const state = session.state ?? question.state;
   // By its id: a retired node is no longer found by its name.

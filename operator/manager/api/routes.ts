@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import {
+  acceptLossRequestSchema,
   clusterReplySchema,
   deleteTableRequestSchema,
   drainRequestSchema,
@@ -220,6 +221,14 @@ export const ROUTES: readonly Route[] = [
     body: deleteTableRequestSchema,
     reply: changedReply,
     run: ({ session, params }, _query, body) => session.deleteTable(params.name ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/tables/{name}/accept-loss",
+    summary: "The slots of a table whose data no member has start again empty.",
+    body: acceptLossRequestSchema,
+    reply: changedReply,
+    run: ({ session, params }, _query, body) => session.acceptLoss(params.name ?? "", body),
   }),
   route({
     method: "POST",

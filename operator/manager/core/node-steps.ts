@@ -23,7 +23,7 @@ export type StepResult =
 /** Tables named in one message. */
 const MAX_NAMED = 5;
 
-function refuse(code: StepFault["code"], message: string): StepResult {
+export function refuse(code: StepFault["code"], message: string): StepResult {
   return { ok: false, fault: { code, message } };
 }
 
@@ -31,7 +31,7 @@ function notFound(idOrName: string): StepResult {
   return refuse("NotFound", `there is no node ${idOrName} (retired ones go by their ids)`);
 }
 
-function epochFault(state: ClusterState, expectedEpoch: number): StepResult | undefined {
+export function epochFault(state: ClusterState, expectedEpoch: number): StepResult | undefined {
   if (state.epoch === expectedEpoch) return undefined;
   const message = `the cluster is at epoch ${state.epoch}, the step was decided on at ${expectedEpoch}: look again`;
   return refuse("EpochChanged", message);

@@ -138,17 +138,16 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
 /**
  * Who leads a slot whose leader's node was retired: the follower with the highest {term, index}, once every member of the
  * group has said where it stands; −1 until then. Without a leader none of them is in sync any more. Never chosen is a
- * replica that copies a snapshot, nor one that holds nothing, unless the lost leader held nothing either.
+ * replica that copies a snapshot, nor one that holds nothing, unless no replica did, the lost leader included.
  */
 export function chooseSuccessor(
   slot: SlotAssignment,
   isMember: (node: NodeId) => boolean,
   observed: Observations,
 ): number {
-  const lostLeader = slot.replicas
-    .filter(({ node }) => !isMember(node))
-    .map(({ id }) => observed.positionOf(id)?.index);
-  const wasEmpty = lostLeader.length > 0 && lostLeader.every((index) => index === 0);
+  const wasEmpty =
+    slot.replicas.some(({ node }) => !isMember(node)) &&
+    slot.replicas.every(({ id }) => observed.positionOf(id)?.index === 0);
   let best = -1;
   let bestPosition: ObservedPosition | undefined;
   for (const [index, replica] of slot.replicas.entries()) {
@@ -169,7 +168,14 @@ export function isReplicaInSync({ id, node }: Replica, observed: Observations): 
   return observed.isAlive(node) && observed.positionOf(id)?.state === REPLICA_IN_SYNC;
 }
 
-function highestTerm(slot: SlotAssignment, observed: Observations): number {
+/** Whether the replica's node is alive and says that the replica has no entry and takes no copy. */
+export function isKnownEmpty({ id, node }: Replica, observed: Observations): boolean {
+  const position = observed.positionOf(id);
+  return observed.isAlive(node) && position?.index === 0 && position.state !== REPLICA_COPYING;
+}
+
+/** The highest term that a replica of the slot has reported; 0 where none has. */
+export function highestTerm(slot: SlotAssignment, observed: Observations): number {
   let highest = 0;
   for (const { id } of slot.replicas) highest = Math.max(highest, observed.positionOf(id)?.term ?? 0);
   return highest;
@@ -179,7 +185,7 @@ export function isAhead(a: ObservedPosition, b: ObservedPosition): boolean {
   return a.term > b.term || (a.term === b.term && a.index > b.index);
 }
 
-function loadsOf(state: ClusterState): NodeLoads {
+export function loadsOf(state: ClusterState): NodeLoads {
   const loads = new NodeLoads();
   for (const slots of state.assignments.values()) loads.add(slots);
   return loads;

@@ -7,7 +7,8 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { RestartSafetyReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
 import { nameBeforeLoss } from "./adopt-topology.ts";
-import { type ClusterState, isRetired, type Observations, type TableRecord, usableNodes } from "./cluster-state.ts";
+import { type ClusterState, type Observations, type TableRecord, usableNodes } from "./cluster-state.ts";
+import { isLost } from "./lost-slots.ts";
 import { isReplicaInSync, placementObstacle } from "./plan.ts";
 
 /** Blockers listed in one answer; all are counted. */
@@ -20,7 +21,7 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
   if (slots === undefined) return { ...counts, underReplicated: record.table.slots };
   for (const slot of slots) {
     if (isLed(slot, observed)) counts.withLeader++;
-    if (isLost(state, slot)) counts.lost++;
+    if (isLost(state, slot, observed)) counts.lost++;
     const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isReplicaInSync(replica, observed));
     if (inSync.length < record.table.replicas) counts.underReplicated++;
   }
@@ -71,11 +72,6 @@ export function judgeLeading(
     }
   }
   return { slots, isServing };
-}
-
-/** Whether all replicas of a slot were on nodes that are gone for good. */
-function isLost(state: ClusterState, slot: SlotAssignment): boolean {
-  return slot.replicas.every(({ node }) => isRetired(state, node));
 }
 
 /** The epoch of the topology that a node said it has; 0 where it said nothing yet. */
@@ -151,7 +147,10 @@ function tableNotes(
     notes.push(`wants ${record.table.replicas} replicas of each slot, but there are ${usable} nodes`);
   }
   if (input.slots.lost > 0) {
-    notes.push(`${input.slots.lost} slots have no replica left: their only one was on a node whose disk is gone`);
+    notes.push(
+      `${input.slots.lost} slots have no replica left that has their data: those were on a node whose disk is gone; ` +
+        `\`pika accept-loss ${record.table.name}\` lets them start again empty`,
+    );
   }
   if (placed !== undefined && nodesWithout(state, placed) > 0) {
     notes.push(

@@ -592,8 +592,8 @@ spec:
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are lost: all nodes with a replica of them are retired."
-            description: Nobody will lead them again. The condition DataAtRisk of the PikaCluster has more.
+            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are lost: all nodes that had their data are retired."
+            description: Nobody leads them until pika accept-loss lets them start again empty. The condition DataAtRisk of the PikaCluster has more.
         - alert: PikaNoManagerLeads
           # Also of a cluster whose pods are known, while none of its managers can be read.
           expr: >-

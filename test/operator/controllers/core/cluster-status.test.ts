@@ -188,7 +188,7 @@ describe("DataAtRisk", () => {
     type: "DataAtRisk",
     status: "True",
     reason: "SlotsLost",
-    message: "3 slots had their only replica on a node that is gone",
+    message: "3 slots had their data only on a node that is gone",
     lastTransitionTime: "2026-01-01T00:00:00Z",
   } as const;
   const knowing = (spec: object, over: Partial<ClusterObservation>) => {

@@ -55,6 +55,7 @@ const VALID: readonly (readonly [string, string, object])[] = [
   ["PUT", "/v1/cluster", putClusterRequest(3)],
   ["PUT", "/v1/tables/fuzz", putTableRequest({ replicas: 2 })],
   ["POST", "/v1/nodes/none/drain", { expectedEpoch: 0, isDraining: true, owner: "test" }],
+  ["POST", "/v1/tables/none/accept-loss", { expectedEpoch: 0 }],
   ["POST", "/v1/nodes/none/retire", { expectedEpoch: 0, isForced: true }],
   ["DELETE", "/v1/tables/fuzz", { owner: "test", generation: 1 }],
 ];

@@ -1,0 +1,21 @@
+/** `pika accept-loss`: lets the slots of a table whose data no node has any more start again empty. */
+
+import type { AcceptLossRequest, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import type { Output } from "./output.ts";
+
+export interface LossSource {
+  status(): Promise<StatusReply>;
+  table(name: string): Promise<TableReply>;
+  acceptLoss(name: string, request: AcceptLossRequest): Promise<{ readonly epoch: number }>;
+}
+
+/** @throws the client's OperatingError where the step is refused. */
+export async function runAcceptLoss(source: LossSource, table: string, output: Output): Promise<void> {
+  const { epoch } = await source.status();
+  const { total, withLeader, lost } = (await source.table(table)).slots;
+  const isChanged = lost > 0 && (await source.acceptLoss(table, { expectedEpoch: epoch })).epoch !== epoch;
+  if (isChanged) output.line(`${lost} of ${total} slots of ${table} start again empty`);
+  else output.line(`no slot of ${table} is known to be lost: nothing was changed`);
+  const waiting = total - withLeader - (isChanged ? lost : 0);
+  if (waiting > 0) output.line(`${waiting} slots without a leader stay as they are: a node may still have their data`);
+}
