@@ -298,7 +298,7 @@ export class FollowerStream {
     this.id = 0;
   }
 
-  #cut(position: LogPosition): void {
+  #cut(position: Pick<LogPosition, "index">): void {
     this.#state = "cutting";
     this.#occupy(async () => {
       try {

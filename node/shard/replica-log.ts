@@ -147,7 +147,7 @@ export interface ReplicaLog {
    */
   appendFromLeader(bodies: readonly Buffer[], lastCrc?: number): AppendResult;
   /** Sets the entries behind `position` aside (a divergent tail) and goes on from there. */
-  cutBehind(position: LogPosition): Promise<CutResult>;
+  cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult>;
   /**
    * Calls `listener` after each turn that put entries of this slot into the log's file, or failed to and dropped them:
    * `last` tells. Returns how to forget it.

@@ -232,7 +232,7 @@ export class SlotReplica implements ReplicaLog {
     return { kind: "appended", last: { term: log.term, index: log.index, crc: log.crc } };
   }
 
-  async cutBehind(position: LogPosition): Promise<CutResult> {
+  async cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult> {
     assert(this.role !== "leader", "a leader's log is never cut");
     await this.#settle();
     const { index } = position;
@@ -241,7 +241,8 @@ export class SlotReplica implements ReplicaLog {
     if (bodies.length === 0) return { kind: "cut", lostCount: 0, path: undefined };
     const path = this.#setAside(index + 1, bodies);
     const isCut = await this.shard.rewind(index, async () => {
-      this.#deps.node.log.writer.cutBehind(this.shard.log, position);
+      // An entry that the log no longer holds is in the database, so the rewound data stand exactly at it.
+      this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
       this.#durable.reset(index);
       // `last` says the cut only from the next turn on, and nobody else may have a reason to end this one.
       this.#deps.shards.requestEnd();

@@ -71,7 +71,7 @@ export const UNPROBED: ProbeBounds = { common: undefined, differentIndex: Number
 
 export type ProbeStep =
   /** Everything behind `position` is not the leader's: set it aside, and compare again from there. */
-  | { readonly kind: "cut"; readonly position: LogPosition }
+  | { readonly kind: "cut"; readonly position: Pick<LogPosition, "index"> }
   | { readonly kind: "ask"; readonly firstIndex: number; readonly lastIndex: number; readonly bounds: ProbeBounds }
   | { readonly kind: "snapshot" };
 
@@ -87,9 +87,12 @@ export function resolveProbe(log: LogView, bounds: ProbeBounds, positions: reado
     } else if (theirs.index < differentIndex) differentIndex = theirs.index;
   }
   if (common === undefined) {
-    // Where the logs part cannot be found any more. What is known to differ is set aside before the copy replaces it.
-    const before = differentIndex > log.last.index ? undefined : positionOf(log, differentIndex - 1);
-    return before === undefined ? { kind: "snapshot" } : { kind: "cut", position: before };
+    // Where the logs part cannot be found any more. What is known to differ is set aside before a copy may replace it.
+    // If the leader's log ends before the first entry that is held here, that is every entry.
+    const endsBefore = (positions.at(-1)?.index ?? log.firstIndex) < log.firstIndex;
+    const from = endsBefore ? log.firstIndex : differentIndex;
+    const isHeld = from >= log.firstIndex && from <= log.last.index;
+    return isHeld ? { kind: "cut", position: { index: from - 1 } } : { kind: "snapshot" };
   }
   const hasLearned = common !== bounds.common || differentIndex !== bounds.differentIndex;
   if (differentIndex === Number.POSITIVE_INFINITY || differentIndex <= common.index + 1 || !hasLearned) {

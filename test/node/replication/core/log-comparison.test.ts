@@ -90,10 +90,19 @@ describe("comparing logs", () => {
     const branches = (tail: number, count: number) => [...repeat(1, 10), ...repeat(tail, count)];
     const leader = logOf(branches(2, 20), 15);
     const cut = probe(leader, logOf(branches(3, 20))).result;
-    expect(cut).toEqual({ kind: "cut", position: logOf(branches(3, 4)).last });
+    expect(cut).toEqual({ kind: "cut", position: { index: 14 } });
     expect(probe(leader, logOf(branches(3, 4))).result).toEqual({ kind: "snapshot", cause: "logGone" });
-    expect(probe(logOf(branches(2, 20)), logOf(branches(3, 20), 15)).result).toEqual({ kind: "snapshot" });
+    expect(probe(logOf(branches(2, 20)), logOf(branches(3, 20), 15)).result).toEqual(cut);
+    expect(probe(logOf(branches(2, 20)), logOf(branches(3, 4), 15)).result).toEqual({ kind: "snapshot" });
   });
+
+  it.each([0, 3, 30])(
+    "sets aside a tail that is all that a log holds, where the leader has %i new entries",
+    (count) => {
+      const leader = logOf([...repeat(1, 10), ...repeat(2, count)], 11);
+      expect(probe(leader, logOf(repeat(1, 15), 11)).result).toEqual({ kind: "cut", position: { index: 10 } });
+    },
+  );
 
   it("never cuts what is common, whatever both still hold", () => {
     const anyLength = fc.integer({ min: 1, max: 40 });
