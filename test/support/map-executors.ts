@@ -1,136 +1,147 @@
 /**
- * MapExecutors: the port Executors over one MapTransaction a slot, for tests of the server without a data plane.
- * Faults are inputs: `missNext` lets the next execution miss, `refusal` refuses all, `appendError` fails the turn.
+ * MapExecutors: the product's shards, engine and log over a disk in memory, for tests of the server. Slots are added at
+ * once, and nothing runs in the background.
+ * Faults are inputs: `missNext` lets the next executions miss, `refusal` refuses all, `appendError` fails the turn.
  */
 
 import type { Argv } from "../../node/base/argv.ts";
-import { BLOCK, type DataCommand } from "../../node/commands/command.ts";
+import { SystemClock } from "../../node/base/clock.ts";
+import { Prng } from "../../node/base/prng.ts";
+import type { DataCommand } from "../../node/commands/command.ts";
+import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import { Engine } from "../../node/engine/engine.ts";
+import { engineOptions } from "../../node/engine/engine-options.ts";
+import { MemoryStore } from "../../node/engine/memory-store.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import type { ReplyWriter } from "../../node/resp/reply.ts";
-import type { Executors, LongRun, Outcome, Refusal, SlotExecutor } from "../../node/shard/executor.ts";
-import { MapTransaction } from "./map-transaction.ts";
+import { EngineSlotData } from "../../node/shard/engine-slot-data.ts";
+import type { Executors, Outcome, Refusal, SlotExecutor } from "../../node/shard/executor.ts";
+import { ShardNode } from "../../node/shard/shard-node.ts";
+import { Shards } from "../../node/shard/shards.ts";
+import { SlotShard } from "../../node/shard/slot-shard.ts";
+import { TurnLogGate } from "../../node/shard/turn-log-gate.ts";
+import { REPLICA, TestLog } from "./test-log.ts";
+import { settle } from "./virtual-clock.ts";
 
-interface Batch {
-  readonly command: DataCommand;
-  readonly argv: Argv;
-}
+const registry = new CommandRegistry<never>(dataCommands);
+const CACHE_BYTES = 256 * 1024 * 1024;
+const HASH_KEY = { k0: 0x01234567, k1: 0x89abcdef | 0 };
 
-class MapExecutor implements SlotExecutor {
-  readonly table: TableId;
-  readonly slot: number;
-  readonly tx = new MapTransaction();
-  isServing = true;
-  refusal: Refusal | undefined;
+/** A SlotShard with faults that a test switches on. */
+class MapExecutor extends SlotShard {
   /** The next so many executions miss; each is loaded a turn later. */
   missNext = 0;
   executedCount = 0;
-  #seed = 1;
-  #version = 1;
-  readonly #versions = new Map<string, number>();
-  readonly #watchers = new Map<string, Set<() => void>>();
+  /** The last refusal that the shard made itself. Any other value of `refusal` was set by a test, and lasts. */
+  #ownRefusal: Refusal | undefined;
 
-  constructor(table: TableId, slot: number) {
-    this.table = table;
-    this.slot = slot;
+  override get isServing(): boolean {
+    return super.isServing;
   }
 
-  execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
-    return this.#run([{ command, argv }], reply, false);
+  /** Makes the replica a leader or a follower. */
+  override set isServing(isServing: boolean) {
+    this.setRole(isServing ? "leader" : "follower");
+    this.becomeReady();
   }
 
-  executeAll(batch: readonly Batch[], reply: ReplyWriter): Outcome {
-    return this.#run(batch, reply, true);
+  override execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
+    return this.#unlessFaulty(() => super.execute(command, argv, reply));
   }
 
-  beginLong(command: DataCommand, argv: Argv): LongRun {
-    const step = (reply: ReplyWriter) => {
-      const outcome = this.executeAll([{ command, argv }], reply);
-      return outcome === "miss" || outcome === "refused" ? outcome : "done";
-    };
-    return { step, loaded: () => this.loaded(), cancel: () => {} };
+  override executeAll(batch: Parameters<SlotExecutor["executeAll"]>[0], reply: ReplyWriter): Outcome {
+    return this.#unlessFaulty(() => super.executeAll(batch, reply));
   }
 
-  loaded(): Promise<void> {
-    return new Promise((resolve) => setImmediate(resolve));
+  override async loaded(): Promise<void> {
+    await Promise.all([super.loaded(), settle()]);
   }
 
-  watchVersion(key: Buffer): number {
-    return this.#versions.get(key.toString("latin1")) ?? 0;
-  }
-
-  onTouched(key: Buffer, changed: () => void): () => void {
-    const name = key.toString("latin1");
-    const watchers = this.#watchers.get(name) ?? new Set();
-    this.#watchers.set(name, watchers.add(changed));
-    return () => watchers.delete(changed);
-  }
-
-  get recordCount(): number {
-    return this.tx.records.size;
-  }
-
-  #run(batch: readonly Batch[], reply: ReplyWriter, isAll: boolean): Outcome {
+  #unlessFaulty(run: () => Outcome): Outcome {
     if (this.missNext > 0) {
       this.missNext--;
       return "miss";
     }
-    if (this.refusal !== undefined) return "refused";
-    const { tx } = this;
-    tx.nowMs = Date.now();
-    tx.seed = this.#seed++;
-    const mark = reply.mark();
-    let isBlocked = false;
-    tx.runToEnd(() => {
-      reply.rewind(mark);
-      isBlocked = false;
-      for (const { command, argv } of batch) {
-        if (command.execute({ argv, reply, tx }) !== BLOCK) continue;
-        if (isAll) command.replyTimeout?.(reply);
-        else isBlocked = true;
-      }
-    });
-    if (isBlocked) return "block";
-    this.executedCount++;
-    this.#notify();
-    return "done";
+    if (this.refusal !== undefined && this.refusal !== this.#ownRefusal) return "refused";
+    const outcome = run();
+    this.#ownRefusal = this.refusal;
+    if (outcome === "done") this.executedCount++;
+    return outcome;
   }
 
-  #notify(): void {
-    for (const name of this.tx.lastChanges.keys()) {
-      if (!name.startsWith("record:")) continue;
-      const key = name.slice("record:".length);
-      this.#versions.set(key, ++this.#version);
-      const watchers = [...(this.#watchers.get(key) ?? [])];
-      this.#watchers.delete(key);
-      for (const changed of watchers) changed();
-    }
+  override beginLong(command: DataCommand, argv: Argv): ReturnType<SlotExecutor["beginLong"]> {
+    const run = super.beginLong(command, argv);
+    const step = run.step.bind(run);
+    run.step = (reply) => {
+      const before = this.refusal;
+      const outcome = step(reply);
+      if (this.refusal !== before) this.#ownRefusal = this.refusal;
+      return outcome;
+    };
+    return run;
   }
 }
 
 export class MapExecutors implements Executors {
-  /** What the next end of a turn answers. */
+  /** What the next end of a turn answers. Unlike a real failure of the log it undoes nothing. */
   appendError: string | undefined;
   turnCount = 0;
-  readonly #slots = new Map<string, MapExecutor>();
+  readonly #engine: Engine;
+  readonly #node: ShardNode;
+  readonly #shards: Shards;
 
+  constructor() {
+    const machine = new TestLog();
+    const log = machine.open({ storedSlots: [] });
+    const fatal = (error: unknown) => {
+      throw error;
+    };
+    this.#node = new ShardNode({
+      log,
+      fatal,
+      clock: new SystemClock(),
+      seeds: new Prng(1),
+      resolve: (argv) => registry.resolve(argv),
+      refuseForRoom: () => undefined,
+      level: () => 1,
+      onCommandFailed: fatal,
+    });
+    this.#shards = new Shards(this.#node);
+    const gate = Object.assign(new TurnLogGate(), { log, shards: this.#shards });
+    const store = new MemoryStore();
+    this.#engine = new Engine(engineOptions(CACHE_BYTES), { store, clock: machine.clock, log: gate, fatal });
+    // An empty store in memory is open before the next turn of the event loop.
+    void this.#engine.open();
+  }
+
+  /** Lets this node lead a slot. A slot that was added before keeps its data. */
   add(table: TableId, slot: number): MapExecutor {
-    const executor = new MapExecutor(table, slot);
-    this.#slots.set(`${table}/${slot}`, executor);
+    const executor = this.find(table, slot) ?? this.#open(table, slot);
+    executor.isServing = true;
     return executor;
   }
 
   find(table: TableId, slot: number): MapExecutor | undefined {
-    return this.#slots.get(`${table}/${slot}`);
+    return this.#shards.find(table, slot) as MapExecutor | undefined;
   }
 
-  *leading(table: TableId): Iterable<MapExecutor> {
-    for (const executor of this.#slots.values()) if (executor.table === table && executor.isServing) yield executor;
+  leading(table: TableId): Iterable<MapExecutor> {
+    return this.#shards.leading(table) as Iterable<MapExecutor>;
   }
 
   endTurn(): string | undefined {
     this.turnCount++;
-    const error = this.appendError;
+    const error = this.#shards.endTurn() ?? this.appendError;
     this.appendError = undefined;
     return error;
+  }
+
+  #open(table: TableId, slot: number): MapExecutor {
+    const data = new EngineSlotData(this.#engine, this.#engine.openSlot({ table, slot, hashKey: HASH_KEY }, REPLICA));
+    const log = this.#node.log.slot(table, slot, REPLICA);
+    log.leadTerm = 1;
+    const executor = new MapExecutor(this.#node, log, { data, state: data.state });
+    this.#shards.add(executor);
+    return executor;
   }
 }
