@@ -1,0 +1,80 @@
+/** What every SlotData must do. What its transaction must do is in transaction.contract.ts. */
+
+import { beforeEach, describe, expect, test } from "vitest";
+import type { SlotData, SlotState } from "../../node/shard/slot-data.ts";
+import { readText, writeText } from "./transaction.contract.ts";
+
+export interface SlotDataHarness {
+  /** The data of an empty slot. */
+  readonly data: SlotData;
+  /** Gives the database all that is committed. */
+  flush(): Promise<void>;
+}
+
+const STAMP = { nowMs: 1000, seed: 1, level: 1, mayMiss: false };
+const stateAt = (index: number): SlotState => ({ index, term: 2, crc: 70 + index, nowMs: 1000 + index });
+
+function set(data: SlotData, index: number, key: string): void {
+  data.begin(STAMP);
+  writeText(data.tx, key, `${index}`);
+  data.commit(stateAt(index));
+}
+
+function get(data: SlotData, key: string): string | undefined {
+  data.begin(STAMP);
+  const value = readText(data.tx, key);
+  data.rollback();
+  return value;
+}
+
+export function describeSlotData(name: string, create: () => Promise<SlotDataHarness>): void {
+  describe(`${name} as SlotData`, () => {
+    let data: SlotData;
+    let flush: () => Promise<void>;
+    beforeEach(async () => {
+      ({ data, flush } = await create());
+    });
+
+    test("a transaction has the stamp's time, tells what it changes, and leaves nothing when it is rolled back", () => {
+      set(data, 1, "a");
+      data.begin({ ...STAMP, nowMs: 5000 });
+      expect([data.tx.nowMs, readText(data.tx, "a"), data.hasChanges()]).toEqual([5000, "1", false]);
+      writeText(data.tx, "b", "2");
+      data.tx.deleteRecord(Buffer.from("a"), 0, 1);
+      const touched: string[] = [];
+      expect(data.visitTouched((buf, start, end) => touched.push(buf.toString("latin1", start, end)))).toBe(true);
+      expect([touched.sort(), data.hasChanges()]).toEqual([["a", "b"], true]);
+      data.tx.flushAll();
+      expect(data.visitTouched(() => {})).toBe(false);
+      data.rollback();
+      expect([get(data, "a"), get(data, "b"), data.recordCount]).toEqual(["1", undefined, 1]);
+    });
+
+    test("goes back to what the database has", async () => {
+      set(data, 1, "a");
+      expect(data.storedIndex).toBe(0);
+      await flush();
+      set(data, 2, "a");
+      set(data, 3, "b");
+      expect([data.storedIndex, data.recordCount]).toEqual([1, 2]);
+      expect(await data.dropUnflushed(2)).toEqual(stateAt(1));
+      expect([get(data, "a"), get(data, "b"), data.recordCount]).toEqual(["1", undefined, 1]);
+    });
+
+    test("drops nothing where the database is past the limit", async () => {
+      set(data, 1, "a");
+      await flush();
+      set(data, 2, "a");
+      expect(await data.dropUnflushed(0)).toEqual(stateAt(2));
+      expect(get(data, "a")).toBe("2");
+    });
+
+    test("stores the position of a commit without changes", async () => {
+      data.begin(STAMP);
+      data.commit(stateAt(1));
+      await flush();
+      expect(data.storedIndex).toBe(1);
+      expect(await data.dropUnflushed(1)).toEqual(stateAt(1));
+    });
+  });
+}
