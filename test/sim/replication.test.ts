@@ -7,36 +7,25 @@
 
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import type { MemoryReplica } from "../support/memory-replica.ts";
 import { budget } from "../support/random-budget.ts";
 import { NODE_COUNT, SimulatedCluster, SLOT_COUNT, TABLE } from "../support/replication-cluster.ts";
 
-type Step = (cluster: SimulatedCluster) => void;
+type Step = (cluster: SimulatedCluster) => unknown;
 
 const anyNode = (cluster: SimulatedCluster) => cluster.prng.nextBelow(NODE_COUNT);
 const anySlot = (cluster: SimulatedCluster) => cluster.prng.nextBelow(SLOT_COUNT);
+const anyPowerCut = (cluster: SimulatedCluster) => ({ powerCutSeed: cluster.prng.nextUint32() });
 
 const STEPS: Readonly<Record<string, Step>> = {
   write: (cluster) => {
-    const leader = cluster.leaderReplica(anySlot(cluster));
-    for (let count = 1 + cluster.prng.nextBelow(30); count > 0; count--) leader?.write(cluster.prng.nextUint32());
+    const slot = anySlot(cluster);
+    if (cluster.leaderReplica(slot)?.shard.isServing) cluster.write(slot, 1 + cluster.prng.nextBelow(30));
   },
-  sync: (cluster) => {
-    for (const replica of cluster.hosts[anyNode(cluster)]?.all() ?? []) replica.sync();
-  },
-  flush: (cluster) => {
-    for (const replica of cluster.hosts[anyNode(cluster)]?.all() ?? []) replica.flush();
-  },
+  sync: (cluster) => cluster.running[anyNode(cluster)]?.plane.log.syncer.syncNow(),
+  // Flushes go on beside the next steps, so crashes and cuts meet them half done.
+  flush: (cluster) => void cluster.running[anyNode(cluster)]?.plane.save(),
   compact: (cluster) => {
-    for (const host of cluster.hosts) {
-      for (const replica of host.all()) {
-        replica.sync();
-        if (cluster.prng.nextBelow(2) === 0)
-          replica.progress = { ...replica.progress, acknowledged: Number.POSITIVE_INFINITY };
-        replica.flush();
-        replica.truncate();
-      }
-    }
+    for (const machine of cluster.running) if (cluster.prng.nextBelow(3) > 0) void machine.dropLog();
   },
   breakLink: (cluster) => {
     cluster.links.get(`${anyNode(cluster)}-${anyNode(cluster)}`)?.link.break();
@@ -46,17 +35,17 @@ const STEPS: Readonly<Record<string, Step>> = {
     cluster.connect();
   },
   connect: (cluster) => cluster.connect(),
-  kill: (cluster) => cluster.crashNode(anyNode(cluster), false),
-  powerLoss: (cluster) => cluster.crashNode(anyNode(cluster), true),
-  start: (cluster) => {
+  kill: (cluster) => cluster.crashNode(anyNode(cluster), "kill"),
+  powerLoss: (cluster) => cluster.crashNode(anyNode(cluster), anyPowerCut(cluster)),
+  start: async (cluster) => {
     const node = anyNode(cluster);
-    if (cluster.processes[node] === undefined) cluster.startNode(node);
+    if (cluster.processes[node] === undefined) await cluster.startNode(node);
   },
   /** Loses power and is back at once: the others are there. */
-  restart: (cluster) => {
+  restart: async (cluster) => {
     const node = anyNode(cluster);
-    cluster.crashNode(node, true);
-    cluster.startNode(node);
+    await cluster.crashNode(node, anyPowerCut(cluster));
+    await cluster.startNode(node);
     cluster.connect();
   },
   elect: (cluster) => cluster.elect(anySlot(cluster), anyNode(cluster)),
@@ -80,11 +69,11 @@ const anyStep = fc.oneof(
 
 async function run(seed: number, steps: readonly string[]): Promise<SimulatedCluster> {
   const cluster = new SimulatedCluster(seed);
-  for (let node = 0; node < NODE_COUNT; node++) cluster.startNode(node);
+  for (let node = 0; node < NODE_COUNT; node++) await cluster.startNode(node);
   cluster.connect();
   await cluster.pass(100);
   for (const step of steps) {
-    STEPS[step]?.(cluster);
+    await STEPS[step]?.(cluster);
     if (cluster.prng.nextBelow(3) === 0) cluster.connect();
     // Now and then so long that a start without managers comes to its end.
     const ms = cluster.prng.nextBelow(10) === 0 ? 1500 : 5 * cluster.prng.nextBelow(6);
@@ -104,53 +93,43 @@ it("ends in agreement, whatever happened", async () => {
   );
 });
 
-/** Node 0 follows node 2 in term 3 while it still writes the promise of term 2 that node 2 had asked for. */
-it("goes on following in a newer term when an older promise is kept at last", async () => {
-  const writes = (count: number) => Array.from({ length: count }, () => "write");
-  const steps = [...writes(4), "kill", "write", "managersLeave", "restart", "sync", "sync", ...writes(2)];
-  await (await run(0, [...steps, "breakLink", "sync", "write"])).expectAgreement();
+it("runs the same way twice from one seed", async () => {
+  const steps = ["write", "restart", "write", "compact", "elect", "write", "flap", "write", "powerLoss", "write"];
+  const endOf = async () => {
+    const cluster = await run(3, [...steps, ...steps]);
+    return [await cluster.digests(0), cluster.clock.monotonicMs(), cluster.prng.nextUint32()];
+  };
+  expect(await endOf()).toEqual(await endOf());
 });
 
-/** Node 2 is to lead slot 1 and fetches from node 0 when node 1, which has more than both, comes back. */
 it("hears also who comes while it fetches from another", async () => {
-  const before = [
-    "write",
-    "write",
-    "write",
-    "write",
-    "write",
-    "write",
-    "write",
-    "write",
-    "sync",
-    "write",
-    "flush",
-    "write",
-  ];
-  const restarted = [
-    "restart",
-    "write",
-    "write",
-    "write",
-    "write",
-    "write",
-    "kill",
-    "write",
-    "write",
-    "managersReturn",
-  ];
-  const back = ["write", "write", "sync", "compact", "write", "start", "write", "write", "write", "flap", "kill"];
-  const elected = ["write", "write", "sync", "elect", "write", "write", "write", "write", "write", "write", "write"];
-  const steps = [...before, ...restarted, ...back, ...elected, "managersReturn", "write", "write"];
-  await (await run(2_147_483_635, steps)).expectAgreement();
+  const cluster = await withUnsyncedLeader(16);
+  await cluster.finish(cluster.machine(2).dropLog());
+  await cluster.crashNode(2, "kill");
+  cluster.write(0, 50);
+  await cluster.pass(200);
+  await cluster.crashNode(1, "kill");
+  await cluster.crashNode(0, "powerCut");
+  for (const node of [0, 2]) await cluster.startNode(node);
+  cluster.connect();
+  // Node 0 gives up waiting for node 1, which has most, and is stuck in a copy from node 2 when node 1 comes back.
+  const release = cluster.machine(0).holdDisk();
+  await cluster.passUntil(() => cluster.processes[0]?.follower.isCopying(TABLE, 0) === true);
+  await cluster.startNode(1);
+  cluster.connect();
+  await cluster.pass(200);
+  release();
+  await cluster.heal();
+  expect(cluster.replica(0, 0).last.index).toBe(ENTRY_COUNT + 50);
+  await cluster.expectAgreement();
 });
 
 it("hears nothing more of a process that has died", async () => {
   const cluster = await withUnsyncedLeader(15);
-  cluster.crashNode(0, true);
-  cluster.startNode(0);
-  cluster.crashNode(0, true);
+  await cluster.crashNode(0, "powerCut");
+  await cluster.startNode(0);
   const replica = cluster.replica(0, 0);
+  await cluster.crashNode(0, "powerCut");
   // As long as it would have waited for the others that it asked.
   await cluster.pass(4000);
   expect(replica.role).toBe("recovering");
@@ -159,40 +138,38 @@ it("hears nothing more of a process that has died", async () => {
 it("copies a slot whose log is gone, and goes on from there", async () => {
   const steps = ["write", "write", "write", "write", "write", "write", "sync", "sync", "sync", "sync"];
   const cluster = await run(7, steps);
-  cluster.crashNode(2, false);
-  const led = cluster.leaderReplica(0) as MemoryReplica;
-  for (let i = 0; i < 50; i++) led.write(i);
+  await cluster.crashNode(2, "kill");
+  cluster.write(0, 50);
   await cluster.pass(100);
-  led.progress = {
-    needFrom: Number.POSITIVE_INFINITY,
-    copiesNeedFrom: Number.POSITIVE_INFINITY,
-    acknowledged: Number.POSITIVE_INFINITY,
-  };
-  led.sync();
-  led.flush();
-  led.truncate();
-  for (let i = 0; i < 5; i++) led.write(i);
+  await cluster.finish(cluster.machine(0).dropLog());
+  cluster.write(0, 5);
   await cluster.heal();
-  expect(cluster.hosts[2]?.find(TABLE, 0)?.snapshotCount).toBe(1);
+  expect(cluster.machine(2).watch.copiedSlots).toEqual([0]);
   await cluster.expectAgreement();
 });
 
 /** A divergent tail at the old leader of slot 0: the new one was chosen while nobody could reach the other. */
-it("sets a divergent tail aside, by the log alone", async () => {
-  const cluster = await run(8, ["write", "write", "write"]);
-  // Later after its start than a node waits for others that have no link.
-  await cluster.pass(3000);
-  const old = cluster.leaderReplica(0) as MemoryReplica;
+it.each([
+  { isLogDropped: false, newCount: 100 },
+  { isLogDropped: true, newCount: 100 },
+  { isLogDropped: true, newCount: 0 },
+])("sets a divergent tail aside, by the log alone: %o", async ({ isLogDropped, newCount }) => {
+  const cluster = await (isLogDropped ? withUnsyncedLeader(8) : run(8, []));
+  // This is longer than a node waits after its start for others that have no link, and old segments go meanwhile.
+  await cluster.pass(5000);
+  expect(cluster.replica(0, 0).firstIndex).toBe(isLogDropped ? ENTRY_COUNT + 1 : 1);
   for (const { link } of cluster.links.values()) link.break();
-  for (let i = 0; i < 200; i++) old.write(i);
+  cluster.write(0, 200);
   await cluster.pass(20);
   cluster.elect(0, 1);
   await cluster.pass(20);
-  const now = cluster.leaderReplica(0) as MemoryReplica;
-  for (let i = 0; i < 100; i++) now.write(1000 + i);
+  cluster.write(0, newCount);
   await cluster.heal();
-  expect(old.lostCount).toBe(200);
-  expect(old.snapshotCount).toBe(0);
+  expect(cluster.machine(0).plane.lostEntryCount).toBe(200);
+  expect(cluster.machine(0).watch.copiedSlots).toEqual([]);
+  // Recovery meets the entries that were cut, and what has replaced them.
+  await cluster.crashNode(0, "kill");
+  await cluster.heal();
   await cluster.expectAgreement();
 });
 
@@ -202,7 +179,7 @@ const ENTRY_COUNT = 101;
 /** Slot 0 with so many entries at all, of which the leader has synced none. */
 async function withUnsyncedLeader(seed: number): Promise<SimulatedCluster> {
   const cluster = await run(seed, []);
-  for (let i = 0; i < 100; i++) cluster.replica(0, 0).write(i);
+  cluster.write(0, 100);
   await cluster.pass(200);
   for (let node = 0; node < NODE_COUNT; node++) expect(cluster.replica(0, node).last.index).toBe(ENTRY_COUNT);
   return cluster;
@@ -210,36 +187,36 @@ async function withUnsyncedLeader(seed: number): Promise<SimulatedCluster> {
 
 it("has a leader that lost its unsynced tail fetch it from a follower before it leads", async () => {
   const cluster = await withUnsyncedLeader(9);
-  cluster.crashNode(0, true);
+  await cluster.crashNode(0, "powerCut");
+  await cluster.startNode(0);
   expect(cluster.replica(0, 0).last.index).toBe(0);
-  cluster.startNode(0);
   await cluster.heal();
   expect(cluster.replica(0, 0).last.index).toBe(ENTRY_COUNT);
-  for (let node = 0; node < NODE_COUNT; node++) expect(cluster.replica(0, node).lostCount).toBe(0);
+  for (let node = 0; node < NODE_COUNT; node++) expect(cluster.machine(node).plane.lostEntryCount).toBe(0);
   await cluster.expectAgreement();
 });
 
 it("has it fetch a copy where the follower's log does not reach back", async () => {
   const cluster = await withUnsyncedLeader(10);
-  const follower = cluster.replica(0, 1);
-  follower.sync();
-  follower.flush();
-  follower.truncate();
-  cluster.crashNode(2, true);
-  cluster.crashNode(0, true);
-  cluster.startNode(0);
+  await cluster.finish(cluster.machine(1).dropLog());
+  await cluster.crashNode(2, "powerCut");
+  await cluster.crashNode(0, "powerCut");
+  await cluster.startNode(0);
   await cluster.heal();
   expect(cluster.replica(0, 0).last.index).toBe(ENTRY_COUNT);
-  expect(cluster.replica(0, 0).snapshotCount).toBe(1);
+  expect(cluster.machine(0).watch.copiedSlots).toContain(0);
   await cluster.expectAgreement();
 });
+
+/** The entries of slot 0, and the one that slot 2 began with. */
+const TAIL_COUNT = ENTRY_COUNT + 1;
 
 /** All have crashed, and only node 1, which is still down, has the entries. */
 async function withTailOnAbsentFollower(seed: number): Promise<SimulatedCluster> {
   const cluster = await withUnsyncedLeader(seed);
-  for (const node of [0, 1, 2]) cluster.crashNode(node, node !== 1);
-  cluster.startNode(0);
-  cluster.startNode(2);
+  for (const node of [0, 1, 2]) await cluster.crashNode(node, node === 1 ? "kill" : "powerCut");
+  await cluster.startNode(0);
+  await cluster.startNode(2);
   cluster.connect();
   return cluster;
 }
@@ -250,34 +227,31 @@ it("leads without whoever does not come, after a while; what only that one had i
   expect(cluster.leaderReplica(0)).toBeUndefined();
   await cluster.pass(1000);
   expect(cluster.leaderReplica(0)?.last.index).toBe(1);
-  cluster.leaderReplica(0)?.write(1);
+  cluster.write(0, 1);
   await cluster.heal();
-  expect(cluster.replica(0, 1).lostCount).toBe(ENTRY_COUNT);
+  expect(cluster.machine(1).plane.lostEntryCount).toBe(TAIL_COUNT);
   await cluster.expectAgreement();
 });
 
 it("sets it aside also where the log of the one that leads does not reach back any more", async () => {
   const cluster = await withTailOnAbsentFollower(13);
   await cluster.pass(3500);
-  const leader = cluster.leaderReplica(0) as MemoryReplica;
-  for (let i = 0; i < 200; i++) leader.write(i);
+  cluster.write(0, 200);
   await cluster.pass(100);
-  leader.progress = { ...leader.progress, acknowledged: Number.POSITIVE_INFINITY };
-  leader.sync();
-  leader.flush();
-  leader.truncate();
+  await cluster.finish(cluster.machine(0).dropLog());
   await cluster.heal();
-  expect(cluster.replica(0, 1)).toMatchObject({ lostCount: ENTRY_COUNT, snapshotCount: 1 });
+  expect(cluster.machine(1).plane.lostEntryCount).toBe(TAIL_COUNT);
+  expect(cluster.machine(1).watch.copiedSlots).toEqual([0]);
   await cluster.expectAgreement();
 });
 
 it("takes what the others have where it leads by the topology and lost its replica", async () => {
   const cluster = await run(14, []);
-  for (let i = 0; i < 100; i++) cluster.replica(0, 0).write(i);
+  cluster.write(0, 100);
   await cluster.pass(200);
-  cluster.crashNode(0, true);
+  await cluster.crashNode(0, "powerCut");
   cluster.loseDisk(0);
-  cluster.startNode(0);
+  await cluster.startNode(0);
   await cluster.heal();
   for (let node = 0; node < NODE_COUNT; node++) expect(cluster.replica(0, node).last.index).toBe(ENTRY_COUNT);
   await cluster.expectAgreement();
@@ -285,34 +259,35 @@ it("takes what the others have where it leads by the topology and lost its repli
 
 it("leads new slots at once", async () => {
   const cluster = new SimulatedCluster(12);
-  for (let node = 0; node < NODE_COUNT; node++) cluster.startNode(node);
-  await cluster.pass(10);
+  for (let node = 0; node < NODE_COUNT; node++) await cluster.startNode(node);
+  // No link is made, and this is the time of a sync or two.
+  await cluster.pass(100);
   for (let slot = 0; slot < SLOT_COUNT; slot++) expect(cluster.leaderReplica(slot)).toBeDefined();
 });
 
 it("without managers leads in a term of its own once all others have promised it, and gives it up to theirs", async () => {
   const cluster = await withUnsyncedLeader(13);
   cluster.areManagersUp = false;
-  cluster.crashNode(0, true);
-  cluster.crashNode(2, false);
-  cluster.startNode(0);
+  await cluster.crashNode(0, "powerCut");
+  await cluster.crashNode(2, "kill");
+  await cluster.startNode(0);
   cluster.connect();
   await cluster.pass(10_000);
   expect(cluster.leaderReplica(0)).toBeUndefined();
-  cluster.startNode(2);
+  await cluster.startNode(2);
   await cluster.heal();
-  const led = cluster.leaderReplica(0) as MemoryReplica;
+  const led = cluster.replica(0, 0);
   expect(led.last.index).toBe(ENTRY_COUNT);
   const raisedTerm = led.term;
   expect(raisedTerm).toBeGreaterThan(cluster.assignments[0]?.term ?? 0);
-  led.write(1);
+  cluster.write(0, 1);
   await cluster.pass(200);
   await cluster.expectAgreement();
   cluster.returnManagers();
   await cluster.pass(10);
   expect(cluster.leaderReplica(0)).toBe(led);
   expect(led.term).toBeGreaterThan(raisedTerm);
-  led.write(2);
+  cluster.write(0, 1);
   await cluster.heal();
   await cluster.expectAgreement();
 });
@@ -321,9 +296,9 @@ it("without managers comes back after all have lost power, again and again", asy
   const cluster = await withUnsyncedLeader(14);
   cluster.areManagersUp = false;
   for (let round = 0; round < 4; round++) {
-    for (let node = 0; node < NODE_COUNT; node++) cluster.crashNode(node, true);
+    for (let node = 0; node < NODE_COUNT; node++) await cluster.crashNode(node, "powerCut");
     await cluster.heal();
-    for (let slot = 0; slot < SLOT_COUNT; slot++) for (let i = 0; i < 10; i++) cluster.leaderReplica(slot)?.write(i);
+    for (let slot = 0; slot < SLOT_COUNT; slot++) cluster.write(slot, 10);
     await cluster.pass(round * 7);
   }
   await cluster.heal();

@@ -1,15 +1,16 @@
 /**
- * A cluster of three nodes for the simulation of replication: processes over replicas in memory, links, managers that
- * give terms or are away, all under a virtual clock and from one seed.
+ * A cluster of three nodes for the simulation of replication: the product's replicas over disks in memory, links,
+ * managers that give terms or are away, all under a virtual clock and from one seed.
  *
  * Checked all the time
  * 1. A {term, index} of a slot is never used for two entries.
  * 2. A follower in its leader's stream has a part of the leader's log; the leader knows no more of it than it has.
  * 3. Who begins to lead has at least what every replica has that it could reach before.
- * 4. What the replicas in memory check on their own.
+ * 4. Replication keeps the rules of the replicas (replica-watch.ts), and no data plane meets a fatal error.
  */
 
 import { expect } from "vitest";
+import { assert, present } from "../../node/base/assert.ts";
 import { delay } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { Prng } from "../../node/base/prng.ts";
@@ -21,9 +22,11 @@ import { ReplicationLeader } from "../../node/replication/leader.ts";
 import { PositionAnswerer } from "../../node/replication/position-answerer.ts";
 import { PositionAsker } from "../../node/replication/position-asker.ts";
 import { ReplicaRoles } from "../../node/replication/replica-roles.ts";
-import { MemoryHost } from "./memory-host.ts";
+import type { SlotHost } from "../../node/shard/slot-host.ts";
+import type { SlotReplica } from "../../node/shard/slot-replica.ts";
 import { MemoryLink, type NetworkSide } from "./memory-network.ts";
-import type { MemoryReplica } from "./memory-replica.ts";
+import { type Crash, ReplicaMachine } from "./replica-machine.ts";
+import { TestDisk } from "./test-data-plane.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "./topology-arbitrary.ts";
 import { ProcessClock, settle, VirtualClock } from "./virtual-clock.ts";
 
@@ -32,12 +35,14 @@ export const NODE_COUNT = 3;
 export const SLOT_COUNT = 3;
 /** Question and answer take at most twice a message's delay. */
 const REACHED_AFTER_MS = 100;
+/** The longest time of one sync or write. */
+const MAX_DISK_MS = 40;
 
-/** One process of a node; its host survives it. */
+/** One process of a node; its machine survives it. */
 class Process {
   readonly id: NodeId;
   readonly clock: ProcessClock;
-  readonly host: MemoryHost;
+  readonly host: SlotHost;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly roles: ReplicaRoles;
@@ -57,7 +62,7 @@ class Process {
     const self = this;
     this.id = nodeIdOf(node + 1);
     this.clock = clock;
-    this.host = cluster.hosts[node] as MemoryHost;
+    this.host = cluster.machine(node).host;
     this.topology = start.topology;
     this.isConfirmed = start.isConfirmed;
     const { host } = this;
@@ -113,7 +118,7 @@ function sideOf(node: NodeId, parts: readonly Omit<NetworkSide, "node">[]): Netw
 export class SimulatedCluster {
   readonly clock = new VirtualClock();
   readonly prng: Prng;
-  readonly hosts: readonly MemoryHost[];
+  readonly #machines: readonly ReplicaMachine[];
   processes: (Process | undefined)[] = new Array(NODE_COUNT).fill(undefined);
   links = new Map<string, { readonly link: MemoryLink; readonly sinceMs: number }>();
   epoch = 1;
@@ -123,14 +128,13 @@ export class SimulatedCluster {
   readonly #persisted: (Topology | undefined)[] = new Array(NODE_COUNT).fill(undefined);
   /** Every entry ever made, by slot, term and index. */
   readonly #made = new Map<string, number>();
-  readonly #watched = new Set<MemoryReplica>();
   /** What checks outside of a test's own calls found: they are told at the next step. */
   readonly #faults: string[] = [];
 
   constructor(seed: number) {
     this.prng = new Prng(seed);
-    const pause = () => delay(this.clock, this.prng.nextBelow(60));
-    this.hosts = Array.from({ length: NODE_COUNT }, () => new MemoryHost(pause));
+    const pause = () => delay(this.clock, this.prng.nextBelow(MAX_DISK_MS));
+    this.#machines = Array.from({ length: NODE_COUNT }, () => new ReplicaMachine(this.clock, pause));
     this.assignments = Array.from({ length: SLOT_COUNT }, (_, slot) => ({
       term: 1,
       leader: slot % NODE_COUNT,
@@ -162,9 +166,11 @@ export class SimulatedCluster {
     this.#publish();
   }
 
-  startNode(node: number): void {
+  async startNode(node: number): Promise<void> {
     const known = this.#persisted[node];
     if (!this.areManagersUp && known === undefined) return;
+    await this.machine(node).start();
+    this.#watch(node);
     const isRestart = known !== undefined;
     const topology = this.areManagersUp ? this.topology : (known as Topology);
     const process = new Process(this, node, { topology, isConfirmed: this.areManagersUp && !isRestart });
@@ -196,10 +202,10 @@ export class SimulatedCluster {
     this.#persisted[node] = undefined;
     for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.assignments[slot]?.leader === node) this.#raise(slot, node);
     this.#publish();
-    this.hosts[node]?.replicas.clear();
+    this.machine(node).disk = new TestDisk();
   }
 
-  crashNode(node: number, isPowerLoss: boolean): void {
+  async crashNode(node: number, crash: Crash): Promise<void> {
     const process = this.processes[node];
     if (process === undefined) return;
     this.processes[node] = undefined;
@@ -209,7 +215,8 @@ export class SimulatedCluster {
       link.break(process.id);
       this.links.delete(name);
     }
-    for (const replica of process.host.all()) replica.crash(isPowerLoss);
+    this.#faults.push(...this.machine(node).watch.violations);
+    await this.machine(node).crash(crash);
   }
 
   /** Makes every link that is missing between living nodes. */
@@ -228,28 +235,55 @@ export class SimulatedCluster {
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 5) {
       await this.clock.advanceAsync(5);
-      for (const process of this.processes) for (const replica of process?.host.all() ?? []) replica.endTurn();
       await settle();
-      this.#watch();
       this.#check();
     }
   }
 
-  replica(slot: number, node: number): MemoryReplica {
-    const replica = this.hosts[node]?.find(TABLE, slot);
-    if (replica === undefined) throw new Error(`node ${node} has no replica of slot ${slot}`);
-    return replica;
+  /** Lets time pass until something that waits for a disk is done. */
+  async finish<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
+    void Promise.allSettled([work]).then(() => {
+      isDone = true;
+    });
+    await this.passUntil(() => isDone);
+    return await work;
   }
 
-  leaderReplica(slot: number): MemoryReplica | undefined {
+  async passUntil(isReached: () => boolean): Promise<void> {
+    for (let passedMs = 0; !isReached(); passedMs += 5) {
+      assert(passedMs < 20_000, "what the simulation waits for comes within 20 virtual seconds");
+      await this.pass(5);
+    }
+  }
+
+  machine(node: number): ReplicaMachine {
+    return present(this.#machines[node], `the machine of node ${node}`);
+  }
+
+  /** The machines whose process lives. */
+  get running(): readonly ReplicaMachine[] {
+    return this.#machines.filter((_, node) => this.processes[node] !== undefined);
+  }
+
+  replica(slot: number, node: number): SlotReplica {
+    return this.machine(node).replica(slot);
+  }
+
+  leaderReplica(slot: number): SlotReplica | undefined {
     const node = this.assignments[slot]?.leader ?? -1;
     const replica = this.processes[node]?.host.find(TABLE, slot);
     return replica?.role === "leader" ? replica : undefined;
   }
 
+  /** Writes at the slot's leader, which must serve. */
+  write(slot: number, count: number): void {
+    this.machine(this.assignments[slot]?.leader ?? -1).write(slot, count, this.prng.nextUint32());
+  }
+
   /** Waits for quiet and for every slot to agree on all nodes; the managers stay as they are. */
   async heal(): Promise<void> {
-    for (let node = 0; node < NODE_COUNT; node++) if (this.processes[node] === undefined) this.startNode(node);
+    for (let node = 0; node < NODE_COUNT; node++) if (this.processes[node] === undefined) await this.startNode(node);
     for (let round = 0; round < 60; round++) {
       this.connect();
       await this.pass(200);
@@ -262,11 +296,15 @@ export class SimulatedCluster {
     throw new Error(`the replicas do not come to agree: ${JSON.stringify(states)}`);
   }
 
+  digests(slot: number): Promise<string[]> {
+    return this.finish(Promise.all(this.#machines.map((machine) => machine.replica(slot).digest())));
+  }
+
   async expectAgreement(): Promise<void> {
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
-      const digests = await Promise.all(this.hosts.map((host) => host.find(TABLE, slot)?.digest()));
+      const digests = await this.digests(slot);
       expect(new Set(digests).size).toBe(1);
-      expect(this.leaderReplica(slot)?.progress.needFrom).toBe((this.leaderReplica(slot)?.last.index ?? -1) + 1);
+      expect(this.leaderReplica(slot)?.shard.followersNeedFrom).toBe((this.leaderReplica(slot)?.last.index ?? -1) + 1);
     }
   }
 
@@ -286,24 +324,22 @@ export class SimulatedCluster {
     }
   }
 
-  #watch(): void {
-    for (const host of this.hosts) {
-      for (const replica of host.all()) {
-        if (this.#watched.has(replica)) continue;
-        this.#watched.add(replica);
-        replica.onMade = ({ term, index, crc }) => {
-          const key = `${replica.slot}/${term}/${index}`;
-          const other = this.#made.get(key);
-          if (other !== undefined && other !== crc) this.#faults.push(`${key} is used for two entries`);
-          this.#made.set(key, crc);
-        };
-        replica.onLead = () => this.#checkNewLeader(replica);
-      }
-    }
+  #watch(node: number): void {
+    const { watch, host } = this.machine(node);
+    // A dead process may still finish what it had begun, but nobody sees that.
+    const isAlive = () => this.processes[node]?.host === host;
+    watch.onMade = ({ slot, shard: { log } }) => {
+      if (!isAlive()) return;
+      const key = `${slot}/${log.term}/${log.index}`;
+      if ((this.#made.get(key) ?? log.crc) !== log.crc) this.#faults.push(`${key} is used for two entries`);
+      this.#made.set(key, log.crc);
+    };
+    watch.onLead = (replica) => {
+      if (isAlive()) this.#checkNewLeader(node, replica);
+    };
   }
 
-  #checkNewLeader(leader: MemoryReplica): void {
-    const node = this.hosts.findIndex((host) => host.find(TABLE, leader.slot) === leader);
+  #checkNewLeader(node: number, leader: SlotReplica): void {
     for (const [other, process] of this.processes.entries()) {
       const reached = this.links.get(`${node}-${other}`);
       const theirs = process?.host.find(TABLE, leader.slot);
@@ -319,22 +355,29 @@ export class SimulatedCluster {
   }
 
   #check(): void {
-    expect(this.#faults).toEqual([]);
-    for (const host of this.hosts) for (const { violations } of host.all()) expect(violations).toEqual([]);
+    const faults = [...this.#faults, ...this.running.flatMap(({ watch }) => watch.violations)];
+    if (faults.length > 0) throw new Error(faults.join("; "));
     for (const process of this.processes) {
       for (const { slot, state, leader } of process?.follower.statuses() ?? []) {
         const mine = process?.host.find(TABLE, slot);
         const led = this.leaderReplica(slot);
         const isPresent = led !== undefined && nodeIdOf((this.assignments[slot]?.leader ?? 0) + 1) === leader;
         if (state !== "streaming" || !isPresent || mine === undefined || mine.term !== led.term) continue;
-        expect(mine.last.index).toBeLessThanOrEqual(led.last.index);
+        assert(mine.last.index <= led.last.index, "a streaming follower is not ahead of its leader");
         const theirs = led.positionAt(mine.last.index);
-        if (theirs !== undefined) expect(theirs).toEqual(mine.last);
+        assert(
+          theirs === undefined || theirs.crc === mine.last.crc,
+          "a streaming follower ends in an entry of its leader",
+        );
       }
       for (const { slot, replica, appendedIndex, mode } of process?.leader.lags() ?? []) {
         if (mode !== "streaming") continue;
-        const followers = this.hosts.map((host) => host.find(TABLE, slot)).filter((one) => one?.replica === replica);
-        for (const follower of followers) expect(appendedIndex).toBeLessThanOrEqual(follower?.last.index ?? 0);
+        const followers = this.running
+          .map(({ host }) => host.find(TABLE, slot))
+          .filter((one) => one?.replica === replica);
+        for (const follower of followers) {
+          assert(appendedIndex <= (follower?.last.index ?? 0), "a follower has what its leader counts on");
+        }
       }
     }
   }

@@ -5,8 +5,7 @@ import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId, tableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology, TopologyNode } from "../../../node/meta/topology.ts";
 import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
-import { MemoryHost } from "../../support/memory-host.ts";
-import type { MemoryReplica } from "../../support/memory-replica.ts";
+import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -15,7 +14,7 @@ const SLOTS = 4;
 const clock = new SystemClock();
 
 class TestCluster {
-  readonly hosts = [1, 2, 3].map(() => new MemoryHost(async () => {}));
+  readonly #machines = [1, 2, 3].map(() => new ReplicaMachine());
   readonly nodes = new Map<number, Peering>();
   readonly #listeners = new Set<() => void>();
   #topology: Topology | undefined;
@@ -29,7 +28,8 @@ class TestCluster {
 
   /** Starts a node at a port of its own; the topology has to tell it to the others. */
   async start(number: number): Promise<Peering> {
-    const host = this.hosts[number - 1] as MemoryHost;
+    await this.machine(number).start();
+    const { host } = this.machine(number);
     const source = {
       current: () => this.#topology,
       isConfirmed: true,
@@ -67,7 +67,7 @@ class TestCluster {
   async stop(number: number): Promise<void> {
     await this.nodes.get(number)?.stop();
     this.nodes.delete(number);
-    for (const replica of this.hosts[number - 1]?.all() ?? []) replica.crash(false);
+    await this.machine(number).crash("kill");
   }
 
   /** Publishes a topology of the running nodes, slot i led by the i-th of `leaders` in turn, in a new term. */
@@ -95,27 +95,23 @@ class TestCluster {
     for (const changed of this.#listeners) changed();
   }
 
-  replica(number: number, slot: number): MemoryReplica {
-    return this.hosts[number - 1]?.find(TABLE, slot) as MemoryReplica;
+  machine(number: number): ReplicaMachine {
+    return this.#machines[number - 1] as ReplicaMachine;
   }
 
-  async leads(number: number, slot: number): Promise<MemoryReplica> {
-    await waitFor(() => {
-      this.endTurns();
-      return this.hosts[number - 1]?.find(TABLE, slot)?.role === "leader";
-    });
-    return this.replica(number, slot);
-  }
-
-  endTurns(): void {
-    for (const host of this.hosts) for (const replica of host.all()) replica.endTurn();
+  /** The node's machine, once it leads the slot in the term that was published last. */
+  async leads(number: number, slot: number): Promise<ReplicaMachine> {
+    const machine = this.machine(number);
+    await waitFor(() => machine.host.find(TABLE, slot)?.shard.log.leadTerm === this.#term);
+    return machine;
   }
 
   async agree(numbers: readonly number[] = [1, 2, 3]): Promise<void> {
     const isSame = async () => {
-      this.endTurns();
       for (let slot = 0; slot < SLOTS; slot++) {
-        const digests = await Promise.all(numbers.map((number) => this.replica(number, slot)?.digest()));
+        const digests = await Promise.all(
+          numbers.map((number) => this.machine(number).host.find(TABLE, slot)?.digest()),
+        );
         if (new Set(digests).size !== 1) return false;
       }
       return true;
@@ -141,8 +137,8 @@ describe("nodes over real links", () => {
     const cluster = await started([1, 2, 3]);
     cluster.publish([1, 2, 3]);
     const led = await cluster.leads(1, 0);
-    for (let i = 0; i < 5000; i++) led.write(i);
-    (await cluster.leads(2, 1)).write(7);
+    led.write(0, 5000);
+    (await cluster.leads(2, 1)).write(1, 1);
     await cluster.agree();
     await waitFor(() =>
       cluster.nodes
@@ -158,66 +154,61 @@ describe("nodes over real links", () => {
         .every((status) => status.isInSync && status.lagEntries === 0),
     );
     expect(cluster.nodes.get(3)?.following().length).toBe(3);
-    expect(cluster.replica(2, 0).snapshotCount + cluster.replica(3, 0).snapshotCount).toBe(0);
+    expect([2, 3].flatMap((number) => cluster.machine(number).watch.copiedSlots)).toEqual([]);
   });
 
   it("bring a node that was away up to date by the log, and by a snapshot after the log is gone", async () => {
     const cluster = await started([1, 2, 3]);
     cluster.publish([1, 2]);
     const led = await cluster.leads(1, 0);
-    led.write(1);
+    led.write(0);
     await cluster.agree();
     await cluster.stop(3);
-    led.write(2);
-    led.endTurn();
+    led.write(0);
     await cluster.start(3);
     cluster.publish([1, 2]);
     await cluster.agree();
-    expect(cluster.replica(3, 0).snapshotCount).toBe(0);
+    expect(cluster.machine(3).watch.copiedSlots).toEqual([]);
 
     await cluster.stop(3);
-    for (let i = 0; i < 100; i++) led.write(i);
+    await cluster.leads(1, 0);
+    led.write(0, 100);
     await cluster.agree([1, 2]);
-    led.sync();
-    await waitFor(() => {
-      led.flush();
-      led.truncate();
-      return led.firstIndex > 100;
-    });
+    await led.dropLog();
+    expect(led.replica(0).firstIndex).toBeGreaterThan(100);
     await cluster.start(3);
     cluster.publish([1, 2]);
     await cluster.agree();
-    expect(cluster.replica(3, 0).snapshotCount).toBe(1);
+    expect(cluster.machine(3).watch.copiedSlots).toContain(0);
   });
 
   it("follow a new leader, which fetches what the old one has more before it leads", async () => {
     const cluster = await started([1, 2, 3]);
     cluster.publish([1]);
     const old = await cluster.leads(1, 0);
-    old.write(1);
+    old.write(0);
     await cluster.agree();
     await cluster.stop(2);
     await cluster.stop(3);
-    old.write(2);
-    old.write(3);
-    old.endTurn();
+    old.write(0);
+    old.write(0);
     await cluster.start(2);
     await cluster.start(3);
     cluster.publish([2]);
-    (await cluster.leads(2, 0)).write(4);
+    (await cluster.leads(2, 0)).write(0);
     await cluster.agree();
-    expect(old.lostCount).toBe(0);
+    expect(old.plane.lostEntryCount).toBe(0);
     // The entry that the slot began with, and four writes.
-    expect(old.last.index).toBe(5);
+    expect(old.replica(0).last.index).toBe(5);
   });
 
   it("give replicas up that the topology takes away", async () => {
     const cluster = await started([1, 2, 3]);
     cluster.publish([1]);
-    (await cluster.leads(1, 0)).write(1);
+    (await cluster.leads(1, 0)).write(0);
     await cluster.agree();
     cluster.publish([1], [1, 2]);
-    await waitFor(() => [...(cluster.hosts[2]?.all() ?? [])].length === 0);
+    await waitFor(() => [...cluster.machine(3).host.all()].length === 0);
     await waitFor(() => cluster.nodes.get(1)?.followerLags().length === SLOTS);
   });
 
@@ -226,8 +217,8 @@ describe("nodes over real links", () => {
     const before = clock.monotonicMs();
     cluster.publish([1]);
     const led = await cluster.leads(1, 0);
-    await waitFor(() => Number.isFinite(led.leaseUntilMs) && led.leaseUntilMs > before);
-    expect(led.leaseUntilMs).toBeLessThanOrEqual(clock.monotonicMs() + 60_000);
+    await waitFor(() => Number.isFinite(led.watch.leases.get(0)) && Number(led.watch.leases.get(0)) > before);
+    expect(led.watch.leases.get(0)).toBeLessThanOrEqual(clock.monotonicMs() + 60_000);
     await cluster.stop(2);
     await waitFor(() =>
       cluster.nodes
@@ -253,6 +244,6 @@ describe("nodes over real links", () => {
         ?.followerLags()
         .some(({ isInSync }) => isInSync),
     );
-    expect(led.leaseUntilMs).toBe(Number.NEGATIVE_INFINITY);
+    expect(led.watch.leases.get(0)).toBe(Number.NEGATIVE_INFINITY);
   });
 });

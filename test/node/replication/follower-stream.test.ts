@@ -1,16 +1,16 @@
-/** One stream of a follower against a leader that the test plays, on a replica in memory whose disk the test holds up. */
+/** One stream of a follower against a leader that the test plays, on a replica whose disk the test holds up. */
 
 import { beforeEach, expect, it } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
-import { replicaId, tableId } from "../../../node/meta/ids.ts";
 import { FollowerStream } from "../../../node/replication/follower-stream.ts";
+import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
-import { MemoryReplica } from "../../support/memory-replica.ts";
+import { makeEntries, ReplicaMachine } from "../../support/replica-machine.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { settle, VirtualClock } from "../../support/virtual-clock.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const TERM = 2;
-const PLACEMENT = { table: tableId(1), slot: 0, replica: replicaId(7) };
 
 class TestChannel {
   readonly peer = nodeIdOf(1);
@@ -27,21 +27,22 @@ class TestChannel {
   }
 }
 
-/** What waits for the follower's disk. */
-let disk: (() => void)[];
+let machine: ReplicaMachine;
+let releaseDisk: () => void;
 let clock: VirtualClock;
-let replica: MemoryReplica;
+let replica: SlotReplica;
 let stream: FollowerStream;
 let channel: TestChannel;
 let streamCount: number;
 let acknowledged: number[];
 
-beforeEach(() => {
-  disk = [];
+beforeEach(async () => {
   clock = new VirtualClock();
   streamCount = 0;
   acknowledged = [];
-  replica = new MemoryReplica(PLACEMENT, () => new Promise<void>((resolve) => disk.push(resolve)));
+  machine = await ReplicaMachine.withReplicas(1, 7);
+  releaseDisk = machine.holdDisk();
+  replica = machine.replica(0);
   replica.becomeFollower(TERM);
   channel = new TestChannel();
   stream = new FollowerStream(
@@ -61,36 +62,19 @@ beforeEach(() => {
   stream.connected(channel);
 });
 
-/** Entries that a leader of `term` makes behind `count` entries of term 1. */
-function entriesOf(term: number, count: number): readonly Buffer[] {
-  const leader = new MemoryReplica({ ...PLACEMENT, replica: replicaId(1) }, () => Promise.resolve());
-  void leader.becomeLeader(term);
-  for (let i = 0; i < count; i++) leader.write(i);
-  leader.endTurn();
-  return leader.entriesFrom(1, Number.POSITIVE_INFINITY) ?? [];
-}
-
 function sync(entries: readonly Buffer[], term = TERM): void {
   stream.onBinlogSync({ term, lastIndex: entries.length, entries });
 }
 
 /** The follower has five entries that the leader has not, and is setting them aside; its disk takes its time. */
 async function cutting(): Promise<void> {
-  sync(entriesOf(1, 5));
-  replica.endTurn();
+  sync(await makeEntries(1, 5));
+  machine.plane.executors.endTurn();
   stream.disconnected();
   stream.connected(channel);
   stream.onProbe({ term: TERM, positions: [{ term: 0, index: 0, crc: 0 }] });
   await settle();
   expect(stream.state).toBe("cutting");
-}
-
-async function finishDisk(): Promise<void> {
-  await settle();
-  while (disk.length > 0) {
-    for (const done of disk.splice(0)) done();
-    await settle();
-  }
 }
 
 it("opens no stream while the log is being cut, but right after", async () => {
@@ -100,10 +84,11 @@ it("opens no stream while the log is being cut, but right after", async () => {
   stream.connected(channel);
   expect(stream.state).toBe("waiting");
   expect(channel.sent).toEqual([]);
-  await finishDisk();
+  releaseDisk();
+  await waitFor(() => stream.state !== "waiting");
   expect(channel.sent).toEqual(["binlogSyncOpen"]);
   expect(replica.last.index).toBe(0);
-  expect(replica.violations).toEqual([]);
+  expect(machine.watch.violations).toEqual([]);
 });
 
 it("opens no stream while a copy that was broken off is being forgotten", async () => {
@@ -121,11 +106,12 @@ it("opens no stream while a copy that was broken off is being forgotten", async 
   stream.disconnected();
   stream.connected(channel);
   expect(stream.state).toBe("waiting");
-  await finishDisk();
+  releaseDisk();
+  await waitFor(() => stream.state !== "waiting");
   expect(stream.state).toBe("opening");
   stream.onSnapshotBegin({ ...begin, cause: "logGone" });
   await settle();
-  expect(replica.violations).toEqual([]);
+  expect(machine.watch.violations).toEqual([]);
 });
 
 it("ends only when nothing of it works on the log any more", async () => {
@@ -136,15 +122,15 @@ it("ends only when nothing of it works on the log any more", async () => {
   });
   await settle();
   expect(isStopped).toBe(false);
-  await finishDisk();
+  releaseDisk();
   await stopping;
   expect(replica.last.index).toBe(0);
 });
 
-it("takes nothing of another term than its own", () => {
-  sync(entriesOf(1, 3), TERM - 1);
-  sync(entriesOf(1, 3), TERM + 1);
-  replica.endTurn();
+it("takes nothing of another term than its own", async () => {
+  sync(await makeEntries(1, 3), TERM - 1);
+  sync(await makeEntries(1, 3), TERM + 1);
+  machine.plane.executors.endTurn();
   expect(replica.last.index).toBe(0);
   expect(stream.state).toBe("opening");
   stream.onProbe({ term: TERM - 1, positions: [{ term: 0, index: 0, crc: 0 }] });
@@ -153,14 +139,14 @@ it("takes nothing of another term than its own", () => {
   expect(stream.state).toBe("opening");
 });
 
-it("acknowledges no more than the present stream has sent", () => {
-  const entries = entriesOf(1, 3);
+it("acknowledges no more than the present stream has sent", async () => {
+  const entries = await makeEntries(1, 3);
   sync(entries);
   // They are still on their way to the file when the link breaks; the new stream begins before them.
   stream.disconnected();
   stream.connected(channel);
   stream.onBinlogSync({ term: TERM, lastIndex: 3, entries: [] });
-  replica.endTurn();
+  machine.plane.executors.endTurn();
   expect(replica.last.index).toBe(3);
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 0, durableIndex: 0 });
   acknowledged = [];
@@ -168,6 +154,6 @@ it("acknowledges no more than the present stream has sent", () => {
   // Nothing of it is new, so no turn ends with it.
   expect(acknowledged).toEqual([3]);
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 0 });
-  replica.sync();
+  machine.plane.log.syncer.syncNow();
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 3 });
 });

@@ -6,8 +6,7 @@ import type { Channel } from "../../../node/replication/channel.ts";
 import type { WantedReplica } from "../../../node/replication/core/replica-roles.ts";
 import { GrantAsker } from "../../../node/replication/grant-asker.ts";
 import { Granter } from "../../../node/replication/granter.ts";
-import { MemoryHost } from "../../support/memory-host.ts";
-import type { MemoryReplica } from "../../support/memory-replica.ts";
+import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -49,7 +48,7 @@ function wanted(slot: number, term: number): WantedReplica {
 async function pair(slots: number) {
   const leaderClock = new VirtualClock();
   const granterClock = new VirtualClock();
-  const host = new MemoryHost(async () => {});
+  const { host } = await ReplicaMachine.withReplicas(slots, 101);
   const asker = new GrantAsker(
     { heartbeatMs: 100, grantMs: 1000 },
     { clock: leaderClock, epoch: () => 1, onTick: () => {} },
@@ -57,10 +56,7 @@ async function pair(slots: number) {
   const granter = new Granter({ host, clock: granterClock, epoch: () => 1 });
   const toFollower = new TestChannel(FOLLOWER);
   const toLeader = new TestChannel(LEADER);
-  for (let slot = 0; slot < slots; slot++) {
-    await host.create([{ table: TABLE, slot, replica: replicaId(101 + slot) }]);
-    host.find(TABLE, slot)?.becomeFollower(1);
-  }
+  for (const replica of host.all()) replica.becomeFollower(1);
   asker.onOpen(toFollower);
   asker.start();
   /** Carries all that was sent to the follower's node; its answers stay in `toLeader`. */
@@ -75,8 +71,6 @@ async function pair(slots: number) {
   };
   return { leaderClock, granterClock, host, asker, granter, toFollower, toLeader, ask, answer };
 }
-
-const replicaOf = (host: MemoryHost, slot: number) => host.find(TABLE, slot) as MemoryReplica;
 
 it("count from the sending of the heartbeat, and bind the granter for longer", async () => {
   const { leaderClock, granterClock, asker, granter, ask, answer } = await pair(1);
@@ -108,12 +102,12 @@ it("tell the slots once, and only a number after that", async () => {
 it("are refused for a slot whose follower has seen a newer term, or is not there", async () => {
   const { host, asker, granter, leaderClock, ask, answer } = await pair(2);
   asker.lead([0, 1, 2].map((slot) => wanted(slot, 1)));
-  replicaOf(host, 1).becomeFollower(2);
+  host.find(TABLE, 1)?.becomeFollower(2);
   ask();
   answer();
   const granted = () => [0, 1, 2].map((slot) => asker.grantedUntilMs(FOLLOWER, TABLE, slot));
   expect(granted()).toEqual([1000, NONE, NONE]);
-  replicaOf(host, 0).becomeFollower(3);
+  host.find(TABLE, 0)?.becomeFollower(3);
   granter.recheck();
   leaderClock.advance(100);
   ask();

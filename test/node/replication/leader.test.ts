@@ -2,20 +2,17 @@
 
 import { expect, it } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
-import { replicaId, tableId } from "../../../node/meta/ids.ts";
+import { tableId } from "../../../node/meta/ids.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import { ReplicationLeader } from "../../../node/replication/leader.ts";
-import { MemoryHost } from "../../support/memory-host.ts";
+import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const TABLE = tableId(1);
 
 async function asked(slotCount: number) {
-  const host = new MemoryHost(async () => {});
-  for (let slot = 0; slot < slotCount; slot++) {
-    await host.create([{ table: TABLE, slot, replica: replicaId(1 + slot) }]);
-    host.find(TABLE, slot)?.becomeFollower(1);
-  }
+  const { host } = await ReplicaMachine.withReplicas(slotCount);
+  for (const replica of host.all()) replica.becomeFollower(1);
   const leader = new ReplicationLeader({ logger: silentLogger, epoch: () => 1, host });
   const sent: { readonly name: string; readonly id: number }[] = [];
   const send = (name: string, id: number) => sent.push({ name, id });

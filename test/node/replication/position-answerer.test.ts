@@ -4,13 +4,14 @@ import { type ReplicaId, replicaId, tableId } from "../../../node/meta/ids.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import { ReplicationFollower } from "../../../node/replication/follower.ts";
 import { PositionAnswerer } from "../../../node/replication/position-answerer.ts";
+import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
 import type { AskedSlot, PositionsAnswer } from "../../../node/wire/positions.ts";
-import { MemoryHost } from "../../support/memory-host.ts";
-import { MemoryReplica } from "../../support/memory-replica.ts";
 import { topologyOf } from "../../support/peer-node.ts";
+import { makeEntries, ReplicaMachine } from "../../support/replica-machine.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { settle, VirtualClock } from "../../support/virtual-clock.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const TABLE = tableId(1);
 const ASKER = replicaId(1);
@@ -31,25 +32,25 @@ class TestChannel {
   sendUrgent(): void {}
 }
 
-let replica: MemoryReplica;
+let replica: SlotReplica;
 let topology: Topology;
 let answerer: PositionAnswerer;
 let channel: TestChannel;
 let promisedCount: number;
-let disk: (() => void)[];
+let machine: ReplicaMachine;
+let follower: ReplicationFollower;
 
 beforeEach(async () => {
-  disk = [];
   promisedCount = 0;
-  const host = new MemoryHost(() => new Promise<void>((resolve) => disk.push(resolve)));
-  await host.create([{ table: TABLE, slot: 0, replica: OWN }]);
-  replica = host.find(TABLE, 0) as MemoryReplica;
+  machine = await ReplicaMachine.withReplicas(1, OWN);
+  replica = machine.replica(0);
   topology = ledBy(ASKER, 9);
   const logger = silentLogger;
   const deps = { clock: new VirtualClock(), logger, random: () => 0, epoch: () => 9, defer: queueMicrotask };
+  follower = new ReplicationFollower({ ...deps, onLost: () => {} });
   answerer = new PositionAnswerer({
-    host,
-    follower: new ReplicationFollower({ ...deps, onLost: () => {} }),
+    host: machine.host,
+    follower,
     source: {
       current: () => topology,
       isConfirmed: true,
@@ -73,19 +74,10 @@ function asked(term: number, more: Partial<AskedSlot> = {}): AskedSlot {
   return { table: TABLE, slot: 0, replica: ASKER, term, last: NOTHING, ...more };
 }
 
-/** Lets the disk do what waits for it, and the turn end behind which is answered. */
-async function finishDisk(): Promise<void> {
-  for (const done of disk.splice(0)) done();
-  await settle();
-  await settle();
-}
-
 async function ask(slot: AskedSlot, wantsPromise: boolean, epoch = 9): Promise<PositionsAnswer | undefined> {
   channel.answers.length = 0;
   answerer.handlers.positionsAsk(channel, 1, { epoch, wantsPromise, slots: [slot] });
-  await settle();
-  await finishDisk();
-  return channel.answers[0];
+  return await waitFor(() => channel.answers[0]);
 }
 
 it("lists a slot only where it differs from what the asker has", async () => {
@@ -99,14 +91,11 @@ it("lists a slot only where it differs from what the asker has", async () => {
 });
 
 it("counts what the turn that is being made has", async () => {
-  const leader = new MemoryReplica({ table: TABLE, slot: 0, replica: ASKER }, async () => {});
-  await leader.becomeLeader(4);
-  leader.write(1);
-  leader.endTurn();
+  const entries = await makeEntries(4, 1);
   replica.becomeFollower(4);
-  replica.appendFromLeader(leader.entriesFrom(1, 1000) ?? []);
-  setImmediate(() => replica.endTurn());
-  expect(await ask(asked(5), false)).toMatchObject({ slots: [{ last: leader.last }] });
+  replica.appendFromLeader(entries);
+  expect(replica.last).toEqual(NOTHING);
+  expect(await ask(asked(5), false)).toMatchObject({ slots: [{ last: { term: 4, index: 1 } }] });
 });
 
 it("says that it leads, and that it has no replica", async () => {
@@ -118,11 +107,12 @@ it("says that it leads, and that it has no replica", async () => {
 });
 
 it("answers a promise once it is durable, and makes it to one replica only", async () => {
-  answerer.handlers.positionsAsk(channel, 1, { epoch: 9, wantsPromise: true, slots: [asked(5)] });
-  await settle();
+  const releaseDisk = machine.holdDisk();
+  const answer = ask(asked(5), true);
+  for (let turn = 0; turn < 10; turn++) await settle();
   expect(channel.answers).toEqual([]);
-  await finishDisk();
-  expect(channel.answers).toEqual([{ slots: [] }]);
+  releaseDisk();
+  expect(await answer).toEqual({ slots: [] });
   expect(replica.promised).toEqual({ term: 5, vote: ASKER });
   expect(promisedCount).toBe(1);
   // The same again, as after a broken link.
@@ -132,6 +122,17 @@ it("answers a promise once it is durable, and makes it to one replica only", asy
   expect(await ask(asked(4, { replica: OTHER }), true)).toMatchObject({ slots: [{ kind: "refusing", term: 5 }] });
   expect(await ask(asked(6, { replica: OTHER }), true)).toEqual({ slots: [] });
   expect(await ask(asked(5), true)).toMatchObject({ slots: [{ kind: "refusing", term: 6 }] });
+});
+
+it("goes on following in a newer term when an older promise is kept at last", async () => {
+  const releaseDisk = machine.holdDisk();
+  const answer = ask(asked(5), true);
+  await settle();
+  replica.becomeFollower(6);
+  await follower.follow(replica, 6, { node: nodeIdOf(1), isFetch: false });
+  releaseDisk();
+  expect(await answer).toMatchObject({ slots: [{ kind: "refusing", term: 6 }] });
+  expect(follower.streamOf(TABLE, 0)).toBeDefined();
 });
 
 it("promises nothing to who does not lead by what it knows, unless the asker knows more", async () => {
