@@ -1,7 +1,7 @@
 /**
  * `make bench`: measures beside redis-server and writes docs/benchmarks.md.
  * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` and `--quick` make it shorter, `--long`
- * takes ten minutes a load and 10 GB of data.
+ * takes ten minutes a load and 10 GB of data. The part `large-database` writes 100 GB and runs only where it is named.
  */
 
 import { parseArgs } from "node:util";
@@ -20,7 +20,7 @@ import { benchRestart } from "./restart.ts";
 import { OK_SERVER, pikaNode, REDIS, type ServerCommand, ServerProcess } from "./server-process.ts";
 import { type Load, type Measured, measure } from "./side-by-side.ts";
 import { benchSlowReads } from "./slow-reads.ts";
-import { benchTableFiles } from "./table-files.ts";
+import { benchLargeDatabase, benchTableFiles } from "./table-files.ts";
 
 interface BenchOptions {
   /** Interleaved runs of each load. */
@@ -48,6 +48,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "large-values": ["Small commands beside large values", () => benchLargeValues()],
   "larger-than-cache": ["Random writes over ten times the cache", benchLargerThanCache],
   "table-files": ["Tables of the database", benchTableFiles],
+  "large-database": ["A database of 100 GB", benchLargeDatabase],
   "slow-reads": ["Slow reads", benchSlowReads],
   restart: ["Restart after a kill", benchRestart],
   memory: ["Memory", benchMemory],
@@ -102,7 +103,7 @@ async function main(): Promise<void> {
     },
   });
   const options = { rounds: Number(values.rounds), isQuick: values.quick, isLong: values.long };
-  const names = positionals.length > 0 ? positionals : Object.keys(PARTS);
+  const names = positionals.length > 0 ? positionals : Object.keys(PARTS).filter((name) => name !== "large-database");
   for (const name of names) {
     const part = PARTS[name];
     if (!part) throw new Error(`no bench ${name}; there are ${Object.keys(PARTS).join(", ")}`);

@@ -3,10 +3,10 @@
  * `measure` reads and writes it.
  */
 
-import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
 import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
+import { HASH_STEP, keyOf, newValue, randomBelow } from "./table-files-records.ts";
 
 export interface TableWork {
   readonly step: "fill" | "measure";
@@ -41,10 +41,6 @@ const db = new ClassicLevel<Buffer, Buffer>(work.location, {
   blockSize: work.blockBytes,
   maxOpenFiles: work.openTables,
 });
-/** Even hashes are filled, odd ones are new. */
-const stride = 2 * Math.floor(2 ** 31 / records);
-const text = makeText(16 * 1024 * 1024);
-let seed = 1;
 
 await db.open();
 if (work.step === "fill") await fill();
@@ -56,7 +52,7 @@ async function fill(): Promise<void> {
   for (let pass = 0; pass < 2; pass++) {
     for (let at = pass; at < records; at += 2 * BATCH_RECORDS) {
       const batch = db.batch();
-      for (let i = at; i < at + 2 * BATCH_RECORDS; i += 2) batch.put(keyOf(i * stride), newValue());
+      for (let i = at; i < at + 2 * BATCH_RECORDS; i += 2) batch.put(keyOf(i * HASH_STEP), newValue(VALUE_BYTES));
       await batch.write();
     }
   }
@@ -64,22 +60,23 @@ async function fill(): Promise<void> {
 }
 
 async function measure(): Promise<TableFigures> {
-  const read = () => {
-    if (db.getSync(keyOf((random() % records) * stride)) === undefined) throw new Error("a record is missing");
+  const read = (record: number) => {
+    if (db.getSync(keyOf(record * HASH_STEP)) === undefined) throw new Error("a record is missing");
   };
-  for (let i = 0; i < operations; i++) read();
+  // Evenly spaced reads open every table once before anything is measured.
+  for (let i = 0; i < operations; i++) read(Math.floor((i * records) / operations));
   const readUs = await cpuOf(async () => {
-    for (let i = 0; i < operations; i++) read();
+    for (let i = 0; i < operations; i++) read(randomBelow(records));
   });
   const anonMib = Number(/RssAnon:\s+(\d+)/.exec(readFileSync("/proc/self/status", "latin1"))?.[1]) / 1024;
   let longestMs = 0;
   const writeUs = await cpuOf(async () => {
     for (let at = 0; at < operations; at += BATCH_RECORDS) {
-      const hashes = Array.from({ length: BATCH_RECORDS }, () => (random() | 1) >>> 0);
+      const hashes = Array.from({ length: BATCH_RECORDS }, () => randomBelow(records * HASH_STEP) | 1);
       // A command looks whether there is such a record.
       for (const hash of hashes) db.getSync(keyOf(hash));
       const batch = db.batch();
-      for (const hash of hashes.sort((a, b) => a - b)) batch.put(keyOf(hash), newValue());
+      for (const hash of hashes.sort((a, b) => a - b)) batch.put(keyOf(hash), newValue(VALUE_BYTES));
       const startMs = performance.now();
       await batch.write({ sync: true });
       longestMs = Math.max(longestMs, performance.now() - startMs);
@@ -93,32 +90,4 @@ async function cpuOf(run: () => Promise<void>): Promise<number> {
   await run();
   const { user, system } = process.cpuUsage(before);
   return (user + system) / operations;
-}
-
-/** Like a record's key: the generation, a kind, four bytes of hash, the user's key. */
-function keyOf(hash: number): Buffer {
-  const key = Buffer.alloc(25);
-  key.writeUInt32BE(1, 4);
-  key.writeUInt32BE(hash, 9);
-  key.write(`key:${hash}`.slice(0, 12), 13);
-  return key;
-}
-
-function newValue(): Buffer {
-  const at = random() % (text.length - VALUE_BYTES);
-  return text.subarray(at, at + VALUE_BYTES);
-}
-
-/** JSON as applications keep it: Snappy makes half of it. */
-function makeText(sizeBytes: number): Buffer {
-  const all = Buffer.alloc(sizeBytes, " ");
-  for (let at = 0, id = 0; at < sizeBytes; id++) {
-    at += all.write(`{"id":${id},"user":"${randomBytes(12).toString("hex")}","state":"active","tags":["a","b"]},`, at);
-  }
-  return all;
-}
-
-function random(): number {
-  seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
-  return seed;
 }

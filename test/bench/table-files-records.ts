@@ -1,0 +1,38 @@
+/** The keys and values that the benchmarks of the database's tables write. */
+
+import { randomBytes } from "node:crypto";
+
+const text = makeText(16 * 1024 * 1024);
+let seed = 1;
+
+/** A key like a record's: the generation, a kind, four bytes of hash, the user's key. */
+export function keyOf(hash: number): Buffer {
+  const key = Buffer.alloc(25);
+  key.writeUInt32BE(1, 4);
+  key.writeUInt32BE(hash, 9);
+  key.write(`key:${hash}`.slice(0, 12), 13);
+  return key;
+}
+
+export function newValue(sizeBytes: number): Buffer {
+  const at = randomBelow(text.length - sizeBytes);
+  return text.subarray(at, at + sizeBytes);
+}
+
+/** Every process draws the same numbers, so the settings that are compared read the same keys. */
+export function randomBelow(limit: number): number {
+  seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
+  return Math.floor((seed / 2 ** 32) * limit);
+}
+
+/** The text is JSON as applications keep it, which Snappy makes half as large. */
+function makeText(sizeBytes: number): Buffer {
+  const all = Buffer.alloc(sizeBytes, " ");
+  for (let at = 0, id = 0; at < sizeBytes; id++) {
+    at += all.write(`{"id":${id},"user":"${randomBytes(12).toString("hex")}","state":"active","tags":["a","b"]},`, at);
+  }
+  return all;
+}
+
+/** Record number `i` has the hash `i * HASH_STEP`. The hashes between are left for new keys. */
+export const HASH_STEP = 64;
