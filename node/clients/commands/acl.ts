@@ -6,13 +6,14 @@
 
 import { randomBytes } from "node:crypto";
 import type { Argv } from "../../base/argv.ts";
-import type { Command, SessionCommand } from "../../commands/command.ts";
+import type { Command } from "../../commands/command.ts";
 import { ERRORS, wrongArityText, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { CATEGORIES, categoriesOf } from "./acl-categories.ts";
-import { replyHelp } from "./help-reply.ts";
-import { define, type Execute, refuse } from "./server-command.ts";
+import { readTexts, replyTexts } from "./argument-texts.ts";
+import { answerHelp, summarize } from "./help-reply.ts";
 import type { Session, UserDescription } from "./session.ts";
+import { ANY_TIME, defineSessionCommands, refuse } from "./session-rows.ts";
 
 const MAX_PASSWORD_BITS = 4096;
 const DEFAULT_PASSWORD_BITS = 256;
@@ -48,11 +49,6 @@ function users(session: Session, _argv: Argv, reply: ReplyWriter): void {
     reply,
     session.access.users().map(({ name }) => name),
   );
-}
-
-function replyTexts(reply: ReplyWriter, texts: readonly string[]): void {
-  reply.array(texts.length);
-  for (const text of texts) reply.bulkText(text);
 }
 
 function userNamed(session: Session, name: string): UserDescription | undefined {
@@ -161,7 +157,7 @@ function findCommand(session: Session, argv: Argv): Command<Session> | string {
 
 /** ACL DELUSER: those that do not exist are as good as deleted, the others are refused. */
 function deleteUsers(session: Session, argv: Argv, reply: ReplyWriter): void {
-  const names = Array.from({ length: argv.count - 2 }, (_, i) => argv.text(i + 2));
+  const names = readTexts(argv, 2);
   if (names.includes("default")) reply.error("ERR The 'default' user cannot be removed");
   else if (names.some((name) => session.access.knowsUser(name))) reply.error(NO_CHANGE);
   else reply.integer(0);
@@ -207,49 +203,33 @@ function log(session: Session, argv: Argv, reply: ReplyWriter): void {
   }
 }
 
-type Row = readonly [name: string, arity: number, syntax: string, summary: string, Execute];
+const SYNTAX = {
+  cat: "[<category>]",
+  deluser: "<username> [<username> ...]",
+  dryrun: "<username> <command> [<arg> ...]",
+  genpass: "[<bits>]",
+  getuser: "<username>",
+  log: "[<count> | RESET]",
+  setuser: "<username> <attribute> [...]",
+};
 
-const SUBCOMMANDS: readonly Row[] = [
-  ["cat", -2, "[<category>]", "Lists the categories of commands, or the commands of one.", categories],
-  ["deluser", -3, "<username> [<username> ...]", "Refused: users are the tables and admin.", deleteUsers],
-  [
-    "dryrun",
-    -4,
-    "<username> <command> [<arg> ...]",
-    "Says whether a user may run a command, without running it.",
-    dryRun,
-  ],
-  ["genpass", -2, "[<bits>]", "Makes a random password of 256 bits, or as many as asked for.", makePassword],
-  ["getuser", 3, "<username>", "Describes a user.", getUser],
-  ["list", 2, "", "Describes the users as lines of an ACL file.", list],
-  ["load", 2, "", "Refused: there is no ACL file.", refuse(NO_FILE)],
-  ["log", -2, "[<count> | RESET]", "Shows the logins that were refused lately, or forgets them.", log],
-  ["save", 2, "", "Refused: there is no ACL file.", refuse(NO_FILE)],
-  ["setuser", -3, "<username> <attribute> [...]", "Refused: users are the tables and admin.", refuse(NO_CHANGE)],
-  ["users", 2, "", "Lists the names of the users.", users],
-  [
-    "whoami",
-    2,
-    "",
-    "Answers the connection's user.",
-    (session, _argv, reply) => reply.bulkText(session.access.userName),
-  ],
-];
+/** The subcommands that HELP lists. */
+const subcommands = defineSessionCommands("server", [
+  ["acl|cat", -2, ANY_TIME, categories],
+  ["acl|deluser", -3, ANY_TIME, deleteUsers],
+  ["acl|dryrun", -4, ANY_TIME, dryRun],
+  ["acl|genpass", -2, ANY_TIME, makePassword],
+  ["acl|getuser", 3, ANY_TIME, getUser],
+  ["acl|list", 2, ANY_TIME, list],
+  ["acl|load", 2, ANY_TIME, refuse(NO_FILE)],
+  ["acl|log", -2, ANY_TIME, log],
+  ["acl|save", 2, ANY_TIME, refuse(NO_FILE)],
+  ["acl|setuser", -3, ANY_TIME, refuse(NO_CHANGE)],
+  ["acl|users", 2, ANY_TIME, users],
+  ["acl|whoami", 2, ANY_TIME, (session, _argv, reply) => reply.bulkText(session.access.userName)],
+]);
 
-export const aclCommands: readonly SessionCommand<Session>[] = [
-  ...SUBCOMMANDS.map(([name, arity, , summary, execute]) =>
-    define({ name: `acl|${name}`, arity, since: name === "dryrun" ? "7.0.0" : "6.0.0", summary, execute }),
-  ),
-  define({
-    name: "acl|help",
-    arity: 2,
-    since: "6.0.0",
-    summary: "Lists the subcommands.",
-    execute: (_session, _argv, reply) =>
-      replyHelp(
-        reply,
-        "ACL",
-        SUBCOMMANDS.map(([name, , syntax, summary]) => [`${name.toUpperCase()} ${syntax}`.trim(), summary] as const),
-      ),
-  }),
+export const aclCommands = [
+  ...subcommands,
+  ...defineSessionCommands("server", [["acl|help", 2, ANY_TIME, answerHelp("ACL", summarize(subcommands, SYNTAX))]]),
 ];

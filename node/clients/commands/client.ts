@@ -4,15 +4,13 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { SessionCommand } from "../../commands/command.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { INVALID_NAME, isClientName } from "./connection.ts";
-import { replyHelp } from "./help-reply.ts";
+import { answerHelp, summarize } from "./help-reply.ts";
 import type { ClientFilter, Session } from "./session.ts";
+import { ANY_TIME, defineSessionCommands, refuse } from "./session-rows.ts";
 
-const COMMON = { scope: "session", group: "connection", keys: { kind: "none" }, complexity: "O(1)" } as const;
-const FLAGS = ["loading", "stale"] as const;
 const CLIENT_TYPES = ["normal", "master", "replica", "slave", "pubsub"];
 
 /** CLIENT LIST [TYPE type] [ID id …], or the error. */
@@ -186,61 +184,43 @@ function trackingInfo(_session: Session, _argv: Argv, reply: ReplyWriter): void 
 
 const NO_TRACKING = "ERR client-side caching is not supported: CLIENT TRACKING and CLIENT CACHING are refused";
 
-type Execute = SessionCommand<Session>["execute"];
-type About = Pick<SessionCommand<Session>, "arity" | "summary">;
-
-function subcommand(name: string, about: About, execute: Execute): SessionCommand<Session> {
-  return { ...COMMON, ...about, name: `client|${name}`, flags: [...FLAGS], since: "6.2.0", execute };
+function getName(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  if (session.identity.name === "") reply.nil();
+  else reply.bulkText(session.identity.name);
 }
 
-export const clientCommands: readonly SessionCommand<Session>[] = [
-  subcommand("id", { arity: 2, summary: "Answers the connection's number." }, (session, _argv, reply) =>
-    reply.integer(session.id),
-  ),
-  subcommand("info", { arity: 2, summary: "Describes the connection." }, (session, _argv, reply) =>
-    reply.verbatim("txt", session.clients.own()),
-  ),
-  subcommand("list", { arity: -2, summary: "Lists the connections of the table." }, list),
-  subcommand("kill", { arity: -3, summary: "Closes connections of the table." }, kill),
-  subcommand("setname", { arity: 3, summary: "Names the connection." }, setName),
-  subcommand("getname", { arity: 2, summary: "Answers the connection's name." }, (session, _argv, reply) => {
-    if (session.identity.name === "") reply.nil();
-    else reply.bulkText(session.identity.name);
-  }),
-  subcommand("setinfo", { arity: 4, summary: "Takes the name or version of the client's library." }, setInfo),
-  subcommand("unblock", { arity: -3, summary: "Lets a client go that waits in a blocking command." }, unblock),
-  subcommand("pause", { arity: -3, summary: "Lets commands wait for a time." }, pause),
-  subcommand("unpause", { arity: 2, summary: "Ends a pause." }, (session, _argv, reply) => {
-    session.clients.unpause();
-    reply.ok();
-  }),
-  subcommand("reply", { arity: 3, summary: "Switches replies on and off, or skips the next one." }, replyMode),
-  subcommand("no-evict", { arity: 3, summary: "Kept for clients that set it: connections are not evicted." }, noEvict),
-  subcommand("no-touch", { arity: 3, summary: "Kept for clients that set it." }, noEvict),
-  subcommand("getredir", { arity: 2, summary: "Always -1: there is no tracking." }, (_session, _argv, reply) =>
-    reply.integer(-1),
-  ),
-  subcommand("trackinginfo", { arity: 2, summary: "Says that tracking is off." }, trackingInfo),
-  subcommand(
-    "tracking",
-    { arity: -3, summary: "Refused: client-side caching is not supported." },
-    (_session, argv, reply) => {
-      if (argv.text(2).toLowerCase() === "off") reply.ok();
-      else reply.error(NO_TRACKING);
-    },
-  ),
-  subcommand(
-    "caching",
-    { arity: 3, summary: "Refused: client-side caching is not supported." },
-    (_session, _argv, reply) => reply.error(NO_TRACKING),
-  ),
-  subcommand("help", { arity: 2, summary: "Lists the subcommands." }, (_session, _argv, reply) =>
-    replyHelp(
-      reply,
-      "CLIENT",
-      clientCommands
-        .filter(({ name }) => name !== "client|help")
-        .map(({ name, summary }) => [name.slice("client|".length).toUpperCase(), summary] as const),
-    ),
-  ),
+function unpause(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  session.clients.unpause();
+  reply.ok();
+}
+
+function tracking(_session: Session, argv: Argv, reply: ReplyWriter): void {
+  if (argv.text(2).toLowerCase() === "off") reply.ok();
+  else reply.error(NO_TRACKING);
+}
+
+/** The subcommands that HELP lists. */
+const subcommands = defineSessionCommands("connection", [
+  ["client|id", 2, ANY_TIME, (session, _argv, reply) => reply.integer(session.id)],
+  ["client|info", 2, ANY_TIME, (session, _argv, reply) => reply.verbatim("txt", session.clients.own())],
+  ["client|list", -2, ANY_TIME, list],
+  ["client|kill", -3, ANY_TIME, kill],
+  ["client|setname", 3, ANY_TIME, setName],
+  ["client|getname", 2, ANY_TIME, getName],
+  ["client|setinfo", 4, ANY_TIME, setInfo],
+  ["client|unblock", -3, ANY_TIME, unblock],
+  ["client|pause", -3, ANY_TIME, pause],
+  ["client|unpause", 2, ANY_TIME, unpause],
+  ["client|reply", 3, ANY_TIME, replyMode],
+  ["client|no-evict", 3, ANY_TIME, noEvict],
+  ["client|no-touch", 3, ANY_TIME, noEvict],
+  ["client|getredir", 2, ANY_TIME, (_session, _argv, reply) => reply.integer(-1)],
+  ["client|trackinginfo", 2, ANY_TIME, trackingInfo],
+  ["client|tracking", -3, ANY_TIME, tracking],
+  ["client|caching", 3, ANY_TIME, refuse(NO_TRACKING)],
+]);
+
+export const clientCommands = [
+  ...subcommands,
+  ...defineSessionCommands("connection", [["client|help", 2, ANY_TIME, answerHelp("CLIENT", summarize(subcommands))]]),
 ];

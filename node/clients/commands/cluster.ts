@@ -6,17 +6,17 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { LaterReply, SessionCommand } from "../../commands/command.ts";
+import type { LaterReply } from "../../commands/command.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../meta/slot.ts";
 import type { TopologyNode } from "../../meta/topology.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { type ClusterShard, shardsOf } from "./cluster-shards.ts";
-import { replyHelp } from "./help-reply.ts";
+import { answerHelp, summarize } from "./help-reply.ts";
 import type { Session } from "./session.ts";
+import { ANY_TIME, answerEmpty, answerOk, defineSessionCommands, refuse } from "./session-rows.ts";
 
-const COMMON = { scope: "session", group: "cluster", keys: { kind: "none" }, flags: ["loading", "stale"] } as const;
 /** Redis's node names have 40 hex digits, ours 32: padded, as clients check the length. */
 const NAME_DIGITS = 40;
 
@@ -191,96 +191,48 @@ function readWhole(argv: Argv, index: number): number | undefined {
   return /^-?\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-type Execute = SessionCommand<Session>["execute"];
-type About = Pick<SessionCommand<Session>, "arity" | "summary">;
-
-function subcommand(name: string, about: About, execute: Execute): SessionCommand<Session> {
-  return {
-    ...COMMON,
-    ...about,
-    name: `cluster|${name}`,
-    since: "3.0.0",
-    complexity: "O(N) for N slots",
-    execute,
-  };
-}
-
-const ok: Execute = (_session, _argv, reply) => reply.ok();
 const REFUSED = "ERR the cluster is changed through its manifests and the manager, not by CLUSTER commands";
-/** By their number of arguments, as in COMMAND INFO. */
-const CHANGING: Readonly<Record<string, number>> = {
-  addslots: -3,
-  addslotsrange: -4,
-  delslots: -3,
-  delslotsrange: -4,
-  failover: -2,
-  flushslots: 2,
-  forget: 3,
-  meet: -4,
-  replicate: 3,
-  reset: -2,
-  saveconfig: 2,
-  "set-config-epoch": 3,
-  setslot: -4,
-  bumpepoch: 2,
-};
 
-function top(name: string, summary: string): SessionCommand<Session> {
-  return {
-    ...COMMON,
-    name,
-    arity: 1,
-    flags: ["fast", "loading", "stale"],
-    since: "3.0.0",
-    summary,
-    complexity: "O(1)",
-    execute: ok,
-  };
+function keySlot(_session: Session, argv: Argv, reply: ReplyWriter): void {
+  reply.integer(redisSlotOf(argv.buf, argv.start(2), argv.end(2)));
 }
 
-export const clusterCommands: readonly SessionCommand<Session>[] = [
-  subcommand("info", { arity: 2, summary: "The state of the table's slots." }, info),
-  subcommand("myid", { arity: 2, summary: "The node's name." }, (session, _argv, reply) =>
-    reply.bulkText(nodeName(session.cluster.self)),
-  ),
-  subcommand("keyslot", { arity: 3, summary: "The Redis slot of a key." }, (_session, argv, reply) =>
-    reply.integer(redisSlotOf(argv.buf, argv.start(2), argv.end(2))),
-  ),
-  subcommand("slots", { arity: 2, summary: "Ranges of Redis slots and who serves them." }, slots),
-  subcommand("shards", { arity: 2, summary: "The nodes and the ranges that they lead." }, shards),
-  subcommand("nodes", { arity: 2, summary: "The nodes, a line each." }, nodes),
-  ...["replicas", "slaves"].map((name) =>
-    subcommand(name, { arity: 3, summary: "The replicas of a master, a line of CLUSTER NODES each." }, replicas),
-  ),
-  subcommand(
-    "count-failure-reports",
-    { arity: 3, summary: "Always 0: the managers watch the nodes." },
-    countFailureReports,
-  ),
-  subcommand(
-    "countkeysinslot",
-    { arity: 3, summary: "Counts the keys of a Redis slot that this node leads." },
-    countKeysInSlot,
-  ),
-  subcommand("getkeysinslot", { arity: 4, summary: "Keys of a Redis slot that this node leads." }, getKeysInSlot),
-  subcommand("links", { arity: 2, summary: "Always empty: peer links are in /metrics." }, (_session, _argv, reply) =>
-    reply.array(0),
-  ),
-  ...Object.entries(CHANGING).map(([name, arity]) =>
-    subcommand(name, { arity, summary: "Refused: the manager does this." }, (_session, _argv, reply) =>
-      reply.error(REFUSED),
-    ),
-  ),
-  subcommand("help", { arity: 2, summary: "Lists the subcommands." }, (_session, _argv, reply) =>
-    replyHelp(
-      reply,
-      "CLUSTER",
-      clusterCommands
-        .filter(({ name }) => name.startsWith("cluster|") && !Object.hasOwn(CHANGING, name.slice("cluster|".length)))
-        .map(({ name, summary }) => [name.slice("cluster|".length).toUpperCase(), summary] as const),
-    ),
-  ),
-  top("readonly", "Answers OK: every node answers for all slots."),
-  top("readwrite", "Answers OK."),
-  top("asking", "Answers OK: no slot is ever half moved for clients."),
+/** The subcommands that HELP lists. */
+const subcommands = defineSessionCommands("cluster", [
+  ["cluster|info", 2, ANY_TIME, info],
+  ["cluster|myid", 2, ANY_TIME, (session, _argv, reply) => reply.bulkText(nodeName(session.cluster.self))],
+  ["cluster|keyslot", 3, ANY_TIME, keySlot],
+  ["cluster|slots", 2, ANY_TIME, slots],
+  ["cluster|shards", 2, ANY_TIME, shards],
+  ["cluster|nodes", 2, ANY_TIME, nodes],
+  ["cluster|replicas", 3, ANY_TIME, replicas],
+  ["cluster|slaves", 3, ANY_TIME, replicas],
+  ["cluster|count-failure-reports", 3, ANY_TIME, countFailureReports],
+  ["cluster|countkeysinslot", 3, ANY_TIME, countKeysInSlot],
+  ["cluster|getkeysinslot", 4, ANY_TIME, getKeysInSlot],
+  ["cluster|links", 2, ANY_TIME, answerEmpty],
+]);
+
+export const clusterCommands = [
+  ...subcommands,
+  ...defineSessionCommands("cluster", [
+    ["cluster|addslots", -3, ANY_TIME, refuse(REFUSED)],
+    ["cluster|addslotsrange", -4, ANY_TIME, refuse(REFUSED)],
+    ["cluster|delslots", -3, ANY_TIME, refuse(REFUSED)],
+    ["cluster|delslotsrange", -4, ANY_TIME, refuse(REFUSED)],
+    ["cluster|failover", -2, ANY_TIME, refuse(REFUSED)],
+    ["cluster|flushslots", 2, ANY_TIME, refuse(REFUSED)],
+    ["cluster|forget", 3, ANY_TIME, refuse(REFUSED)],
+    ["cluster|meet", -4, ANY_TIME, refuse(REFUSED)],
+    ["cluster|replicate", 3, ANY_TIME, refuse(REFUSED)],
+    ["cluster|reset", -2, ANY_TIME, refuse(REFUSED)],
+    ["cluster|saveconfig", 2, ANY_TIME, refuse(REFUSED)],
+    ["cluster|set-config-epoch", 3, ANY_TIME, refuse(REFUSED)],
+    ["cluster|setslot", -4, ANY_TIME, refuse(REFUSED)],
+    ["cluster|bumpepoch", 2, ANY_TIME, refuse(REFUSED)],
+    ["cluster|help", 2, ANY_TIME, answerHelp("CLUSTER", summarize(subcommands))],
+    ["readonly", 1, ["fast", ...ANY_TIME], answerOk],
+    ["readwrite", 1, ["fast", ...ANY_TIME], answerOk],
+    ["asking", 1, ["fast", ...ANY_TIME], answerOk],
+  ]),
 ];

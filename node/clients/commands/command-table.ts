@@ -5,16 +5,16 @@
  */
 
 import { Argv } from "../../base/argv.ts";
-import type { Command, SessionCommand } from "../../commands/command.ts";
-import { type ByteRange, matchesGlob } from "../../datatypes/glob.ts";
+import type { Command } from "../../commands/command.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { categoriesOf } from "./acl-categories.ts";
-import { replyHelp } from "./help-reply.ts";
+import { matchesPattern, readNames, replyTexts } from "./argument-texts.ts";
+import { answerHelp, summarize } from "./help-reply.ts";
 import { flagsOfKey, keyUsesOf, replyKeyUse } from "./key-specs.ts";
 import type { Session } from "./session.ts";
+import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 
-const COMMON = { scope: "session", group: "server", keys: { kind: "none" }, flags: ["loading", "stale"] } as const;
 /** Our flags that clients know by another name; those without an entry have the same, undefined is not shown. */
 const SHOWN_FLAGS: Readonly<Record<string, string | undefined>> = {
   noauth: "no_auth",
@@ -22,11 +22,6 @@ const SHOWN_FLAGS: Readonly<Record<string, string | undefined>> = {
   random: undefined,
   allowBusy: "allow_busy",
 };
-
-/** Whether a command is one of its own, and not a subcommand. */
-function isTop(command: Command<Session>): boolean {
-  return !command.name.includes("|");
-}
 
 /** The names that COMMAND shows: containers in place of their subcommands. */
 function topNames(session: Session): string[] {
@@ -118,18 +113,9 @@ function replyDocs(session: Session, reply: ReplyWriter, names: readonly string[
   }
 }
 
-function namesOf(argv: Argv): string[] {
-  return Array.from({ length: argv.count - 2 }, (_, i) => argv.text(i + 2).toLowerCase());
-}
-
 function replyAll(session: Session, reply: ReplyWriter, names: readonly string[]): void {
   reply.array(names.length);
   for (const name of names) replyInfo(session, reply, name);
-}
-
-function rangeOf(text: string): ByteRange {
-  const buf = Buffer.from(text);
-  return { buf, start: 0, end: buf.length };
 }
 
 /** COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN glob]. */
@@ -145,15 +131,14 @@ function list(session: Session, argv: Argv, reply: ReplyWriter): void {
         return command !== undefined && shownCategories(command).includes(`@${value}`);
       });
     } else if (by === "pattern") {
-      const pattern = rangeOf(value);
-      names = names.filter((name) => matchesGlob(pattern, rangeOf(name)));
+      const pattern = Buffer.from(value);
+      names = names.filter((name) => matchesPattern(pattern, name));
     } else {
       reply.error(ERRORS.syntax);
       return;
     }
   }
-  reply.array(names.length);
-  for (const name of names) reply.bulkText(name);
+  replyTexts(reply, names);
 }
 
 function commandOf(session: Session, argv: Argv): Command<Session> | undefined {
@@ -195,86 +180,28 @@ function getKeys(session: Session, argv: Argv, reply: ReplyWriter): void {
   }
 }
 
-const complexity = "O(N) for N commands";
+function info(session: Session, argv: Argv, reply: ReplyWriter): void {
+  replyAll(session, reply, argv.count > 2 ? readNames(argv, 2) : topNames(session));
+}
 
-export const commandTableCommands: readonly SessionCommand<Session>[] = [
-  {
-    ...COMMON,
-    name: "command",
-    arity: -1,
-    since: "2.8.13",
-    summary: "Describes all commands.",
-    complexity,
-    execute: (session, _argv, reply) => replyAll(session, reply, topNames(session)),
-  },
-  {
-    ...COMMON,
-    name: "command|count",
-    arity: 2,
-    since: "2.8.13",
-    summary: "Counts the commands.",
-    complexity,
-    execute: (session, _argv, reply) => reply.integer(topNames(session).length),
-  },
-  {
-    ...COMMON,
-    name: "command|info",
-    arity: -2,
-    since: "2.8.13",
-    summary: "Describes commands by name.",
-    complexity,
-    execute: (session, argv, reply) => replyAll(session, reply, argv.count > 2 ? namesOf(argv) : topNames(session)),
-  },
-  {
-    ...COMMON,
-    name: "command|docs",
-    arity: -2,
-    since: "7.0.0",
-    summary: "Documents commands.",
-    complexity,
-    execute: (session, argv, reply) => replyDocs(session, reply, argv.count > 2 ? namesOf(argv) : topNames(session)),
-  },
-  {
-    ...COMMON,
-    name: "command|list",
-    arity: -2,
-    since: "7.0.0",
-    summary: "Lists names of commands.",
-    complexity,
-    execute: list,
-  },
-  {
-    ...COMMON,
-    name: "command|getkeys",
-    arity: -4,
-    since: "2.8.13",
-    summary: "Finds the keys in a whole command line.",
-    complexity,
-    execute: getKeys,
-  },
-  {
-    ...COMMON,
-    name: "command|getkeysandflags",
-    arity: -4,
-    since: "7.0.0",
-    summary: "Finds the keys in a whole command line, and what it does to them.",
-    complexity,
-    execute: getKeys,
-  },
-  {
-    ...COMMON,
-    name: "command|help",
-    arity: 2,
-    since: "5.0.0",
-    summary: "Lists the subcommands.",
-    complexity,
-    execute: (_session, _argv, reply) =>
-      replyHelp(
-        reply,
-        "COMMAND",
-        commandTableCommands
-          .filter((command) => !isTop(command) && command.name !== "command|help")
-          .map(({ name, summary }) => [name.slice("command|".length).toUpperCase(), summary] as const),
-      ),
-  },
+function docs(session: Session, argv: Argv, reply: ReplyWriter): void {
+  replyDocs(session, reply, argv.count > 2 ? readNames(argv, 2) : topNames(session));
+}
+
+/** The subcommands that HELP lists. */
+const subcommands = defineSessionCommands("server", [
+  ["command|count", 2, ANY_TIME, (session, _argv, reply) => reply.integer(topNames(session).length)],
+  ["command|info", -2, ANY_TIME, info],
+  ["command|docs", -2, ANY_TIME, docs],
+  ["command|list", -2, ANY_TIME, list],
+  ["command|getkeys", -4, ANY_TIME, getKeys],
+  ["command|getkeysandflags", -4, ANY_TIME, getKeys],
+]);
+
+export const commandTableCommands = [
+  ...subcommands,
+  ...defineSessionCommands("server", [
+    ["command", -1, ANY_TIME, (session, _argv, reply) => replyAll(session, reply, topNames(session))],
+    ["command|help", 2, ANY_TIME, answerHelp("COMMAND", summarize(subcommands))],
+  ]),
 ];

@@ -4,15 +4,13 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { SessionCommand } from "../../commands/command.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { Session } from "./session.ts";
+import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 
 /** The version that clients are told, by which they choose what to send: that of the Redis whose commands these are. */
 export const REDIS_VERSION = "7.0.15";
-
-const COMMON = { scope: "session", group: "connection", keys: { kind: "none" }, complexity: "O(1)" } as const;
 
 function ping(_session: Session, argv: Argv, reply: ReplyWriter): void {
   if (argv.count > 2) reply.error(wrongArityText("ping"));
@@ -135,76 +133,23 @@ function select(session: Session, argv: Argv, reply: ReplyWriter): void {
   else reply.error(error);
 }
 
-export const connectionCommands: readonly SessionCommand<Session>[] = [
-  {
-    ...COMMON,
-    name: "ping",
-    arity: -1,
-    flags: ["fast"],
-    since: "1.0.0",
-    summary: "Answers PONG, or its argument.",
-    execute: ping,
-  },
-  {
-    ...COMMON,
-    name: "echo",
-    arity: 2,
-    flags: ["fast"],
-    since: "1.0.0",
-    summary: "Answers its argument.",
-    execute: (_session, argv, reply) => reply.bulk(argv.buf, argv.start(1), argv.end(1)),
-  },
-  {
-    ...COMMON,
-    name: "auth",
-    arity: -2,
-    flags: ["noauth", "fast", "loading", "stale"],
-    since: "1.0.0",
-    summary:
-      "Proves who the connection is: AUTH <password> for the default table, AUTH <table> <password>, AUTH admin <password>.",
-    execute: auth,
-  },
-  {
-    ...COMMON,
-    name: "hello",
-    arity: -1,
-    flags: ["noauth", "fast", "loading", "stale"],
-    since: "6.0.0",
-    summary: "Chooses the protocol, and may authenticate and name the connection.",
-    execute: hello,
-  },
-  {
-    ...COMMON,
-    name: "select",
-    arity: 2,
-    flags: ["fast", "loading", "stale"],
-    since: "1.0.0",
-    summary: "SELECT 0 enters the table that was logged in to, SELECT <name> a table by name.",
-    execute: select,
-  },
-  {
-    ...COMMON,
-    name: "quit",
-    arity: -1,
-    flags: ["noauth", "fast", "loading", "stale"],
-    since: "1.0.0",
-    summary: "Closes the connection after all replies.",
-    execute: (session, _argv, reply) => {
-      reply.ok();
-      session.closeAfterReply();
-    },
-  },
-  {
-    ...COMMON,
-    name: "reset",
-    arity: 1,
-    flags: ["noauth", "fast", "loading", "stale"],
-    since: "6.2.0",
-    summary: "Puts the connection back as it was after connecting.",
-    execute: (session, _argv, reply) => {
-      session.reset();
-      reply.protocol = 2;
-      reply.simple("RESET");
-    },
-  },
-];
+function quit(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  reply.ok();
+  session.closeAfterReply();
+}
+
+function reset(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  session.reset();
+  reply.protocol = 2;
+  reply.simple("RESET");
+}
+
+export const connectionCommands = defineSessionCommands("connection", [
+  ["ping", -1, ["fast"], ping],
+  ["echo", 2, ["fast"], (_session, argv, reply) => reply.bulk(argv.buf, argv.start(1), argv.end(1))],
+  ["auth", -2, ["noauth", "fast", ...ANY_TIME], auth],
+  ["hello", -1, ["noauth", "fast", ...ANY_TIME], hello],
+  ["select", 2, ["fast", ...ANY_TIME], select],
+  ["quit", -1, ["noauth", "fast", ...ANY_TIME], quit],
+  ["reset", 1, ["noauth", "fast", ...ANY_TIME], reset],
+]);

@@ -4,12 +4,11 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { SessionCommand } from "../../commands/command.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { replyHelp } from "./help-reply.ts";
-import { define, type Execute } from "./server-command.ts";
+import { answerHelp, summarize } from "./help-reply.ts";
 import type { Session } from "./session.ts";
+import { ANY_TIME, answerOk, defineSessionCommands, type Execute } from "./session-rows.ts";
 
 const MAX_SLEEP_SECONDS = 1e6;
 const BIG_NUMBER = "1234567999999999999999999999999999999";
@@ -88,33 +87,27 @@ function protocol(_session: Session, argv: Argv, reply: ReplyWriter): void {
   }
 }
 
-const ok: Execute = (_session, _argv, reply) => reply.ok();
+const SYNTAX = {
+  sleep: "<seconds>",
+  "set-active-expire": "<0|1>",
+  protocol: "<type>",
+  reload: "[option ...]",
+  "quicklist-packed-threshold": "<size>",
+};
 
-const SUBCOMMANDS: readonly (readonly [name: string, arity: number, syntax: string, summary: string, Execute])[] = [
-  ["sleep", 3, "<seconds>", "Lets this connection (not the node) wait.", sleep],
-  ["set-active-expire", 3, "<0|1>", "Switches the active collection of expired keys.", setActiveExpire],
-  ["protocol", 3, "<type>", "Answers an example of a type of reply.", protocol],
-  ["reload", -2, "[option ...]", "Answers OK: what was acknowledged is on disk already.", ok],
-  ["loadaof", 2, "", "Answers OK: what was acknowledged is in the log already.", ok],
-  ["quicklist-packed-threshold", 3, "<size>", "Answers OK: it tunes an encoding of Redis.", ok],
-];
+/** The subcommands that HELP lists. */
+const subcommands = defineSessionCommands("server", [
+  ["debug|sleep", 3, ["admin", ...ANY_TIME], sleep],
+  ["debug|set-active-expire", 3, ["admin", ...ANY_TIME], setActiveExpire],
+  ["debug|protocol", 3, ["admin", ...ANY_TIME], protocol],
+  ["debug|reload", -2, ["admin", ...ANY_TIME], answerOk],
+  ["debug|loadaof", 2, ["admin", ...ANY_TIME], answerOk],
+  ["debug|quicklist-packed-threshold", 3, ["admin", ...ANY_TIME], answerOk],
+]);
 
-const FLAGS = ["admin", "loading", "stale"] as const;
-
-export const debugCommands: readonly SessionCommand<Session>[] = [
-  ...SUBCOMMANDS.map(([name, arity, , summary, execute]) =>
-    define({ name: `debug|${name}`, arity, flags: FLAGS, summary, execute }),
-  ),
-  define({
-    name: "debug|help",
-    arity: 2,
-    flags: FLAGS,
-    summary: "Lists the subcommands.",
-    execute: (_session, _argv, reply) =>
-      replyHelp(
-        reply,
-        "DEBUG",
-        SUBCOMMANDS.map(([name, , syntax, summary]) => [`${name.toUpperCase()} ${syntax}`.trim(), summary] as const),
-      ),
-  }),
+export const debugCommands = [
+  ...subcommands,
+  ...defineSessionCommands("server", [
+    ["debug|help", 2, ["admin", ...ANY_TIME], answerHelp("DEBUG", summarize(subcommands, SYNTAX))],
+  ]),
 ];

@@ -4,11 +4,11 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { SessionCommand } from "../../commands/command.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { define, type Execute, refuse } from "./server-command.ts";
+import { replyTexts } from "./argument-texts.ts";
 import type { Session } from "./session.ts";
+import { ANY_TIME, answerOk, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
 
 function wait(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
   if (!/^-?\d{1,9}$/.test(argv.text(1)) || !/^-?\d{1,15}$/.test(argv.text(2))) {
@@ -36,13 +36,8 @@ function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.bulkText("master");
   reply.integer(Number(offset ?? 0));
   reply.array(followers.length);
-  for (const fields of followers) {
-    reply.array(fields.length);
-    for (const field of fields) reply.bulkText(field);
-  }
+  for (const fields of followers) replyTexts(reply, fields);
 }
-
-const ok: Execute = (_session, _argv, reply) => reply.ok();
 
 const NO_REPLICAOF =
   "ERR REPLICAOF is not how replicas are made here: set the table's replicas (spec.replicas of its PikaTable)";
@@ -62,97 +57,21 @@ function saveInBackground(session: Session, argv: Argv, reply: ReplyWriter): voi
   else reply.error(error);
 }
 
-const saveCommands: readonly SessionCommand<Session>[] = [
-  define({
-    name: "lastsave",
-    arity: 1,
-    flags: ["fast", "loading", "stale"],
-    summary: "When the database last took durable changes, seconds since 1970.",
-    execute: (session, _argv, reply) => reply.integer(session.node.lastSaveSeconds()),
-  }),
-  define({
-    name: "save",
-    arity: 1,
-    flags: ["admin", "nomulti"],
-    summary: "Writes all changes into the database's files; what was acknowledged is in the binlog already.",
-    execute: save,
-  }),
-  define({
-    name: "bgsave",
-    arity: -1,
-    flags: ["admin"],
-    summary: "The same in the background: LASTSAVE tells a later second once it is done.",
-    execute: saveInBackground,
-  }),
-  define({
-    name: "bgrewriteaof",
-    arity: 1,
-    flags: ["admin"],
-    summary: "Says that there is nothing to do.",
-    execute: (_session, _argv, reply) =>
-      reply.simple("There is no append only file: binlog segments are deleted by themselves"),
-  }),
-];
+function rewriteLog(_session: Session, _argv: Argv, reply: ReplyWriter): void {
+  reply.simple("There is no append only file: binlog segments are deleted by themselves");
+}
 
-export const habitCommands: readonly SessionCommand<Session>[] = [
-  ...saveCommands,
-  define({
-    name: "function|flush",
-    arity: -2,
-    since: "7.0.0",
-    summary: "Answers OK: there are no functions.",
-    execute: ok,
-  }),
-  define({
-    name: "script|flush",
-    arity: -2,
-    since: "2.6.0",
-    summary: "Answers OK: there are no scripts.",
-    execute: ok,
-  }),
-  define({
-    name: "wait",
-    arity: 3,
-    since: "3.0.0",
-    summary: "Waits until followers have the connection's writes.",
-    execute: wait,
-  }),
-  define({
-    name: "role",
-    arity: 1,
-    flags: ["fast", "loading", "stale"],
-    since: "2.8.12",
-    summary: "Answers master, how long the node's log is, and who follows it: every node answers for all slots.",
-    execute: role,
-  }),
-  define({
-    name: "replicaof",
-    arity: 3,
-    flags: ["admin", "stale"],
-    since: "5.0.0",
-    summary: "Refused: replicas are made by the manager.",
-    execute: refuse(NO_REPLICAOF),
-  }),
-  define({
-    name: "slaveof",
-    arity: 3,
-    flags: ["admin", "stale"],
-    summary: "Refused: replicas are made by the manager.",
-    execute: refuse(NO_REPLICAOF),
-  }),
-  define({
-    name: "swapdb",
-    arity: 3,
-    flags: ["fast"],
-    since: "4.0.0",
-    summary: "Refused: there are no numbered databases.",
-    execute: refuse(NO_DATABASES),
-  }),
-  define({
-    name: "move",
-    arity: 3,
-    flags: ["fast"],
-    summary: "Refused: there are no numbered databases.",
-    execute: refuse(NO_DATABASES),
-  }),
-];
+export const habitCommands = defineSessionCommands("server", [
+  ["lastsave", 1, ["fast", ...ANY_TIME], (session, _argv, reply) => reply.integer(session.node.lastSaveSeconds())],
+  ["save", 1, ["admin", "nomulti"], save],
+  ["bgsave", -1, ["admin"], saveInBackground],
+  ["bgrewriteaof", 1, ["admin"], rewriteLog],
+  ["function|flush", -2, ANY_TIME, answerOk],
+  ["script|flush", -2, ANY_TIME, answerOk],
+  ["wait", 3, ANY_TIME, wait],
+  ["role", 1, ["fast", ...ANY_TIME], role],
+  ["replicaof", 3, ["admin", "stale"], refuse(NO_REPLICAOF)],
+  ["slaveof", 3, ["admin", "stale"], refuse(NO_REPLICAOF)],
+  ["swapdb", 3, ["fast"], refuse(NO_DATABASES)],
+  ["move", 3, ["fast"], refuse(NO_DATABASES)],
+]);

@@ -1,17 +1,27 @@
-/**
- * The reply of a container's HELP: a list of lines, framed as Redis does.
- */
+/** The reply of a container's HELP: a list of lines, framed as Redis does. */
 
-import type { ReplyWriter } from "../../resp/reply.ts";
+import type { Execute, SessionCommands } from "./session-rows.ts";
 
-/** Writes the help of `container` (upper case): pairs of syntax and what it does. */
-export function replyHelp(reply: ReplyWriter, container: string, lines: readonly (readonly [string, string])[]): void {
-  reply.array(2 * lines.length + 3);
-  reply.simple(`${container} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
-  for (const [syntax, what] of lines) {
-    reply.simple(syntax);
-    reply.simple(`    ${what}`);
-  }
-  reply.simple("HELP");
-  reply.simple("    Prints this help.");
+type HelpLine = readonly [syntax: string, what: string];
+
+/** Makes the HELP subcommand of `container`, which is given in upper case. */
+export function answerHelp(container: string, lines: readonly HelpLine[]): Execute {
+  return (_session, _argv, reply) => {
+    reply.array(2 * lines.length + 3);
+    reply.simple(`${container} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
+    for (const [syntax, what] of lines) {
+      reply.simple(syntax);
+      reply.simple(`    ${what}`);
+    }
+    reply.simple("HELP");
+    reply.simple("    Prints this help.");
+  };
+}
+
+/** Lines of help from the summaries of subcommands. `syntax` has the arguments to show, by the subcommand's name. */
+export function summarize(subcommands: SessionCommands, syntax: Readonly<Record<string, string>> = {}): HelpLine[] {
+  return subcommands.map(({ name, summary }) => {
+    const word = name.slice(name.indexOf("|") + 1);
+    return [`${word.toUpperCase()} ${syntax[word] ?? ""}`.trim(), summary];
+  });
 }

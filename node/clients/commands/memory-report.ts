@@ -5,11 +5,11 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { LaterReply, SessionCommand } from "../../commands/command.ts";
+import type { LaterReply } from "../../commands/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { replyHelp } from "./help-reply.ts";
-import { define } from "./server-command.ts";
+import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";
+import { ANY_TIME, answerOk, defineSessionCommands } from "./session-rows.ts";
 
 type Figure = readonly [name: string, value: number, kind: "whole" | "fraction"];
 
@@ -98,47 +98,22 @@ function doctor(session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.verbatim("txt", `${text.join("\n")}\n`);
 }
 
-export const memoryCommands: readonly SessionCommand<Session>[] = [
-  define({
-    name: "memory|stats",
-    arity: 2,
-    since: "4.0.0",
-    summary: "What the node's memory is used for.",
-    execute: stats,
-  }),
-  define({
-    name: "memory|doctor",
-    arity: 2,
-    since: "4.0.0",
-    summary: "Says what is unusual about the node's memory.",
-    execute: doctor,
-  }),
-  define({
-    name: "memory|malloc-stats",
-    arity: 2,
-    since: "4.0.0",
-    summary: "What V8 says of its heap.",
-    execute: (session, _argv, reply) => reply.verbatim("txt", session.node.describeHeap()),
-  }),
-  define({
-    name: "memory|purge",
-    arity: 2,
-    since: "4.0.0",
-    summary: "Answers OK: V8 gives memory back by itself.",
-    execute: (_session, _argv, reply) => reply.ok(),
-  }),
-  define({
-    name: "memory|help",
-    arity: 2,
-    since: "4.0.0",
-    summary: "Lists the subcommands.",
-    execute: (_session, _argv, reply) =>
-      replyHelp(reply, "MEMORY", [
-        ["DOCTOR", "What is unusual about the node's memory."],
-        ["MALLOC-STATS", "What V8 says of its heap."],
-        ["PURGE", "Answers OK: memory is given back by itself."],
-        ["STATS", "What the node's memory is used for."],
-        ["USAGE <key> [SAMPLES <count>]", "Bytes that the key and its value take, estimated."],
-      ]),
-  }),
-];
+function mallocStats(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  reply.verbatim("txt", session.node.describeHeap());
+}
+
+const memoryHelp = answerHelp("MEMORY", [
+  ["DOCTOR", "What is unusual about the node's memory."],
+  ["MALLOC-STATS", "What V8 says of its heap."],
+  ["PURGE", "Answers OK: memory is given back by itself."],
+  ["STATS", "What the node's memory is used for."],
+  ["USAGE <key> [SAMPLES <count>]", "Bytes that the key and its value take, estimated."],
+]);
+
+export const memoryCommands = defineSessionCommands("server", [
+  ["memory|stats", 2, ANY_TIME, stats],
+  ["memory|doctor", 2, ANY_TIME, doctor],
+  ["memory|malloc-stats", 2, ANY_TIME, mallocStats],
+  ["memory|purge", 2, ANY_TIME, answerOk],
+  ["memory|help", 2, ANY_TIME, memoryHelp],
+]);

@@ -4,13 +4,12 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { SessionCommand } from "../../commands/command.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { REDIS_VERSION } from "./connection.ts";
-import { replyHelp } from "./help-reply.ts";
-import { define, refuse } from "./server-command.ts";
+import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";
+import { ANY_TIME, answerEmpty, defineSessionCommands, refuse } from "./session-rows.ts";
 
 const NO_MODULES = "ERR MODULE command not allowed: Redis modules cannot be loaded here";
 
@@ -21,43 +20,13 @@ function lolwut(_session: Session, argv: Argv, reply: ReplyWriter): void {
   else reply.verbatim("txt", `Redis ver. ${REDIS_VERSION}\n`);
 }
 
-export const moduleCommands: readonly SessionCommand<Session>[] = [
-  define({
-    name: "module|list",
-    arity: 2,
-    since: "4.0.0",
-    summary: "Always empty: there are no modules.",
-    execute: (_session, _argv, reply) => reply.array(0),
-  }),
-  ...(
-    [
-      ["load", -3, "4.0.0"],
-      ["loadex", -3, "7.0.0"],
-      ["unload", 3, "4.0.0"],
-    ] as const
-  ).map(([name, arity, since]) =>
-    define({
-      name: `module|${name}`,
-      arity,
-      flags: ["admin"],
-      since,
-      summary: "Refused: there are no modules.",
-      execute: refuse(NO_MODULES),
-    }),
-  ),
-  define({
-    name: "module|help",
-    arity: 2,
-    since: "5.0.0",
-    summary: "Lists the subcommands.",
-    execute: (_session, _argv, reply) => replyHelp(reply, "MODULE", [["LIST", "Always empty: there are no modules."]]),
-  }),
-  define({
-    name: "lolwut",
-    arity: -1,
-    flags: ["readonly", "fast"],
-    since: "5.0.0",
-    summary: "Answers the version of Redis that is spoken.",
-    execute: lolwut,
-  }),
-];
+const moduleHelp = answerHelp("MODULE", [["LIST", "Always empty: there are no modules."]]);
+
+export const moduleCommands = defineSessionCommands("server", [
+  ["module|list", 2, ANY_TIME, answerEmpty],
+  ["module|load", -3, ["admin"], refuse(NO_MODULES)],
+  ["module|loadex", -3, ["admin"], refuse(NO_MODULES)],
+  ["module|unload", 3, ["admin"], refuse(NO_MODULES)],
+  ["module|help", 2, ANY_TIME, moduleHelp],
+  ["lolwut", -1, ["readonly", "fast"], lolwut],
+]);

@@ -5,24 +5,20 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { SessionCommand } from "../../commands/command.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { replyHelp } from "./help-reply.ts";
-import { define, type Execute, refuse } from "./server-command.ts";
+import { readNames, readTexts } from "./argument-texts.ts";
+import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";
-
-function texts(argv: Argv, from: number): string[] {
-  return Array.from({ length: Math.max(0, argv.count - from) }, (_, i) => argv.text(from + i));
-}
+import { ANY_TIME, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
 
 function info(session: Session, argv: Argv): ReturnType<Execute> {
-  const sections = texts(argv, 1).map((name) => name.toLowerCase());
+  const sections = readNames(argv, 1);
   return session.node.info(sections).then((text) => (reply: ReplyWriter) => reply.verbatim("txt", text));
 }
 
 function configGet(session: Session, argv: Argv, reply: ReplyWriter): void {
-  const found = session.config.get(texts(argv, 2));
+  const found = session.config.get(readTexts(argv, 2));
   reply.map(found.size);
   for (const [name, value] of found) {
     reply.bulkText(name);
@@ -79,116 +75,45 @@ function slowLogGet(session: Session, argv: Argv, reply: ReplyWriter): void {
 
 const NO_REWRITE = "ERR The server is running without a config file: settings belong into the cluster's manifest";
 
-const configCommands: readonly SessionCommand<Session>[] = [
-  define({
-    name: "config|get",
-    arity: -3,
-    flags: ["loading", "stale"],
-    since: "2.0.0",
-    summary: "Answers parameters by pattern.",
-    execute: configGet,
-  }),
-  define({
-    name: "config|set",
-    arity: -4,
-    flags: ["admin", "loading", "stale"],
-    since: "2.0.0",
-    summary: "Sets parameters of this node until it stops.",
-    execute: configSet,
-  }),
-  define({
-    name: "config|resetstat",
-    arity: 2,
-    flags: ["admin", "loading", "stale"],
-    since: "2.0.0",
-    summary: "Sets all counters back.",
-    execute: (session, _argv, reply) => {
-      session.node.resetStatistics();
-      reply.ok();
-    },
-  }),
-  define({
-    name: "config|rewrite",
-    arity: 2,
-    flags: ["admin", "loading", "stale"],
-    since: "2.8.0",
-    summary: "Refused: settings belong into the manifest.",
-    execute: refuse(NO_REWRITE),
-  }),
-  define({
-    name: "config|help",
-    arity: 2,
-    since: "5.0.0",
-    summary: "Lists the subcommands.",
-    execute: (_session, _argv, reply) =>
-      replyHelp(reply, "CONFIG", [
-        ["GET <pattern>", "Parameters that match the glob-like pattern."],
-        ["SET <directive> <value>", "Sets a parameter of this node until it stops."],
-        ["RESETSTAT", "Sets all counters back."],
-      ]),
-  }),
-];
+function shutdown(session: Session): void {
+  session.node.shutdown();
+  session.closeAfterReply();
+  session.setReplyMode("off");
+}
 
-const slowLogCommands: readonly SessionCommand<Session>[] = [
-  define({
-    name: "slowlog|get",
-    arity: -2,
-    since: "2.2.12",
-    summary: "Answers the slowest commands of the table lately.",
-    execute: slowLogGet,
-  }),
-  define({
-    name: "slowlog|len",
-    arity: 2,
-    since: "2.2.12",
-    summary: "Counts the entries.",
-    execute: (session, _argv, reply) => reply.integer(session.slowLog.length),
-  }),
-  define({
-    name: "slowlog|reset",
-    arity: 2,
-    since: "2.2.12",
-    summary: "Forgets the entries.",
-    execute: (session, _argv, reply) => {
-      session.slowLog.reset();
-      reply.ok();
-    },
-  }),
-  define({
-    name: "slowlog|help",
-    arity: 2,
-    since: "6.2.0",
-    summary: "Lists the subcommands.",
-    execute: (_session, _argv, reply) =>
-      replyHelp(reply, "SLOWLOG", [
-        ["GET [<count>]", "The newest entries (10, -1 for all)."],
-        ["LEN", "The number of entries."],
-        ["RESET", "Forgets all entries."],
-      ]),
-  }),
-];
+function resetStatistics(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  session.node.resetStatistics();
+  reply.ok();
+}
 
-export const serverCommands: readonly SessionCommand<Session>[] = [
-  define({ name: "info", arity: -1, summary: "Describes the node; the keyspace is the table's.", execute: info }),
-  define({
-    name: "time",
-    arity: 1,
-    flags: ["fast", "loading", "stale"],
-    since: "2.6.0",
-    summary: "Answers seconds and microseconds.",
-    execute: time,
-  }),
-  define({
-    name: "shutdown",
-    arity: -1,
-    flags: ["admin", "nomulti", "loading", "stale"],
-    summary: "Stops this node in order.",
-    execute: (session) => {
-      session.node.shutdown();
-      session.closeAfterReply();
-      session.setReplyMode("off");
-    },
-  }),
-  ...configCommands,
-  ...slowLogCommands,
-];
+const configHelp = answerHelp("CONFIG", [
+  ["GET <pattern>", "Parameters that match the glob-like pattern."],
+  ["SET <directive> <value>", "Sets a parameter of this node until it stops."],
+  ["RESETSTAT", "Sets all counters back."],
+]);
+
+function slowLogReset(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  session.slowLog.reset();
+  reply.ok();
+}
+
+const slowLogHelp = answerHelp("SLOWLOG", [
+  ["GET [<count>]", "The newest entries (10, -1 for all)."],
+  ["LEN", "The number of entries."],
+  ["RESET", "Forgets all entries."],
+]);
+
+export const serverCommands = defineSessionCommands("server", [
+  ["info", -1, ANY_TIME, info],
+  ["time", 1, ["fast", ...ANY_TIME], time],
+  ["shutdown", -1, ["admin", "nomulti", ...ANY_TIME], shutdown],
+  ["config|get", -3, ANY_TIME, configGet],
+  ["config|set", -4, ["admin", ...ANY_TIME], configSet],
+  ["config|resetstat", 2, ["admin", ...ANY_TIME], resetStatistics],
+  ["config|rewrite", 2, ["admin", ...ANY_TIME], refuse(NO_REWRITE)],
+  ["config|help", 2, ANY_TIME, configHelp],
+  ["slowlog|get", -2, ANY_TIME, slowLogGet],
+  ["slowlog|len", 2, ANY_TIME, (session, _argv, reply) => reply.integer(session.slowLog.length)],
+  ["slowlog|reset", 2, ANY_TIME, slowLogReset],
+  ["slowlog|help", 2, ANY_TIME, slowLogHelp],
+]);

@@ -11,7 +11,7 @@ import { habitCommands } from "./habits.ts";
 import { latencyCommands } from "./latency.ts";
 import { memoryCommands } from "./memory-report.ts";
 import { moduleCommands } from "./modules.ts";
-import { objectHelpCommand } from "./object-help.ts";
+import { objectHelpCommands } from "./object-help.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
 import { transactionCommands } from "./transactions.ts";
@@ -26,7 +26,7 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...habitCommands,
   ...commandTableCommands,
   ...clusterCommands,
-  objectHelpCommand,
+  ...objectHelpCommands,
   ...latencyCommands,
   ...memoryCommands,
   ...moduleCommands,

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { objectHelpCommand } from "../../../node/clients/commands/object-help.ts";
+import { objectHelpCommands } from "../../../node/clients/commands/object-help.ts";
 import { keyCommands } from "../../../node/commands/keys.ts";
 import { stringCommands } from "../../../node/commands/strings.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
@@ -35,7 +35,7 @@ test("the other subcommands, on a key and on none", () => {
     expect(run.call(`object|${name}`, name, "none")).toBeNull();
   }
   const reply = new ReplyWriter();
-  void objectHelpCommand.execute(undefined, Argv.of("OBJECT", "HELP"), reply);
+  void objectHelpCommands[0]?.execute(undefined as never, Argv.of("OBJECT", "HELP"), reply);
   const [lines] = decodeReplies(Buffer.from(reply.buf.subarray(0, reply.length)));
   expect(lines).toContain("ENCODING <key>");
 });

@@ -195,3 +195,8 @@ it("SLAVEOF is refused with a reason, and SHUTDOWN closes the connection without
   await expect(call("SLAVEOF", "NO", "ONE")).rejects.toThrow(/spec\.replicas/);
   await expect(call("SHUTDOWN", "NOSAVE")).rejects.toThrow(/closed/i);
 });
+
+it.each(["ACL", "CLIENT", "CLUSTER", "COMMAND", "DEBUG"])("%s HELP lists itself once", async (container) => {
+  const lines = (await call(container, "HELP")) as string[];
+  expect(lines.filter((line) => line === "HELP")).toHaveLength(1);
+});

@@ -1,0 +1,27 @@
+/** Arguments as texts, and texts as a reply. Commands of the session are rare enough to afford making strings. */
+
+import type { Argv } from "../../base/argv.ts";
+import { matchesGlob } from "../../datatypes/glob.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+
+/** The arguments from position `from` on. */
+export function readTexts(argv: Argv, from: number): string[] {
+  return Array.from({ length: Math.max(0, argv.count - from) }, (_, i) => argv.text(from + i));
+}
+
+/** The arguments from position `from` on, in lower case. */
+export function readNames(argv: Argv, from: number): string[] {
+  return readTexts(argv, from).map((text) => text.toLowerCase());
+}
+
+/** Whether a name matches a pattern as KEYS takes it. */
+export function matchesPattern(pattern: Buffer, name: string): boolean {
+  const whole = (buf: Buffer) => ({ buf, start: 0, end: buf.length });
+  return matchesGlob(whole(pattern), whole(Buffer.from(name)));
+}
+
+/** Replies with an array of bulk strings. */
+export function replyTexts(reply: ReplyWriter, texts: readonly string[]): void {
+  reply.array(texts.length);
+  for (const text of texts) reply.bulkText(text);
+}
