@@ -1,9 +1,6 @@
-import { spawnSync } from "node:child_process";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { LiveNode } from "../../support/live-node.ts";
-import { canRun } from "../../support/not-run.ts";
-import { RedisServer, ReplySocket } from "../../support/redis-server.ts";
-import { decodeReplies } from "../../support/reply-decoder.ts";
+import { describe, expect, it } from "vitest";
+import { startBesideRedis } from "../../support/beside-redis.ts";
+import { hasRedis } from "../../support/redis-side-by-side.ts";
 
 /** What a section's lines say, by name; sections in their order. */
 function parse(text: string): Map<string, Map<string, string>> {
@@ -24,76 +21,54 @@ function kindOf(value: string): string {
   return value.endsWith("%") ? "part" : "word";
 }
 
-const hasRedis = spawnSync("redis-server", ["--version"]).status === 0;
+describe.runIf(hasRedis)("INFO beside redis-server", () => {
+  const ask = startBesideRedis();
 
-describe.runIf(canRun("INFO beside redis-server", hasRedis ? "" : "no redis-server: run make redis-tools"))(
-  "INFO beside redis-server",
-  () => {
-    let redis: RedisServer;
-    let node: LiveNode;
-    let client: ReplySocket;
-    beforeAll(async () => {
-      redis = await RedisServer.start();
-      node = await LiveNode.start({ slots: 1 });
-      client = await ReplySocket.connect(node.port);
-    });
-    afterAll(async () => {
-      client.close();
-      await Promise.all([redis.stop(), node.stop()]);
-    });
-
-    async function ask(...command: readonly string[]): Promise<{ ours: unknown; theirs: unknown }> {
-      const [ours, theirs] = await Promise.all([client.pipeline([command]), redis.pipeline([command])]);
-      return { ours: decodeReplies(ours[0] as Buffer)[0], theirs: decodeReplies(theirs[0] as Buffer)[0] };
-    }
-
-    it("has every section and field of it, with values of the same kind", async () => {
-      for (const command of [
-        ["SET", "a", "1"],
-        ["GET", "a"],
-        ["GET", "none"],
-        ["LPUSH", "a", "1"],
-      ])
-        await ask(...command);
-      const { ours, theirs } = await ask("INFO", "everything");
-      const [own, its] = [parse(String(ours)), parse(String(theirs))];
-      expect([...own.keys()]).toEqual([...its.keys()]);
-      const differences: string[] = [];
-      for (const [title, fields] of its) {
-        for (const [name, value] of fields) {
-          const shown = own.get(title)?.get(name);
-          if (shown === undefined) differences.push(`${title}: no ${name}`);
-          else if (kindOf(shown) !== kindOf(value)) differences.push(`${title}: ${name} is ${shown}, not as ${value}`);
-        }
+  it("has every section and field of it, with values of the same kind", async () => {
+    for (const command of [
+      ["SET", "a", "1"],
+      ["GET", "a"],
+      ["GET", "none"],
+      ["LPUSH", "a", "1"],
+    ])
+      await ask(...command);
+    const { ours, theirs } = await ask("INFO", "everything");
+    const [own, its] = [parse(String(ours)), parse(String(theirs))];
+    expect([...own.keys()]).toEqual([...its.keys()]);
+    const differences: string[] = [];
+    for (const [title, fields] of its) {
+      for (const [name, value] of fields) {
+        const shown = own.get(title)?.get(name);
+        if (shown === undefined) differences.push(`${title}: no ${name}`);
+        else if (kindOf(shown) !== kindOf(value)) differences.push(`${title}: ${name} is ${shown}, not as ${value}`);
       }
-      expect(differences).toEqual([]);
-      const memory = own.get("Memory");
-      const megabytes = Number(memory?.get("used_memory")) / 1024 / 1024;
-      expect(memory?.get("used_memory_human")).toBe(`${megabytes.toFixed(2)}M`);
-      const stats = own.get("Stats");
-      expect([stats?.get("keyspace_hits"), stats?.get("keyspace_misses")]).toEqual(["1", "1"]);
-    });
+    }
+    expect(differences).toEqual([]);
+    const memory = own.get("Memory");
+    const megabytes = Number(memory?.get("used_memory")) / 1024 / 1024;
+    expect(memory?.get("used_memory_human")).toBe(`${megabytes.toFixed(2)}M`);
+    const stats = own.get("Stats");
+    expect([stats?.get("keyspace_hits"), stats?.get("keyspace_misses")]).toEqual(["1", "1"]);
+  });
 
-    it.each([[], ["stats", "memory"], ["default", "commandstats"], ["nosuch"], ["all"]])(
-      "has its sections for INFO %s %s",
-      async (...sections) => {
-        const { ours, theirs } = await ask("INFO", ...sections);
-        expect([...parse(String(ours)).keys()]).toEqual([...parse(String(theirs)).keys()]);
-      },
-    );
+  it.each([[], ["stats", "memory"], ["default", "commandstats"], ["nosuch"], ["all"]])(
+    "has its sections for INFO %s %s",
+    async (...sections) => {
+      const { ours, theirs } = await ask("INFO", ...sections);
+      expect([...parse(String(ours)).keys()]).toEqual([...parse(String(theirs)).keys()]);
+    },
+  );
 
-    const reads = "GET a|GET none|MGET a b none|EXISTS a none|TYPE a|TTL a|HGET h f|HGET h g|HGET none f|SINTER s none";
-    const others =
-      "GETEX a|GETDEL a|GETSET a 2|INCR a|SCAN 0|KEYS *|ZRANGE none 0 -1|MEMORY USAGE a|BLPOP l 1|LPOP none";
-    it.each(`${reads}|${others}`.split("|"))("counts hits and misses as it does: %s", async (line) => {
-      const seed = ["FLUSHALL", "SET a 1", "SET b 1", "HSET h f 1", "SADD s x", "RPUSH l 1", "CONFIG RESETSTAT"];
-      for (const one of [...seed, line]) await ask(...one.split(" "));
-      const { ours, theirs } = await ask("INFO", "stats");
-      const of = (text: unknown) => {
-        const stats = parse(String(text)).get("Stats");
-        return { hits: stats?.get("keyspace_hits"), misses: stats?.get("keyspace_misses") };
-      };
-      expect(of(ours)).toEqual(of(theirs));
-    });
-  },
-);
+  const reads = "GET a|GET none|MGET a b none|EXISTS a none|TYPE a|TTL a|HGET h f|HGET h g|HGET none f|SINTER s none";
+  const others = "GETEX a|GETDEL a|GETSET a 2|INCR a|SCAN 0|KEYS *|ZRANGE none 0 -1|MEMORY USAGE a|BLPOP l 1|LPOP none";
+  it.each(`${reads}|${others}`.split("|"))("counts hits and misses as it does: %s", async (line) => {
+    const seed = ["FLUSHALL", "SET a 1", "SET b 1", "HSET h f 1", "SADD s x", "RPUSH l 1", "CONFIG RESETSTAT"];
+    for (const one of [...seed, line]) await ask(...one.split(" "));
+    const { ours, theirs } = await ask("INFO", "stats");
+    const of = (text: unknown) => {
+      const stats = parse(String(text)).get("Stats");
+      return { hits: stats?.get("keyspace_hits"), misses: stats?.get("keyspace_misses") };
+    };
+    expect(of(ours)).toEqual(of(theirs));
+  });
+});

@@ -1,15 +1,8 @@
-/**
- * COMMAND, MEMORY, LATENCY and the other containers beside a redis-server 7.0: the same error texts, and replies of the same
- * shape, for each subcommand that both have.
- */
-
-import { spawnSync } from "node:child_process";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it } from "vitest";
 import { dataCommands } from "../../../node/commands/registry.ts";
-import { LiveNode } from "../../support/live-node.ts";
-import { canRun } from "../../support/not-run.ts";
-import { RedisServer, ReplySocket } from "../../support/redis-server.ts";
-import { type Decoded, decodeReplies } from "../../support/reply-decoder.ts";
+import { startBesideRedis } from "../../support/beside-redis.ts";
+import { hasRedis } from "../../support/redis-side-by-side.ts";
+import type { Decoded } from "../../support/reply-decoder.ts";
 
 /** Containers that are not here, or not wholly: publish and subscribe, streams, scripts; ACL has a test of its own. */
 const ABSENT = new Set(["acl", "function", "pubsub", "script", "xgroup", "xinfo"]);
@@ -39,113 +32,92 @@ function distinct(shapes: readonly unknown[]): unknown[] {
   return [...new Map(shapes.map((shape) => [JSON.stringify(shape), shape]))].sort().map(([, shape]) => shape);
 }
 
-const hasRedis = spawnSync("redis-server", ["--version"]).status === 0;
+describe.runIf(hasRedis)("beside redis-server", () => {
+  const askBoth = startBesideRedis();
+  const ask = (line: string) => askBoth(...line.split(" "));
+  beforeAll(async () => {
+    for (const line of ["HELLO 3", "SET text a", "CONFIG SET slowlog-log-slower-than 0"]) await ask(line);
+  });
 
-describe.runIf(canRun("containers beside redis-server", hasRedis ? "" : "no redis-server: run make redis-tools"))(
-  "beside redis-server",
-  () => {
-    let redis: RedisServer;
-    let node: LiveNode;
-    let client: ReplySocket;
-    beforeAll(async () => {
-      redis = await RedisServer.start();
-      node = await LiveNode.start({ slots: 1 });
-      client = await ReplySocket.connect(node.port);
-      for (const line of ["HELLO 3", "SET text a", "CONFIG SET slowlog-log-slower-than 0"]) await ask(line);
+  it("answers each subcommand of each container, with any number of arguments, by the same shape or error", async () => {
+    const { theirs } = await ask("COMMAND LIST");
+    const called = (theirs as string[]).sort().filter((name) => {
+      const container = name.split("|")[0] as string;
+      return name.includes("|") && !ABSENT.has(container) && !NOT_CALLED.has(container) && !OWN_WORDS.has(name);
     });
-    afterAll(async () => {
-      client.close();
-      await Promise.all([redis.stop(), node.stop()]);
-    });
-
-    async function ask(line: string): Promise<{ ours: Decoded; theirs: Decoded }> {
-      const command = line.split(" ");
-      const [[ours], [theirs]] = await Promise.all([client.pipeline([command]), redis.pipeline([command])]);
-      const decode = (bytes: Buffer | undefined) => decodeReplies(bytes as Buffer)[0] as Decoded;
-      return { ours: decode(ours), theirs: decode(theirs) };
+    expect(called.length).toBeGreaterThan(40);
+    const differences: unknown[] = [];
+    for (const name of called) {
+      for (const more of ["", " x", " x y", " x y z 1 2 3 4"]) {
+        const line = `${name.replace("|", " ")}${more}`;
+        const replies = await ask(line);
+        const [own, its] = [shapeOf(replies.ours), shapeOf(replies.theirs)];
+        if (JSON.stringify(own) !== JSON.stringify(its)) differences.push({ line, own, its });
+      }
     }
+    expect(differences).toEqual([]);
+  });
 
-    it("answers each subcommand of each container, with any number of arguments, by the same shape or error", async () => {
-      const { theirs } = await ask("COMMAND LIST");
-      const called = (theirs as string[]).sort().filter((name) => {
-        const container = name.split("|")[0] as string;
-        return name.includes("|") && !ABSENT.has(container) && !NOT_CALLED.has(container) && !OWN_WORDS.has(name);
+  it.each([
+    "MEMORY",
+    "MEMORY NOSUCH",
+    "MEMORY MALLOC-STATS",
+    "MEMORY PURGE",
+    "MEMORY USAGE nosuch",
+    "MEMORY USAGE text SAMPLES 0",
+    "MEMORY USAGE text SAMPLES -1",
+    "MEMORY USAGE text SAMPLES",
+    "MODULE NOSUCH",
+    "LATENCY GRAPH command",
+    "LATENCY HISTORY command",
+    "LATENCY HISTOGRAM memory",
+    "LATENCY HISTOGRAM nosuch",
+    "LATENCY RESET command",
+    "LOLWUT",
+    "LOLWUT VERSION x",
+    "OBJECT ENCODING text",
+    "OBJECT ENCODING nosuch",
+    "OBJECT FREQ text",
+    "SLOWLOG GET -1",
+    "SLOWLOG GET -2",
+    "SLOWLOG GET x",
+    "COMMAND COUNT",
+    "COMMAND INFO nosuch",
+    "COMMAND INFO get nosuch config|get memory",
+    "COMMAND DOCS nosuch",
+    "COMMAND LIST FILTERBY PATTERN xyz*",
+    "COMMAND LIST FILTERBY MODULE nosuch",
+    "COMMAND LIST FILTERBY ACLCAT nosuch",
+    "COMMAND LIST FILTERBY NOSUCH x",
+    "COMMAND GETKEYS PING PING",
+    "BGSAVE NOW",
+    "LASTSAVE",
+  ])("has the shape of %s", async (line) => {
+    const { ours, theirs } = await ask(line);
+    expect(shapeOf(ours)).toEqual(shapeOf(theirs));
+  });
+
+  const lines = "GET a|MGET a b|MSET a 1 b 2|SET a 1|SET a 1 GET|LMOVE a b LEFT RIGHT|ZUNIONSTORE a 2 b c|COPY a b";
+  const more = "BLPOP a b 0|LMPOP 2 a b LEFT|BLMPOP 0 2 a b LEFT|OBJECT ENCODING a|DEL a b c|SINTERSTORE a b c|INCR a";
+  const errors = "PING a|NOSUCH a|GET a b|ZUNIONSTORE a 9 b c";
+  it.each(`${lines}|${more}|${errors}`.split("|"))("finds the keys of %s, and what it does to them", async (line) => {
+    for (const subcommand of ["GETKEYS", "GETKEYSANDFLAGS"]) {
+      const { ours, theirs } = await ask(`COMMAND ${subcommand} ${line}`);
+      expect(ours).toEqual(theirs);
+    }
+  });
+
+  it("knows what each command does to its keys, and where they are", async () => {
+    const own = new Set(["pika|expiring", "debug|object"]);
+    const names = dataCommands.map(({ name }) => name).filter((name) => !own.has(name));
+    const { ours, theirs } = await ask(`COMMAND INFO ${names.join(" ")}`);
+    const tell = (reply: Decoded) =>
+      (reply as Decoded[][]).map(([name, arity, , first, last, step, , , uses]) => {
+        const specs = [...(uses as Set<Map<string, Decoded>>)];
+        // Notes for people are not here.
+        for (const use of specs) use.delete("notes");
+        return { name, arity, first, last, step, specs };
       });
-      expect(called.length).toBeGreaterThan(40);
-      const differences: unknown[] = [];
-      for (const name of called) {
-        for (const more of ["", " x", " x y", " x y z 1 2 3 4"]) {
-          const line = `${name.replace("|", " ")}${more}`;
-          const replies = await ask(line);
-          const [own, its] = [shapeOf(replies.ours), shapeOf(replies.theirs)];
-          if (JSON.stringify(own) !== JSON.stringify(its)) differences.push({ line, own, its });
-        }
-      }
-      expect(differences).toEqual([]);
-    });
-
-    it.each([
-      "MEMORY",
-      "MEMORY NOSUCH",
-      "MEMORY MALLOC-STATS",
-      "MEMORY PURGE",
-      "MEMORY USAGE nosuch",
-      "MEMORY USAGE text SAMPLES 0",
-      "MEMORY USAGE text SAMPLES -1",
-      "MEMORY USAGE text SAMPLES",
-      "MODULE NOSUCH",
-      "LATENCY GRAPH command",
-      "LATENCY HISTORY command",
-      "LATENCY HISTOGRAM memory",
-      "LATENCY HISTOGRAM nosuch",
-      "LATENCY RESET command",
-      "LOLWUT",
-      "LOLWUT VERSION x",
-      "OBJECT ENCODING text",
-      "OBJECT ENCODING nosuch",
-      "OBJECT FREQ text",
-      "SLOWLOG GET -1",
-      "SLOWLOG GET -2",
-      "SLOWLOG GET x",
-      "COMMAND COUNT",
-      "COMMAND INFO nosuch",
-      "COMMAND INFO get nosuch config|get memory",
-      "COMMAND DOCS nosuch",
-      "COMMAND LIST FILTERBY PATTERN xyz*",
-      "COMMAND LIST FILTERBY MODULE nosuch",
-      "COMMAND LIST FILTERBY ACLCAT nosuch",
-      "COMMAND LIST FILTERBY NOSUCH x",
-      "COMMAND GETKEYS PING PING",
-      "BGSAVE NOW",
-      "LASTSAVE",
-    ])("has the shape of %s", async (line) => {
-      const { ours, theirs } = await ask(line);
-      expect(shapeOf(ours)).toEqual(shapeOf(theirs));
-    });
-
-    const lines = "GET a|MGET a b|MSET a 1 b 2|SET a 1|SET a 1 GET|LMOVE a b LEFT RIGHT|ZUNIONSTORE a 2 b c|COPY a b";
-    const more =
-      "BLPOP a b 0|LMPOP 2 a b LEFT|BLMPOP 0 2 a b LEFT|OBJECT ENCODING a|DEL a b c|SINTERSTORE a b c|INCR a";
-    const errors = "PING a|NOSUCH a|GET a b|ZUNIONSTORE a 9 b c";
-    it.each(`${lines}|${more}|${errors}`.split("|"))("finds the keys of %s, and what it does to them", async (line) => {
-      for (const subcommand of ["GETKEYS", "GETKEYSANDFLAGS"]) {
-        const { ours, theirs } = await ask(`COMMAND ${subcommand} ${line}`);
-        expect(ours).toEqual(theirs);
-      }
-    });
-
-    it("knows what each command does to its keys, and where they are", async () => {
-      const own = new Set(["pika|expiring", "debug|object"]);
-      const names = dataCommands.map(({ name }) => name).filter((name) => !own.has(name));
-      const { ours, theirs } = await ask(`COMMAND INFO ${names.join(" ")}`);
-      const tell = (reply: Decoded) =>
-        (reply as Decoded[][]).map(([name, arity, , first, last, step, , , uses]) => {
-          const specs = [...(uses as Set<Map<string, Decoded>>)];
-          // Notes for people are not here.
-          for (const use of specs) use.delete("notes");
-          return { name, arity, first, last, step, specs };
-        });
-      expect(tell(ours)).toEqual(tell(theirs));
-    });
-  },
-);
+    expect(tell(ours)).toEqual(tell(theirs));
+  });
+});
