@@ -25,6 +25,7 @@ import { Engine } from "./engine/engine.ts";
 import { engineOptions } from "./engine/engine-options.ts";
 import type { Store } from "./engine/store.ts";
 import type { ClusterId, NodeId, TableId } from "./meta/ids.ts";
+import { nodeOptions } from "./options/node-options.ts";
 import { DiskRoom } from "./shard/disk-room.ts";
 import { ExpiryClock } from "./shard/expiry-clock.ts";
 import { LogKeeper } from "./shard/log-keeper.ts";
@@ -37,10 +38,6 @@ import { replayAtStart } from "./shard/start-replay.ts";
 import { TurnLogGate } from "./shard/turn-log-gate.ts";
 
 const GIB = 1024 * 1024 * 1024;
-/** See the option followerLogBytes. */
-const DEFAULT_FOLLOWER_LOG_BYTES = 2 * GIB;
-/** See the option copyLogBytes. */
-const DEFAULT_COPY_LOG_BYTES = 8 * GIB;
 /** Recovery reads at most about this much log. */
 const DEFAULT_PINNED_LOG_BYTES = GIB / 2;
 
@@ -318,8 +315,8 @@ export class DataPlane implements Service {
     this.#host = host;
     this.#keeper = new LogKeeper(
       {
-        followerBytes: this.#options.followerLogBytes ?? DEFAULT_FOLLOWER_LOG_BYTES,
-        copyBytes: this.#options.copyLogBytes ?? DEFAULT_COPY_LOG_BYTES,
+        followerBytes: this.#options.followerLogBytes ?? nodeOptions.followerLogBytes.default,
+        copyBytes: this.#options.copyLogBytes ?? nodeOptions.copyLogBytes.default,
         pinnedBytes: this.#options.pinnedLogBytes ?? DEFAULT_PINNED_LOG_BYTES,
       },
       {

@@ -18,7 +18,6 @@ import type { NodeId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { Executors } from "../shard/executor.ts";
 import { BlockedClients } from "./blocking.ts";
-import { listClientLimits, listClientMemory, NO_FILE_LIMIT, type OpenFileRoom } from "./client-limits.ts";
 import { ClientList } from "./client-list.ts";
 import { ClientMemory } from "./client-memory.ts";
 import { createClusterView } from "./cluster-view.ts";
@@ -32,7 +31,7 @@ import { type InfoLines, InfoText } from "./info.ts";
 import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
 import { createNodeControl } from "./node-control.ts";
 import { DEFAULT_OUTPUT_LIMITS, type OutputLimits } from "./output-limits.ts";
-import { listParameters, type ServerSettings } from "./parameters.ts";
+import { listParameters, type OpenFileRoom, type ServerSettings } from "./parameters.ts";
 import { ClientPause } from "./pause.ts";
 import { Saves, type SaveTarget } from "./saves.ts";
 import type { SessionServices } from "./session.ts";
@@ -137,18 +136,10 @@ export class ClientServer implements Service {
     const waits = new ReplicaWaits({ ...runner, waitFollowers: deps.node.waitFollowers });
     this.peerRequests = new PeerRequests({ ...runner, registry, spread, tables, waits });
     const settings = settingsOf(options, this.statistics, slowLog);
-    const address = { host: options.host, portOf: () => this.port };
-    const clientLimits = listClientLimits(settings.listener, options.openFiles ?? NO_FILE_LIMIT, deps.log);
     const { clientBytes, limitBytes } = options.memory ?? NO_MEMORY_LIMIT;
     const memory = new ClientMemory(clientBytes, turn.atEnd);
-    const cacheBytes: Parameter = {
-      name: "cache-bytes",
-      value: `${options.cacheBytes}`,
-      kind: "memory",
-      isFixed: true,
-    };
-    const ownParameters = [...clientLimits, ...listClientMemory(memory, limitBytes), cacheBytes];
-    this.config = new Config([...listParameters(settings, address), ...ownParameters, ...deps.node.parameters]);
+    const facts = { ...options, portOf: () => this.port, memory, limitBytes, log: deps.log };
+    this.config = new Config([...listParameters(settings, facts), ...deps.node.parameters]);
     const services = this.#createServices({
       options,
       deps,

@@ -6,7 +6,7 @@
  * manifest is where settings are kept.
  */
 
-import { type ByteRange, matchesGlob } from "../datatypes/glob.ts";
+import { matchesPattern } from "./commands/argument-texts.ts";
 import type { ConfigParameters } from "./commands/session.ts";
 
 export interface Parameter {
@@ -54,7 +54,6 @@ const REDIS_TUNING: readonly Parameter[] = [
   { name: "maxmemory", value: "0", kind: "memory" },
   { name: "maxmemory-policy", value: "noeviction", kind: "text" },
   { name: "maxmemory-samples", value: "5", kind: "number" },
-  { name: "maxmemory-clients", value: "0", kind: "memoryOrPercent" },
   { name: "lfu-log-factor", value: "10", kind: "number" },
   { name: "lfu-decay-time", value: "1", kind: "number" },
   { name: "lua-time-limit", value: "5000", kind: "number", alias: "busy-reply-threshold" },
@@ -105,6 +104,12 @@ export function parseMemory(text: string): number | undefined {
   return match ? Number(match[1]) * (UNITS[(match[2] ?? "").toLowerCase()] ?? 1) : undefined;
 }
 
+/** The check of a number or an amount of memory. */
+export function between(min: number, max: number): (value: string) => string | undefined {
+  return (value) =>
+    Number(value) >= min && Number(value) <= max ? undefined : `argument must be between ${min} and ${max} inclusive`;
+}
+
 export class Config implements ConfigParameters {
   readonly #parameters = new Map<string, Parameter>();
   readonly #values = new Map<string, string>();
@@ -121,9 +126,9 @@ export class Config implements ConfigParameters {
   get(patterns: readonly string[]): ReadonlyMap<string, string> {
     const found = new Map<string, string>();
     for (const wanted of patterns.map((text) => text.toLowerCase())) {
-      const pattern = rangeOf(wanted);
+      const pattern = Buffer.from(wanted);
       for (const [name, parameter] of this.#parameters) {
-        if (parameter.isHidden === true ? name === wanted : matchesGlob(pattern, rangeOf(name)))
+        if (parameter.isHidden === true ? name === wanted : matchesPattern(pattern, name))
           found.set(name, parameter.read?.() ?? this.#values.get(parameter.name) ?? "");
       }
     }
@@ -154,11 +159,6 @@ export class Config implements ConfigParameters {
     }
     return undefined;
   }
-}
-
-function rangeOf(text: string): ByteRange {
-  const buf = Buffer.from(text);
-  return { buf, start: 0, end: buf.length };
 }
 
 /** The value as it is given back, or what is wrong with it. */

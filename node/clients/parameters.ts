@@ -1,10 +1,14 @@
 /**
- * The parameters of CONFIG that this server acts on, live, and those that say what is.
+ * What CONFIG SET does to this node. A live option has only its effect here: its name and limits are in its row of
+ * options/node-options.ts. Parameters that are no live options are written out in full.
  */
 
-import type { Parameter } from "./config.ts";
-import { parseMemory } from "./config.ts";
+import type { Logger, LogSettings } from "../base/log.ts";
+import type { LiveOption, NodeOptions } from "../options/node-options.ts";
+import type { ClientMemory } from "./client-memory.ts";
+import { between, type Parameter, parseMemory } from "./config.ts";
 import type { ListenerSettings } from "./listener.ts";
+import { listOptionParameters } from "./option-parameters.ts";
 import type { OutputLimits } from "./output-limits.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { Statistics } from "./statistics.ts";
@@ -17,9 +21,122 @@ export interface ServerSettings {
   readonly slowLog: SlowLog;
 }
 
-function between(min: number, max: number): (value: string) => string | undefined {
-  return (value) =>
-    Number(value) >= min && Number(value) <= max ? undefined : `argument must be between ${min} and ${max} inclusive`;
+/** What the process may have open (`ulimit -n`), and how much of that clients may take. */
+export interface OpenFileRoom {
+  readonly limit: number;
+  readonly clients: number;
+}
+
+/** What the client server was started with, and the parts of it that are not settings. */
+interface ServerFacts {
+  readonly host: string;
+  /** The port in use. */
+  readonly portOf: () => number;
+  readonly maxClients: number;
+  readonly idleSeconds: number;
+  readonly slowLogMicros: number;
+  readonly cacheBytes: number;
+  readonly openFiles?: OpenFileRoom;
+  readonly memory: ClientMemory;
+  /** All the memory that this node may take. */
+  readonly limitBytes: number;
+  readonly log: Logger;
+}
+
+/** What live options change in the data plane. */
+interface PlaneSettings {
+  readonly keeper: { limits: { readonly followerBytes: number; readonly copyBytes: number } };
+  readonly log: { readonly writer: { segmentBytes: number } };
+  readonly room: { watermarkBytes: number | undefined };
+  useFsync(policy: NodeOptions["fsync"]): void;
+}
+
+/** The live options that the client server acts on. Every other one must have its effect in `listPlaneParameters`. */
+type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
+
+/** The parameters that act on the data plane, and on the settings that the node's logger reads. */
+export function listPlaneParameters(plane: PlaneSettings, options: NodeOptions, log: LogSettings): Parameter[] {
+  const { keeper, room } = plane;
+  return listOptionParameters<Exclude<LiveOption, ServerOption>>(options, {
+    fsync: (policy) => plane.useFsync(policy),
+    logLevel: (level) => (log.level = level),
+    followerLogBytes: (followerBytes) => (keeper.limits = { ...keeper.limits, followerBytes }),
+    copyLogBytes: (copyBytes) => (keeper.limits = { ...keeper.limits, copyBytes }),
+    segmentBytes: (bytes) => (plane.log.writer.segmentBytes = bytes),
+    diskWatermarkBytes: (bytes) => (room.watermarkBytes = bytes === 0 ? undefined : bytes),
+  });
+}
+
+/** The parameters of the client server. It also lowers `maxClients` in `settings` to what the open files allow. */
+export function listParameters(settings: ServerSettings, server: ServerFacts): readonly Parameter[] {
+  const { listener, statistics } = settings;
+  const started = { ...server, slowlogMicros: server.slowLogMicros };
+  const setMaxClients = (wanted: number) => (listener.maxClients = limitClients(wanted, server));
+  setMaxClients(server.maxClients);
+  const ofOptions = listOptionParameters<ServerOption>(started, {
+    maxClients: { apply: setMaxClients, read: () => String(listener.maxClients) },
+    idleSeconds: (seconds) => (listener.idleMs = 1000 * seconds),
+    slowlogMicros: (micros) => (statistics.slowMs = micros < 0 ? Number.POSITIVE_INFINITY : micros / 1000),
+  });
+  return [...ofOptions, ...listOtherParameters(settings, server)];
+}
+
+function listOtherParameters(settings: ServerSettings, server: ServerFacts): readonly Parameter[] {
+  const { listener, slowLog } = settings;
+  const port = () => String(server.portOf());
+  return [
+    {
+      name: "slowlog-max-len",
+      value: String(slowLog.maxLength),
+      kind: "number",
+      check: between(0, 100_000),
+      apply: (value) => (slowLog.maxLength = Number(value)),
+    },
+    {
+      name: "client-output-buffer-limit",
+      value: showOutputLimits(settings.outputLimits),
+      kind: "text",
+      check: (value) => (readOutputLimits(value, settings.outputLimits) ? undefined : "Wrong number of arguments"),
+      apply: (value) =>
+        (settings.outputLimits = readOutputLimits(value, settings.outputLimits) ?? settings.outputLimits),
+    },
+    { name: "databases", value: "1", kind: "number", isFixed: true },
+    { name: "cluster-enabled", value: "no", kind: "yesno", isFixed: true },
+    { name: "appendonly", value: "yes", kind: "yesno" },
+    {
+      name: "tcp-keepalive",
+      value: String(listener.keepAliveMs / 1000),
+      kind: "number",
+      check: between(0, 2 ** 31),
+      apply: (value) => (listener.keepAliveMs = 1000 * Number(value)),
+    },
+    { name: "port", value: "", read: port, kind: "number", check: chosenAtStart(port) },
+    { name: "bind", value: server.host, kind: "text", check: chosenAtStart(() => server.host) },
+    { name: "cache-bytes", value: String(server.cacheBytes), kind: "memory", isFixed: true },
+    {
+      name: "protected-mode",
+      value: listener.isProtected ? "yes" : "no",
+      kind: "yesno",
+      apply: (value) => (listener.isProtected = value === "yes"),
+    },
+    {
+      name: "maxmemory-clients",
+      value: "0",
+      kind: "memoryOrPercent",
+      apply: (value) => {
+        const amount = Number.parseInt(value, 10);
+        server.memory.setEviction(value.endsWith("%") ? Math.floor((server.limitBytes * amount) / 100) : amount);
+      },
+    },
+  ];
+}
+
+/** A node never takes more clients than it has open files for. A warning names the limit where more are wanted. */
+function limitClients(wanted: number, { openFiles, log }: ServerFacts): number {
+  if (openFiles === undefined || wanted <= openFiles.clients) return wanted;
+  const { clients: maxClients, limit: openFileLimit } = openFiles;
+  log.warn({ wanted, maxClients, openFileLimit }, "maxclients is lowered: raise `ulimit -n` for more");
+  return maxClients;
 }
 
 /** The class `normal` of `client-output-buffer-limit`, which may name several classes; undefined where it is malformed. */
@@ -46,66 +163,4 @@ function showOutputLimits({ hardBytes, softBytes, softSeconds }: OutputLimits): 
 function chosenAtStart(is: () => string): (value: string) => string | undefined {
   return (value) =>
     value === is() ? undefined : "Unable to listen on this port or address: they are chosen at the start";
-}
-
-/** @param address where clients are listened to; the port in use. */
-export function listParameters(
-  settings: ServerSettings,
-  address: { readonly host: string; readonly portOf: () => number },
-): readonly Parameter[] {
-  const port = () => String(address.portOf());
-  const { listener, statistics, slowLog } = settings;
-  const slowMicros = Number.isFinite(statistics.slowMs) ? 1000 * statistics.slowMs : -1;
-  return [
-    {
-      name: "timeout",
-      value: String(listener.idleMs / 1000),
-      kind: "number",
-      check: between(0, 2 ** 31),
-      apply: (value) => {
-        listener.idleMs = 1000 * Number(value);
-      },
-    },
-    {
-      name: "slowlog-log-slower-than",
-      value: String(slowMicros),
-      kind: "number",
-      check: between(-1, 2 ** 40),
-      apply: (value) => {
-        statistics.slowMs = Number(value) < 0 ? Number.POSITIVE_INFINITY : Number(value) / 1000;
-      },
-    },
-    {
-      name: "slowlog-max-len",
-      value: String(slowLog.maxLength),
-      kind: "number",
-      check: between(0, 100_000),
-      apply: (value) => {
-        slowLog.maxLength = Number(value);
-      },
-    },
-    {
-      name: "client-output-buffer-limit",
-      value: showOutputLimits(settings.outputLimits),
-      kind: "text",
-      check: (value) => (readOutputLimits(value, settings.outputLimits) ? undefined : "Wrong number of arguments"),
-      apply: (value) => {
-        settings.outputLimits = readOutputLimits(value, settings.outputLimits) ?? settings.outputLimits;
-      },
-    },
-    { name: "databases", value: "1", kind: "number", isFixed: true },
-    { name: "cluster-enabled", value: "no", kind: "yesno", isFixed: true },
-    { name: "appendonly", value: "yes", kind: "yesno" },
-    {
-      name: "tcp-keepalive",
-      value: String(listener.keepAliveMs / 1000),
-      kind: "number",
-      check: between(0, 2 ** 31),
-      apply: (value) => {
-        listener.keepAliveMs = 1000 * Number(value);
-      },
-    },
-    { name: "port", value: "", read: port, kind: "number", check: chosenAtStart(port) },
-    { name: "bind", value: address.host, kind: "text", check: chosenAtStart(() => address.host) },
-  ];
 }

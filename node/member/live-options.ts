@@ -13,26 +13,9 @@ import type { Logger } from "../base/log.ts";
 import { readOptions } from "../base/options.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
-import { type NodeOptions, nodeOptions } from "../options/node-options.ts";
-import { redisLevelOf } from "../options/plane-parameters.ts";
+import { configTextOf, isLiveOption, type LiveOption, type NodeOptions, nodeOptions } from "../options/node-options.ts";
 
-type LiveOption = {
-  [Name in keyof typeof nodeOptions]: (typeof nodeOptions)[Name] extends { readonly isLive: true } ? Name : never;
-}[keyof typeof nodeOptions];
-
-/** The parameter of CONFIG that each is, and its value there. */
-const PARAMETERS: { readonly [Name in LiveOption]: readonly [string, (value: NodeOptions[Name]) => string] } = {
-  fsync: ["appendfsync", String],
-  followerLogBytes: ["follower-log-bytes", String],
-  copyLogBytes: ["copy-log-bytes", String],
-  segmentBytes: ["segment-bytes", String],
-  diskWatermarkBytes: ["disk-watermark-bytes", String],
-  maxClients: ["maxclients", String],
-  idleSeconds: ["timeout", String],
-  slowlogMicros: ["slowlog-log-slower-than", String],
-  logLevel: ["loglevel", redisLevelOf],
-};
-const LIVE_OPTIONS = Object.keys(PARAMETERS) as readonly LiveOption[];
+const LIVE_OPTIONS = Object.keys(nodeOptions).filter(isLiveOption);
 
 export interface LiveOptionDeps {
   readonly source: TopologySource;
@@ -53,7 +36,7 @@ export class LiveOptions implements Service {
   constructor(started: NodeOptions, deps: LiveOptionDeps) {
     this.#started = started;
     this.#deps = deps;
-    for (const name of LIVE_OPTIONS) this.#declared.set(name, parameterText(name, started));
+    for (const name of LIVE_OPTIONS) this.#declared.set(name, configTextOf(name, started));
   }
 
   /** Takes over what is declared now, and from now on at each change. */
@@ -71,7 +54,7 @@ export class LiveOptions implements Service {
     if (config === undefined || config === this.#seen) return;
     this.#seen = config;
     for (const name of Object.keys(config)) {
-      if (!Object.hasOwn(PARAMETERS, name)) {
+      if (!isLiveOption(name)) {
         this.#deps.log.warn({ option: name }, "the cluster declares an option that this node cannot change live");
       }
     }
@@ -79,10 +62,9 @@ export class LiveOptions implements Service {
   }
 
   #take(name: LiveOption, declared: string | undefined): void {
-    const text = declared === undefined ? parameterText(name, this.#started) : this.#read(name, declared);
+    const text = declared === undefined ? configTextOf(name, this.#started) : this.#read(name, declared);
     if (text === undefined || text === this.#declared.get(name)) return;
-    const [parameter] = PARAMETERS[name];
-    const fault = this.#deps.set([[parameter, text]]);
+    const fault = this.#deps.set([[nodeOptions[name].configName, text]]);
     if (fault !== undefined) {
       this.#deps.log.warn({ option: name, value: text, fault }, "a declared option could not be taken over");
       return;
@@ -94,15 +76,10 @@ export class LiveOptions implements Service {
   #read(name: LiveOption, declared: string): string | undefined {
     const layer = { describe: (option: string) => `nodeConfig.${option}`, values: { [name]: declared } };
     try {
-      return parameterText(name, { ...this.#started, ...readOptions({ [name]: nodeOptions[name] }, [layer]) });
+      return configTextOf(name, { ...this.#started, ...readOptions({ [name]: nodeOptions[name] }, [layer]) });
     } catch (error) {
       this.#deps.log.warn({ option: name, fault: messageOf(error) }, "a declared option is not understood: it stays");
       return undefined;
     }
   }
-}
-
-function parameterText<Name extends LiveOption>(name: Name, options: NodeOptions): string {
-  const [, textOf] = PARAMETERS[name];
-  return textOf(options[name]);
 }

@@ -1,7 +1,9 @@
 /**
- * The options of `pika node`, one declarative table: flags, environment names, limits, help. Those that are live can be
- * changed for all nodes of a running cluster (live-options.ts). The rest is chosen at the start: ports and names are told
- * to others, and the sizes of the cache's parts follow from `cacheBytes`.
+ * The options of `pika node`, one row each. A row gives the flag, the environment variable, the line of `--help`, the
+ * reference and the limits. A `live` row is also a parameter of CONFIG with the same limits, and a cluster can change it
+ * for all its running nodes (member/live-options.ts); it compiles once clients/parameters.ts says what a change does.
+ * The other options are chosen at the start: ports and names are told to others, and the sizes of the cache's parts
+ * follow from `cacheBytes`.
  */
 
 import { DEFAULT_CACHE_BYTES, LEAST_CACHE_BYTES } from "../base/memory-limit.ts";
@@ -9,6 +11,25 @@ import { LOG_LEVEL, type OptionTable, type OptionValues } from "../base/options.
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
+
+/** Our log levels by the names that Redis has for them. It has none for `error`. */
+const REDIS_LEVELS = {
+  debug: "debug",
+  verbose: "debug",
+  notice: "info",
+  warning: "warn",
+  error: "error",
+  nothing: "silent",
+};
+
+/**
+ * Marks an option that can be changed while the node runs.
+ * @param configWords the words that CONFIG has for the option's choices, where they differ. Of several words for one
+ *   choice, the first is shown.
+ */
+function live(configName: string, configWords?: Readonly<Record<string, string>>) {
+  return { isLive: true, configName, configWords } as const;
+}
 
 export const nodeOptions = {
   host: { kind: "text", default: "0.0.0.0", help: "address to listen on" },
@@ -72,7 +93,7 @@ export const nodeOptions = {
     default: "everysec",
     choices: ["always", "everysec", "no"],
     help: "when the binlog is synced to the disk",
-    isLive: true,
+    ...live("appendfsync"),
   },
   followerLogBytes: {
     kind: "bytes",
@@ -80,7 +101,7 @@ export const nodeOptions = {
     min: MIB,
     max: 1024 * GIB,
     help: "log kept for followers that are behind, a minute or so of full load; one that needs more gets a snapshot",
-    isLive: true,
+    ...live("follower-log-bytes"),
   },
   copyLogBytes: {
     kind: "bytes",
@@ -88,7 +109,7 @@ export const nodeOptions = {
     min: MIB,
     max: 1024 * GIB,
     help: "log kept behind a follower's copy while it is on its way: a copy that takes longer starts again",
-    isLive: true,
+    ...live("copy-log-bytes"),
   },
   segmentBytes: {
     kind: "bytes",
@@ -96,7 +117,7 @@ export const nodeOptions = {
     min: MIB,
     max: GIB,
     help: "size of a file of the binlog: the log is let go in these pieces",
-    isLive: true,
+    ...live("segment-bytes"),
   },
   diskWatermarkBytes: {
     kind: "bytes",
@@ -104,16 +125,23 @@ export const nodeOptions = {
     min: 0,
     max: 1024 * GIB,
     help: "writes are refused below so much free disk; 0: 512Mi or a twentieth of the disk, whichever is more",
-    isLive: true,
+    ...live("disk-watermark-bytes"),
   },
-  maxClients: { kind: "count", default: 10_000, min: 1, max: 1_000_000, help: "most client connections", isLive: true },
+  maxClients: {
+    kind: "count",
+    default: 10_000,
+    min: 1,
+    max: 1_000_000,
+    help: "most client connections",
+    ...live("maxclients"),
+  },
   idleSeconds: {
     kind: "count",
     default: 0,
     min: 0,
     max: 2 ** 31,
     help: "idle client connections are closed after this; 0: never",
-    isLive: true,
+    ...live("timeout"),
   },
   slowlogMicros: {
     kind: "count",
@@ -121,9 +149,24 @@ export const nodeOptions = {
     min: -1,
     max: 2 ** 40,
     help: "commands that take this long are kept in SLOWLOG; -1: none",
-    isLive: true,
+    ...live("slowlog-log-slower-than"),
   },
-  logLevel: { ...LOG_LEVEL, isLive: true },
+  logLevel: { ...LOG_LEVEL, ...live("loglevel", REDIS_LEVELS) },
 } as const satisfies OptionTable;
 
 export type NodeOptions = OptionValues<typeof nodeOptions>;
+
+export type LiveOption = {
+  [Name in keyof NodeOptions]: (typeof nodeOptions)[Name] extends { readonly isLive: true } ? Name : never;
+}[keyof NodeOptions];
+
+export function isLiveOption(name: string): name is LiveOption {
+  return (nodeOptions as OptionTable)[name]?.isLive === true;
+}
+
+/** The value of a live option as CONFIG shows and takes it. */
+export function configTextOf<Name extends LiveOption>(name: Name, options: Pick<NodeOptions, Name>): string {
+  const value = String(options[name]);
+  const words = Object.entries(nodeOptions[name].configWords ?? {});
+  return words.find(([, choice]) => choice === value)?.[0] ?? value;
+}

@@ -1,9 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { LogSettings } from "../../../node/base/log.ts";
 import { readOptions } from "../../../node/base/options.ts";
 import { Config } from "../../../node/clients/config.ts";
+import { listPlaneParameters } from "../../../node/clients/parameters.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
-import { listPlaneParameters } from "../../../node/options/plane-parameters.ts";
+import { command, Harness } from "../../support/server-harness.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 
 async function setUp() {
@@ -71,4 +72,11 @@ test.each([
   const before = get(name);
   expect(set(name, value)).toContain(text);
   expect(get(name)).toBe(before);
+});
+
+test("CONFIG shows an option as it was given, not converted to another unit and back", async () => {
+  const harness = await new Harness({ server: { slowLogMicros: 1001 } }).start();
+  onTestFinished(() => harness.stop());
+  const client = await harness.raw();
+  await client.send(command("CONFIG", "GET", "slowlog-log-*")).expect(command("slowlog-log-slower-than", 1001));
 });
