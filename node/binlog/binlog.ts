@@ -11,6 +11,7 @@ import type { RaftStates } from "./raft-states.ts";
 import { LogReader } from "./reader.ts";
 import { type RecoveryOptions, recoverLog } from "./recovery.ts";
 import type { LogIdentity } from "./segment.ts";
+import { Staging } from "./staging.ts";
 import { type FsyncPolicy, LogSyncer, type SyncerDeps } from "./syncer.ts";
 import { LogTail } from "./tail.ts";
 import { LogWriter } from "./writer.ts";
@@ -29,7 +30,7 @@ export interface BinlogOptions extends RecoveryOptions {
 
 export interface BinlogDeps extends SyncerDeps {
   readonly files: FileSystem;
-  /** See WriterDeps. */
+  /** See StartSource. */
   readonly unstoredPositions: () => Iterable<SlotPositionRecord>;
 }
 
@@ -42,6 +43,7 @@ export class Binlog {
   /** What recovery found, for the start's log line. */
   readonly recovered: { readonly entryCount: number; readonly cutBytes: number };
   readonly #files: FileSystem;
+  readonly #staging: Staging;
   readonly #directory: string;
 
   /**
@@ -54,6 +56,7 @@ export class Binlog {
     const recovered = recoverLog(options, files);
     const tail = new LogTail(options.tailBytes ?? DEFAULT_TAIL_BYTES);
     const largeBodies = new LargeBodies(files);
+    this.#staging = new Staging(options.directory, files, deps.clock);
     this.#files = files;
     this.#directory = options.directory;
     this.index = recovered.index;
@@ -72,6 +75,7 @@ export class Binlog {
         index: this.index,
         tail,
         largeBodies,
+        staging: this.#staging,
         syncer: this.syncer,
         raftStates: this.raftStates,
         unstoredPositions: deps.unstoredPositions,
@@ -81,6 +85,7 @@ export class Binlog {
 
   /** Opens a new segment behind what was recovered. Nothing is appended before. */
   start(): void {
+    this.#staging.start();
     this.writer.start();
   }
 
@@ -110,6 +115,7 @@ export class Binlog {
 
   /** Syncs and closes the log. */
   async stop(): Promise<void> {
+    this.#staging.stop();
     await this.syncer.stop();
   }
 }

@@ -1,14 +1,16 @@
 /**
  * The payload of a large entry, encoded and checksummed in steps before it is appended. Long arguments are not copied:
  * the log writes them from where they lie. The payload does not depend on the entry's place in the log, so other
- * entries may be appended between the steps.
+ * entries may be appended between the steps. A very large one is also written ahead (staging.ts).
  */
 
 import type { Argv } from "../base/argv.ts";
 import { copyRange } from "../base/bytes.ts";
 import { crc32 } from "../base/crc32.ts";
+import { ENTRY_HEADER_BYTES } from "./entry.ts";
+import { STAGED_FROM_BYTES, type StagedFile, type Staging } from "./staging.ts";
 
-/** Bytes that one step copies or checksums: about a millisecond. */
+/** Bytes that one step copies, checksums or writes: about a millisecond. */
 export const STEP_BYTES = 1024 * 1024;
 /** An argument costs as much time as this many bytes, beside its own. */
 const ARGUMENT_COST_BYTES = 64;
@@ -16,26 +18,70 @@ const ARGUMENT_COST_BYTES = 64;
 const OWN_PIECE_BYTES = 64 * 1024;
 const PACK_BYTES = 256 * 1024;
 
+/** Where a payload may be written ahead. */
+export interface Stage {
+  readonly staging: Staging;
+  /** The size that the start of a segment has now. */
+  readonly startBytes: () => number;
+}
+
 export class PreparedCommands {
+  /** How many commands were given; 0 for the body of an entry, whose header says it. */
   readonly count: number;
   /** The payload so far, with its size and CRC-32. */
   readonly pieces: Buffer[] = [];
   sizeBytes = 0;
   crc = 0;
+  staged: StagedFile | undefined;
+  #stage: Stage | undefined;
   readonly #steps: Generator<void>;
   /** Lengths and short arguments gather in `#pack[0, #packedBytes)`. */
   #pack = Buffer.alloc(0);
   #packedBytes = 0;
 
-  /** The commands must not change before the last step, and their bytes not before the entry is written. */
-  constructor(commands: readonly Argv[]) {
-    this.count = commands.length;
-    this.#steps = this.#encode(commands);
+  /**
+   * @param source commands, or the body of an entry that a leader made. Commands must not change before the last step,
+   * and no bytes before the entry is written.
+   */
+  constructor(source: readonly Argv[] | Buffer, stage?: Stage) {
+    this.count = Buffer.isBuffer(source) ? 0 : source.length;
+    this.#stage = stage;
+    this.#steps = this.#prepare(source);
   }
 
   /** Does a bounded amount of the work. True when all is done. */
   step(): boolean {
     return this.#steps.next().done === true;
+  }
+
+  /** Removes what was written ahead, unless the log has taken it. For every end of the work, good or bad. */
+  discard(): void {
+    if (this.staged !== undefined) this.#stage?.staging.discard(this.staged);
+    this.#stage = undefined;
+  }
+
+  *#prepare(source: readonly Argv[] | Buffer): Generator<void> {
+    yield* Buffer.isBuffer(source) ? this.#check(source) : this.#encode(source);
+    if (this.#stage !== undefined && this.sizeBytes >= STAGED_FROM_BYTES) yield* this.#writeAhead(this.#stage);
+  }
+
+  *#check(body: Buffer): Generator<void> {
+    for (let at = ENTRY_HEADER_BYTES; at < body.length; at += STEP_BYTES) {
+      this.#addPiece(body.subarray(at, at + STEP_BYTES));
+      yield;
+    }
+  }
+
+  *#writeAhead({ staging, startBytes }: Stage): Generator<void> {
+    this.staged = staging.open(startBytes());
+    let workBytes = 0;
+    for (const piece of this.pieces) {
+      if (this.staged === undefined || !staging.write(this.staged, piece)) return;
+      workBytes += piece.length;
+      if (workBytes < STEP_BYTES) continue;
+      workBytes = 0;
+      yield;
+    }
   }
 
   *#encode(commands: readonly Argv[]): Generator<void> {

@@ -7,11 +7,11 @@
  * 1. A turn is in the file as a whole or not at all: after a failed write the file is cut back, and until that has
  *    succeeded nothing more is written.
  * 2. A slot's `index` moves with each append and is taken back with the turn.
- * 3. A turn never spans two segments; a segment opens with its header and the checkpoint.
+ * 3. A segment opens with its header and the checkpoint. A turn spans two segments only where an entry was staged
+ *    (staging.ts): the rename of that file is the turn's last act, so a failed turn leaves no new segment.
  * Refuses a body above the limit of a record (`canHold`).
  */
 
-import { randomInt } from "node:crypto";
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { crc32, joinCrc32 } from "../base/crc32.ts";
@@ -31,7 +31,6 @@ import {
 import type { FileSystem, LogFile } from "./file-system.ts";
 import type { LargeBodies } from "./large-bodies.ts";
 import {
-  encodeCheckpoint,
   encodeDurable,
   encodePosition,
   encodeRaftState,
@@ -41,16 +40,10 @@ import {
   type SlotPositionRecord,
 } from "./local-record.ts";
 import type { LogIndex, Segment, SlotLog, SlotPosition } from "./log-index.ts";
-import type { PreparedCommands } from "./prepared-commands.ts";
-import type { RaftStates } from "./raft-states.ts";
-import {
-  encodeSegmentHeader,
-  frameRecord,
-  type LogIdentity,
-  MAX_BODY_BYTES,
-  RECORD_HEADER_BYTES,
-  segmentName,
-} from "./segment.ts";
+import { PreparedCommands } from "./prepared-commands.ts";
+import { frameRecord, type LogIdentity, MAX_BODY_BYTES, RECORD_HEADER_BYTES } from "./segment.ts";
+import { makeSegmentStart, type SegmentStart, type StartSource } from "./segment-start.ts";
+import type { StagedFile, Staging } from "./staging.ts";
 import type { LogSyncer } from "./syncer.ts";
 import type { Chunk, LogTail } from "./tail.ts";
 
@@ -61,22 +54,27 @@ export interface WriterOptions {
   readonly segmentBytes: number;
 }
 
-export interface WriterDeps {
+export interface WriterDeps extends StartSource {
   readonly files: FileSystem;
   readonly index: LogIndex;
   readonly tail: LogTail;
   readonly largeBodies: LargeBodies;
   readonly syncer: LogSyncer;
-  readonly raftStates: RaftStates;
-  /** The positions of replicas that the database does not name (yet): said again in each segment. */
-  readonly unstoredPositions: () => Iterable<SlotPositionRecord>;
+  readonly staging: Staging;
 }
 
-/** A record of the current turn that lies outside the tail. */
-interface OutsideRecord {
+/** Bytes of the current turn, and where they belong. */
+interface Write {
+  readonly segment: Segment;
   readonly offset: number;
-  readonly header: Buffer;
-  readonly body: readonly Buffer[];
+  readonly pieces: readonly Buffer[];
+}
+
+/** The segment that a staged entry of the current turn begins. */
+interface NextSegment extends SegmentStart {
+  readonly staged: StagedFile;
+  /** The segment before it as it will be once the turn is written. */
+  readonly before: Pick<Segment, "sizeBytes" | "recordCount">;
 }
 
 export class LogWriter {
@@ -90,9 +88,12 @@ export class LogWriter {
   /** See SegmentHeader. */
   #seal = 0;
   #chunk: Chunk | undefined;
-  #outside: OutsideRecord[] = [];
+  /** The large entries of the turn, which lie outside the tail; with the body where that lies in one buffer. */
+  #outside: (Write & { readonly body?: Buffer | undefined })[] = [];
+  #next: NextSegment | undefined;
   /** Number of the turn, from 1. */
   #turn = 1;
+  /** Records of the turn, in the last segment that it reaches. */
   #turnRecordCount = 0;
   #touched: SlotLog[] = [];
   /** Those of the turn before: the two arrays take turns. */
@@ -158,14 +159,18 @@ export class LogWriter {
     this.#finish(log, chunk, at);
   }
 
+  /** Begins the work that a large entry needs before `appendPrepared` or `appendBody`. */
+  prepare(source: readonly Argv[] | Buffer): PreparedCommands {
+    const startBytes = () => this.#startOf(0).bytes.length;
+    return new PreparedCommands(source, { staging: this.#deps.staging, startBytes });
+  }
+
   /** As `appendAll`, for commands that were encoded in steps. It does the steps that are left. */
   appendPrepared(log: SlotLog, stamp: EntryStamp, prepared: PreparedCommands): void {
-    while (!prepared.step());
     const head = Buffer.allocUnsafe(ENTRY_HEADER_BYTES);
     this.#stamp(log, stamp, prepared.count);
     writeHeader(viewOf(head), 0, this.#header);
-    const crc = joinCrc32(crc32(head, 0, head.length), prepared.crc, prepared.sizeBytes);
-    this.#appendOutside(log, [head, ...prepared.pieces], crc);
+    this.#appendOutside(log, head, prepared);
   }
 
   /** Appends an entry without commands, which moves the slot's term and time on. */
@@ -178,9 +183,9 @@ export class LogWriter {
 
   /**
    * Appends an entry as a leader made it. It must follow the slot's last one (the caller has checked the chain).
-   * A large body is kept, so it must never change; `crc` is its CRC, where the caller has computed that in steps.
+   * A large body is kept, so it must never change; `prepared` is what `prepare` gave for it.
    */
-  appendBody(log: SlotLog, body: Buffer, crc?: number): void {
+  appendBody(log: SlotLog, body: Buffer, prepared?: PreparedCommands): void {
     readHeader(viewOf(body), 0, this.#header);
     assert(
       this.#header.index === log.index + 1 && this.#header.previousCrc === log.crc,
@@ -188,7 +193,7 @@ export class LogWriter {
     );
     this.#touch(log);
     if (body.length >= LARGE_ENTRY_BYTES) {
-      this.#appendOutside(log, [body], crc ?? crc32(body, 0, body.length));
+      this.#appendOutside(log, body, prepared ?? new PreparedCommands(body));
       return;
     }
     const chunk = this.#room(RECORD_HEADER_BYTES + body.length);
@@ -232,14 +237,14 @@ export class LogWriter {
       if (this.#touched.length > 0) this.forgetTurn();
       return [];
     }
-    const segment = this.#segment as Segment;
     try {
       this.#cutBack();
-      if (this.#outside.length > 0) this.#writeWithOutside(segment);
+      if (this.#outside.length > 0) this.#writeWithOutside();
       else for (const chunk of this.#deps.tail.chunks) if (chunk.writtenBytes < chunk.length) this.#writeChunk(chunk);
     } catch (thrown) {
       this.#undo(thrown);
     }
+    const segment = this.#segment as Segment;
     const chunk = this.#chunk as Chunk;
     for (const written of this.#deps.tail.chunks) written.writtenBytes = written.length;
     segment.sizeBytes = chunk.baseOffset + chunk.length;
@@ -295,20 +300,39 @@ export class LogWriter {
     log.crc = crc;
   }
 
-  /** Makes a body that stays where it lies the slot's last entry. The tail goes on behind its place in the file. */
-  #appendOutside(log: SlotLog, body: readonly Buffer[], crc: number): void {
-    const { segment, baseOffset, length } = this.#room(0);
-    const offset = baseOffset + length;
-    const sizeBytes = body.reduce((sum, piece) => sum + piece.length, 0);
-    const header = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
-    header.writeUInt32BE(sizeBytes, 0);
-    header.writeUInt32BE(crc, 4);
-    this.#outside.push({ offset, header, body });
+  /** Appends the entry whose header `head` begins with. The tail goes on behind its place in the file. */
+  #appendOutside(log: SlotLog, head: Buffer, prepared: PreparedCommands): void {
+    while (!prepared.step());
+    const sizeBytes = ENTRY_HEADER_BYTES + prepared.sizeBytes;
+    const crc = joinCrc32(crc32(head, 0, ENTRY_HEADER_BYTES), prepared.crc, prepared.sizeBytes);
+    const headers = Buffer.allocUnsafe(RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES);
+    headers.writeUInt32BE(sizeBytes, 0);
+    headers.writeUInt32BE(crc, 4);
+    head.copy(headers, RECORD_HEADER_BYTES, 0, ENTRY_HEADER_BYTES);
+    const chunk = this.#room(0);
+    const next = prepared.staged && this.#beginNext(prepared.staged, chunk);
+    prepared.discard();
+    const segment = next ?? chunk.segment;
+    const offset = next?.sizeBytes ?? chunk.baseOffset + chunk.length;
+    const pieces = next ? [headers] : [headers, ...prepared.pieces];
+    this.#outside.push({ segment, offset, pieces, body: head.length === sizeBytes ? head : undefined });
     this.#chunk = this.#deps.tail.open(segment, offset + RECORD_HEADER_BYTES + sizeBytes, 0);
     this.#turnRecordCount++;
     log.advance(segment, offset);
     log.term = this.#header.term;
     log.crc = crc;
+  }
+
+  /** Lets the turn go on in a staged file, behind `last`. Undefined where a segment's start no longer fits it. */
+  #beginNext(staged: StagedFile, last: Chunk): Segment | undefined {
+    if (this.#next !== undefined) return undefined;
+    const recordCount = last.segment.recordCount + this.#turnRecordCount;
+    const start = this.#startOf(last.segment.firstSequence + recordCount, staged.recordOffset);
+    if (start.bytes.length !== staged.recordOffset || !this.#deps.staging.take(staged)) return undefined;
+    this.#next = { ...start, staged, before: { sizeBytes: last.baseOffset + last.length, recordCount } };
+    this.#outside.push({ segment: start.segment, offset: 0, pieces: [start.bytes] });
+    this.#turnRecordCount = 0;
+    return start.segment;
   }
 
   #local(body: Buffer): void {
@@ -332,7 +356,7 @@ export class LogWriter {
   #chunkFor(sizeBytes: number): Chunk {
     const chunk = this.#chunk;
     if (chunk !== undefined && chunk.length + sizeBytes <= chunk.buf.length) return chunk;
-    const segment = this.#segment;
+    const segment = chunk?.segment ?? this.#segment;
     assert(segment !== undefined, "the log is started before it is appended to");
     const baseOffset = chunk === undefined ? segment.sizeBytes : chunk.baseOffset + chunk.length;
     this.#chunk = this.#deps.tail.open(segment, baseOffset, sizeBytes);
@@ -345,24 +369,33 @@ export class LogWriter {
   }
 
   /** Writes the turn's chunks and the records between them, in the order of the file. */
-  #writeWithOutside(segment: Segment): void {
-    const chunks = this.#deps.tail.chunks.filter((chunk) => chunk.writtenBytes < chunk.length);
-    for (const { offset, header, body } of this.#outside) {
-      while (chunks[0] !== undefined && chunks[0].baseOffset < offset) this.#writeChunk(chunks.shift() as Chunk);
-      let position = offset;
-      for (const piece of [header, ...body]) {
-        (this.#file as LogFile).write(piece, { start: 0, end: piece.length }, position);
-        position += piece.length;
+  #writeWithOutside(): void {
+    const next = this.#next;
+    const writes: Write[] = [...this.#outside];
+    for (const { segment, baseOffset, buf, writtenBytes: from, length } of this.#deps.tail.chunks) {
+      if (from < length) writes.push({ segment, offset: baseOffset + from, pieces: [buf.subarray(from, length)] });
+    }
+    writes.sort((a, b) => a.segment.firstSequence - b.segment.firstSequence || a.offset - b.offset);
+    for (let { segment, offset, pieces } of writes) {
+      const file = segment === next?.segment ? next.staged.file : (this.#file as LogFile);
+      for (const piece of pieces) {
+        file.write(piece, { start: 0, end: piece.length }, offset);
+        offset += piece.length;
       }
     }
-    for (const chunk of chunks) this.#writeChunk(chunk);
-    // A follower executes the entry next, and need not read it back.
-    for (const { offset, body } of this.#outside.splice(0)) {
-      if (body.length === 1) this.#deps.largeBodies.remember({ segment, offset }, body[0] as Buffer);
+    if (next !== undefined) {
+      this.#deps.files.rename(next.staged.path, next.segment.path);
+      this.#next = undefined;
+      Object.assign(this.#segment as Segment, next.before);
+      this.#enter(next, next.staged.file);
     }
+    // A follower executes the entry next, and need not read it back.
+    for (const record of this.#outside.splice(0)) if (record.body) this.#deps.largeBodies.remember(record, record.body);
   }
 
   #undo(cause: unknown): never {
+    if (this.#next !== undefined) this.#deps.staging.remove(this.#next.staged);
+    this.#next = undefined;
     this.#outside = [];
     this.#deps.tail.dropUnwritten();
     const last = this.#deps.tail.chunks.at(-1);
@@ -402,30 +435,37 @@ export class LogWriter {
     }
   }
 
+  #startOf(firstSequence: number, leastBytes = 0): SegmentStart {
+    return makeSegmentStart({ ...this.#options, firstSequence }, this.#deps, leastBytes);
+  }
+
   #openSegment(firstSequence: number): void {
-    const { files, index, syncer, raftStates, unstoredPositions } = this.#deps;
-    const { directory, identity } = this.#options;
-    const path = `${directory}/${segmentName(firstSequence)}`;
-    const seal = randomInt(1, 2 ** 32);
-    const header = encodeSegmentHeader({ ...identity, firstSequence, durable: syncer.durable, seal });
-    const positions = Array.from(unstoredPositions(), (position) => frameRecord(encodePosition(position)));
-    const start = Buffer.concat([header, frameRecord(encodeCheckpoint(raftStates.all())), ...positions]);
+    const { files, syncer } = this.#deps;
+    const start = this.#startOf(firstSequence);
+    const { path, sizeBytes } = start.segment;
     const file = files.open(path, "create");
     try {
-      file.write(start, { start: 0, end: start.length }, 0);
+      file.write(start.bytes, { start: 0, end: sizeBytes }, 0);
     } catch (thrown) {
       file.close();
       files.remove(path);
       throw thrown;
     }
+    this.#chunk = undefined;
+    this.#enter(start, file);
+    syncer.afterWrite(sizeBytes);
+  }
+
+  /** From now on the log is written to this segment. */
+  #enter({ segment, seal, durable }: SegmentStart, file: LogFile): void {
+    const { files, index, syncer } = this.#deps;
     this.#file = file;
     this.#seal = seal;
-    this.#segment = { firstSequence, path, sizeBytes: start.length, recordCount: 1 + positions.length };
-    this.#chunk = undefined;
-    this.#recordedDurable = syncer.durable;
-    index.addSegment(this.#segment);
-    syncer.startFile(firstSequence, path, { file, syncDirectory: () => files.syncDirectory(directory) });
-    syncer.afterWrite(start.length);
+    this.#segment = segment;
+    this.#recordedDurable = durable;
+    index.addSegment(segment);
+    const syncDirectory = () => files.syncDirectory(this.#options.directory);
+    syncer.startFile(segment.firstSequence, segment.path, { file, syncDirectory });
   }
 }
 

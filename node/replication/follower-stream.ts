@@ -15,9 +15,9 @@
 
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
-import { crc32 } from "../base/crc32.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
+import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, LogPosition, StreamAck } from "../wire/binlog-sync.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../wire/snapshot.ts";
@@ -28,8 +28,8 @@ import { SnapshotReceiver } from "./snapshot-receiver.ts";
 
 /** Bytes of entries on their way to one replica: 1 MiB is a millisecond at 1 GB/s, and 64 slots' fill a link's queue. */
 const WINDOW_BYTES = 1024 * 1024;
-/** Bytes of an entry that are checksummed in one turn: about a millisecond. */
-const CHECK_STEP_BYTES = 4 * 1024 * 1024;
+/** A longer entry is checksummed and written in steps, one in a turn. */
+const STEPPED_FROM_BYTES = 2 * 1024 * 1024;
 /** Soon at first (the leader learns of its role in these moments), then at most every two seconds. */
 const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
 
@@ -68,8 +68,8 @@ export class FollowerStream {
   #bounds: ProbeBounds = UNPROBED;
   #wantsSnapshot = false;
   #receiver: SnapshotReceiver | undefined;
-  /** Entries that wait while the last of them, a large one, is checksummed. */
-  #checking: readonly Buffer[] | undefined;
+  /** Entries that wait while the last of them, a large one, is prepared. */
+  #preparing: readonly Buffer[] | undefined;
   #attempts = 0;
   #timer: Timer | undefined;
   #isStopped = false;
@@ -134,34 +134,30 @@ export class FollowerStream {
 
   onBinlogSync(message: BinlogSync): void {
     // A large entry fills the window, so a leader sends nothing behind it. If one does, the order holds all the same.
-    if (this.#checking !== undefined) this.#append(this.#checking);
+    if (this.#preparing !== undefined) this.#append(this.#preparing);
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
     this.#state = "streaming";
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
     if (entries.length === 0 && this.isInSync) this.#attempts = 0;
-    if ((entries.at(-1)?.length ?? 0) > CHECK_STEP_BYTES) void this.#checkAndAppend(entries);
+    if ((entries.at(-1)?.length ?? 0) > STEPPED_FROM_BYTES) void this.#prepareAndAppend(entries);
     else this.#append(entries);
   }
 
   /** A large entry ends its message, so only the last one needs steps. */
-  async #checkAndAppend(entries: readonly Buffer[]): Promise<void> {
-    const body = entries.at(-1) as Buffer;
-    this.#checking = entries;
-    let crc = 0;
-    for (let at = 0; at < body.length; at += CHECK_STEP_BYTES) {
-      await nextTurn();
-      if (this.#checking !== entries) return;
-      crc = crc32(body, at, Math.min(body.length, at + CHECK_STEP_BYTES), crc);
-    }
-    this.#append(entries, crc);
+  async #prepareAndAppend(entries: readonly Buffer[]): Promise<void> {
+    const prepared = this.log.prepareAppend(entries.at(-1) as Buffer);
+    this.#preparing = entries;
+    while (this.#preparing === entries && !prepared.step()) await nextTurn();
+    if (this.#preparing === entries) this.#append(entries, prepared);
+    prepared.discard();
   }
 
-  #append(entries: readonly Buffer[], lastCrc?: number): void {
-    this.#checking = undefined;
+  #append(entries: readonly Buffer[], last?: PreparedCommands): void {
+    this.#preparing = undefined;
     if (this.#state !== "streaming") return;
     this.#sentIndex += entries.length;
-    const result = this.log.appendFromLeader(entries, lastCrc);
+    const result = this.log.appendFromLeader(entries, last);
     if (result.kind === "appended") {
       // What an earlier stream sent may all be in the file: then no turn ends with it.
       const isWritten = entries.length > 0 && this.log.last.index >= this.#sentIndex;
@@ -289,7 +285,7 @@ export class FollowerStream {
   }
 
   #leaveStream(): void {
-    this.#checking = undefined;
+    this.#preparing = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#receiver?.cancel();

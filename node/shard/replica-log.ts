@@ -8,6 +8,7 @@
  * 3. The log of a follower changes only by `appendFromLeader`, `cutBehind` and an installed snapshot.
  */
 
+import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 
 /** An entry's place in a slot's log; all 0 before the first. */
@@ -143,9 +144,11 @@ export interface ReplicaLog {
   /**
    * Takes entries of the leader: appended in this turn, executed in the background after it. None at all say that what is
    * here is the leader's: a follower that came back executes the rest of it.
-   * @param lastCrc the CRC of the last body, where that is large and the caller has computed it in steps.
+   * @param last what `prepareAppend` gave for the last body.
    */
-  appendFromLeader(bodies: readonly Buffer[], lastCrc?: number): AppendResult;
+  appendFromLeader(bodies: readonly Buffer[], last?: PreparedCommands): AppendResult;
+  /** The work on a large body that can be done in steps before it is appended. It changes nothing in the log. */
+  prepareAppend(body: Buffer): PreparedCommands;
   /** Sets the entries behind `position` aside (a divergent tail) and goes on from there. */
   cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult>;
   /**

@@ -18,6 +18,7 @@ import {
   viewOf,
 } from "../binlog/entry.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
+import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { DurableIndex } from "./durable-index.ts";
 import { writeLostWrites } from "./lost-writes.ts";
@@ -204,7 +205,11 @@ export class SlotReplica implements ReplicaLog {
     return this.#deps.node.log.reader.positionAt(this.shard.log, index);
   }
 
-  appendFromLeader(bodies: readonly Buffer[], lastCrc?: number): AppendResult {
+  prepareAppend(body: Buffer): PreparedCommands {
+    return this.#deps.node.log.writer.prepare(body);
+  }
+
+  appendFromLeader(bodies: readonly Buffer[], last?: PreparedCommands): AppendResult {
     assert(this.role !== "leader", "a leader takes no entries of others");
     const { log } = this.shard;
     const { header } = scratch;
@@ -224,7 +229,7 @@ export class SlotReplica implements ReplicaLog {
       }
       if (previousCrc !== log.crc)
         return { kind: "conflict", ours: { term: log.term, index: log.index, crc: log.crc } };
-      this.#deps.node.log.writer.appendBody(log, body, body === bodies[bodies.length - 1] ? lastCrc : undefined);
+      this.#deps.node.log.writer.appendBody(log, body, body === bodies[bodies.length - 1] ? last : undefined);
       isAppended = true;
     }
     if (isAppended) this.#deps.shards.requestEnd();

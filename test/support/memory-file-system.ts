@@ -71,7 +71,10 @@ export class MemoryFileSystem implements FileSystem {
     const file = this.files.get(from);
     if (!file) throw new FileError("ENOENT", from);
     this.remove(from);
-    this.files.set(to, { ...file, isEntrySynced: false });
+    if (file.isEntrySynced) this.#removed.set(from, { ...file });
+    // A file that is open stays the same file under its new name.
+    file.isEntrySynced = false;
+    this.files.set(to, file);
   }
 
   syncDirectory(directory: string): void {

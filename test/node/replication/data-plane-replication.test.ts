@@ -306,3 +306,18 @@ it("loses nothing that followers have when the leader loses its power and leads 
   await write(leader, 50, 60);
   await cluster.agree();
 });
+
+it("brings large entries to followers in their order, also those that are only in the files", async () => {
+  const cluster = await started();
+  cluster.publish(1);
+  const leader = await cluster.leads(1);
+  await write(leader, 0, 10);
+  await cluster.agree();
+  for (const sizeBytes of [9_000_000, 3_000_000, 1_100_000]) {
+    await leader.run(0, "SET", "large", "x".repeat(sizeBytes));
+    await leader.run(0, "APPEND", "large", "y");
+  }
+  await leader.endTurn();
+  await cluster.agree();
+  expect(cluster.nodes.get(2)?.plane.replica(0).last).toEqual(leader.replica(0).last);
+});

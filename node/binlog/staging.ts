@@ -1,0 +1,105 @@
+/**
+ * Files into which the payloads of very large entries are written in steps, before the entries have a place in the log.
+ * Such a file leaves room in front for a segment's start and the entry's header, and becomes the next segment by a
+ * rename. Until then it is no part of the log: recovery ignores it, and the next start removes it.
+ * Staging only saves time. Wherever it fails, the entry is written with its turn like any other.
+ */
+
+import type { Clock, Timer } from "../base/clock.ts";
+import { codeOf } from "../base/errors.ts";
+import { ENTRY_HEADER_BYTES } from "./entry.ts";
+import type { FileSystem, LogFile } from "./file-system.ts";
+import { RECORD_HEADER_BYTES } from "./segment.ts";
+
+/** Writing this much takes five to ten milliseconds. Less is not worth a segment of its own. */
+export const STAGED_FROM_BYTES = 8 * 1024 * 1024;
+/** Each takes a file descriptor. */
+const MAX_STAGED_FILES = 16;
+/** A file that nobody has taken or discarded after this time is removed. */
+const KEEP_MS = 60_000;
+const SUFFIX = ".staged";
+
+export interface StagedFile {
+  readonly path: string;
+  readonly file: LogFile;
+  /** Where the entry's record is to begin. */
+  readonly recordOffset: number;
+  payloadBytes: number;
+}
+
+export class Staging {
+  readonly #directory: string;
+  readonly #files: FileSystem;
+  readonly #clock: Clock;
+  readonly #open = new Map<StagedFile, Timer>();
+  #madeCount = 0;
+
+  constructor(directory: string, files: FileSystem, clock: Clock) {
+    this.#directory = directory;
+    this.#files = files;
+    this.#clock = clock;
+  }
+
+  /** Removes what the process before has left. */
+  start(): void {
+    for (const name of this.#files.list(this.#directory)) {
+      if (name.endsWith(SUFFIX)) this.#files.remove(`${this.#directory}/${name}`);
+    }
+  }
+
+  stop(): void {
+    for (const staged of this.#open.keys()) this.discard(staged);
+  }
+
+  /** A new file, or undefined where there can be none now. */
+  open(recordOffset: number): StagedFile | undefined {
+    if (this.#open.size >= MAX_STAGED_FILES) return undefined;
+    const path = `${this.#directory}/${++this.#madeCount}${SUFFIX}`;
+    const file = unlessDiskFails(() => this.#files.open(path, "create"));
+    if (file === undefined) return undefined;
+    const staged = { path, file, recordOffset, payloadBytes: 0 };
+    this.#open.set(
+      staged,
+      this.#clock.after(KEEP_MS, () => this.discard(staged)),
+    );
+    return staged;
+  }
+
+  /** Adds to the payload. False where the file is gone, or is discarded now because the write failed. */
+  write(staged: StagedFile, piece: Buffer): boolean {
+    if (!this.#open.has(staged)) return false;
+    const position = staged.recordOffset + RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES + staged.payloadBytes;
+    const isWritten = unlessDiskFails(() => {
+      staged.file.write(piece, { start: 0, end: piece.length }, position);
+      return true;
+    });
+    if (isWritten) staged.payloadBytes += piece.length;
+    else this.discard(staged);
+    return isWritten === true;
+  }
+
+  /** Makes the file the caller's, to rename or to `remove`. False where it is gone or taken. */
+  take(staged: StagedFile): boolean {
+    this.#open.get(staged)?.cancel();
+    return this.#open.delete(staged);
+  }
+
+  /** Removes the file unless it was taken. */
+  discard(staged: StagedFile): void {
+    if (this.take(staged)) this.remove(staged);
+  }
+
+  remove({ file, path }: StagedFile): void {
+    unlessDiskFails(() => file.close());
+    unlessDiskFails(() => this.#files.remove(path));
+  }
+}
+
+function unlessDiskFails<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch (thrown) {
+    if (codeOf(thrown) === undefined) throw thrown;
+    return undefined;
+  }
+}
