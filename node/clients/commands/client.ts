@@ -171,6 +171,12 @@ function noEvict(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.ok();
 }
 
+/** Keys have no time of last use here, so there is nothing to switch. */
+function noTouch(_session: Session, argv: Argv, reply: ReplyWriter): void {
+  if (/^(on|off)$/i.test(argv.text(2))) reply.ok();
+  else reply.error(ERRORS.syntax);
+}
+
 function trackingInfo(_session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.map(3);
   reply.bulkText("flags");
@@ -213,7 +219,7 @@ const subcommands = defineSessionCommands("connection", [
   ["client|unpause", 2, ANY_TIME, unpause],
   ["client|reply", 3, ANY_TIME, replyMode],
   ["client|no-evict", 3, ANY_TIME, noEvict],
-  ["client|no-touch", 3, ANY_TIME, noEvict],
+  ["client|no-touch", 3, ANY_TIME, noTouch],
   ["client|getredir", 2, ANY_TIME, (_session, _argv, reply) => reply.integer(-1)],
   ["client|trackinginfo", 2, ANY_TIME, trackingInfo],
   ["client|tracking", -3, ANY_TIME, tracking],

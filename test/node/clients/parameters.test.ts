@@ -1,3 +1,4 @@
+import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import type { LogSettings } from "../../../node/base/log.ts";
 import { readOptions } from "../../../node/base/options.ts";
@@ -79,4 +80,28 @@ test("CONFIG shows an option as it was given, not converted to another unit and 
   onTestFinished(() => harness.stop());
   const client = await harness.raw();
   await client.send(command("CONFIG", "GET", "slowlog-log-*")).expect(command("slowlog-log-slower-than", 1001));
+});
+
+test("maxclients is never more than the open files allow, at the start and when it is set", async () => {
+  const harness = await new Harness({ server: { maxClients: 100, openFiles: { limit: 64, clients: 20 } } }).start();
+  onTestFinished(() => harness.stop());
+  const client = await harness.raw();
+  const get = command("CONFIG", "GET", "maxclients");
+  await client.send(get).expect(command("maxclients", 20));
+  await client.send(command("CONFIG", "SET", "maxclients", 5) + get).expect(`+OK\r\n${command("maxclients", 5)}`);
+  await client.send(command("CONFIG", "SET", "maxclients", 21) + get).expect(`+OK\r\n${command("maxclients", 20)}`);
+});
+
+test("CLIENT NO-TOUCH does not exempt a connection from maxmemory-clients, as NO-EVICT does", async () => {
+  const harness = await new Harness().start();
+  const redis = new Redis({ port: harness.port, host: "127.0.0.1", retryStrategy: () => null });
+  onTestFinished(async () => {
+    redis.disconnect();
+    await harness.stop();
+  });
+  await redis.call("CLIENT", "NO-TOUCH", "on");
+  expect(await redis.call("CLIENT", "INFO")).toContain(" flags=N ");
+  await redis.call("CLIENT", "NO-EVICT", "on");
+  await redis.call("CLIENT", "NO-TOUCH", "off");
+  expect(await redis.call("CLIENT", "INFO")).toContain(" flags=e ");
 });
