@@ -1,14 +1,13 @@
 /**
  * `pika node`: puts the data plane, the links to peers and the client port together, and starts and stops them in
  * order.
- * Start: data directory → HTTP → recovery → managers → peers → replicas → clients. A node that belongs to no cluster
+ * Start: data directory → HTTP → recovery → managers → calls → peers → replicas → clients. A node that belongs to no cluster
  * yet asks the managers first. Stop: the other way round; clients are answered what they have asked, then the log is
  * synced and the database closed.
  */
 
 import { randomBytes } from "node:crypto";
 import { AdminHttp } from "./base/admin-http.ts";
-import { present } from "./base/assert.ts";
 import { type Clock, delay, SystemClock } from "./base/clock.ts";
 import { SecretFile, type SecretSource } from "./base/cluster-secret.ts";
 import { OperatingError } from "./base/errors.ts";
@@ -19,9 +18,8 @@ import { Metrics } from "./base/metrics.ts";
 import { measurePlace, type Place } from "./base/place.ts";
 import { Prng } from "./base/prng.ts";
 import { NodeFileSystem } from "./binlog/file-system.ts";
-import type { Forwarder, ForwardHandler } from "./calls/forwarding.ts";
+import { Calls } from "./calls/calls.ts";
 import type { WaitQuestion } from "./calls/replica-waits.ts";
-import { Turn } from "./calls/turn.ts";
 import { ClientServer } from "./clients/client-server.ts";
 import { listPlaneParameters } from "./clients/parameters.ts";
 import { CommandRegistry, dataCommands } from "./commands/registry.ts";
@@ -46,7 +44,6 @@ import type { TopologySource } from "./meta/topology-source.ts";
 import type { NodeOptions } from "./options/node-options.ts";
 import { type FollowerProgressSource, type WaitTarget, waitForFollowers } from "./replication/follower-waits.ts";
 import { openWithReserve } from "./shard/disk-reserve.ts";
-import { NoPeers } from "./standalone/no-peers.ts";
 import {
   leadAll,
   makeClusterId,
@@ -192,8 +189,9 @@ class PikaNode implements RunningNode {
       await this.#run(passworded);
       source = passworded;
     }
-    const self = directory.identity.node;
-    await this.#run(this.#createServer({ plane, source, forwarder: new NoPeers(), self, isProtected }));
+    const calls = this.#createCalls(plane, source, directory.identity.node);
+    await this.#run(calls);
+    await this.#run(this.#createServer({ plane, source, calls, isProtected }));
   }
 
   /** To read what a retired node left. */
@@ -258,6 +256,7 @@ class PikaNode implements RunningNode {
     const { plane, agent, proof, cluster, self } = what;
     const { secret, tls } = proof;
     const { host, peerPort } = this.#options;
+    const calls = this.#createCalls(plane, agent, self);
     const peering = new Peering(
       { identity: { cluster, node: self }, host, port: peerPort, secret, isLeaseEnforced: false },
       {
@@ -266,15 +265,14 @@ class PikaNode implements RunningNode {
         random: Math.random,
         source: agent,
         host: plane.replicas,
-        handler: this.#lateHandler(),
+        calls,
         onLostWrites: ({ table, slot }, count, path) =>
           this.#log.warn({ table, slot, count, path }, "writes that the new leader does not have were set aside"),
         tls,
-        onRoles: () => this.#server?.noteRoles(),
       },
     );
     this.#peering = peering;
-    const server = this.#createServer({ plane, source: agent, forwarder: peering.forwarder, self });
+    const server = this.#createServer({ plane, source: agent, calls });
     const set = server.config.set.bind(server.config);
     await this.#run(new LiveOptions(this.#options, { source: agent, set, log: this.#log }));
     // Not before: a copy of a living node's data would take that node's links from it.
@@ -283,6 +281,7 @@ class PikaNode implements RunningNode {
     // What a lost or older topology.json did not name is here all the same.
     plane.replicas.openKnown();
     const held = new HeldReplicas({ clock: this.#clock, host: plane.replicas, peering });
+    await this.#run(calls);
     await this.#run(peering);
     const roles = Promise.race([peering.settled(), delay(this.#clock, ROLES_WAIT_MS)]);
     await this.#wait.until("the replicas to get their roles", roles);
@@ -291,15 +290,18 @@ class PikaNode implements RunningNode {
     await this.#wait.until(() => held.missing() ?? "no more", held.back(REPLICAS_WAIT_MS, signal));
   }
 
-  /** The server answers peers; it is made after the links that it forwards by. */
-  #lateHandler(): ForwardHandler {
-    const handler = () => present(this.#server, "server").peerRequests;
-    return {
-      handle: (request, responder) => handler().handle(request, responder),
-      handleRun: (run, responder) => handler().handleRun(run, responder),
-      watch: (request) => handler().watch(request),
-      unwatch: (watchId) => handler().unwatch(watchId),
-    };
+  #createCalls(plane: DataPlane, topology: TopologySource, self: NodeId): Calls {
+    return new Calls({
+      self,
+      clock: this.#clock,
+      log: this.#log,
+      executors: plane.executors,
+      topology,
+      waitFollowers: (question) => this.#waitFollowers(plane, question),
+      writeDelayMs: () => plane.writeDelayMs(),
+      seed: randomBytes(4).readUInt32LE(),
+      fatal: this.#fatal,
+    });
   }
 
   #createAgent(
@@ -396,14 +398,8 @@ class PikaNode implements RunningNode {
     return plane;
   }
 
-  #createServer(what: {
-    plane: DataPlane;
-    source: TopologySource;
-    forwarder: Forwarder;
-    self: NodeId;
-    isProtected?: boolean;
-  }): ClientServer {
-    const { plane, source, forwarder, self } = what;
+  #createServer(what: { plane: DataPlane; source: TopologySource; calls: Calls; isProtected?: boolean }): ClientServer {
+    const { plane, source, calls } = what;
     const { host, port, maxClients, idleSeconds, slowlogMicros } = this.#options;
     const { openFileLimit, openFiles: files, memory } = this.#limits;
     const openFiles = { limit: openFileLimit, clients: files.clients };
@@ -426,21 +422,14 @@ class PikaNode implements RunningNode {
         memory: { clientBytes: memory.clientBytes, limitBytes: this.#limits.memoryLimit },
       },
       {
-        self,
         clock: this.#clock,
         log: this.#log,
-        executors: plane.executors,
-        turn: new Turn(() => plane.executors.endTurn(), this.#fatal),
-        topology: source,
-        forwarder,
-        seed: randomBytes(4).readUInt32LE(),
-        writeDelayMs: () => plane.writeDelayMs(),
+        calls,
         node: {
           infoLines: (section) => describeNode(section, told),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
           resetStatistics: () => plane.executors.resetKeyspace(),
           saveTarget: plane,
-          waitFollowers: (question) => this.#waitFollowers(plane, question),
           onShutdown: () => this.#deps.onStop(undefined),
           parameters: listPlaneParameters(plane, this.#options, this.#logSettings),
         },

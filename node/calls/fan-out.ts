@@ -7,9 +7,7 @@
 import { Argv } from "../base/argv.ts";
 import type { FanOut } from "../commands/command.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import { headerNumber, isErrorReply, lineEnd, replyEnd } from "../resp/reply-scan.ts";
-
-const RESP3_NIL = 95;
+import { headerNumber, isErrorReply, isNilReply, lineEnd, replyEnd } from "../resp/reply-scan.ts";
 
 /** The part of a command that goes to one slot. */
 export interface SlotPart {
@@ -94,7 +92,7 @@ export function joinLeaders(how: LeaderJoin, replies: readonly Buffer[], into: R
     into.array(sumOf(replies));
     for (const reply of replies) into.raw(reply, lineEnd(reply, 0));
   } else {
-    const values = replies.filter((reply) => reply[0] !== RESP3_NIL && headerNumber(reply, 0) >= 0);
+    const values = replies.filter((reply) => !isNilReply(reply));
     const chosen = values[Math.floor(how.pick * values.length)];
     if (chosen === undefined) into.nil();
     else into.raw(chosen);

@@ -2,6 +2,9 @@
  * The texts for commands that this node could not bring to where their data is, and how an error becomes RESP bytes.
  */
 
+import { codeOf, messageOf } from "../base/errors.ts";
+import type { Logger } from "../base/log.ts";
+
 /** A blocked client's slot went to another leader; nothing was executed. */
 export const LEADER_LOST = "UNBLOCKED force unblock from blocking operation, the slot's leader changed";
 
@@ -20,7 +23,7 @@ export function noLeaderText(table: string, slot: number): string {
   return `CLUSTERDOWN table '${table}' slot ${slot} has no leader`;
 }
 
-/** This node leads the slot, but does not serve it yet, or not now. */
+/** The slot has a leader that does not serve it yet, or not now. */
 export function notServedText(table: string, slot: number): string {
   return `CLUSTERDOWN table '${table}' slot ${slot} is not served yet: its leader is recovering or fenced`;
 }
@@ -30,9 +33,25 @@ export function outcomeUnknownText(detail: string): string {
   return `ERR outcome unknown: the command was sent to the slot's leader, and may have been executed: ${detail}`;
 }
 
-/** The command was not sent: it was not executed. */
-export function unreachableText(detail: string): string {
-  return `CLUSTERDOWN the slot's leader cannot be reached; the command was not executed: ${detail}`;
+/** There was no link to the leader for as long as a call waits. */
+export const UNREACHABLE =
+  "CLUSTERDOWN the slot's leader cannot be reached; the command was not executed: no link to the node that leads the slot";
+
+/** A call cannot be made again, because a later one that it must precede was executed, or may have been. */
+export const OVERTAKEN =
+  "TRYAGAIN not executed: the slot's leader changed or was cut off while commands of this connection were on their way";
+
+export const NO_MEMORY = "OOM what clients send or do not read fills this node's memory: see maxmemory-clients";
+
+export function noTableText(table: string): string {
+  return `ERR table '${table}' does not exist`;
+}
+
+/** The error for what a command has thrown. That ends the command and not the node: what it had done was an overlay. */
+export function failureText(error: unknown, log: Logger): string {
+  if (codeOf(error) === "ReplyTooLong") return messageOf(error);
+  log.error({ error }, "command failed");
+  return `ERR internal error: ${messageOf(error)}`;
 }
 
 /** The client is to go to the leader itself. */

@@ -6,18 +6,25 @@
 import { Argv } from "../base/argv.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import { headerNumber, isErrorReply } from "../resp/reply-scan.ts";
-import type { Forwarder, ForwardRequest, ForwardResult, ForwardScope } from "./forwarding.ts";
-import type { Routes } from "./routes.ts";
-import type { Turn } from "./turn.ts";
+import type { CallWorld } from "./open-call.ts";
+import { Parts } from "./parts.ts";
+import { type CallTarget, LED_SLOTS, type TaskCall, taskCall } from "./slot-call.ts";
+import type { TableView } from "./tables.ts";
 
-export interface WaitQuestion {
-  readonly table: TableId;
-  /** Undefined: all slots of the table that this node leads. */
-  readonly slots: ReadonlySet<number> | undefined;
+/** How long a link to a leader is waited for. */
+const LINK_WAIT_MS = 1000;
+
+interface WaitLimits {
   /** So many followers end the wait; 0 or less: no wait. */
   readonly count: number;
   /** 0: for ever. */
   readonly timeoutMs: number;
+}
+
+export interface WaitQuestion extends WaitLimits {
+  readonly table: TableId;
+  /** Undefined: all slots of the table that this node leads. */
+  readonly slots: ReadonlySet<number> | undefined;
   /** The asker left. */
   readonly signal: AbortSignal;
 }
@@ -25,75 +32,53 @@ export interface WaitQuestion {
 /** The followers of slots that this node leads. */
 export type WaitFollowers = (question: WaitQuestion) => Promise<number>;
 
-export interface ReplicaWaitsDeps {
-  readonly turn: Turn;
-  readonly routes: Routes;
-  readonly forwarder: Forwarder;
-  readonly waitFollowers: WaitFollowers;
-}
-
 export class ReplicaWaits {
-  readonly #deps: ReplicaWaitsDeps;
+  readonly #world: CallWorld;
+  readonly #waitFollowers: WaitFollowers;
 
-  constructor(deps: ReplicaWaitsDeps) {
-    this.#deps = deps;
+  constructor(world: CallWorld, waitFollowers: WaitFollowers) {
+    this.#world = world;
+    this.#waitFollowers = waitFollowers;
   }
 
-  /** Resolves with the number, at the latest when the time is over. Never rejects. */
-  async wait(question: WaitQuestion): Promise<number> {
-    const { turn, routes } = this.#deps;
-    // What this turn wrote has its place in the log then.
-    await turn.ended();
-    const { table, slots } = question;
-    const local = new Set<number>();
-    const remote: { node: NodeId; scope: ForwardScope }[] = [];
-    let isLed = false;
-    if (slots === undefined) {
-      for (const node of routes.table?.leaders(table) ?? []) {
-        if (node === routes.self) isLed = true;
-        else remote.push({ node, scope: { slot: "leading" } });
-      }
-    } else {
-      for (const slot of slots) {
-        const node = routes.table?.peerOf(table, slot);
-        if (node === undefined) local.add(slot);
-        else remote.push({ node, scope: { slot } });
-      }
-    }
-    const parts = remote.map(({ node, scope }) => this.#ask(node, scope, question));
-    if (isLed || local.size > 0) parts.push(this.here({ ...question, slots: isLed ? undefined : local }));
-    return parts.length === 0 ? 0 : Math.min(...(await Promise.all(parts)));
-  }
-
-  /** The same for slots that this node leads: what a peer asks for. */
-  async here(question: WaitQuestion): Promise<number> {
-    await this.#deps.turn.ended();
-    return this.#deps.waitFollowers(question);
-  }
-
-  async #ask(node: NodeId, scope: ForwardScope, question: WaitQuestion): Promise<number> {
-    const { forwarder, routes } = this.#deps;
-    const { table, count, timeoutMs, signal } = question;
-    const request: ForwardRequest = {
-      table,
-      scope,
-      epoch: routes.epoch,
-      protocol: 2,
-      commands: [Argv.of("WAIT", Math.max(0, count), timeoutMs)],
-      isExec: false,
-      watchId: undefined,
-    };
-    const { promise, resolve } = Promise.withResolvers<ForwardResult | undefined>();
-    const pending = forwarder.forward(node, request, { onForwardResult: resolve });
-    const leave = () => {
-      pending.cancel();
-      resolve(undefined);
-    };
-    signal.addEventListener("abort", leave, { once: true });
-    const result = await promise;
+  /** Resolves with the number, at the latest when the time is over. Without `slots` it is about the whole table. */
+  async wait(table: TableView, question: Omit<WaitQuestion, "table">): Promise<number> {
+    const { self, table: routes } = this.#world.routes;
+    const { slots, signal, timeoutMs } = question;
+    const targets =
+      slots === undefined
+        ? (routes?.leaders(table.id) ?? []).map((node) => ({ slot: LED_SLOTS, node }))
+        : [...slots].map((slot) => ({ slot, node: routes?.peerOf(table.id, slot) ?? self }));
+    const own = targets.filter(({ node }) => node === self).map(({ slot }) => slot);
+    const calls = targets
+      .filter(({ node }) => node !== self)
+      .map(({ slot, node }) => this.callOf({ table, slot, protocol: 2 }, node, question));
+    const parts = new Parts(this.#world, Math.min(LINK_WAIT_MS, timeoutMs || LINK_WAIT_MS));
+    const leave = () => parts.cancel();
+    signal.addEventListener("abort", leave);
+    const here = own.length === 0 ? [] : this.#waitHere({ ...question, table: table.id, slots: slots && new Set(own) });
+    const replies = (await Promise.all([parts.ask(calls), here])).flat();
     signal.removeEventListener("abort", leave);
-    if (result?.kind !== "reply") return 0;
-    const reply = Buffer.from(result.buf.subarray(result.start, result.end));
-    return isErrorReply(reply) ? 0 : headerNumber(reply, 0);
+    const counts = replies.map((reply) => (reply.length === 0 || isErrorReply(reply) ? 0 : headerNumber(reply, 0)));
+    return counts.length === 0 ? 0 : Math.min(...counts);
+  }
+
+  /** The call that has a node wait for the followers of one slot, or of all that it leads. */
+  callOf(target: CallTarget, node: NodeId, { count, timeoutMs }: WaitLimits): TaskCall {
+    const run = () => {
+      const leaving = new AbortController();
+      const slots = target.slot === LED_SLOTS ? undefined : new Set([target.slot]);
+      const question = { table: target.table.id, slots, count, timeoutMs, signal: leaving.signal };
+      return { reply: this.#waitHere(question), hurry: () => leaving.abort() };
+    };
+    // Like a write it is sent only once: a leader that has started again may have lost what is waited for.
+    const isWrite = node !== this.#world.routes.self;
+    return taskCall(target, { node, argv: Argv.of("WAIT", Math.max(0, count), timeoutMs), isWrite, run });
+  }
+
+  async #waitHere(question: WaitQuestion): Promise<Buffer> {
+    // What this turn wrote has its place in the log then.
+    await this.#world.turn.ended();
+    return Buffer.from(`:${await this.#waitFollowers(question)}\r\n`);
   }
 }

@@ -18,6 +18,8 @@ export class TableView {
   readonly name: string;
   readonly slots: number;
   passwordHashes: readonly string[] = [];
+  /** Whether its clients are sent to the leaders by MOVED. */
+  isRedirecting = false;
   /** False once the table was deleted. */
   exists = true;
 
@@ -57,6 +59,7 @@ export class Tables {
     for (const table of topology.tables.values()) {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, table.slots);
       view.passwordHashes = table.passwordHashes;
+      view.isRedirecting = table.clientRouting === "Redirect";
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;

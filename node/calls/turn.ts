@@ -15,7 +15,7 @@ export interface TurnParticipant {
 }
 
 /** When a turn's replies take more room than this, connections wait for the next one: bounds the shared buffer. */
-const FULL_BYTES = 16 * 1024 * 1024;
+const FULL_BYTES = 8 * 1024 * 1024;
 
 export class Turn {
   /** The replies of the turn, of all participants one behind the other. */
@@ -29,6 +29,8 @@ export class Turn {
   #waiting: ((error: string | undefined) => void)[] = [];
   #isScheduled = false;
   #isEnding = false;
+  #fullBytes = FULL_BYTES;
+  #besideBytes = 0;
 
   /** @param append ends the turn in the log; @param fail is told what was thrown: the node must stop. */
   constructor(append: () => string | undefined, fail: (error: unknown) => void) {
@@ -36,28 +38,52 @@ export class Turn {
     this.#fail = fail;
   }
 
-  /** Whether a participant is writing its piece: nobody else may write then. */
-  isBusy = false;
+  /** Set by a participant while it writes its piece. */
+  isWriting = false;
 
-  /** Calls `run` at once, or, while a participant is writing, right after it. */
+  /**
+   * Whether nobody may add replies for another participant now. While the turn ends, the other one may still have
+   * replies in the old buffer.
+   */
+  get isBusy(): boolean {
+    return this.isWriting || this.#isEnding;
+  }
+
+  /** Calls `run` at once, or as soon as the turn is not busy. */
   whenIdle(run: () => void): void {
     if (this.isBusy) queueMicrotask(run);
     else run();
   }
 
+  /** Whether no further command is to run in this turn. */
   get isFull(): boolean {
-    return this.reply.length >= FULL_BYTES;
+    return this.reply.length + this.#besideBytes >= this.#fullBytes;
+  }
+
+  /** The backlog stops here, and leaves the rest to the commands that come next. */
+  get isHalfFull(): boolean {
+    return 2 * (this.reply.length + this.#besideBytes) >= this.#fullBytes;
+  }
+
+  /** Lowers what the replies of a turn may take, for a node with little memory. */
+  limitTo(sizeBytes: number): void {
+    this.#fullBytes = Math.floor(Math.min(FULL_BYTES, sizeBytes));
+  }
+
+  /** Counts a reply of this turn that lies in memory of its own. */
+  noteReplyBeside(sizeBytes: number): void {
+    this.#besideBytes += sizeBytes;
   }
 
   /** Takes part in the current turn. To be called once a turn. */
   join(participant: TurnParticipant): void {
     this.#participants.push(participant);
-    this.#schedule();
+    this.schedule();
   }
 
   /** Resolves once what was executed so far is in the log, or with the error text that its replies must be. */
   ended(): Promise<string | undefined> {
-    this.#schedule();
+    this.schedule();
     const { promise, resolve } = Promise.withResolvers<string | undefined>();
     this.#waiting.push(resolve);
     return promise;
@@ -69,10 +95,11 @@ export class Turn {
    */
   readonly atEnd = (run: () => void): void => {
     this.#after.push(run);
-    if (!this.#isEnding) this.#schedule();
+    if (!this.#isEnding) this.schedule();
   };
 
-  #schedule(): void {
+  /** Makes sure that the turn ends in this round of the event loop. */
+  schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     setImmediate(this.#end);
@@ -84,6 +111,7 @@ export class Turn {
     const participants = this.#participants;
     const waiting = this.#waiting;
     this.reply = this.#spare;
+    this.#besideBytes = 0;
     this.#participants = [];
     this.#waiting = [];
     this.#isEnding = true;

@@ -1,72 +1,68 @@
 /**
- * What one connection watches (WATCH … EXEC), within one slot. Where this node leads it, by the version numbers of
- * the keys; else by a watch at the leader, which is lost with the link or the leadership: EXEC then answers nil.
+ * Watched keys of one slot (WATCH … EXEC). Where this node leads the slot they are known by their version numbers.
+ * Else the leader keeps them for this node, and they are lost with the link. A watch that is lost, or whose slot has
+ * changed its leader, counts as touched: EXEC answers nil.
  */
 
+import type { PeerLink } from "../peers/peer-link.ts";
 import type { SlotExecutor } from "../shard/executor.ts";
-import type { Forwarder } from "./forwarding.ts";
 
-/** What the keys of one connection's watches may take: a client that watches more is refused. */
-const MAX_WATCHED_BYTES = 1024 * 1024;
-/** Counted for each key beside its bytes. */
+/** Counted for each watched key beside its bytes. */
 const KEY_BYTES = 64;
 
-/** Versions of keys of one slot that is led here. */
-export class LocalWatch {
-  readonly executor: SlotExecutor;
+export class Watch {
+  #isBroken = false;
   /** The version of each key, by its bytes as latin1. */
-  readonly #versions = new Map<string, number>();
+  #here: { readonly executor: SlotExecutor; readonly versions: Map<string, number> } | undefined;
+  #there: { readonly link: PeerLink; readonly id: number } | undefined;
 
-  constructor(executor: SlotExecutor) {
-    this.executor = executor;
+  /** Whether a peer keeps it. */
+  get isThere(): boolean {
+    return this.#there !== undefined;
   }
 
   /** A key that is watched already keeps its first version. */
-  add(key: Buffer): void {
-    const name = key.toString("latin1");
-    if (!this.#versions.has(name)) this.#versions.set(name, this.executor.watchVersion(key));
+  addHere(executor: SlotExecutor, keys: readonly Buffer[]): void {
+    this.#here ??= { executor, versions: new Map() };
+    if (this.#here.executor !== executor) this.end();
+    const { versions } = this.#here;
+    for (const key of keys) {
+      const name = key.toString("latin1");
+      if (!versions.has(name)) versions.set(name, executor.watchVersion(key));
+    }
   }
 
-  /** Whether the replica still serves and no key was changed since it was added. */
-  isIntact(): boolean {
-    if (!this.executor.isServing) return false;
-    for (const [name, version] of this.#versions) {
-      if (this.executor.watchVersion(Buffer.from(name, "latin1")) !== version) return false;
+  isIntactHere(executor: SlotExecutor): boolean {
+    if (this.#isBroken || this.#here?.executor !== executor) return false;
+    for (const [name, version] of this.#here.versions) {
+      if (executor.watchVersion(Buffer.from(name, "latin1")) !== version) return false;
     }
     return true;
   }
+
+  /** A peer has made the watch under this id; undefined where it could not. */
+  noteThere(link: PeerLink, id: number | undefined): void {
+    if (id !== undefined) this.#there = { link, id };
+    if (id === undefined || this.#isBroken || this.#here !== undefined) this.end();
+  }
+
+  /** The id for an EXEC that is sent over `link` now and uses the watch up; undefined where it is not kept there. */
+  takeId(link: PeerLink): number | undefined {
+    const id = this.#there?.link === link ? this.#there.id : undefined;
+    if (id !== undefined) this.#there = undefined;
+    this.end();
+    return id;
+  }
+
+  /** Lets go of what a peer keeps. From now on it counts as touched. */
+  end(): void {
+    this.#there?.link.send("unwatch", 0, { watchId: this.#there.id });
+    this.#there = undefined;
+    this.#isBroken = true;
+  }
 }
 
-export class WatchSet {
-  /** The slot that all watched keys are in; -1 for none. */
-  slot = -1;
-  local: LocalWatch | undefined;
-  /** The watch at the slot's leader. */
-  remoteId: number | undefined;
-  /** Keys of the remote watch. */
-  remoteKeys: readonly Buffer[] = [];
-  /** A watch was lost or could not be made: EXEC answers nil. */
-  isBroken = false;
-  #sizeBytes = 0;
-
-  get isEmpty(): boolean {
-    return this.slot < 0;
-  }
-
-  /** Counts keys that are to be watched; false where they are too many. */
-  takeRoom(keys: readonly Buffer[]): boolean {
-    for (const key of keys) this.#sizeBytes += key.length + KEY_BYTES;
-    return this.#sizeBytes <= MAX_WATCHED_BYTES;
-  }
-
-  /** Forgets all. */
-  clear(forwarder: Forwarder): void {
-    if (this.remoteId !== undefined) forwarder.unwatch(this.remoteId);
-    this.slot = -1;
-    this.local = undefined;
-    this.remoteId = undefined;
-    this.remoteKeys = [];
-    this.isBroken = false;
-    this.#sizeBytes = 0;
-  }
+/** What watching the keys counts as against a limit of memory. */
+export function watchedBytesOf(keys: readonly Buffer[]): number {
+  return keys.reduce((sum, key) => sum + key.length + KEY_BYTES, 0);
 }

@@ -48,7 +48,7 @@ export class ClientList {
   /** Clients that wait: for data, or for the end of a pause. */
   get blockedCount(): number {
     let count = this.#pause.waitingCount;
-    for (const client of this.#clients.values()) if (client.blocked !== undefined) count++;
+    for (const client of this.#clients.values()) if (client.blocking?.isBlocked) count++;
     return count;
   }
 
@@ -81,8 +81,8 @@ export class ClientList {
       kill: (filter) => this.#kill(session, filter),
       unblock: (id, how) => {
         const client = this.#clients.get(id);
-        if (client?.blocked === undefined || !maySee(session, client)) return false;
-        client.blocked.unblock(how);
+        if (!client?.blocking?.isBlocked || !maySee(session, client)) return false;
+        client.blocking.unblock(how);
         return true;
       },
       pause: (durationMs, what) => this.#pause.begin(pauseScopesOf(session), durationMs, what),
@@ -172,7 +172,7 @@ export class ClientList {
 
 function flagsOf(client: Client, isPaused: boolean): string {
   let flags = "";
-  if (client.blocked !== undefined || isPaused) flags += "b";
+  if (client.blocking?.isBlocked || isPaused) flags += "b";
   if (client.session.transaction.isOpen) flags += "x";
   if (client.session.isNoEvict) flags += "e";
   return flags === "" ? "N" : flags;

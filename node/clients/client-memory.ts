@@ -8,7 +8,6 @@
  */
 
 const ADMISSION_MS = 50;
-const MAX_TURN_BYTES = 16 * 1024 * 1024;
 
 /** A connection, as far as its memory is concerned. */
 export interface MemoryHolder {
@@ -27,8 +26,6 @@ export class ClientMemory {
   usedBytes = 0;
   /** Beyond it clients wait. */
   readonly limitBytes: number;
-  /** Replies of one turn beyond which those who have not run yet wait for the next one: they lie in memory twice for a moment. */
-  readonly turnBytes: number;
   evictedCount = 0;
   /** The largest reply to one command, of late: what the next one may need. */
   largestReplyBytes = 0;
@@ -48,7 +45,6 @@ export class ClientMemory {
   /** @param atTurnEnd calls back when no client is being served. */
   constructor(limitBytes: number, atTurnEnd: (run: () => void) => void) {
     this.limitBytes = limitBytes;
-    this.turnBytes = Math.min(MAX_TURN_BYTES, limitBytes / 8);
     this.#atTurnEnd = atTurnEnd;
   }
 

@@ -2,8 +2,7 @@
  * A connected client as the dispatcher and the directory of clients see it; connection.ts implements it.
  */
 
-import type { ForwardsInFlight } from "../calls/forwards-in-flight.ts";
-import type { BlockedHandle } from "./blocking.ts";
+import type { OpenCall } from "../calls/open-call.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import type { ClientSession } from "./session.ts";
 
@@ -25,15 +24,8 @@ export interface BufferUse {
 export interface Client {
   readonly session: ClientSession;
   readonly queue: ReplyQueue;
-  readonly forwards: ForwardsInFlight;
-  /** Of a client that waits in a blocking command. */
-  blocked: BlockedHandle | undefined;
-  /** When commands that nobody takes are given up (monotonic ms), those that came with them too; 0 while none waited. */
-  waitDeadlineMs: number;
-  /** Since when its command waits for records, room or a leader (monotonic ms); 0 where it ran at once. */
-  begunMs: number;
-  /** Whether its write was put off already. */
-  isDelayed: boolean;
+  /** The call of its last blocking command; see `isBlocked` there. */
+  blocking: OpenCall | undefined;
   /** `host:port` of the other end, and of this one. */
   readonly address: string;
   readonly localAddress: string;

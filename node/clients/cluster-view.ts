@@ -3,48 +3,32 @@
  */
 
 import { Argv } from "../base/argv.ts";
-import type { Routes } from "../calls/routes.ts";
+import type { Calls } from "../calls/calls.ts";
+import { shapeNamed } from "../calls/command-shape.ts";
+import { commandCall } from "../calls/slot-call.ts";
 import type { TableView } from "../calls/tables.ts";
-import type { DataCommand } from "../commands/command.ts";
 import { redisSlotOf } from "../meta/slot.ts";
-import { ReplyWriter } from "../resp/reply.ts";
-import { headerNumber, lineEnd } from "../resp/reply-scan.ts";
-import type { Executors, SlotExecutor } from "../shard/executor.ts";
+import { headerNumber, isErrorReply, lineEnd } from "../resp/reply-scan.ts";
 import type { ClusterView } from "./commands/session.ts";
 
-export interface ClusterViewDeps {
-  readonly routes: Routes;
-  readonly executors: Executors;
-  /** The command KEYS, by which the keys of a slot are found. */
-  readonly keysCommand: DataCommand;
-}
+const KEYS = shapeNamed("keys");
 
 /** The view of a connection that sees `tableOf()`. */
-export function createClusterView(deps: ClusterViewDeps, tableOf: () => TableView): ClusterView {
-  const { routes, executors } = deps;
+export function createClusterView(calls: Calls, tableOf: () => TableView): ClusterView {
+  const { routes } = calls;
   return {
     self: routes.self,
     current: () => routes.topology,
-    countRecords: (slot) => executors.find(tableOf().id, slot)?.recordCount,
+    countRecords: (slot) => calls.countRecords(tableOf().id, slot),
     keysInRedisSlot: async (redisSlot, limit) => {
       const table = tableOf();
       const slot = Math.floor((redisSlot * table.slots) / 16_384);
-      const executor = executors.find(table.id, slot);
-      const keys = executor === undefined ? [] : await keysOf(executor, deps.keysCommand);
+      if (routes.table?.find(table.id, slot).kind !== "local") return [];
+      const reply = await calls.ask(commandCall({ table, slot, protocol: 2 }, KEYS, Argv.of("KEYS", "*")));
+      const keys = isErrorReply(reply) ? [] : readKeys(reply);
       return keys.filter((key) => redisSlotOf(key, 0, key.length) === redisSlot).slice(0, limit);
     },
   };
-}
-
-/** All keys of a slot; none where this node does not serve it. */
-async function keysOf(executor: SlotExecutor, keysCommand: DataCommand): Promise<readonly Buffer[]> {
-  const reply = new ReplyWriter();
-  for (;;) {
-    const outcome = executor.execute(keysCommand, Argv.of("KEYS", "*"), reply);
-    if (outcome === "done") return readKeys(reply.buf);
-    if (outcome !== "miss") return [];
-    await executor.loaded();
-  }
 }
 
 /** The bulk strings of an array reply. */

@@ -5,23 +5,27 @@
  * 2. While a command waits (stalled), nothing behind it runs; what the client sends meanwhile is read up to a limit.
  * 3. A client that does not read its replies is not read either, whether they come from here or from peers; beyond the
  *    output limits it is closed. Nor does it run on while more than a little waits behind a reply that is not known yet.
+ * 4. It has a share of each turn, in time and in bytes of replies. The rest of its pipeline waits in the backlog.
  */
 
 import type { Socket } from "node:net";
 import type { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
-import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { ForwardsInFlight } from "../calls/forwards-in-flight.ts";
-import { errorReply } from "../calls/refusals.ts";
+import { type Backlog, SLICE_MS } from "../calls/backlog.ts";
+import type { Caller } from "../calls/lane.ts";
+import type { OpenCall } from "../calls/open-call.ts";
+import { errorReply, failureText, NO_MEMORY } from "../calls/refusals.ts";
+import { sizeOf } from "../calls/replies.ts";
+import { LARGE_BYTES } from "../calls/slot-call.ts";
 import type { Turn, TurnParticipant } from "../calls/turn.ts";
 import { Decoder } from "../resp/decoder.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import type { BlockedHandle } from "./blocking.ts";
 import type { BufferUse, Client, Verdict } from "./client.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
+import { Output } from "./output.ts";
 import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits } from "./output-limits.ts";
 import { type PendingReply, ReplyQueue } from "./reply-queue.ts";
 import type { ClientSession } from "./session.ts";
@@ -29,12 +33,14 @@ import type { Statistics } from "./statistics.ts";
 
 /** Output of one connection in one turn, after which it waits for the next: others get their share. */
 const TURN_OUTPUT_BYTES = 1024 * 1024;
-/** Replies up to this size are handed to the socket as one-byte strings, longer ones as buffers: measured faster. */
-const TEXT_BYTES = 16 * 1024;
+/** So much input is run without a break, as in Redis: its client may close without waiting for the replies. */
+const UNBROKEN_INPUT_BYTES = 16 * 1024;
+const MINUS = 45;
 
 export interface ConnectionDeps {
   readonly dispatcher: Dispatcher;
   readonly turn: Turn;
+  readonly backlog: Backlog;
   readonly clock: Clock;
   readonly log: Logger;
   readonly statistics: Statistics;
@@ -49,19 +55,15 @@ interface HeldReply {
   readonly bytes: Buffer;
 }
 
-export class Connection implements Client, TurnParticipant, MemoryUser {
+export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   readonly session: ClientSession;
   readonly queue = new ReplyQueue(this);
-  readonly forwards = new ForwardsInFlight();
   readonly connectedMs: number;
   readonly address: string;
   readonly localAddress: string;
-  blocked: BlockedHandle | undefined;
-  waitDeadlineMs = 0;
-  begunMs = 0;
+  blocking: OpenCall | undefined;
   /** What came since a command waits for a leader: it waits by itself. */
   #laterBytes = 0;
-  isDelayed = false;
   lastActiveMs: number;
   lastCommand = "NULL";
   readonly #socket: Socket;
@@ -69,8 +71,9 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
   readonly #decoder = new Decoder();
   readonly #guard = new OutputGuard();
   readonly #memory: MemoryUse;
-  /** Start, end and count of replies of each piece of the turn's buffer; a count of 0: never to become an error. */
-  #pieces: number[] = [];
+  readonly #output: Output;
+  /** What its commands have taken of this turn. */
+  #turnMs = 0;
   #held: HeldReply[] = [];
   #heldBytes = 0;
   #isInTurn = false;
@@ -83,6 +86,8 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
     this.#socket = socket;
     this.session = session;
     this.#deps = deps;
+    this.#output = new Output(socket, deps.statistics, () => this.#onDrain());
+    session.lane.caller = this;
     this.#memory = new MemoryUse(this, deps);
     this.connectedMs = deps.clock.monotonicMs();
     this.lastActiveMs = this.connectedMs;
@@ -96,21 +101,18 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
     socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
     socket.on("end", () => this.#onEnd());
-    socket.on("drain", () => this.#onDrain());
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#onClose());
+    socket.on("close", () => this.#release());
   }
 
   get bufferUse(): BufferUse {
-    const outputBytes = this.#socket.writableLength + this.queue.heldBytes;
+    const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
     return { inputBytes: this.#decoder.heldBytes, outputBytes, pendingCount: this.queue.length };
   }
 
   wake(): void {
     this.#deps.turn.whenIdle(() => {
-      if (this.#state !== "untilWoken") return;
-      this.#state = "ready";
-      this.#run();
+      if (this.#state === "untilWoken") this.#resume();
     });
   }
 
@@ -134,7 +136,7 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
 
   /** Closes what is idle or over its limits. To be called about once a second. */
   sweep(nowMs: number, idleMs: number): void {
-    const isIdle = idleMs > 0 && this.blocked === undefined && nowMs - this.lastActiveMs > idleMs;
+    const isIdle = idleMs > 0 && !this.blocking?.isBlocked && nowMs - this.lastActiveMs > idleMs;
     if (isIdle) this.close("idle for longer than the parameter timeout allows");
     else this.#checkOutput(nowMs);
     if (this.#state !== "closed") this.#memory.note();
@@ -149,8 +151,20 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
   }
 
   countBytes(): number {
-    const waitingBytes = this.#socket.writableLength + this.queue.heldBytes;
-    return this.#decoder.heldBytes + waitingBytes + this.session.transaction.queuedBytes;
+    const waitingBytes = this.#output.unsentBytes + this.queue.heldBytes;
+    const { lane, transaction } = this.session;
+    // Open calls lie in the decoder's buffers. A few small ones are not worth counting anew in each turn.
+    const inputBytes = Math.max(this.#decoder.heldBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
+    return inputBytes + waitingBytes + transaction.queuedBytes;
+  }
+
+  hasRoomFor(reply: "next" | "behind" | "long"): boolean {
+    const heldBytes = reply === "behind" ? this.queue.heldBytes : 0;
+    return this.#output.unsentBytes + this.#output.turnBytes + heldBytes <= HIGH_WATER_BYTES;
+  }
+
+  onProgress(): void {
+    if (this.#hasEnded) this.#leaveBlocked();
   }
 
   /** Reads on, unless there is no room for what this client sends. */
@@ -166,75 +180,81 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
   takeHead(buf: Buffer, start: number, end: number): boolean {
     const { turn } = this.#deps;
     if (turn.isBusy || this.#state === "closed") return false;
-    const { reply } = turn;
+    this.#addReply(buf, start, end);
+    this.#joinTurn();
+    return true;
+  }
+
+  #addReply(buf: Buffer, start: number, end: number): void {
+    const { reply } = this.#deps.turn;
     const at = reply.length;
     this.#memory.noteReply(end - start);
     reply.raw(buf, start, end);
-    this.#addPiece(at, reply.length, 0);
-    this.#joinTurn();
-    return true;
+    this.#output.addRange(at, reply.length, 0);
   }
 
   /** Moves the replies that are known now to the turn. */
   #sendReady(): void {
     if (this.#state === "closed") return;
-    const { reply } = this.#deps.turn;
     for (let place = this.queue.takeReady(); place !== undefined; place = this.queue.takeReady()) {
-      if (place.isMuted || place.bytes === undefined) continue;
-      const start = reply.length;
-      this.#memory.noteReply(place.bytes.length);
-      reply.raw(place.bytes);
-      this.#addPiece(start, reply.length, 0);
+      const { isMuted, reply = [] } = place;
+      if (isMuted) continue;
+      if (sizeOf(reply) <= LARGE_BYTES) for (const piece of reply) this.#addReply(piece, 0, piece.length);
+      else {
+        // A reply in many pieces has asked for its memory piece by piece, and the next one will do so, too.
+        this.#memory.noteReply(reply[0]?.length ?? 0);
+        this.#output.addLong(reply);
+      }
     }
     this.#joinTurn();
     if (!this.queue.isEmpty || this.#state !== "untilEmpty") return;
     // Replies of peers fill the output as well as its own do: the end of the turn tells whether the client reads.
-    const isAhead =
-      this.#turnBytes() + this.#socket.writableLength > HIGH_WATER_BYTES ||
-      this.#deps.turn.reply.length >= this.#deps.memory.turnBytes;
-    if (isAhead) this.#state = "untilTurnEnd";
-    else {
-      this.#state = "ready";
-      this.#run();
-    }
-  }
-
-  /** What this connection has in the turn's buffer. */
-  #turnBytes(): number {
-    const pieces = this.#pieces;
-    let sizeBytes = 0;
-    for (let i = 0; i < pieces.length; i += 3) sizeBytes += (pieces[i + 1] as number) - (pieces[i] as number);
-    return sizeBytes;
+    if (this.hasRoomFor("next")) this.#resume();
+    else this.#state = "untilTurnEnd";
   }
 
   onTurnEnd(reply: ReplyWriter, error: string | undefined): void {
     this.#isInTurn = false;
     if (this.#state === "closed") return;
-    this.#write(reply, error);
+    const output = this.#output;
+    const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
+    this.#turnMs = 0;
+    output.write(reply, error);
     if (this.#held.length > 0) {
       const held = this.#held;
       this.#held = [];
       this.#heldBytes = 0;
-      for (const { place, bytes } of held) place.answer(error === undefined ? bytes : errorReply(error));
+      for (const { place, bytes } of held) place.answer([error === undefined ? bytes : errorReply(error)]);
     }
-    this.#checkOutput(this.lastActiveMs);
+    if (!this.#checkOutput(this.lastActiveMs)) return;
     this.#memory.note();
-    const { isFull } = this.#deps.memory;
+    this.session.lane.goOn();
     if (this.#state === "closing") {
       if (this.queue.isEmpty && !this.#isInTurn) this.#finish();
-    } else if (this.#socket.writableLength > HIGH_WATER_BYTES || (isFull && this.#socket.writableNeedDrain)) {
+    } else if (output.unsentBytes > HIGH_WATER_BYTES || (this.#deps.memory.isFull && output.isDraining)) {
       if (this.#state === "ready" || this.#state === "untilTurnEnd") this.#state = "untilDrained";
     } else if (this.#state === "untilTurnEnd") {
-      this.#state = "ready";
-      this.#run();
+      if (hadShare && this.#decoder.bufferedBytes > 0) {
+        this.#state = "untilWoken";
+        this.#deps.backlog.add(() => this.wake());
+      } else this.#resume();
     }
+  }
+
+  get #isOverTime(): boolean {
+    return this.#turnMs > SLICE_MS && this.#decoder.bufferedBytes > UNBROKEN_INPUT_BYTES;
+  }
+
+  #resume(): void {
+    this.#state = "ready";
+    this.#run();
   }
 
   #onData(chunk: Buffer): void {
     this.#decoder.feed(chunk);
     this.#deps.statistics.inputBytes += chunk.length;
     this.#deps.statistics.readCount++;
-    if (this.waitDeadlineMs !== 0) this.#laterBytes += chunk.length;
+    if (this.session.lane.waitDeadlineMs !== 0) this.#laterBytes += chunk.length;
     if (this.#state === "ready") this.#run();
     // What is whole is executed by now.
     if (this.#decoder.heldBytes === 0) return;
@@ -245,20 +265,19 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
 
   /** Runs the commands that are there, as far as their order allows. */
   #run(): void {
-    const { dispatcher, turn, clock, statistics, memory } = this.#deps;
-    if (turn.reply.length >= memory.turnBytes) {
+    const { turn, clock } = this.#deps;
+    if (turn.isFull) {
       // Others have filled the turn: this one runs in the next.
       this.#state = "untilTurnEnd";
       this.#joinTurn();
       return;
     }
-    turn.isBusy = true;
+    turn.isWriting = true;
     const { reply } = turn;
     const decoder = this.#decoder;
     let start = reply.length;
     let count = 0;
-    let beforeMs = clock.monotonicMs();
-    this.lastActiveMs = beforeMs;
+    this.lastActiveMs = clock.monotonicMs();
     while (this.#state === "ready") {
       if (this.#isDeferred) this.#isDeferred = false;
       else {
@@ -270,9 +289,9 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
           break;
         }
         // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
-        if (this.#laterBytes > decoder.bufferedBytes && this.queue.isEmpty) {
+        if (this.#laterBytes > decoder.bufferedBytes && this.session.lane.isIdle) {
           this.#laterBytes = 0;
-          this.waitDeadlineMs = 0;
+          this.session.lane.waitDeadlineMs = 0;
         }
       }
       const mark = reply.begin();
@@ -281,42 +300,49 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
       const verdict = this.#dispatch(decoder.argv, mark);
       reply.end();
       if (verdict === "done") {
-        const nowMs = clock.monotonicMs();
-        const elapsedMs = nowMs - (this.begunMs === 0 ? beforeMs : this.begunMs);
-        this.begunMs = 0;
-        this.#memory.noteReply(reply.length - mark);
-        const { plan } = dispatcher;
-        if (reply.buf[mark] === MINUS) statistics.countError(reply.buf, mark, reply.length);
-        if (plan !== undefined) {
-          statistics.count(plan, elapsedMs, reply.buf[mark] === MINUS);
-          if (elapsedMs >= statistics.slowMs && plan.isSlowLogged)
-            statistics.noteSlow(this, { argv: decoder.argv }, elapsedMs);
-        }
-        beforeMs = nowMs;
+        this.#count(mark);
         if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
         else if (this.queue.isEmpty) count++;
         else {
-          this.#addPiece(start, mark, count);
+          this.#output.addRange(start, mark, count);
           this.#hold(mark);
           start = reply.length;
           count = 0;
           if (this.#heldBytes + this.queue.heldBytes > HIGH_WATER_BYTES) this.#state = "untilEmpty";
         }
         if (this.session.isClosing) this.#state = "closing";
-        else if (reply.length - start > TURN_OUTPUT_BYTES || reply.length >= memory.turnBytes)
-          this.#state = "untilTurnEnd";
+        else if (reply.length - start > TURN_OUTPUT_BYTES || this.#isOverTime || turn.isFull) {
+          if (this.#state === "ready") this.#state = "untilTurnEnd";
+        }
       } else this.#stall(verdict, isSkipped);
     }
     if (this.#state === "ready" && this.#hasEnded) this.#state = "closing";
-    this.lastActiveMs = beforeMs;
-    this.#addPiece(start, reply.length, count);
-    if (this.#pieces.length > 0 || this.#held.length > 0 || this.#state !== "ready") this.#joinTurn();
-    turn.isBusy = false;
+    this.#output.addRange(start, reply.length, count);
+    if (this.#output.turnBytes > 0 || this.#held.length > 0 || this.#state !== "ready") this.#joinTurn();
+    turn.isWriting = false;
     if (this.#hasEnded) this.#leaveBlocked();
     if (this.#state === "ready" && this.#socket.isPaused()) this.#readOn();
   }
 
-  /** A failed assertion ends its command, not the node: what it had done was an overlay. */
+  /** Counts and times the command whose reply has just been written from `mark` on. */
+  #count(mark: number): void {
+    const { dispatcher, turn, clock, statistics } = this.#deps;
+    const { buf, length } = turn.reply;
+    const nowMs = clock.monotonicMs();
+    const elapsedMs = nowMs - this.lastActiveMs;
+    this.lastActiveMs = nowMs;
+    this.#turnMs += elapsedMs;
+    this.#memory.noteReply(length - mark);
+    const isError = buf[mark] === MINUS;
+    if (isError) statistics.countError(buf, mark, length);
+    const { plan } = dispatcher;
+    if (plan === undefined) return;
+    statistics.count(plan, elapsedMs, isError);
+    if (elapsedMs >= statistics.slowMs && plan.isSlowLogged) {
+      statistics.noteSlow(this, { argv: this.#decoder.argv }, elapsedMs);
+    }
+  }
+
   #dispatch(argv: Argv, mark: number): Verdict {
     if (this.#memory.wantsAdmission(argv, this.#decoder.heldBytes)) {
       const verdict = this.#memory.admit(argv);
@@ -329,18 +355,16 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
       const { turn, dispatcher, log } = this.#deps;
       turn.reply.rewind(mark);
       turn.reply.end();
-      if (codeOf(error) === "ReplyTooLong") turn.reply.error(messageOf(error));
-      else {
-        log.error({ error, command: dispatcher.plan?.command.name }, "command failed");
-        turn.reply.error(`ERR internal error: ${messageOf(error)}`);
-      }
+      turn.reply.error(failureText(error, log.child({ command: dispatcher.plan?.command.name })));
       return "done";
     }
   }
 
   #refuseForMemory(): Verdict {
     this.session.transaction.spoil();
-    this.#deps.turn.reply.error("OOM what clients send or do not read fills this node's memory: see maxmemory-clients");
+    // The plan is still that of the command before, which must not be counted again.
+    this.#deps.dispatcher.plan = undefined;
+    this.#deps.turn.reply.error(NO_MEMORY);
     return "done";
   }
 
@@ -376,16 +400,8 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
       this.#deps.turn.reply.error(text);
       return 1;
     }
-    this.queue.add().answer(errorReply(text));
+    this.queue.add().answer([errorReply(text)]);
     return 0;
-  }
-
-  #addPiece(start: number, end: number, count: number): void {
-    if (end === start) return;
-    const pieces = this.#pieces;
-    const last = pieces.length - 3;
-    if (count === 0 && last >= 0 && pieces[last + 2] === 0 && pieces[last + 1] === start) pieces[last + 1] = end;
-    else pieces.push(start, end, count);
   }
 
   #joinTurn(): void {
@@ -394,61 +410,19 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
     this.#deps.turn.join(this);
   }
 
-  #write(reply: ReplyWriter, error: string | undefined): void {
-    const pieces = this.#pieces;
-    if (pieces.length === 0) return;
-    this.#pieces = [];
-    if (error !== undefined) {
-      this.#writeFailed(reply, pieces, error);
-      return;
-    }
-    let start = pieces[0] as number;
-    let end = pieces[1] as number;
-    for (let i = 3; i < pieces.length; i += 3) {
-      const next = pieces[i] as number;
-      if (next !== end) {
-        // Others wrote in between: one write for each run of pieces.
-        this.#writeBytes(reply, start, end);
-        start = next;
-      }
-      end = pieces[i + 1] as number;
-    }
-    this.#writeBytes(reply, start, end);
-  }
-
-  #writeBytes(reply: ReplyWriter, start: number, end: number): void {
-    const { buf } = reply;
-    const sizeBytes = end - start;
-    this.#deps.statistics.outputBytes += sizeBytes;
-    this.#deps.statistics.writeCount++;
-    if (sizeBytes <= TEXT_BYTES) this.#socket.write(buf.toString("latin1", start, end), "latin1");
-    else {
-      const bytes = buf.subarray(start, end);
-      // Without a copy where the buffer is given away, unless a small part would keep a huge one alive.
-      const isOurs = reply.isGivenAway && 2 * sizeBytes >= buf.length;
-      this.#socket.write(isOurs ? bytes : Buffer.from(bytes));
-    }
-  }
-
-  /** The turn's effects were undone: all its replies are the error. */
-  #writeFailed(reply: ReplyWriter, pieces: readonly number[], error: string): void {
-    for (let i = 0; i < pieces.length; i += 3) {
-      const count = pieces[i + 2] as number;
-      if (count > 0) this.#socket.write(Buffer.from(errorReply(error).toString("latin1").repeat(count), "latin1"));
-      else this.#writeBytes(reply, pieces[i] as number, pieces[i + 1] as number);
-    }
-  }
-
-  #checkOutput(nowMs: number): void {
-    const outputBytes = this.#socket.writableLength + this.queue.heldBytes;
+  /** False where the client had to be closed. */
+  #checkOutput(nowMs: number): boolean {
+    const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
     const why = this.#guard.check(outputBytes, this.#deps.outputLimits(), nowMs);
     if (why !== undefined) this.close(why);
+    return why === undefined;
   }
 
   #onDrain(): void {
-    if (this.#state !== "untilDrained") return;
-    this.#state = "ready";
-    this.#run();
+    if (this.#state === "closed") return;
+    this.#memory.note();
+    this.session.lane.goOn();
+    if (this.#state === "untilDrained") this.#resume();
   }
 
   /** The client sends no more: what it asked for is answered, what waits for data is forgotten. */
@@ -466,33 +440,25 @@ export class Connection implements Client, TurnParticipant, MemoryUser {
    * given up without a reply. What it asked for before is answered, nothing behind it is run.
    */
   #leaveBlocked(): void {
-    const { blocked } = this;
+    const { blocking } = this;
     const place = this.queue.last;
-    if (blocked === undefined || place === undefined || this.#state === "closed") return;
+    if (!blocking?.isBlocked || place === undefined || this.#state === "closed") return;
     this.#state = "closing";
     place.isMuted = true;
-    blocked.unblock("timeout");
+    blocking.unblock("timeout");
   }
 
   /** Closes both ways once all is sent: a client that goes on sending must not keep the connection. */
   #finish(): void {
-    this.#socket.destroySoon();
-    if (this.#hasEnded) this.#release();
-  }
-
-  #onClose(): void {
-    this.#release();
+    this.#output.end();
+    if (this.#hasEnded && this.#output.unsentBytes === 0) this.#release();
   }
 
   #release(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
-    this.blocked?.cancel();
-    this.blocked = undefined;
     this.session.release();
     this.#memory.note(0);
     this.#deps.onClosed(this);
   }
 }
-
-const MINUS = 45;

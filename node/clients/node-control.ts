@@ -6,15 +6,14 @@ import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
 import { delay } from "../base/clock.ts";
-import type { ReplicaWaits } from "../calls/replica-waits.ts";
-import type { DataCommand } from "../commands/command.ts";
+import type { Calls } from "../calls/calls.ts";
+import { shapeNamed } from "../calls/command-shape.ts";
 import { headerNumber, isErrorReply } from "../resp/reply-scan.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import type { NodeControl } from "./commands/session.ts";
 import type { InfoText, KeyCounts } from "./info.ts";
 import type { Saves } from "./saves.ts";
 import type { ClientSession } from "./session.ts";
-import type { SpreadRunner } from "./spread-runner.ts";
 import type { Statistics } from "./statistics.ts";
 
 export interface NodeControlDeps {
@@ -24,12 +23,9 @@ export interface NodeControlDeps {
   readonly node: Pick<NodeControl, "setActiveExpiry" | "resetStatistics"> & {
     readonly onShutdown: () => void;
   };
-  readonly waits: ReplicaWaits;
-  readonly spread: SpreadRunner;
+  readonly calls: Calls;
   readonly statistics: Statistics;
   readonly plans: () => Iterable<CommandPlan>;
-  /** DBSIZE and PIKA EXPIRING. */
-  readonly keyCommands: { readonly all: DataCommand; readonly expiring: DataCommand };
 }
 
 export function createNodeControl(session: ClientSession, deps: NodeControlDeps): NodeControl {
@@ -55,9 +51,9 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     setActiveExpiry: (isOn) => node.setActiveExpiry(isOn),
     sleep: (durationMs) => delay(clock, durationMs),
     waitReplicas: (count, timeoutMs) => {
-      const { id } = session.access.table;
+      const { table } = session.access;
       const { leaving, written } = session;
-      return deps.waits.wait({ table: id, slots: written.of(id), count, timeoutMs, signal: leaving });
+      return deps.calls.waits.wait(table, { slots: written.of(table.id), count, timeoutMs, signal: leaving });
     },
     now: () => ({ ms: clock.wallMs(), micros: Math.floor((clock.monotonicMs() % 1) * 1000) }),
     lastSaveSeconds: () => saves.lastSeconds(),
@@ -80,15 +76,15 @@ const NO_KEYS: KeyCounts = { all: 0, expiring: 0 };
 async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<KeyCounts> {
   const { access } = session;
   if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
-  const { keyCommands, spread, clock } = deps;
-  const count = async (command: DataCommand, argv: Argv) => {
-    const reply = await spread.run({ table: access.table, command, argv, protocol: 2 });
+  const { calls, clock } = deps;
+  const count = async (name: string) => {
+    const argv = Argv.of(...name.split("|"));
+    const reply = await calls.ask(
+      calls.split.callOf({ table: access.table, shape: shapeNamed(name), argv, protocol: 2 }),
+    );
     return isErrorReply(reply) ? 0 : headerNumber(reply, 0);
   };
-  const counted = Promise.all([
-    count(keyCommands.all, Argv.of("DBSIZE")),
-    count(keyCommands.expiring, Argv.of("PIKA", "EXPIRING")),
-  ]).then(([all, expiring]) => ({ all, expiring }));
+  const counted = Promise.all([count("dbsize"), count("pika|expiring")]).then(([all, expiring]) => ({ all, expiring }));
   const isCounted = new AbortController();
   const none = () => NO_KEYS;
   const counts = await Promise.race([counted, delay(clock, KEYS_WAIT_MS, isCounted.signal).then(none, none)]);

@@ -4,6 +4,11 @@
  * go straight to the turn's buffer.
  */
 
+import { type Reply, type ReplyTaker, sizeOf } from "../calls/replies.ts";
+
+/** Places of replies that have left are given back once there are so many. */
+const COMPACT_AT = 4096;
+
 /** Told when the reply at the head is there. */
 export interface ReplyQueueOwner {
   onHeadReady(): void;
@@ -13,14 +18,14 @@ export interface ReplyQueueOwner {
 
 /** Told of the replies to commands when they are known. */
 export interface ReplyWatcher<Command> {
-  /** `buf[start, end)` is to be read in this call. */
+  /** `buf[start, end)` is the reply, or the beginning of a long one. It is to be read in this call. */
   onReply(command: Command, buf: Buffer, start: number, end: number): void;
 }
 
 /** The place of one reply. */
-export class PendingReply {
-  /** The reply's RESP bytes once they are known and safe to send. */
-  bytes: Buffer | undefined;
+export class PendingReply implements ReplyTaker {
+  /** Once it is known and safe to send. */
+  reply: Reply | undefined;
   /** Whether the client asked not to be answered (CLIENT REPLY). */
   isMuted = false;
   readonly #queue: ReplyQueue;
@@ -31,27 +36,23 @@ export class PendingReply {
     this.#queue = queue;
   }
 
-  /** Tells `watcher` of the reply to `command`, once: at once where it is there already. */
+  /** Tells `watcher` of the reply to `command` when it comes. */
   watch<Command>(watcher: ReplyWatcher<Command>, command: Command): void {
-    if (this.bytes !== undefined) {
-      watcher.onReply(command, this.bytes, 0, this.bytes.length);
-      return;
-    }
     this.#watcher = watcher as ReplyWatcher<unknown>;
     this.#command = command;
   }
 
-  /** Gives the reply. Only once; the bytes are kept. */
-  answer(bytes: Buffer): void {
-    this.#tell(bytes, 0, bytes.length);
-    this.bytes = bytes;
+  answer(reply: Reply): void {
+    const [first] = reply;
+    if (first !== undefined) this.#tell(first, 0, first.length);
+    this.reply = reply;
     this.#queue.onAnswered(this);
   }
 
   /** As `answer`, with a reply that lies in memory of others: copied only where it has to wait. */
   answerRange(buf: Buffer, start: number, end: number): void {
     this.#tell(buf, start, end);
-    if (!this.#queue.handOver(this, buf, start, end)) this.answer(Buffer.from(buf.subarray(start, end)));
+    if (!this.#queue.handOver(this, buf, start, end)) this.answer([Buffer.from(buf.subarray(start, end))]);
   }
 
   #tell(buf: Buffer, start: number, end: number): void {
@@ -67,7 +68,7 @@ export class PendingReply {
 
 export class ReplyQueue {
   readonly #owner: ReplyQueueOwner;
-  #places: PendingReply[] = [];
+  #places: (PendingReply | undefined)[] = [];
   #first = 0;
   #heldBytes = 0;
 
@@ -109,28 +110,29 @@ export class ReplyQueue {
   handOver(place: PendingReply, buf: Buffer, start: number, end: number): boolean {
     if (!this.isHead(place) || place.isMuted || !this.#owner.takeHead(buf, start, end)) return false;
     this.#dropHead();
-    if (this.isEmpty || this.#places[this.#first]?.bytes !== undefined) this.#owner.onHeadReady();
+    if (this.isEmpty || this.#places[this.#first]?.reply !== undefined) this.#owner.onHeadReady();
     return true;
   }
 
   onAnswered(place: PendingReply): void {
-    this.#heldBytes += place.bytes?.length ?? 0;
+    this.#heldBytes += sizeOf(place.reply ?? []);
     if (this.isHead(place)) this.#owner.onHeadReady();
   }
 
   /** Takes the head if its bytes are known. */
   takeReady(): PendingReply | undefined {
     const head = this.#places[this.#first];
-    if (head?.bytes === undefined) return undefined;
-    this.#heldBytes -= head.bytes.length;
+    if (head?.reply === undefined) return undefined;
+    this.#heldBytes -= sizeOf(head.reply);
     this.#dropHead();
     return head;
   }
 
   #dropHead(): void {
-    this.#first++;
-    if (this.isEmpty) {
-      this.#places = [];
+    // A client that always has a command on its way never empties the queue, which must not keep what was sent.
+    this.#places[this.#first++] = undefined;
+    if (this.isEmpty || this.#first >= COMPACT_AT) {
+      this.#places = this.isEmpty ? [] : this.#places.slice(this.#first);
       this.#first = 0;
     }
   }

@@ -4,8 +4,8 @@
  * the connection's table and rights are made for it.
  */
 
+import type { Lane } from "../calls/lane.ts";
 import { DEFAULT_TABLE, type Tables } from "../calls/tables.ts";
-import { WrittenSlots } from "../calls/written-slots.ts";
 import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../resp/limits.ts";
 import type { Protocol } from "../resp/reply.ts";
 import { Access, isRefusal } from "./access.ts";
@@ -21,9 +21,8 @@ import type {
   Session,
   SlowLogView,
 } from "./commands/session.ts";
-import { ExecRunner } from "./exec-runner.ts";
-import type { SlotRunnerDeps } from "./slot-runner.ts";
 import { Transaction } from "./transactions.ts";
+import { WrittenSlots } from "./written-slots.ts";
 
 /** In place of a name in the records of a login whose password is the name of a user. */
 const SWAPPED = "(the password in place of the name)";
@@ -31,7 +30,7 @@ const SWAPPED = "(the password in place of the name)";
 /** What is the same for all connections, or made for each by a function of the session. */
 export interface SessionServices {
   readonly tables: Tables;
-  readonly runner: SlotRunnerDeps;
+  readonly newLane: () => Lane;
   readonly config: ConfigParameters;
   readonly commands: CommandCatalog;
   readonly clientsOf: (session: ClientSession) => ClientDirectory;
@@ -43,6 +42,7 @@ export interface SessionServices {
 export class ClientSession implements Session {
   readonly id: number;
   readonly access: Access;
+  readonly lane: Lane;
   readonly transaction: Transaction;
   /** For WAIT. */
   readonly written = new WrittenSlots();
@@ -63,8 +63,8 @@ export class ClientSession implements Session {
     this.id = id;
     this.#services = services;
     this.access = new Access(services.tables);
-    const own = { tableOf: () => this.access.table, written: this.written };
-    this.transaction = new Transaction(new ExecRunner(this, services.runner, own), () => this.access.homeName);
+    this.lane = services.newLane();
+    this.transaction = new Transaction(this);
   }
 
   get config(): ConfigParameters {
@@ -168,5 +168,6 @@ export class ClientSession implements Session {
   release(): void {
     this.transaction.discard();
     this.endWaits();
+    this.lane.cancel();
   }
 }

@@ -10,10 +10,10 @@ import type { Clock } from "../base/clock.ts";
 import { headerNumber, lineEnd, replyEnd } from "../resp/reply-scan.ts";
 import type { Client } from "./client.ts";
 import type { CommandPlan } from "./command-plan.ts";
+import type { QueuedCommand } from "./exec-reply.ts";
 import { MemoryPeak } from "./memory-peak.ts";
 import type { ReplyWatcher } from "./reply-queue.ts";
 import type { SlowCommand, SlowLog } from "./slow-log.ts";
-import type { QueuedCommand } from "./transactions.ts";
 
 /** Weight of the newest second in the shown rates. */
 const RATE_WEIGHT = 0.25;

@@ -1,65 +1,53 @@
 /**
- * MULTI, WATCH and what was queued, of one connection. Running it is the ExecRunner's.
+ * MULTI, WATCH and what was queued, of one connection. They become calls in calls/exec.ts.
  * Invariants: all keys of a transaction and of its watches lie in one slot, else CROSSSLOT; after a command that
  * could not be queued EXEC answers EXECABORT; EXEC and DISCARD end the watches too; all runs in one table, so what
  * would enter another is refused.
  */
 
 import type { Argv } from "../base/argv.ts";
-import type { TableView } from "../calls/tables.ts";
-import { WatchSet } from "../calls/watch.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../calls/command-shape.ts";
+import { ExecCalls } from "../calls/exec.ts";
+import type { Lane } from "../calls/lane.ts";
+import type { BatchStep, CallTarget } from "../calls/slot-call.ts";
 import type { LaterReply } from "../commands/command.ts";
+import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { commandLimit } from "../resp/limits.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import { type CommandPlan, LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "./command-plan.ts";
-import type { SessionTransaction } from "./commands/session.ts";
+import type { Access } from "./access.ts";
+import type { CommandPlan } from "./command-plan.ts";
+import type { Session, SessionTransaction } from "./commands/session.ts";
+import { completeExec, type QueuedCommand } from "./exec-reply.ts";
+import type { WrittenSlots } from "./written-slots.ts";
 
 /** What a transaction may hold: a client that queues more is refused, as it would fill the node's memory. */
 const QUEUED_BYTES = 256 * 1024 * 1024;
 /** Counted for each queued command beside its arguments. */
 const COMMAND_BYTES = 128;
 const ONE_TABLE = "ERR Command not allowed inside a transaction: AUTH and SELECT of another table come before MULTI";
+const NO_REPLIES = Buffer.from("*0\r\n");
 
-export interface QueuedCommand {
-  readonly plan: CommandPlan;
-  /** Owns its memory. */
-  readonly argv: Argv;
-}
-
-/** What EXEC runs: a transaction that is closed already. */
-export interface ClosedTransaction {
-  readonly table: TableView;
-  /** -1 where no command has a key. */
-  readonly slot: number;
-  readonly commands: readonly QueuedCommand[];
-  readonly watches: WatchSet;
-}
-
-/** Runs transactions and makes watches; implemented by ExecRunner, bound to a connection. */
-export interface TransactionRunner {
-  run(transaction: ClosedTransaction, reply: ReplyWriter): void | Promise<LaterReply>;
-  watch(watches: WatchSet, argv: Argv, reply: ReplyWriter): void | Promise<LaterReply>;
-  unwatch(watches: WatchSet): void;
-  /** The table that the connection sees. */
-  readonly table: TableView;
+/** The connection, as its transactions see it. */
+interface TransactionSession extends Session {
+  readonly access: Access;
+  readonly lane: Lane;
+  readonly written: WrittenSlots;
 }
 
 export class Transaction implements SessionTransaction {
   isOpen = false;
   isExecuting = false;
-  readonly #runner: TransactionRunner;
-  readonly #homeName: () => string;
-  #watches = new WatchSet();
+  readonly #session: TransactionSession;
+  readonly #calls: ExecCalls;
   #commands: QueuedCommand[] = [];
   #slot = NO_KEYS;
   #isSpoilt = false;
   #queuedBytes = 0;
 
-  /** @param homeName the table that SELECT 0 enters */
-  constructor(runner: TransactionRunner, homeName: () => string) {
-    this.#runner = runner;
-    this.#homeName = homeName;
+  constructor(session: TransactionSession) {
+    this.#session = session;
+    this.#calls = new ExecCalls(session.lane);
   }
 
   get queuedCount(): number {
@@ -82,7 +70,7 @@ export class Transaction implements SessionTransaction {
   }
 
   get isWatching(): boolean {
-    return !this.#watches.isEmpty;
+    return this.#calls.watchedSlot >= 0;
   }
 
   begin(): void {
@@ -117,50 +105,64 @@ export class Transaction implements SessionTransaction {
   }
 
   execute(reply: ReplyWriter): void | Promise<LaterReply> {
-    const watches = this.#watches;
-    const closed: ClosedTransaction = {
-      table: this.#runner.table,
-      slot: this.#slot,
-      commands: this.#commands,
-      watches,
-    };
-    const isSpoilt = this.#isSpoilt;
-    this.#close();
-    this.#watches = new WatchSet();
-    if (isSpoilt) {
-      this.#runner.unwatch(watches);
+    if (this.#isSpoilt) {
+      this.discard();
       reply.error(ERRORS.execAbort);
       return;
     }
-    this.isExecuting = true;
-    const later = this.#runner.run(closed, reply);
-    if (later === undefined) this.isExecuting = false;
-    return later?.finally(() => {
-      this.isExecuting = false;
-    });
+    const commands = this.#commands;
+    const steps: BatchStep[] = [];
+    for (const { plan, argv } of commands) if (plan.shape) steps.push({ command: plan.shape.command, argv });
+    // Commands whose keys make no sense have no slot, and give their errors on any.
+    const target = this.#targetOf(Math.max(0, this.#slot, this.#calls.watchedSlot));
+    this.#close();
+    if (steps.length > 0) this.#session.written.note(target.table.id, target.slot);
+    if (steps.length === 0 || steps.length < commands.length) return this.#executeMixed(target, commands, steps);
+    return this.#calls.execute(target, steps, reply)?.then(asLaterReply);
   }
 
   watch(argv: Argv, reply: ReplyWriter): void | Promise<LaterReply> {
-    return this.#runner.watch(this.#watches, argv, reply);
+    const keys = Array.from({ length: argv.count - 1 }, (_, i) => Buffer.from(argv.view(i + 1)));
+    const slots = new Set(keys.map((key) => slotOf(key, 0, key.length, this.#session.access.table.slots)));
+    if (this.isWatching) slots.add(this.#calls.watchedSlot);
+    const [slot = 0] = slots;
+    if (slots.size === 1) return this.#calls.watch(this.#targetOf(slot), keys, reply)?.then(asLaterReply);
+    reply.error(ERRORS.crossSlot);
   }
 
   unwatch(): void {
-    this.#runner.unwatch(this.#watches);
+    this.#calls.unwatch();
+  }
+
+  async #executeMixed(target: CallTarget, commands: QueuedCommand[], steps: BatchStep[]): Promise<LaterReply> {
+    this.isExecuting = true;
+    try {
+      const data = steps.length > 0 || this.isWatching ? await this.#calls.executeLogged(target, steps) : NO_REPLIES;
+      this.unwatch();
+      return await completeExec(this.#session, commands, data);
+    } finally {
+      this.isExecuting = false;
+    }
+  }
+
+  #targetOf(slot: number): CallTarget {
+    return { table: this.#session.access.table, slot, protocol: this.#session.protocol };
   }
 
   #refusal(plan: CommandPlan, argv: Argv): string | undefined {
     if (plan.isNoMulti) return "ERR Command not allowed inside a transaction";
     if (this.#queuedBytes > Math.min(QUEUED_BYTES, commandLimit.bytes))
       return "ERR the transaction is too large to be queued";
-    const { table } = this.#runner;
-    if (plan.data === undefined) return this.#leavesTable(plan.command.name, argv) ? ONE_TABLE : undefined;
-    let slot = plan.slotOfKeys(argv, table.slots);
+    const { table } = this.#session.access;
+    if (plan.shape === undefined) return this.#leavesTable(plan.command.name, argv) ? ONE_TABLE : undefined;
+    let slot = plan.shape.slotOfKeys(argv, table.slots);
     if (slot === LONG_KEY) return ERRORS.keyTooLong;
     if (slot === UNCLEAR_KEYS || (slot === NO_KEYS && table.slots === 1)) slot = table.slots === 1 ? 0 : this.#slot;
-    if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && plan.data.fanOut !== undefined)) return ERRORS.crossSlot;
+    if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && plan.shape.command.fanOut !== undefined))
+      return ERRORS.crossSlot;
     if (slot === NO_KEYS) return undefined;
     const isOther = this.#slot !== NO_KEYS && this.#slot !== slot;
-    if (isOther || (!this.#watches.isEmpty && this.#watches.slot !== slot)) return ERRORS.crossSlot;
+    if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) return ERRORS.crossSlot;
     this.#slot = slot;
     return undefined;
   }
@@ -172,7 +174,7 @@ export class Transaction implements SessionTransaction {
       const database = argv.text(1);
       const isNumber = /^-?\d+$/.test(database);
       if (isNumber && Number(database) !== 0) return false;
-      return (isNumber ? this.#homeName() : database) !== this.#runner.table.name;
+      return (isNumber ? this.#session.access.homeName : database) !== this.#session.access.table.name;
     }
     if (name !== "hello") return false;
     for (let i = 2; i < argv.count; i++) if (argv.text(i).toUpperCase() === "AUTH") return true;
@@ -186,4 +188,8 @@ export class Transaction implements SessionTransaction {
     this.#isSpoilt = false;
     this.#queuedBytes = 0;
   }
+}
+
+function asLaterReply(bytes: Buffer): LaterReply {
+  return (reply) => reply.raw(bytes);
 }

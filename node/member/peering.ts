@@ -1,8 +1,8 @@
 /**
  * All that a node has to do with other nodes, put together: links in both directions, forwarding, replication, roles
- * and grants. The composition root makes one of these and gives the forwarder and the answers' handler to the server.
+ * and grants.
  *
- * Order: `start` listens, dials and follows the topology; the replicas must be recovered before it.
+ * Order: `start` listens, dials and follows the topology; the replicas must be recovered and the calls started before it.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -10,9 +10,7 @@ import type { SecretSource } from "../base/cluster-secret.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
-import { ForwardAnswerer } from "../calls/forward-answerer.ts";
-import type { Forwarder, ForwardHandler } from "../calls/forwarding.ts";
-import { DEFAULT_FORWARDER_OPTIONS, PeerForwarder, type PeerForwarderOptions } from "../calls/peer-forwarder.ts";
+import type { Calls } from "../calls/calls.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
@@ -47,7 +45,6 @@ export interface PeeringOptions {
   readonly isLeaseEnforced: boolean;
   readonly grants?: GrantAskerOptions;
   readonly limits?: PeerLinkLimits;
-  readonly forwarder?: PeerForwarderOptions;
 }
 
 export interface PeeringDeps {
@@ -57,19 +54,16 @@ export interface PeeringDeps {
   readonly random: () => number;
   readonly source: TopologySource;
   readonly host: ReplicaHost;
-  readonly handler: ForwardHandler;
+  readonly calls: Pick<Calls, "asker" | "answerer" | "noteRoles">;
   /** Entries were set aside because the new leader does not have them; `path` is their file. */
   readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
-  /** Replicas here were given the roles of a topology. */
-  readonly onRoles?: () => void;
 }
 
 export class Peering implements Service {
   readonly #options: PeeringOptions;
   readonly #deps: PeeringDeps;
-  readonly #forwarder: PeerForwarder;
   readonly #leader: ReplicationLeader;
   readonly #follower: ReplicationFollower;
   readonly #roles: ReplicaRoles;
@@ -87,7 +81,6 @@ export class Peering implements Service {
     const epoch = () => source.current()?.epoch ?? 0;
     this.#options = options;
     this.#deps = deps;
-    this.#forwarder = new PeerForwarder(options.forwarder ?? DEFAULT_FORWARDER_OPTIONS, { clock });
     const shown = new ShownReplicas(source, host);
     this.#leader = new ReplicationLeader({ logger, epoch, host: shown });
     this.#follower = new ReplicationFollower({
@@ -126,7 +119,7 @@ export class Peering implements Service {
       random,
       onCarriedOut: (led) => this.#carriedOut(led),
     });
-    const answerer = new ForwardAnswerer(deps.handler);
+    const { answerer } = deps.calls;
     const secret = createPeerSecret(options.secret);
     const shared = { clock, logger, secret, tls: deps.tls };
     const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };
@@ -136,12 +129,12 @@ export class Peering implements Service {
       // What sessions forward in this turn goes out together once all sockets of the turn were read.
       atTurnEnd: setImmediate,
       handlers: {
-        ...this.#forwarder.handlers,
+        ...deps.calls.asker.handlers,
         ...this.#follower.handlers,
         ...this.#asker.handlers,
         ...asker.handlers,
       },
-      listeners: [this.#forwarder, this.#follower, this.#asker, asker],
+      listeners: [deps.calls.asker, this.#follower, this.#asker, asker],
     });
     this.#server = new PeerServer(
       { ...linkOptions, host: options.host, port: options.port },
@@ -159,10 +152,6 @@ export class Peering implements Service {
         listeners: [answerer, this.#leader, this.#granter],
       },
     );
-  }
-
-  get forwarder(): Forwarder {
-    return this.#forwarder;
   }
 
   /** The port that peers are listened for on. */
@@ -184,6 +173,7 @@ export class Peering implements Service {
   async stop(): Promise<void> {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
+    await this.#deps.calls.answerer.stop();
     this.#asker.stop();
     await this.#roles.stop();
     await this.#answerer.stop();
@@ -220,9 +210,9 @@ export class Peering implements Service {
     return this.#follower.statuses();
   }
 
-  /** Forwards sent and not answered, and those that wait for a link. */
+  /** Forwards sent and not answered. */
   get forwardsInFlight(): number {
-    return this.#forwarder.inFlightCount;
+    return this.#deps.calls.asker.inFlightCount;
   }
 
   #applyTopology(): void {
@@ -239,7 +229,7 @@ export class Peering implements Service {
     this.#granter.recheck();
     this.#asker.lead(led);
     this.#renewLeases();
-    this.#deps.onRoles?.();
+    this.#deps.calls.noteRoles();
   }
 
   #renewLeases(): void {

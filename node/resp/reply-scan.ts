@@ -8,6 +8,9 @@ import { assert } from "../base/assert.ts";
 const CR = 13;
 const MINUS = 45;
 const ERROR_TYPE = 45;
+const NIL_TYPE = 95;
+const BULK_TYPE = 36;
+const ARRAY_TYPE = 42;
 
 /** The number in the header line that begins at `at`: `*3`, `$-1`, `:12`. */
 export function headerNumber(buf: Buffer, at: number): number {
@@ -52,4 +55,9 @@ export function replyEnd(buf: Buffer, at: number): number {
 /** Whether the reply is an error. */
 export function isErrorReply(buf: Buffer): boolean {
   return buf[0] === ERROR_TYPE;
+}
+
+/** Whether the reply is "no value", in either protocol. */
+export function isNilReply(buf: Buffer): boolean {
+  return buf[0] === NIL_TYPE || ((buf[0] === BULK_TYPE || buf[0] === ARRAY_TYPE) && buf[1] === MINUS);
 }

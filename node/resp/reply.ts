@@ -276,7 +276,7 @@ function isBeyondLimit(sizeBytes: number): boolean {
   return sizeBytes > replyLimit.bytes || (sizeBytes > KEPT_BYTES && !replyLimit.hasRoom(sizeBytes));
 }
 
-function replyTooLong(): OperatingError {
+export function replyTooLong(): OperatingError {
   const text = `ERR the reply is too large for this node's memory (at most ${replyLimit.bytes} bytes): ask for less at once`;
   return new OperatingError("ReplyTooLong", text);
 }

@@ -7,6 +7,7 @@
 
 import { unreachable } from "../base/assert.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { headOf, piecesBehind, readJoined } from "./pieces.ts";
 import { protocolError } from "./protocol-error.ts";
 
 const REPLY = 0;
@@ -18,6 +19,8 @@ const UNKNOWN = 4;
 export type ForwardReply =
   /** RESP bytes `buf[start, end)`. */
   | { readonly kind: "reply"; readonly buf: Buffer; readonly start: number; readonly end: number }
+  /** The same message where it came in several frames. */
+  | { readonly kind: "longReply"; readonly pieces: readonly Buffer[] }
   | { readonly kind: "refused"; readonly epoch: number }
   | { readonly kind: "watchBroken" }
   /** Not executed. */
@@ -30,6 +33,9 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
       case "reply":
         out.u8(REPLY);
         out.raw(m.buf, m.start, m.end);
+        return;
+      case "longReply":
+        for (const piece of forwardReplyPieces(m.pieces)) out.raw(piece, 0, piece.length);
         return;
       case "refused":
         out.u8(REFUSED);
@@ -63,4 +69,13 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
     if (kind === UNKNOWN) return { kind: "unknown", error: input.text() };
     throw protocolError(`a forward's reply of the unknown kind ${kind}`);
   },
+  readPieces(pieces) {
+    if (headOf(pieces, 1)[0] !== REPLY) return readJoined(forwardReplyCodec, pieces);
+    return { kind: "longReply", pieces: piecesBehind(pieces, 1) };
+  },
 };
+
+/** The payload of the message that has the reply, in pieces. */
+export function forwardReplyPieces(reply: readonly Buffer[]): Buffer[] {
+  return [Buffer.of(REPLY), ...reply];
+}

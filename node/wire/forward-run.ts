@@ -10,11 +10,15 @@
 
 import { Argv } from "../base/argv.ts";
 import type { ByteReader } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
 import type { MessageCodec } from "./message-codec.ts";
+import { headOf, piecesBehind, readerOf, readJoined, sizeOfPieces } from "./pieces.ts";
 import { protocolError } from "./protocol-error.ts";
 
 const FLAG_RESP3 = 1;
+const FLAG_LANES = 2;
+/** The most that stands in front of the only reply of a message. */
+const MAX_HEADER_BYTES = 32;
 /** Most commands of a run. */
 export const MAX_RUN_COMMANDS = 1024;
 
@@ -30,8 +34,15 @@ export interface ForwardRun extends ForwardRunHeader {
   /** Command i is `commands[i]`, for slot `slots[i]`. Given when it was read. */
   readonly slots: readonly number[];
   readonly commands: readonly Argv[];
+  /** The lane of each command; absent before protocol 4. In a run that is written it only says that the body has them. */
+  readonly lanes?: readonly number[] | undefined;
   /** The commands' bytes. Given when it is written. */
   readonly body: ByteWriter | undefined;
+}
+
+/** In a run that has lanes this comes before each command. */
+export function writeRunLane(body: ByteWriter, lane: number): void {
+  body.u32(lane);
 }
 
 /** Writes the next command of a run into its body. */
@@ -41,6 +52,7 @@ export function writeRunCommand(body: ByteWriter, slot: number, argv: Argv): voi
   for (let i = 0; i < argv.count; i++) body.bytes(argv.buf, argv.start(i), argv.end(i));
 }
 
+const readLanes: number[] = [];
 const readSlots: number[] = [];
 const readArgvs: Argv[] = [];
 
@@ -48,7 +60,7 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
   write(out, m) {
     out.u32(m.table);
     out.u64(m.epoch);
-    out.u8(m.protocol === 3 ? FLAG_RESP3 : 0);
+    out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.lanes === undefined ? 0 : FLAG_LANES));
     out.varint(m.count);
     if (m.body !== undefined) out.raw(m.body.buf, 0, m.body.length);
   },
@@ -56,12 +68,16 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
     const table = input.u32();
     const epoch = input.u64();
     const flags = input.u8();
-    if (flags > FLAG_RESP3) throw protocolError("a run of forwards with unknown flags");
+    if (flags > (FLAG_RESP3 | FLAG_LANES)) throw protocolError("a run of forwards with unknown flags");
     const count = input.count(4);
     if (count === 0 || count > MAX_RUN_COMMANDS) throw protocolError(`a run of ${count} forwards`);
-    for (let i = 0; i < count; i++) readCommand(input, i);
-    const protocol = flags === FLAG_RESP3 ? 3 : 2;
-    return { table, epoch, protocol, count, slots: readSlots, commands: readArgvs, body: undefined };
+    const lanes = flags & FLAG_LANES ? readLanes : undefined;
+    for (let i = 0; i < count; i++) {
+      if (lanes !== undefined) lanes[i] = input.u32();
+      readCommand(input, i);
+    }
+    const protocol = flags & FLAG_RESP3 ? 3 : 2;
+    return { table, epoch, protocol, count, lanes, slots: readSlots, commands: readArgvs, body: undefined };
   },
 };
 
@@ -92,6 +108,8 @@ export interface ForwardRunReply {
   readonly lengths: readonly number[];
   readonly buf: Buffer;
   readonly start: number;
+  /** In place of `buf`: the only reply, where it came in several frames. */
+  readonly pieces?: readonly Buffer[];
 }
 
 const readLengths: number[] = [];
@@ -125,4 +143,24 @@ export const forwardRunReplyCodec: MessageCodec<ForwardRunReply> = {
     input.at += sizeBytes;
     return { first, epoch, count, lengths: readLengths, buf: input.buf, start };
   },
+  readPieces(all) {
+    const input = readerOf(headOf(all, MAX_HEADER_BYTES));
+    const first = input.varint();
+    if (input.varint() !== 1) return readJoined(forwardRunReplyCodec, all);
+    const epoch = input.u64();
+    const length = input.varint();
+    const pieces = piecesBehind(all, input.at);
+    if (sizeOfPieces(pieces) !== length) throw protocolError("a reply that is not as long as it says");
+    return { first, epoch, count: 1, lengths: [length], buf: input.buf, start: 0, pieces };
+  },
 };
+
+/** The payload of the message that has only the reply to command `first`, in pieces. */
+export function runReplyPieces(first: number, epoch: number, reply: readonly Buffer[]): Buffer[] {
+  const out = new ByteWriter(MAX_HEADER_BYTES);
+  out.varint(first);
+  out.varint(1);
+  out.u64(epoch);
+  out.varint(sizeOfPieces(reply));
+  return [out.written(), ...reply];
+}

@@ -8,7 +8,7 @@
 
 import { Argv } from "../base/argv.ts";
 import type { ByteReader } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 
@@ -16,7 +16,10 @@ const EVERY_LED_SLOT = 0xffff;
 const FLAG_RESP3 = 1;
 const FLAG_EXEC = 2;
 const FLAG_WATCH = 4;
-const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH;
+const FLAG_LANE = 8;
+const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH | FLAG_LANE;
+/** A longer argument of a large message is a piece of its own, and is not copied. */
+const COPIED_ARGUMENT_BYTES = 4096;
 
 export interface Forward {
   readonly table: number;
@@ -28,6 +31,8 @@ export interface Forward {
   readonly commands: readonly Argv[];
   readonly isExec: boolean;
   readonly watchId: number | undefined;
+  /** Absent before protocol 4. */
+  readonly lane?: number | undefined;
 }
 
 /** An upper bound of the payload's bytes. */
@@ -39,14 +44,7 @@ export function forwardSizeBytes(commands: readonly Argv[]): number {
 
 export const forwardCodec: MessageCodec<Forward> = {
   write(out, m) {
-    out.u32(m.table);
-    out.u16(m.scope.slot === "leading" ? EVERY_LED_SLOT : m.scope.slot);
-    out.u64(m.epoch);
-    out.u8(
-      (m.protocol === 3 ? FLAG_RESP3 : 0) | (m.isExec ? FLAG_EXEC : 0) | (m.watchId === undefined ? 0 : FLAG_WATCH),
-    );
-    if (m.watchId !== undefined) out.u32(m.watchId);
-    out.varint(m.commands.length);
+    writeHeader(out, m);
     for (const argv of m.commands) writeCommand(out, argv);
   },
   read(input) {
@@ -56,6 +54,7 @@ export const forwardCodec: MessageCodec<Forward> = {
     const flags = input.u8();
     if (flags > KNOWN_FLAGS) throw protocolError("a forward with unknown flags");
     const watchId = flags & FLAG_WATCH ? input.u32() : undefined;
+    const lane = flags & FLAG_LANE ? input.u32() : undefined;
     const commands = readCommands(input);
     const isExec = (flags & FLAG_EXEC) !== 0;
     if (!isExec && commands.length !== 1) throw protocolError(`${commands.length} commands that are no EXEC`);
@@ -67,9 +66,40 @@ export const forwardCodec: MessageCodec<Forward> = {
       commands,
       isExec,
       watchId,
+      lane,
     };
   },
 };
+
+/** The same payload as the codec writes, in pieces that share the memory of long arguments. */
+export function forwardPieces(m: Forward): Buffer[] {
+  const pieces: Buffer[] = [];
+  let out = new ByteWriter();
+  writeHeader(out, m);
+  for (const argv of m.commands) {
+    out.varint(argv.count);
+    for (let i = 0; i < argv.count; i++) {
+      if (argv.lengthOf(i) <= COPIED_ARGUMENT_BYTES) out.bytes(argv.buf, argv.start(i), argv.end(i));
+      else {
+        out.varint(argv.lengthOf(i));
+        pieces.push(out.written(), argv.view(i));
+        out = new ByteWriter(64);
+      }
+    }
+  }
+  return out.length === 0 ? pieces : [...pieces, out.written()];
+}
+
+function writeHeader(out: ByteWriter, m: Forward): void {
+  out.u32(m.table);
+  out.u16(m.scope.slot === "leading" ? EVERY_LED_SLOT : m.scope.slot);
+  out.u64(m.epoch);
+  const following = (m.watchId === undefined ? 0 : FLAG_WATCH) | (m.lane === undefined ? 0 : FLAG_LANE);
+  out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.isExec ? FLAG_EXEC : 0) | following);
+  if (m.watchId !== undefined) out.u32(m.watchId);
+  if (m.lane !== undefined) out.u32(m.lane);
+  out.varint(m.commands.length);
+}
 
 function writeCommand(out: ByteWriter, argv: Argv): void {
   out.varint(argv.count);

@@ -12,9 +12,8 @@ import { Argv } from "../../node/base/argv.ts";
 import { ByteWriter } from "../../node/base/byte-writer.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { crc32 } from "../../node/base/crc32.ts";
-import type { ForwardResult } from "../../node/calls/forwarding.ts";
 import { Peering } from "../../node/member/peering.ts";
-import { type NodeId, tableId } from "../../node/meta/ids.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
 import { DialerHandshake } from "../../node/peers/core/handshake.ts";
 import { DEFAULT_LINK_LIMITS } from "../../node/peers/peer-link.ts";
 import { createPeerSecret } from "../../node/peers/peer-secret.ts";
@@ -36,7 +35,6 @@ const RUNS = budget(150);
 const MIB = 1024 * 1024;
 const SLOTS = 4;
 const SECRET = "secret";
-const TABLE = tableId(1);
 const LIMITS = { ...DEFAULT_LINK_LIMITS, maxQueuedBytes: 2 * MIB, pingIntervalMs: 250, handshakeMs: 1000 };
 /** Where what ends well may end too: the attacker hangs up. */
 const HUNG_UP = /closed the connection|ECONNRESET|EPIPE/;
@@ -82,7 +80,7 @@ beforeAll(async () => {
       random: () => 0.5,
       source: new StandaloneTopology(LOG_IDENTITY.cluster, self, SLOTS),
       host: live.plane.replicas,
-      handler: live.server.peerRequests,
+      calls: live.calls,
       onLostWrites: (lost) => void failures.push(lost),
     },
   );
@@ -106,19 +104,7 @@ afterAll(async () => {
 
 /** The good link answers, it is the same as ever, and nothing was logged that should not be. */
 async function expectUnharmed(): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<ForwardResult>();
-  const commands = [Argv.of("SET", "good", ++goodCount)];
-  const request = { table: TABLE, scope: { slot: 0 }, epoch: 1, protocol: 2 as const, commands };
-  good.forwarder.forward(
-    LOG_IDENTITY.node,
-    { ...request, isExec: false, watchId: undefined },
-    {
-      onForwardResult: (result) =>
-        resolve(result.kind === "reply" ? { ...result, buf: Buffer.from(result.buf) } : result),
-    },
-  );
-  const result = await promise;
-  expect(result.kind === "reply" ? result.buf.toString("latin1", result.start, result.end) : result).toBe("+OK\r\n");
+  expect(await good.ask(LOG_IDENTITY.node, Argv.of("SET", "good", ++goodCount))).toBe("+OK\r\n");
   expect(good.closed).toEqual([]);
   expect(failures).toEqual([]);
   expect(live.complaints).toEqual([]);

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
-import { LocalWatch } from "../../node/calls/watch.ts";
+import { Watch } from "../../node/calls/watch.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
 import { budget } from "../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
@@ -132,12 +132,12 @@ async function withClosedDatabase(): Promise<{ node: TestDataPlane; makeRoom: ()
 test("a WATCH while a full disk keeps the database closed ends its EXEC with nil, and nothing else", async () => {
   const { node, makeRoom } = await withClosedDatabase();
   const { shard } = node.replica(0);
-  const watch = new LocalWatch(shard);
-  watch.add(Buffer.from("a"));
-  expect(watch.isIntact()).toBe(false);
+  const watch = new Watch();
+  watch.addHere(shard, [Buffer.from("a")]);
+  expect(watch.isIntactHere(shard)).toBe(false);
   expect(await node.run(1, "GET", "b")).toBe("$1\r\n1\r\n");
   await makeRoom();
-  expect(watch.isIntact()).toBe(false);
+  expect(watch.isIntactHere(shard)).toBe(false);
   expect(await node.run(0, "GET", "a")).toBe("$1\r\n1\r\n");
 });
 

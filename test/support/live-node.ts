@@ -5,14 +5,14 @@
 
 import { SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { Turn } from "../../node/calls/turn.ts";
+import type { Calls } from "../../node/calls/calls.ts";
 import { ClientServer, type ClientServerOptions } from "../../node/clients/client-server.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane } from "../../node/data-plane.ts";
 import { type ReplicaId, tableId } from "../../node/meta/ids.ts";
-import { NoPeers } from "../../node/standalone/no-peers.ts";
 import { leadAll, StandaloneTopology } from "../../node/standalone/standalone.ts";
 import { describeNode } from "../../node/status/node-info.ts";
+import { createCalls } from "./test-calls.ts";
 import { TestDisk } from "./test-data-plane.ts";
 import { LOG_IDENTITY } from "./test-log.ts";
 import { topologyNode } from "./topology-arbitrary.ts";
@@ -39,6 +39,7 @@ export interface LiveNodeOptions {
 export class LiveNode {
   readonly complaints: Complaint[] = [];
   readonly plane: DataPlane;
+  readonly calls: Calls;
   readonly server: ClientServer;
   readonly #slots: number;
   readonly #topology: StandaloneTopology;
@@ -49,6 +50,14 @@ export class LiveNode {
     this.complaints = complaints;
     this.#slots = options.slots ?? 4;
     this.#topology = topologyOf(this.#slots);
+    this.calls = createCalls({
+      self: LOG_IDENTITY.node,
+      log: keepingLogger(complaints),
+      executors: plane.executors,
+      topology: this.#topology,
+      writeDelayMs: () => plane.writeDelayMs(),
+      fatal: (error) => complaints.push({ level: "fatal", message: String(error), fields: error }),
+    });
     this.server = new ClientServer(
       {
         host: "127.0.0.1",
@@ -60,25 +69,15 @@ export class LiveNode {
         ...options.server,
       },
       {
-        self: LOG_IDENTITY.node,
         clock,
         log: keepingLogger(complaints),
-        executors: plane.executors,
-        turn: new Turn(
-          () => plane.executors.endTurn(),
-          (error) => complaints.push({ level: "fatal", message: String(error), fields: error }),
-        ),
-        topology: this.#topology,
-        forwarder: new NoPeers(),
-        seed: 1,
-        writeDelayMs: () => plane.writeDelayMs(),
+        calls: this.calls,
         node: {
           infoLines: (section) =>
             describeNode(section, { programVersion: "", plane, peering: undefined, topology: () => undefined }),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
           resetStatistics: () => plane.executors.resetKeyspace(),
           saveTarget: plane,
-          waitFollowers: () => Promise.resolve(0),
           onShutdown: () => complaints.push({ level: "fatal", message: "shutdown", fields: undefined }),
           parameters: [],
         },
@@ -95,6 +94,7 @@ export class LiveNode {
     for (const replica of plane.replicas.all())
       replica.setFollowerProgress({ needFrom: 1, copiesNeedFrom: Number.POSITIVE_INFINITY, acknowledged: Infinity });
     const node = new LiveNode(plane, options, complaints);
+    await node.calls.start();
     await node.server.start();
     return node;
   }

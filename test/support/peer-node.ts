@@ -1,15 +1,10 @@
 /** Nodes of one process that talk over real sockets on 127.0.0.1, for tests of links and what runs over them. */
 
+import type { Argv } from "../../node/base/argv.ts";
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../node/base/log.ts";
 import type { TlsSource } from "../../node/base/tls-credentials.ts";
-import { ForwardAnswerer } from "../../node/calls/forward-answerer.ts";
-import type { ForwardHandler } from "../../node/calls/forwarding.ts";
-import {
-  DEFAULT_FORWARDER_OPTIONS,
-  PeerForwarder,
-  type PeerForwarderOptions,
-} from "../../node/calls/peer-forwarder.ts";
+import type { Calls } from "../../node/calls/calls.ts";
 import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
 import type { Topology } from "../../node/meta/topology.ts";
 import {
@@ -21,6 +16,7 @@ import {
 import { PeerPool } from "../../node/peers/peer-pool.ts";
 import { createPeerSecret } from "../../node/peers/peer-secret.ts";
 import { PeerServer } from "../../node/peers/peer-server.ts";
+import { askedCall, createCalls } from "./test-calls.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "./topology-arbitrary.ts";
 import { waitFor } from "./wait-for.ts";
 
@@ -57,9 +53,13 @@ export interface PeerNodeOptions {
   readonly port?: number;
   readonly secret?: string;
   readonly cluster?: ClusterId;
-  readonly handler?: ForwardHandler;
+  /** What asks and answers; by default a node that has no slots. */
+  readonly calls?: Calls;
+  /** In place of those of its calls. */
+  readonly handlers?: Partial<Calls["answerer"]["handlers"]>;
+  /** The protocol that it takes its links to speak, whatever their handshake chose. */
+  readonly version?: number;
   readonly limits?: Partial<PeerLinkLimits>;
-  readonly forwarder?: Partial<PeerForwarderOptions>;
   readonly clock?: Clock;
   readonly logger?: Logger;
   readonly isRetired?: (node: NodeId) => boolean;
@@ -72,7 +72,10 @@ export class PeerNode implements PeerLinkEvents {
   readonly number: number;
   readonly server: PeerServer;
   readonly pool: PeerPool;
-  readonly forwarder: PeerForwarder;
+  readonly calls: Calls;
+  /** The open ones, of either side. */
+  readonly links = new Set<PeerLink>();
+  readonly #version: number | undefined;
   /** Links that ended, with their reasons, at either side. */
   readonly closed: string[] = [];
   /** How often a link had room again. */
@@ -87,8 +90,9 @@ export class PeerNode implements PeerLinkEvents {
     const secret = createPeerSecret(options.secret ?? "secret");
     const { tls } = options;
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
-    const answerer = new ForwardAnswerer(options.handler ?? REFUSING_HANDLER);
-    this.forwarder = new PeerForwarder({ ...DEFAULT_FORWARDER_OPTIONS, ...options.forwarder }, { clock });
+    this.calls = options.calls ?? createCalls();
+    this.#version = options.version;
+    const { asker, answerer } = this.calls;
     this.server = new PeerServer(
       { identity, host: "127.0.0.1", port: options.port ?? 0, limits },
       {
@@ -98,7 +102,7 @@ export class PeerNode implements PeerLinkEvents {
         tls,
         isRetired: options.isRetired ?? (() => false),
         atTurnEnd: queueMicrotask,
-        handlers: { ...IGNORED_BY_ACCEPTOR, ...answerer.handlers },
+        handlers: { ...IGNORED_BY_ACCEPTOR, ...answerer.handlers, ...options.handlers },
         listeners: [answerer, this],
       },
     );
@@ -111,17 +115,27 @@ export class PeerNode implements PeerLinkEvents {
         tls,
         random: () => 0.5,
         atTurnEnd: setImmediate,
-        handlers: { ...IGNORED_BY_DIALER, ...this.forwarder.handlers },
-        listeners: [this.forwarder, this],
+        handlers: { ...IGNORED_BY_DIALER, ...asker.handlers },
+        listeners: [this, asker],
       },
     );
   }
 
-  onOpen(): void {}
+  /** Forwards a command for slot 0 of table 1: the reply's text, "refused", "lost", or "unsent" without a link. */
+  ask(node: NodeId, argv: Argv): Promise<string> {
+    const peer = this.calls.asker.find(node);
+    return new Promise((resolve) => (peer === undefined ? resolve("unsent") : peer.send(askedCall(argv, resolve))));
+  }
+
+  onOpen(link: PeerLink): void {
+    this.links.add(link);
+    if (this.#version !== undefined) Object.defineProperty(link, "version", { value: this.#version });
+  }
   onDrain(): void {
     this.drainCount++;
   }
-  onClose(_link: PeerLink, reason: string): void {
+  onClose(link: PeerLink, reason: string): void {
+    this.links.delete(link);
     this.closed.push(reason);
   }
 
@@ -159,15 +173,18 @@ export function topologyOf(peers: readonly { readonly number: number; readonly p
   };
 }
 
-const REFUSING_HANDLER: ForwardHandler = {
-  handle: (_request, responder) => {
-    responder.refuse(1);
-    return undefined;
-  },
-  handleRun: (run, responder) => {
-    const lengths = new Array(run.count).fill(0);
-    responder.answer({ first: 0, count: run.count, lengths, buf: Buffer.alloc(0), start: 0, epoch: 1 });
-  },
-  watch: () => undefined,
-  unwatch: () => {},
-};
+/** Handlers that give each forwarded command the reply of `answer` at once. */
+export function answering(answer: (argv: Argv) => Buffer): NonNullable<PeerNodeOptions["handlers"]> {
+  return {
+    forward: (link, id, { commands }) => {
+      const buf = answer(commands[0] as Argv);
+      link.send("forwardReply", id, { kind: "reply", buf, start: 0, end: buf.length });
+    },
+    forwardRun: (link, id, { commands, count }) => {
+      for (let first = 0; first < count; first++) {
+        const buf = answer(commands[first] as Argv);
+        link.send("forwardRunReply", id, { first, count: 1, epoch: 1, lengths: [buf.length], buf, start: 0 });
+      }
+    },
+  };
+}

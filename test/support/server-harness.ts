@@ -5,24 +5,18 @@
 
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";
-import type { Argv } from "../../node/base/argv.ts";
-import { SystemClock } from "../../node/base/clock.ts";
+import { type Clock, SystemClock } from "../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../node/base/log.ts";
-import type {
-  ForwardedOne,
-  Forwarder,
-  ForwardHandler,
-  ForwardRequest,
-  ForwardResult,
-} from "../../node/calls/forwarding.ts";
+import type { Calls } from "../../node/calls/calls.ts";
 import type { WaitFollowers } from "../../node/calls/replica-waits.ts";
-import { Turn } from "../../node/calls/turn.ts";
 import { ClientServer, type ClientServerOptions } from "../../node/clients/client-server.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
 import type { TopologySource } from "../../node/meta/topology-source.ts";
+import { type HarnessLinkOptions, HarnessLinks } from "./harness-links.ts";
 import { MapExecutors } from "./map-executors.ts";
+import { createCalls } from "./test-calls.ts";
 
 export interface HarnessTable {
   readonly name: string;
@@ -36,6 +30,8 @@ export interface HarnessOptions {
   /** Nodes in the cluster; slot i is led by node i mod count. */
   readonly nodeCount?: number;
   readonly server?: Partial<ClientServerOptions>;
+  readonly links?: HarnessLinkOptions;
+  readonly clock?: Clock;
   readonly log?: Logger;
   readonly writeDelayMs?: () => number;
   /** Followers of what a node leads, by the node's number. */
@@ -71,129 +67,17 @@ class FakeTopology implements TopologySource {
   }
 }
 
-/** Forwards within the process; `onForward` may answer in place of the peer, or delay it. */
-class LocalForwarder implements Forwarder {
-  readonly handlers = new Map<NodeId, ForwardHandler>();
-  requests: ForwardRequest[] = [];
-  /** Answers wait for it on their way. */
-  gate: Promise<void> = Promise.resolve();
-  onForward: ((request: ForwardRequest) => ForwardResult | Promise<void> | undefined) | undefined;
-
-  forward(node: NodeId, request: ForwardRequest, waiter: { onForwardResult(result: ForwardResult): void }) {
-    const owned = { ...request, commands: request.commands.map((argv) => argv.own()) };
-    this.requests.push(owned);
-    let isCancelled = false;
-    let pending: { cancel(): boolean } | undefined;
-    const give = (result: ForwardResult) => {
-      void this.gate.then(() => setImmediate(() => isCancelled || waiter.onForwardResult(result)));
-    };
-    const send = () => {
-      if (isCancelled) return;
-      pending = this.handlers.get(node)?.handle(owned, {
-        reply: (buf, start, end) => {
-          const copy = Buffer.from(buf.subarray(start, end));
-          give({ kind: "reply", buf: copy, start: 0, end: copy.length });
-        },
-        refuse: (epoch) => give({ kind: "refused", epoch }),
-        breakWatch: () => give({ kind: "watchBroken" }),
-        hold: () => {},
-        release: () => {},
-      });
-      if (request.watchId !== undefined) this.handlers.get(node)?.unwatch(request.watchId);
-    };
-    const early = this.onForward?.(owned);
-    if (early instanceof Promise) void early.then(() => setImmediate(send));
-    else if (early !== undefined) give(early);
-    else setImmediate(send);
-    return {
-      cancel: () => {
-        isCancelled = true;
-        pending?.cancel();
-      },
-      // Behind the request, as on a link.
-      recall: () => {
-        setImmediate(() => {
-          if (pending?.cancel()) give({ kind: "refused", epoch: 0 });
-        });
-      },
-    };
-  }
-
-  /** Gathers the commands of a turn into a run, as long as nobody listens in. */
-  forwardOne(node: NodeId, one: ForwardedOne): void {
-    const { table, slot, epoch, protocol } = one;
-    const argv = one.argv.own();
-    const request = { table, scope: { slot }, epoch, protocol, commands: [argv], isExec: false, watchId: undefined };
-    if (this.onForward !== undefined) {
-      this.forward(node, request, one);
-      return;
-    }
-    this.requests.push(request);
-    const gathered = this.#runs.get(node);
-    if (gathered !== undefined) gathered.push({ one, request });
-    else {
-      this.#runs.set(node, [{ one, request }]);
-      setImmediate(() => this.#sendRun(node));
-    }
-  }
-
-  readonly #runs = new Map<NodeId, { one: ForwardedOne; request: ForwardRequest }[]>();
-
-  #sendRun(node: NodeId): void {
-    const run = this.#runs.get(node) ?? [];
-    this.#runs.delete(node);
-    // One run for each kind of commands that follow each other.
-    while (run.length > 0) {
-      const { table, epoch, protocol } = (run[0] as (typeof run)[0]).one;
-      let count = 1;
-      while (run[count]?.one.table === table && run[count]?.one.protocol === protocol) count++;
-      const part = run.splice(0, count);
-      const commands = part.map(({ request }) => request.commands[0] as Argv);
-      const slots = part.map(({ one }) => one.slot);
-      this.handlers.get(node)?.handleRun(
-        { table, epoch, protocol, count, slots, commands },
-        {
-          hold: () => {},
-          whenRoom: (run) => run(),
-          release: () => {},
-          answer: ({ first, lengths, buf, start, epoch: refusedAt }) => {
-            const sizeBytes = lengths.reduce((sum, length) => sum + length, 0);
-            const copy = Buffer.from(buf.subarray(start, start + sizeBytes));
-            let at = 0;
-            lengths.forEach((length, i) => {
-              const from = at;
-              at += length;
-              const { one } = part[first + i] as (typeof part)[0];
-              setImmediate(() => {
-                if (length > 0) one.onForwardReply(copy, from, from + length);
-                else one.onForwardResult({ kind: "refused", epoch: refusedAt });
-              });
-            });
-          },
-        },
-      );
-    }
-  }
-
-  watch(node: NodeId, request: Parameters<Forwarder["watch"]>[1], onResult: (watchId: number | undefined) => void) {
-    setImmediate(() => onResult(this.handlers.get(node)?.watch(request)));
-  }
-
-  unwatch(watchId: number): void {
-    for (const handler of this.handlers.values()) handler.unwatch(watchId);
-  }
-}
-
 export interface HarnessNode {
   readonly id: NodeId;
   readonly server: ClientServer;
+  readonly calls: Calls;
   readonly executors: MapExecutors;
   readonly port: number;
 }
 
 export class Harness {
   readonly topology: FakeTopology;
-  readonly forwarder = new LocalForwarder();
+  readonly links = new HarnessLinks();
   nodes: HarnessNode[] = [];
   readonly #options: HarnessOptions;
   readonly #sockets: Socket[] = [];
@@ -213,12 +97,15 @@ export class Harness {
 
   async start(): Promise<this> {
     for (let index = 0; index < (this.#options.nodeCount ?? 1); index++) this.nodes.push(await this.#startNode(index));
+    const calls = this.nodes.map((node) => node.calls);
+    if (calls.length > 1) await this.links.start(calls, this.#options.links);
     return this;
   }
 
   async stop(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await Promise.all(this.nodes.map(({ server }) => server.stop()));
+    await this.links.stop();
   }
 
   /** A bare connection to a node. */
@@ -241,6 +128,18 @@ export class Harness {
         if (assignment.replicas[assignment.leader]?.node === id) executors.add(table, slot);
       });
     }
+    const { clock = new SystemClock(), log = silentLogger, writeDelayMs = () => 0 } = this.#options;
+    const waitFollowers = this.#options.waitFollowers?.(index) ?? (() => Promise.resolve(0));
+    const calls = createCalls({
+      self: id,
+      clock,
+      log,
+      executors,
+      topology: this.topology,
+      writeDelayMs,
+      waitFollowers,
+    });
+    await calls.start();
     const server = new ClientServer(
       {
         host: "127.0.0.1",
@@ -252,34 +151,21 @@ export class Harness {
         ...this.#options.server,
       },
       {
-        self: id,
-        clock: new SystemClock(),
-        log: this.#options.log ?? silentLogger,
-        executors,
-        turn: new Turn(
-          () => executors.endTurn(),
-          (error) => {
-            throw error;
-          },
-        ),
-        topology: this.topology,
-        forwarder: this.forwarder,
-        seed: 1,
-        ...(this.#options.writeDelayMs === undefined ? {} : { writeDelayMs: this.#options.writeDelayMs }),
+        clock,
+        log,
+        calls,
         node: {
           infoLines: () => ({}),
           setActiveExpiry: () => {},
           resetStatistics: () => {},
           saveTarget: { lastSaveMs: 0, save: () => Promise.resolve() },
-          waitFollowers: this.#options.waitFollowers?.(index) ?? (() => Promise.resolve(0)),
           onShutdown: () => {},
           parameters: [],
         },
       },
     );
     await server.start();
-    this.forwarder.handlers.set(id, server.peerRequests);
-    return { id, server, executors, port: server.port };
+    return { id, server, calls, executors, port: server.port };
   }
 }
 

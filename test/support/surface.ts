@@ -16,7 +16,7 @@ import { dataCommands } from "../../node/commands/registry.ts";
 import { encodeAssignment } from "../../node/meta/assignment-codec.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
-import { NEWEST_PROTOCOL_VERSION } from "../../node/wire/protocol-version.ts";
+import { NEWEST_PROTOCOL_VERSION, OLDEST_PROTOCOL_VERSION } from "../../node/wire/protocol-version.ts";
 import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-resources.ts";
 import { createProgram, type ProgramDeps } from "../../operator/cli/program.ts";
 import { etcdMemberOptions } from "../../operator/etcd-member-options.ts";
@@ -178,6 +178,7 @@ function formatLines(): readonly string[] {
   return [
     `format metadata ${version}`,
     `format assignment ${encodeAssignment([])[0]}`,
+    `format peer-protocol ${OLDEST_PROTOCOL_VERSION}`,
     `format peer-protocol ${NEWEST_PROTOCOL_VERSION}`,
     `format manager-protocol ${MANAGER_PROTOCOL_VERSION}`,
     `format feature-level ${MAX_FEATURE_LEVEL}`,

@@ -29,9 +29,11 @@ export class RouteTable {
   readonly #routes = new Map<TableId, readonly Route[]>();
   readonly #leaders = new Map<TableId, readonly NodeId[]>();
   readonly #self: NodeId;
+  readonly #assignments: Topology["assignments"];
 
   constructor(topology: Topology, self: NodeId) {
     this.#self = self;
+    this.#assignments = topology.assignments;
     this.epoch = topology.epoch;
     for (const [id, assignments] of topology.assignments) {
       const shared = new Map<NodeId, Route>();
@@ -63,6 +65,12 @@ export class RouteTable {
     const route = this.find(table, slot);
     if (route.kind === "forward") return route.node;
     return route.kind === "redirect" ? route.node.id : undefined;
+  }
+
+  /** A value that is the same in two topologies exactly if the slot has the same leader and term in both. */
+  leadershipOf(table: TableId, slot: number): string {
+    const assignment = this.#assignments.get(table)?.[slot];
+    return `${assignment?.replicas[assignment.leader]?.node}/${assignment?.term}`;
   }
 
   /** The nodes that lead slots of a table, this one included, each once; for the commands that visit all leaders. */

@@ -1,9 +1,11 @@
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { AskedRuns } from "../../../node/calls/asked-runs.ts";
-import type { ForwardedOne } from "../../../node/calls/forwarding.ts";
+import type { CallTarget } from "../../../node/calls/slot-call.ts";
+import { TableView } from "../../../node/calls/tables.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import type { PeerLink } from "../../../node/peers/peer-link.ts";
+import { askedCall } from "../../support/test-calls.ts";
 
 /** What a link was given, and the end of its turn. */
 function setUp() {
@@ -15,22 +17,16 @@ function setUp() {
     atTurnEnd: (run: () => void) => ends.push(run),
     flush: () => {},
   } as unknown as PeerLink;
-  const runs = new AskedRuns(() => ++lastId);
+  const runs = new AskedRuns(link, () => ++lastId);
   const got: string[] = [];
-  const one = (text: string, over: Partial<ForwardedOne> = {}): ForwardedOne => ({
-    table: tableId(1),
-    slot: 0,
-    epoch: 1,
-    protocol: 2,
-    argv: Argv.of("ECHO", text),
-    onForwardReply: (buf, start, end) => got.push(buf.toString("latin1", start, end)),
-    onForwardResult: (result) => got.push(`${text} ${result.kind}`),
-    ...over,
+  const one = (text: string, { epoch = 1, ...target }: Partial<CallTarget> & { epoch?: number } = {}) => ({
+    ...askedCall(Argv.of("GET", text), (result) => got.push(result === "refused" ? `${text} refused` : result), target),
+    epoch,
   });
   const endTurn = () => {
     for (const end of ends.splice(0)) end();
   };
-  return { runs, link, sent, got, one, endTurn };
+  return { runs, sent, got, one, endTurn };
 }
 
 const replyOf = (first: number, ...texts: readonly string[]) => ({
@@ -43,8 +39,8 @@ const replyOf = (first: number, ...texts: readonly string[]) => ({
 });
 
 it("sends the commands of a turn once, at its end, and gives each its answer", () => {
-  const { runs, link, sent, got, one, endTurn } = setUp();
-  for (const text of ["a", "b", "c"]) expect(runs.add(link, one(text))).toBe(true);
+  const { runs, sent, got, one, endTurn } = setUp();
+  for (const text of ["a", "b", "c"]) expect(runs.add(one(text))).toBe(true);
   expect(sent).toEqual([]);
   endTurn();
   endTurn();
@@ -56,22 +52,22 @@ it("sends the commands of a turn once, at its end, and gives each its answer", (
 });
 
 it("begins another run for another epoch, protocol or table, and when one is full", () => {
-  const { runs, link, sent, one, endTurn } = setUp();
-  runs.add(link, one("a"));
-  runs.add(link, one("b", { epoch: 2 }));
-  runs.add(link, one("c", { epoch: 2, protocol: 3 }));
-  runs.add(link, one("d", { epoch: 2, protocol: 3, table: tableId(2) }));
+  const { runs, sent, one, endTurn } = setUp();
+  runs.add(one("a"));
+  runs.add(one("b", { epoch: 2 }));
+  runs.add(one("c", { epoch: 2, protocol: 3 }));
+  runs.add(one("d", { epoch: 2, protocol: 3, table: new TableView(tableId(2), "other", 1) }));
   endTurn();
   expect(sent.map(({ count }) => count)).toEqual([1, 1, 1, 1]);
-  for (let i = 0; i < 1025; i++) runs.add(link, one("x"));
+  for (let i = 0; i < 1025; i++) runs.add(one("x"));
   expect(sent.at(-1)?.count).toBe(1024);
-  expect(runs.add(link, one("x".repeat(20_000)))).toBe(false);
+  expect(runs.add(one("x".repeat(40_000)))).toBe(false);
 });
 
 it("takes no answer twice, and none that was not asked for", () => {
-  const { runs, link, one, got, endTurn } = setUp();
-  runs.add(link, one("a"));
-  runs.add(link, one("b"));
+  const { runs, one, got, endTurn } = setUp();
+  runs.add(one("a"));
+  runs.add(one("b"));
   endTurn();
   runs.onReply(1, replyOf(0, "A"));
   expect(() => runs.onReply(1, replyOf(0, "A", "B"))).toThrow(/not awaited/);
@@ -81,15 +77,16 @@ it("takes no answer twice, and none that was not asked for", () => {
 });
 
 it("tells what was sent from what was not when the link ends", () => {
-  const { runs, link, one, endTurn, sent } = setUp();
-  runs.add(link, one("a"));
-  runs.add(link, one("b"));
+  const { runs, one, endTurn, sent } = setUp();
+  runs.add(one("a"));
+  const second = one("b");
+  runs.add(second);
   endTurn();
   runs.onReply(1, replyOf(0, "A"));
   const last = one("c");
-  runs.add(link, last);
+  runs.add(last);
   const all = runs.takeAll();
-  expect([all.sent.length, all.sent[0]?.argv.text(1), all.unsent]).toEqual([1, "b", [last]]);
+  expect(all).toEqual({ sent: [second], unsent: [last] });
   endTurn();
   expect([sent.length, runs.commandCount]).toEqual([1, 0]);
 });

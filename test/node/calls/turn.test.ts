@@ -61,10 +61,10 @@ it("puts off what would write between a participant's replies", async () => {
     () => {},
   );
   const events: string[] = [];
-  turn.isBusy = true;
+  turn.isWriting = true;
   turn.whenIdle(() => events.push("later"));
   events.push("now");
-  turn.isBusy = false;
+  turn.isWriting = false;
   turn.whenIdle(() => events.push("at once"));
   await Promise.resolve();
   expect(events).toEqual(["now", "at once", "later"]);

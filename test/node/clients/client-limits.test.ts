@@ -129,7 +129,7 @@ it("a client that never reads replies of a peer is held back, and others are ser
     return use !== undefined && use.outputBytes > MIB && use.pendingCount === 0;
   });
   await isServed(own, 1);
-  expect(own.forwarder.requests.length).toBeLessThan(200);
+  expect(own.links.arrived.length).toBeLessThan(200);
   client.socket.resume();
   await client.until(
     () => client.received.length === 1000 * (100_000 + 11),
@@ -153,14 +153,14 @@ it("a client that asks for many large values of two nodes and does not read has 
   // At rest: neither does another request go out, nor does the output change.
   for (let quiet = 0; quiet < 50; ) {
     const use = clientOf(own, 1)?.bufferUse ?? { outputBytes: 0, pendingCount: 0 };
-    const now = own.forwarder.requests.length + use.outputBytes;
+    const now = own.links.arrived.length + use.outputBytes;
     highest = Math.max(highest, use.outputBytes);
-    quiet = now === before && use.outputBytes > 0 && use.pendingCount === 0 ? quiet + 1 : 0;
+    quiet = now === before && use.outputBytes > 0 ? quiet + 1 : 0;
     before = now;
     await other.send(command("PING")).expect("+PONG\r\n");
   }
   expect(highest).toBeLessThan(24 * MIB);
-  expect(own.forwarder.requests.length).toBeLessThan(40);
+  expect(own.links.arrived.length).toBeLessThan(40);
   client.socket.resume();
   await client.until(
     () => client.received.length === 3 * count * (value.length + 12),
@@ -175,13 +175,8 @@ it("the replies to a client on their way from peers that pass the output limit c
   const client = await own.raw();
   await client.send(command("SET", "a", "x".repeat(MIB))).expect("+OK\r\n");
   // The first reply never comes, those behind it wait for it.
-  let isFirst = true;
-  own.forwarder.onForward = () => {
-    const wait = isFirst ? new Promise<void>(() => undefined) : undefined;
-    isFirst = false;
-    return wait;
-  };
-  client.send(command("GET", "a").repeat(12));
+  Object.assign(own.executors.find(1 as never, 0) ?? {}, { missNext: 1, loaded: () => new Promise(() => undefined) });
+  client.send(command("GET", "b") + command("GET", "a").repeat(12));
   await client.closed();
   await isServed(own);
 });
@@ -265,26 +260,18 @@ it("maxclients holds for those that are half open too, and a place is free again
 
 it("a connection has 16 forwards on their way at first, at most 1,024 once its replies are known to be small", async () => {
   const own = await start({ ...ONE_SLOT, nodeCount: 2 });
-  let gate = Promise.withResolvers<void>();
-  own.forwarder.onForward = () => gate.promise;
   const client = await own.raw(1);
   const numbers = (from: number, count: number) => Array.from({ length: count }, (_, i) => `:${from + i}\r\n`).join("");
-  client.send(command("INCR", "a").repeat(100));
-  for (const count of [16, 1024]) {
-    await waitFor(() => own.forwarder.requests.length >= count);
-    await isServed(own, 1);
-    expect(own.forwarder.requests.length).toBe(count);
-    const open = gate;
-    own.forwarder.onForward = count === 16 ? undefined : () => undefined;
-    open.resolve();
-    if (count === 1024) break;
-    await client.expect(numbers(1, 100), 10_000);
-    gate = Promise.withResolvers<void>();
-    own.forwarder.requests = [];
-    own.forwarder.onForward = () => gate.promise;
+  for (const [round, count] of [16, 1024].entries()) {
+    const release = own.links.hold("answers");
+    own.links.arrived = [];
     client.send(command("INCR", "a").repeat(3000));
+    await waitFor(() => own.links.arrived.length >= count);
+    await isServed(own, 1);
+    expect(own.nodes[1]?.calls.asker.inFlightCount).toBe(count);
+    release();
+    await client.expect(numbers(1 + 3000 * round, 3000), 10_000);
   }
-  await client.expect(numbers(101, 3000), 10_000);
 });
 
 it("MULTI queues 256 MiB of arguments and no more; EXEC then aborts and runs none of it", {

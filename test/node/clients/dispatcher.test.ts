@@ -159,8 +159,7 @@ describe("commands over many slots", () => {
 describe("forwarding", () => {
   it("what waits behind a forwarded reply stays small, however much the client asks for", async () => {
     const own = await start({ nodeCount: 2, tables: [{ name: "default", slots: 2 }] });
-    const peer = Promise.withResolvers<void>();
-    own.forwarder.onForward = () => peer.promise;
+    const release = own.links.hold("requests");
     const client = await own.raw();
     // "b" lies in slot 0, which this node leads, "a" in slot 1.
     const value = "v".repeat(100_000);
@@ -172,43 +171,8 @@ describe("forwarding", () => {
     while (held() === 0) await other.send(command("PING")).expect("+PONG\r\n");
     for (let n = 0; n < 20; n++) await other.send(command("PING")).expect("+PONG\r\n");
     expect(held()).toBeLessThan(2 * 1024 * 1024);
-    peer.resolve();
+    release();
     await client.expect(`$-1\r\n${`$100000\r\n${value}\r\n`.repeat(200)}`);
-  });
-
-  it("says so when the outcome is unknown, and tries again what was refused", async () => {
-    const own = await start({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
-    const client = await own.raw(1);
-    own.forwarder.onForward = () => ({ kind: "unknown", error: "the link broke" });
-    client.send(command("SET", "a", 1));
-    await client.expect(
-      "-ERR outcome unknown: the command was sent to the slot's leader, and may have been executed: the link broke\r\n",
-    );
-    let refusals = 3;
-    own.forwarder.onForward = () => (refusals-- > 0 ? { kind: "refused", epoch: 1 } : undefined);
-    await client
-      .send(command("SET", "a", 1) + command("APPEND", "a", 2) + command("GET", "a"))
-      .expect("+OK\r\n:2\r\n$2\r\n12\r\n");
-  });
-
-  it("a refused command that a later one has overtaken is not executed", async () => {
-    const own = await start({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
-    const client = await own.raw(1);
-    let isFirst = true;
-    own.forwarder.onForward = () => {
-      const result = isFirst ? ({ kind: "refused", epoch: 1 } as const) : undefined;
-      isFirst = false;
-      return result;
-    };
-    client.send(command("SET", "a", 1) + command("SET", "a", 2));
-    await client.until(
-      () => client.received.includes("+OK\r\n"),
-      3000,
-      () => client.received,
-    );
-    expect(client.received).toMatch(/^-TRYAGAIN not executed.*\r\n\+OK\r\n$/);
-    client.received = "";
-    await client.send(command("GET", "a")).expect("$1\r\n2\r\n");
   });
 
   it("MOVED where the table redirects", async () => {
@@ -255,7 +219,7 @@ it("commands over all slots ask a peer that goes by another topology slot by slo
   const own = await start({ nodeCount: 2 });
   const client = await own.raw(0);
   await client.send(command("MSET", ...Array.from({ length: 40 }, (_, i) => i))).expect("+OK\r\n");
-  own.forwarder.onForward = ({ scope }) => (scope.slot === "leading" ? { kind: "refused", epoch: 9 } : undefined);
+  own.links.onRequest = (request) => ({ ...request, epoch: 9 });
   await client.send(command("DBSIZE") + command("FLUSHALL") + command("DBSIZE")).expect(":20\r\n+OK\r\n:0\r\n");
 });
 

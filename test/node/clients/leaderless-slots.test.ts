@@ -46,8 +46,8 @@ test("whose leader, another node, refuses them", async () => {
     ...slot,
     replicas: replicas.map((replica) => ({ ...replica, node: other })),
   });
-  const { forwarder } = await place(onOther, { nodeCount: 2 });
-  forwarder.onForward = () => ({ kind: "refused", epoch: 1 });
+  const { nodes } = await place(onOther, { nodeCount: 2 });
+  for (const executor of nodes[1]?.executors.leading(1 as never) ?? []) executor.isServing = false;
   await expectRefused(0);
 });
 

@@ -7,7 +7,7 @@ function makeQueue(options: { readonly isBusy?: boolean } = {}) {
   const owner = { isBusy: options.isBusy ?? false };
   const queue: ReplyQueue = new ReplyQueue({
     onHeadReady: () => {
-      for (let place = queue.takeReady(); place !== undefined; place = queue.takeReady()) sent.push(`${place.bytes}`);
+      for (let place = queue.takeReady(); place !== undefined; place = queue.takeReady()) sent.push(`${place.reply}`);
     },
     takeHead: (buf, start, end) => {
       if (owner.isBusy) return false;
@@ -39,7 +39,7 @@ test("a reply that has to wait is a copy", () => {
   const frame = Buffer.from("two");
   second.answerRange(frame, 0, 3);
   frame.fill("x");
-  first.answer(Buffer.from("one"));
+  first.answer([Buffer.from("one")]);
   expect(sent).toEqual(["one", "two"]);
 });
 

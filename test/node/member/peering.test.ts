@@ -6,6 +6,7 @@ import { type NodeId, replicaId, tableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology, TopologyNode } from "../../../node/meta/topology.ts";
 import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
+import { createCalls } from "../../support/test-calls.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -55,7 +56,7 @@ class TestCluster {
         random: () => 0,
         source,
         host,
-        handler: { handle: () => undefined, handleRun: () => {}, watch: () => undefined, unwatch: () => {} },
+        calls: createCalls(),
         onLostWrites: () => {},
       },
     );

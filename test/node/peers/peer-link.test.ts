@@ -3,9 +3,7 @@ import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
-import type { ForwardHandler, ForwardResult } from "../../../node/calls/forwarding.ts";
-import { tableId } from "../../../node/meta/ids.ts";
-import { PeerNode } from "../../support/peer-node.ts";
+import { answering, PeerNode } from "../../support/peer-node.ts";
 import { budget } from "../../support/random-budget.ts";
 import { TRANSPORTS } from "../../support/transports.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -91,54 +89,30 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     await fc.assert(
       fc.asyncProperty(fault, fc.integer({ min: 1, max: 30 }), async (where, count) => {
         const seen = new Map<string, number>();
-        const handler: ForwardHandler = {
-          handle: (request, responder) => {
-            const name = (request.commands[0] as Argv).text(1);
-            seen.set(name, (seen.get(name) ?? 0) + 1);
-            const bytes = Buffer.from(name);
-            responder.reply(bytes, 0, bytes.length);
-            return undefined;
-          },
-          handleRun: () => {},
-          watch: () => undefined,
-          unwatch: () => {},
-        };
+        const handlers = answering((argv) => {
+          seen.set(argv.text(1), (seen.get(argv.text(1)) ?? 0) + 1);
+          return argv.view(1);
+        });
         const limits = { pingIntervalMs: 20, maxSilentIntervals: 5, handshakeMs: 100 };
         const clock = new VirtualClock();
-        const asker = new PeerNode({ tls, number: 1, clock, limits, forwarder: { linkWaitMs: 5000 } });
-        const answerer = new PeerNode({ tls, number: 2, clock, limits, handler });
+        const asker = new PeerNode({ tls, number: 1, clock, limits });
+        const answerer = new PeerNode({ tls, number: 2, clock, limits, handlers });
         await asker.start();
         await answerer.start();
         asker.knows([{ number: 2, port: await faultyNetwork(answerer.server.port, where) }]);
-        const results = new Map<string, ForwardResult>();
+        await until(clock, () => asker.pool.link(answerer.id) !== undefined, { ms: 10 });
+        const results = new Map<string, string>();
         for (let i = 0; i < count; i++) {
           const name = `command-${i}`;
-          asker.forwarder.forward(
-            answerer.id,
-            {
-              table: tableId(1),
-              scope: { slot: 0 },
-              epoch: 1,
-              protocol: 2,
-              commands: [Argv.of("ECHO", name)],
-              isExec: false,
-              watchId: undefined,
-            },
-            { onForwardResult: (result) => results.set(name, result) },
-          );
+          void asker.ask(answerer.id, Argv.of("INCR", name)).then((result) => results.set(name, result));
           if (i % 4 === 3) await new Promise(setImmediate);
         }
         await until(clock, () => results.size === count, { ms: 10 });
         for (const [name, result] of results) {
           const executedCount = seen.get(name) ?? 0;
-          if (result.kind === "reply") {
-            expect(executedCount).toBe(1);
-            expect(result.buf.toString("latin1", result.start, result.end)).toBe(name);
-          } else if (result.kind === "unreachable") expect(executedCount).toBe(0);
-          else {
-            expect(result.kind).toBe("unknown");
-            expect(executedCount).toBeLessThanOrEqual(1);
-          }
+          if (result === "lost") expect(executedCount).toBeLessThanOrEqual(1);
+          else if (result === "unsent" || result === "refused") expect(executedCount).toBe(0);
+          else expect([result, executedCount]).toEqual([name, 1]);
         }
         await asker.stop();
         await answerer.stop();
@@ -169,42 +143,18 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
 
   it("carries long messages in both directions at once, though each side has more to write than it may", async () => {
     const value = Buffer.alloc(LONG_BYTES, 1);
-    const handler: ForwardHandler = {
-      handle: (request, responder) => {
-        const isRead = (request.commands[0] as Argv).text(0) === "GET";
-        responder.reply(value, 0, isRead ? value.length : 1);
-        return undefined;
-      },
-      handleRun: () => {},
-      watch: () => undefined,
-      unwatch: () => {},
-    };
+    const handlers = answering((argv) => value.subarray(0, argv.text(0) === "GET" ? value.length : 1));
     const limits = { maxQueuedBytes: 64 * 1024, maxBulkQueuedBytes: 16 * 1024 };
     const asker = new PeerNode({ tls, number: 1, limits });
-    const answerer = new PeerNode({ tls, number: 2, limits, handler });
+    const answerer = new PeerNode({ tls, number: 2, limits, handlers });
     for (const node of [asker, answerer]) {
       await node.start();
       cleanups.push(() => node.stop());
     }
     asker.knows([{ number: 2, port: answerer.server.port }]);
     await asker.linked(answerer);
-    const sizes: number[] = [];
-    for (const argv of [Argv.of("GET", "a"), Argv.of("SET", "a", value)]) {
-      asker.forwarder.forward(
-        answerer.id,
-        {
-          table: tableId(1),
-          scope: { slot: 0 },
-          epoch: 1,
-          protocol: 2,
-          commands: [argv],
-          isExec: false,
-          watchId: undefined,
-        },
-        { onForwardResult: (result) => sizes.push(result.kind === "reply" ? result.end - result.start : 0) },
-      );
-    }
-    await waitFor(() => sizes.length === 2, { what: "both answers" });
+    const asked = [Argv.of("GET", "a"), Argv.of("SET", "a", value)].map((argv) => asker.ask(answerer.id, argv));
+    const sizes = (await Promise.all(asked)).map((reply) => reply.length);
     expect(sizes).toEqual([value.length, 1]);
     expect([...asker.closed, ...answerer.closed]).toEqual([]);
   });
@@ -213,18 +163,12 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     const clock = new VirtualClock();
     const limits = { pingIntervalMs: 100, maxSilentIntervals: 5 };
     const sizes: number[] = [];
-    const handler: ForwardHandler = {
-      handle: (request, responder) => {
-        sizes.push((request.commands[0] as Argv).lengthOf(1));
-        responder.reply(Buffer.from("+OK\r\n"), 0, 5);
-        return undefined;
-      },
-      handleRun: () => {},
-      watch: () => undefined,
-      unwatch: () => {},
-    };
+    const handlers = answering((argv) => {
+      sizes.push(argv.lengthOf(1));
+      return Buffer.from("+OK\r\n");
+    });
     const asker = new PeerNode({ tls, number: 1, clock, limits });
-    const answerer = new PeerNode({ tls, number: 2, clock, limits: { ...limits, maxSilentIntervals: 1000 }, handler });
+    const answerer = new PeerNode({ tls, number: 2, clock, limits: { ...limits, maxSilentIntervals: 1000 }, handlers });
     for (const node of [asker, answerer]) {
       await node.start();
       cleanups.push(() => node.stop());
@@ -232,22 +176,10 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     const slow = await slowNetwork(answerer.server.port);
     asker.knows([{ number: 2, port: slow.port }]);
     await until(clock, () => asker.pool.link(answerer.id) !== undefined, { ms: 0 });
-    const results: ForwardResult[] = [];
+    const results: string[] = [];
     const value = Buffer.alloc(64 * 1024 * 1024, 1);
     slow.isSlow = true;
-    asker.forwarder.forward(
-      answerer.id,
-      {
-        table: tableId(1),
-        scope: { slot: 0 },
-        epoch: 1,
-        protocol: 2,
-        commands: [Argv.of("SET", value)],
-        isExec: false,
-        watchId: undefined,
-      },
-      { onForwardResult: (result) => results.push(result) },
-    );
+    void asker.ask(answerer.id, Argv.of("SET", value)).then((result) => results.push(result));
     let stepCount = 0;
     await until(clock, () => sizes.length > 0, {
       ms: 100,
@@ -262,7 +194,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     slow.isSlow = false;
     slow.allow(0);
     await until(clock, () => results.length > 0, { ms: 0 });
-    expect(results[0]?.kind).toBe("reply");
+    expect(results).toEqual(["+OK\r\n"]);
     expect(asker.closed).toEqual([]);
     slow.isSlow = true;
     await until(clock, () => asker.closed.length > 0, { ms: 100 });

@@ -6,6 +6,7 @@ import { silentLogger } from "../../../node/base/log.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
+import { createCalls } from "../../support/test-calls.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 import { TABLE } from "../../support/test-log.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
@@ -59,7 +60,7 @@ class TestCluster {
           },
         },
         host: plane.plane.replicas,
-        handler: { handle: () => undefined, handleRun: () => {}, watch: () => undefined, unwatch: () => {} },
+        calls: createCalls(),
         onLostWrites: () => {},
       },
     );

@@ -223,7 +223,7 @@ describe("an EXEC of one command or of two that goes to another node", () => {
     const executor = executorOf(own);
     executor.isServing = false;
     client.send(what.text);
-    await waitFor(() => own.forwarder.requests.length > 0);
+    await waitFor(() => own.links.arrived.length > 0);
     executor.isServing = true;
     own.topology.replace({});
     const replies = what === one ? "*1\r\n+OK\r\n" : "*2\r\n+OK\r\n$1\r\n1\r\n";

@@ -145,15 +145,15 @@ describe("at a peer", () => {
     const asker = await own.raw(0);
     const client = await own.raw(1);
     client.send(command("BLPOP", "l", 0));
-    await waitFor(() => own.forwarder.requests.length === 1);
+    await waitFor(() => own.links.arrived.length === 1);
     await asker.send(command("RPUSH", "l", 1)).expect(":1\r\n");
     await client.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");
     await client.send(command("BLPOP", "l", 0.01)).expect("*-1\r\n");
     client.send(command("BLPOP", "l", 0));
-    await waitFor(() => own.forwarder.requests.length === 3);
+    await waitFor(() => own.links.arrived.length === 3);
     client.socket.destroy();
     await client.closed();
-    await waitFor(() => own.nodes[1]?.server.clients.count === 0);
+    await waitFor(() => own.nodes[1]?.server.clients.count === 0 && own.nodes[1].calls.asker.inFlightCount === 0);
     await asker.send(command("RPUSH", "l", 2) + command("LLEN", "l")).expect(":1\r\n:1\r\n");
   });
 });
@@ -162,19 +162,19 @@ it("a client that waits for data is let go once the replica does not lead any mo
   const own = await start();
   const client = await own.raw();
   client.send(command("BLPOP", "l", 0));
-  const { server, executors } = own.nodes[0] as NonNullable<(typeof own.nodes)[0]>;
+  const { server, calls, executors } = own.nodes[0] as NonNullable<(typeof own.nodes)[0]>;
   await waitFor(() => server.clients.blockedCount === 1);
   const [led] = executors.leading(1 as never);
   if (led === undefined) throw new Error("the node leads");
   // In a new term it serves again in a moment.
   led.isServing = false;
-  server.noteRoles();
+  calls.noteRoles();
   led.isServing = true;
   expect(server.clients.blockedCount).toBe(1);
   own.topology.replace({ assignments: new Map() });
   expect(server.clients.blockedCount).toBe(1);
   for (const executor of executors.leading(1 as never)) executor.isServing = false;
-  server.noteRoles();
+  calls.noteRoles();
   await client.expect("-UNBLOCKED");
 });
 
@@ -182,19 +182,16 @@ it("CLIENT UNBLOCK takes nothing away that a peer has served already", async () 
   const own = await start({ nodeCount: 2 });
   const [pusher, asker, client] = [await own.raw(0), await own.raw(1), await own.raw(1)];
   client.send(command("BLPOP", "l", 0));
-  await waitFor(() => own.forwarder.requests.length === 1);
-  await waitFor(
-    () => own.nodes[0]?.server.peerRequests !== undefined && own.nodes[1]?.server.clients.blockedCount === 1,
-  );
-  const gate = Promise.withResolvers<void>();
-  own.forwarder.gate = gate.promise;
+  await waitFor(() => own.links.arrived.length === 1);
+  await waitFor(() => own.nodes[1]?.server.clients.blockedCount === 1);
+  const release = own.links.hold("answers");
   await pusher.send(command("RPUSH", "l", 1) + command("LLEN", "l")).expect(":1\r\n:0\r\n");
   await asker.send(command("CLIENT", "UNBLOCK", 2)).expect(":1\r\n");
-  gate.resolve();
+  release();
   await client.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");
   client.send(command("BLPOP", "l", 0));
   await waitFor(() => own.nodes[1]?.server.clients.blockedCount === 1);
-  await waitFor(() => own.forwarder.requests.length === 2);
+  await waitFor(() => own.links.arrived.length === 2);
   await asker.send(command("CLIENT", "UNBLOCK", 2, "ERROR")).expect(":1\r\n");
   await client.expect("-UNBLOCKED");
 });

@@ -1,5 +1,5 @@
 /**
- * Clients that wait in a blocking command for keys of slots that this node leads.
+ * Calls that wait in a blocking command for keys of slots that this node leads.
  * Invariants
  * 1. Waiters of a key are served in the order of their arrival, after the command (or EXEC) that touched the key has
  *    ended, never within it.
@@ -11,35 +11,30 @@
 import { Argv } from "../base/argv.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { DataCommand } from "../commands/command.ts";
-import { type Protocol, ReplyWriter } from "../resp/reply.ts";
-import type { SlotExecutor } from "../shard/executor.ts";
-import { keyPositions } from "./command-plan.ts";
+import type { Outcome, SlotExecutor } from "../shard/executor.ts";
+import { shapeNamed } from "./command-shape.ts";
+import { type Reply, render } from "./replies.ts";
+import type { CommandCall } from "./slot-call.ts";
 
-/** What becomes of a waiter: exactly one of these calls. */
-export interface BlockedOwner {
-  /** Its reply, executed in the current turn: to be sent after it. The bytes may be kept. */
-  onServed(bytes: Buffer): void;
-  /** Its reply where nothing was executed: a time-out or CLIENT UNBLOCK. */
-  onReleased(bytes: Buffer): void;
-  /** The slot's leadership went elsewhere: to be routed anew. */
+/** Is told what becomes of a call that stays on this node for a while: exactly one of these. */
+export interface LocalOwner {
+  /** It was executed in the current turn. */
+  onExecuted(reply: Reply): void;
+  /** The slot is not served here any more. */
   onMoved(): void;
+  fail(text: string): void;
+}
+
+export interface BlockedOwner extends LocalOwner {
+  /** Its time is over. */
+  unblock(how: "timeout"): void;
 }
 
 export interface BlockedCommand {
   readonly executor: SlotExecutor;
-  readonly command: DataCommand;
-  /** Owns its memory. */
-  readonly argv: Argv;
-  readonly protocol: Protocol;
+  readonly call: CommandCall;
   /** 0 for ever. */
   readonly timeoutMs: number;
-}
-
-export interface BlockedHandle {
-  /** Forgets the waiter; nothing is called any more. False where that had ended already. */
-  cancel(): boolean;
-  /** CLIENT UNBLOCK. */
-  unblock(how: "timeout" | "error"): void;
 }
 
 const UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
@@ -62,23 +57,16 @@ interface Waiter {
   timer: Timer | undefined;
 }
 
-export class BlockedClients {
+export class BlockedCalls {
   readonly #clock: Clock;
-  /** The command TYPE, by which a woken key is looked at. */
-  readonly #typeCommand: DataCommand;
+  /** The command TYPE, by which a woken key is looked at. Without its flags it is no hit or miss of the keyspace. */
+  readonly #typeCommand: DataCommand = { ...shapeNamed("type").command, flags: [] };
   readonly #keys = new Map<string, WatchedKey>();
   readonly #waiters = new Set<Waiter>();
-  readonly #reply = new ReplyWriter();
   #touched = new Set<WatchedKey>();
 
-  constructor(clock: Clock, typeCommand: DataCommand) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    // Nobody asked for it: it is no hit or miss of the keyspace.
-    this.#typeCommand = { ...typeCommand, flags: [] };
-  }
-
-  get count(): number {
-    return this.#waiters.size;
   }
 
   /** Whether `serve` has something to do: to be looked at after each command. */
@@ -86,22 +74,19 @@ export class BlockedClients {
     return this.#touched.size > 0;
   }
 
-  /** Begins to wait. The command has just found nothing. */
-  add(blocked: BlockedCommand, owner: BlockedOwner): BlockedHandle {
+  /** Begins to wait. The command has just found nothing. Returns how to forget the waiter. */
+  add(blocked: BlockedCommand, owner: BlockedOwner): () => void {
     const waiter: Waiter = { blocked, owner, watched: [], timer: undefined };
     this.#waiters.add(waiter);
-    for (const key of awaitedKeys(blocked)) {
+    for (const key of awaitedKeys(blocked.call)) {
       const watched = this.#watch(key, blocked.executor);
       watched.waiters.add(waiter);
       waiter.watched.push(watched);
     }
     if (blocked.timeoutMs > 0) {
-      waiter.timer = this.#clock.after(blocked.timeoutMs, () => this.#release(waiter, "timeout"));
+      waiter.timer = this.#clock.after(blocked.timeoutMs, () => owner.unblock("timeout"));
     }
-    return {
-      cancel: () => this.#forget(waiter),
-      unblock: (how) => this.#release(waiter, how),
-    };
+    return () => this.#forget(waiter);
   }
 
   /** Serves those whose keys were touched, and those who wait for what this changes in turn. */
@@ -114,7 +99,7 @@ export class BlockedClients {
   }
 
   /** Gives back the waiters of slots that are not served here any more, and will not be again by `isOurs`. */
-  releaseMoved(isOurs: (executor: SlotExecutor) => boolean = () => false): void {
+  releaseMoved(isOurs: (executor: SlotExecutor) => boolean): void {
     for (const waiter of [...this.#waiters]) {
       if (waiter.blocked.executor.isServing || isOurs(waiter.blocked.executor)) continue;
       this.#forget(waiter);
@@ -127,7 +112,7 @@ export class BlockedClients {
     this.#listen(watched);
     const emptied = new Set<string>();
     for (const waiter of [...watched.waiters]) {
-      const { group } = waiter.blocked.command;
+      const { group } = waiter.blocked.call.shape.command;
       if (!this.#waiters.has(waiter) || emptied.has(group)) continue;
       if (!this.#holds(watched, group)) {
         emptied.add(group);
@@ -139,20 +124,21 @@ export class BlockedClients {
 
   /** Serves it from the key that was touched, whatever its others hold; whether it got its reply. */
   #serveWaiter(waiter: Waiter, key: Buffer): boolean {
-    const { executor, command, argv, protocol } = waiter.blocked;
-    const reply = this.#reply;
-    reply.clear();
-    reply.protocol = protocol;
-    const outcome = executor.execute(command, command.overKey?.(argv, key) ?? argv, reply);
+    const { executor, call } = waiter.blocked;
+    const { command } = call.shape;
+    let outcome = "block" as Outcome;
+    const bytes = render(call.protocol, (reply) => {
+      outcome = executor.execute(command, command.overKey?.(call.argv, key) ?? call.argv, reply);
+    });
     if (outcome === "done") {
       this.#forget(waiter);
-      waiter.owner.onServed(Buffer.from(reply.buf.subarray(0, reply.length)));
+      waiter.owner.onExecuted([bytes]);
       return true;
     }
     if (outcome === "miss") this.#serveOnceLoaded(waiter);
     if (outcome === "refused") {
       this.#forget(waiter);
-      waiter.owner.onMoved();
+      tellRefusal(executor, waiter.owner);
     }
     return false;
   }
@@ -168,18 +154,9 @@ export class BlockedClients {
   #holds(watched: WatchedKey, group: string): boolean {
     const wanted = WANTED_TYPES[group];
     if (wanted === undefined) return true;
-    const reply = this.#reply;
-    reply.clear();
-    const argv = Argv.of("TYPE", watched.key);
-    const outcome = watched.executor.execute(this.#typeCommand, argv, reply);
-    if (outcome !== "done") return true;
-    return reply.buf.toString("latin1", 0, reply.length) === wanted;
-  }
-
-  #release(waiter: Waiter, how: "timeout" | "error"): void {
-    if (!this.#waiters.has(waiter)) return;
-    this.#forget(waiter);
-    waiter.owner.onReleased(releaseReply(waiter.blocked, how));
+    const type = render(2, (reply) => watched.executor.execute(this.#typeCommand, Argv.of("TYPE", watched.key), reply));
+    // Where the type cannot be told now, the waiter's own command finds out why.
+    return type.length === 0 || type.toString("latin1") === wanted;
   }
 
   #watch(key: Buffer, executor: SlotExecutor): WatchedKey {
@@ -197,8 +174,8 @@ export class BlockedClients {
     watched.forget = watched.executor.onTouched(watched.key, () => this.#touched.add(watched));
   }
 
-  #forget(waiter: Waiter): boolean {
-    if (!this.#waiters.delete(waiter)) return false;
+  #forget(waiter: Waiter): void {
+    if (!this.#waiters.delete(waiter)) return;
     waiter.timer?.cancel();
     for (const watched of waiter.watched) {
       watched.waiters.delete(waiter);
@@ -206,26 +183,27 @@ export class BlockedClients {
       watched.forget();
       if (this.#keys.get(watched.name) === watched) this.#keys.delete(watched.name);
     }
-    return true;
   }
 }
 
 /** Copies of the keys that a command waits for. */
-function awaitedKeys({ command, argv }: BlockedCommand): readonly Buffer[] {
-  const positions = keyPositions(command, argv) ?? [];
-  const awaited = command.overKey === undefined ? positions.slice(0, 1) : positions;
+function awaitedKeys({ shape, argv }: CommandCall): readonly Buffer[] {
+  const positions = shape.keyPositions(argv) ?? [];
+  const awaited = shape.command.overKey === undefined ? positions.slice(0, 1) : positions;
   return awaited.map((index) => Buffer.from(argv.view(index)));
 }
 
+/** The executor has just refused the owner's command. */
+export function tellRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void {
+  if (refusal?.reason === "limit") owner.fail(refusal.error);
+  else owner.onMoved();
+}
+
 /** The reply of a blocked command that is let go without being served. */
-export function releaseReply(
-  blocked: { readonly command: DataCommand; readonly protocol: Protocol },
-  how: "timeout" | "error",
-): Buffer {
-  const reply = new ReplyWriter();
-  reply.protocol = blocked.protocol;
-  if (how === "error") reply.error(UNBLOCKED);
-  else if (blocked.command.replyTimeout) blocked.command.replyTimeout(reply);
-  else reply.nilArray();
-  return Buffer.from(reply.buf.subarray(0, reply.length));
+export function releaseReply({ shape, protocol }: CommandCall, how: "timeout" | "error"): Buffer {
+  return render(protocol, (reply) => {
+    if (how === "error") reply.error(UNBLOCKED);
+    else if (shape.command.replyTimeout) shape.command.replyTimeout(reply);
+    else reply.nilArray();
+  });
 }

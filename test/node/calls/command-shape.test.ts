@@ -1,26 +1,12 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import {
-  CommandPlan,
-  keyPositions,
-  LONG_KEY,
-  NO_KEYS,
-  SEVERAL_SLOTS,
-  UNCLEAR_KEYS,
-} from "../../../node/clients/command-plan.ts";
-import { dataCommands } from "../../../node/commands/registry.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, shapeNamed, UNCLEAR_KEYS } from "../../../node/calls/command-shape.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 
 const SLOTS = 64;
 
-function planOf(name: string): CommandPlan {
-  const command = dataCommands.find((each) => each.name === name);
-  if (command === undefined) throw new Error(`no command ${name}`);
-  return new CommandPlan(command);
-}
-
 function slotOfKeys(...parts: string[]): number {
-  return planOf(parts[0] as string).slotOfKeys(Argv.of(...parts), SLOTS);
+  return shapeNamed(parts[0] as string).slotOfKeys(Argv.of(...parts), SLOTS);
 }
 
 test("the slot of the keys, or why there is none", () => {
@@ -34,9 +20,9 @@ test("the slot of the keys, or why there is none", () => {
 test("a key of MSET without its value makes no sense, whatever an earlier command left in the arguments", () => {
   expect(slotOfKeys("mset", "a", "1", "b")).toBe(UNCLEAR_KEYS);
   const argv = Argv.of("mset", "a", "1", "b", "2");
-  expect(keyPositions(planOf("mset").command, argv)).toEqual([1, 3]);
+  expect(shapeNamed("mset").keyPositions(argv)).toEqual([1, 3]);
   argv.count = 4;
-  expect(keyPositions(planOf("mset").command, argv)).toBeUndefined();
+  expect(shapeNamed("mset").keyPositions(argv)).toBeUndefined();
 });
 
 test("a key that no record can have is refused, in any place", () => {
@@ -45,5 +31,5 @@ test("a key that no record can have is refused, in any place", () => {
   expect(slotOfKeys("get", `${longest}k`)).toBe(LONG_KEY);
   expect(slotOfKeys("del", "a", `${longest}k`)).toBe(LONG_KEY);
   expect(slotOfKeys("rename", "a", `${longest}k`)).toBe(LONG_KEY);
-  expect(planOf("get").slotOfKeys(Argv.of("get", `${longest}k`), 1)).toBe(LONG_KEY);
+  expect(shapeNamed("get").slotOfKeys(Argv.of("get", `${longest}k`), 1)).toBe(LONG_KEY);
 });

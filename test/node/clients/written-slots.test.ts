@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { WrittenSlots } from "../../../node/calls/written-slots.ts";
+import { WrittenSlots } from "../../../node/clients/written-slots.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 
 const [ONE, TWO] = [tableId(1), tableId(2)];

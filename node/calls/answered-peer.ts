@@ -1,0 +1,189 @@
+/**
+ * What one peer asks over its link: each request becomes a call in its lane, and each reply goes back after its turn.
+ *
+ * Invariants
+ * 1. A request is answered once, in any order. What this node does not lead, or of a table that it does not know, is
+ *    refused: nothing was executed.
+ * 2. A watch can be used only on the link that made it, and by one EXEC.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import type { TableId } from "../meta/ids.ts";
+import type { PeerLink } from "../peers/peer-link.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import type { Forward } from "../wire/forward.ts";
+import type { ForwardRun } from "../wire/forward-run.ts";
+import { protocolError } from "../wire/protocol-error.ts";
+import type { Watch as WatchMessage } from "../wire/watch.ts";
+import { MAX_IN_FLIGHT } from "./asked-peer.ts";
+import type { CallWorld, OpenCall } from "./open-call.ts";
+import { laneKey, PeerLanes } from "./peer-lanes.ts";
+import { RunReplies, sendForwardReply } from "./peer-replies.ts";
+import type { PeerRequests, Requested } from "./peer-requests.ts";
+import { errorReply } from "./refusals.ts";
+import { type Reply, render, sizeOf } from "./replies.ts";
+import { isBlocking, LARGE_BYTES, LED_SLOTS, watchCall } from "./slot-call.ts";
+import type { Tables, TableView } from "./tables.ts";
+import { Watch, watchedBytesOf } from "./watch.ts";
+
+/** A peer of protocol 3 does not count the calls that it has cancelled. */
+export const MAX_OPEN_CALLS = 2 * MAX_IN_FLIGHT;
+/** While the open calls weigh more, the link is not read. */
+export const MAX_OPEN_BYTES = 64 * 1024 * 1024;
+/** As many as the peer can have clients. */
+export const MAX_WATCHES = 65_536;
+/** 64 clients that each watch as much as one may, or all with a few keys. */
+const MAX_WATCHED_BYTES = 64 * 1024 * 1024;
+const MAX_WATCH_ID = 0xffffffff;
+
+export interface AnsweredPeerDeps {
+  readonly world: CallWorld;
+  readonly tables: Tables;
+  readonly requests: PeerRequests;
+}
+
+export class AnsweredPeer {
+  readonly lanes: PeerLanes;
+  readonly #link: PeerLink;
+  readonly #deps: AnsweredPeerDeps;
+  /** Open calls that came alone and can be cancelled, by the id of their message. */
+  readonly #alone = new Map<number, OpenCall>();
+  readonly #watches = new Map<number, { readonly watch: Watch; readonly sizeBytes: number }>();
+  #watchedBytes = 0;
+  #lastWatchId = 0;
+  #openCount = 0;
+  #openBytes = 0;
+  #isRefusing = false;
+
+  constructor(link: PeerLink, deps: AnsweredPeerDeps) {
+    this.#link = link;
+    this.#deps = deps;
+    this.lanes = new PeerLanes(deps.world, link);
+  }
+
+  onRun(id: number, run: ForwardRun): void {
+    this.#checkRoom(run.count);
+    const { world, requests } = this.#deps;
+    const { reply } = world.turn;
+    const { protocol } = run;
+    const table = this.#tableOf(run.table);
+    const replies = new RunReplies({ link: this.#link, id, epoch: world.routes.epoch });
+    reply.protocol = protocol;
+    for (let i = 0; i < run.count; i++) {
+      const slot = run.slots[i] as number;
+      const key = laneKey(run.lanes?.[i], run.table, slot);
+      const start = reply.length;
+      const open = this.#call(key, table && requests.ofRun({ table, slot, protocol }, run.commands[i] as Argv), reply);
+      if (open === undefined) replies.add(i, start, reply.length);
+      else this.#await(key, open, replies.senderOf(i));
+    }
+    world.turn.join(replies);
+  }
+
+  onForward(id: number, forward: Forward): void {
+    if (this.#alone.has(id)) throw protocolError(`a second forward under the id ${id}`);
+    this.#checkRoom(1);
+    const { world, requests } = this.#deps;
+    const { protocol, scope, watchId } = forward;
+    const slot = scope.slot === "leading" ? LED_SLOTS : scope.slot;
+    const key = laneKey(forward.lane, forward.table, slot);
+    const table = this.#tableOf(forward.table);
+    // A watch that this link does not have is one that was never made here, and so it is not intact.
+    const watch = watchId === undefined ? undefined : (this.takeWatch(watchId) ?? new Watch());
+    const send = (reply: Reply) => {
+      this.#alone.delete(id);
+      sendForwardReply({ link: this.#link, id, epoch: world.routes.epoch }, reply, watch !== undefined);
+    };
+    let open: OpenCall | undefined;
+    const bytes = render(protocol, (reply) => {
+      open = this.#call(key, table && requests.ofForward({ table, slot, protocol }, forward, watch), reply);
+    });
+    if (open !== undefined) {
+      this.#alone.set(id, open);
+      this.#await(key, open, send);
+      return;
+    }
+    world.turn.noteReplyBeside(bytes.length);
+    world.turn.join({ onTurnEnd: (_, error) => send([error && bytes.length > 0 ? errorReply(error) : bytes]) });
+  }
+
+  onCancel(id: number): void {
+    this.#alone.get(id)?.cancel();
+  }
+
+  onWatch(id: number, message: WatchMessage): void {
+    this.#link.send("watchReply", id, { watchId: this.#makeWatch(message) });
+  }
+
+  takeWatch(watchId: number): Watch | undefined {
+    const kept = this.#watches.get(watchId);
+    this.#watches.delete(watchId);
+    this.#watchedBytes -= kept?.sizeBytes ?? 0;
+    return kept?.watch;
+  }
+
+  /** Hands back what is not executed yet, and all that comes from now on. */
+  refuseAll(): void {
+    this.#isRefusing = true;
+    this.lanes.cancel();
+  }
+
+  /** Undefined where the request is to be refused. */
+  #tableOf(id: number): TableView | undefined {
+    return this.#isRefusing ? undefined : this.#deps.tables.get(id as TableId);
+  }
+
+  #checkRoom(count: number): void {
+    if (this.#openCount + count > MAX_OPEN_CALLS) throw protocolError("more forwards than it may have in flight");
+  }
+
+  /** As `Lane.call`. */
+  #call(key: number, requested: Requested, reply: ReplyWriter): OpenCall | undefined {
+    const start = reply.length;
+    const open = typeof requested === "object" ? this.lanes.call(key, requested, reply) : undefined;
+    if (typeof requested === "string") reply.error(requested);
+    if (open === undefined) this.lanes.noteAnswer(key, reply.length - start);
+    return open;
+  }
+
+  #await(key: number, open: OpenCall, send: (reply: Reply) => void): void {
+    const { call } = open;
+    // A peer with lanes bounds its large calls itself. What may wait for ever must not keep the link from being read.
+    const isCounted = call.kind !== "task" && !isBlocking(call) && (key < 0 || call.weightBytes <= LARGE_BYTES);
+    const weightBytes = isCounted ? call.weightBytes : 0;
+    this.#countOpen(1, weightBytes);
+    open.begin({
+      answer: (reply) => {
+        send(reply);
+        this.#countOpen(-1, weightBytes);
+        this.lanes.noteAnswer(key, sizeOf(reply));
+      },
+    });
+  }
+
+  #countOpen(change: number, weightBytes: number): void {
+    const wasFull = this.#openBytes > MAX_OPEN_BYTES;
+    this.#openCount += change;
+    this.#openBytes += change * weightBytes;
+    if (this.#openBytes > MAX_OPEN_BYTES) this.#link.hold();
+    // The link hands over its next messages within `release`, and this one may not be through yet.
+    else if (wasFull) queueMicrotask(() => this.#link.release());
+  }
+
+  #makeWatch({ table: tableId, slot, keys }: WatchMessage): number | undefined {
+    const table = this.#tableOf(tableId);
+    const sizeBytes = watchedBytesOf(keys);
+    const isFull = this.#watches.size >= MAX_WATCHES || this.#watchedBytes + sizeBytes > MAX_WATCHED_BYTES;
+    if (table === undefined || isFull) return undefined;
+    const watch = new Watch();
+    const call = watchCall({ table, slot, protocol: 2 }, keys, watch);
+    if (render(2, (reply) => this.#deps.world.local.attempt(call, AT_ONCE, reply)).length === 0) return undefined;
+    do this.#lastWatchId = (this.#lastWatchId % MAX_WATCH_ID) + 1;
+    while (this.#watches.has(this.#lastWatchId));
+    this.#watches.set(this.#lastWatchId, { watch, sizeBytes });
+    this.#watchedBytes += sizeBytes;
+    return this.#lastWatchId;
+  }
+}
+
+const AT_ONCE = { takesTurns: false, isThrottled: false, wasDelayed: false };

@@ -1,0 +1,157 @@
+/**
+ * The calls that are on their way over one link. This is the only way out of a node, and the only place where a call
+ * becomes a message. Small commands travel together in runs, the others alone, large ones apart from all.
+ * Invariants: each call hears one result; calls that are not large reach the peer in the order of `send`.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import type { PeerLink } from "../peers/peer-link.ts";
+import { type Forward, forwardPieces, forwardSizeBytes } from "../wire/forward.ts";
+import type { ForwardReply } from "../wire/forward-reply.ts";
+import type { ForwardRunReply } from "../wire/forward-run.ts";
+import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
+import { LANES_VERSION } from "../wire/protocol-version.ts";
+import type { WatchReply } from "../wire/watch.ts";
+import { type AskedCall, AskedRuns } from "./asked-runs.ts";
+import { outcomeUnknownText } from "./refusals.ts";
+import { render } from "./replies.ts";
+import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "./slot-call.ts";
+
+/** Every client of a full node may be blocked at one peer, and pipelines go on top. */
+export const MAX_IN_FLIGHT = 65_536;
+/** Large calls lie in the peer's memory until they are executed. Beyond this weight the next one waits here. */
+const MAX_LARGE_BYTES = 16 * 1024 * 1024;
+const MAX_ID = 0xffffffff;
+const OK = Buffer.from("+OK\r\n");
+
+export class AskedPeer {
+  readonly link: PeerLink;
+  readonly #runs: AskedRuns;
+  /** Calls that went alone, by the id of their message. */
+  readonly #alone = new Map<number, AskedCall>();
+  readonly #onRoom: () => void;
+  #largeBytes = 0;
+  #lastId = 0;
+
+  /** @param onRoom is called when answers have made room for calls that had none. */
+  constructor(link: PeerLink, onRoom: () => void) {
+    this.link = link;
+    this.#onRoom = onRoom;
+    this.#runs = new AskedRuns(link, () => this.#newId());
+  }
+
+  get inFlightCount(): number {
+    return this.#alone.size + this.#runs.commandCount;
+  }
+
+  hasRoomFor(call: SlotCall): boolean {
+    if (this.inFlightCount >= MAX_IN_FLIGHT) return false;
+    return isLarge(call) ? this.#largeBytes < MAX_LARGE_BYTES : this.link.hasRoom;
+  }
+
+  send(asked: AskedCall): void {
+    if (this.#runs.add(asked)) return;
+    this.#runs.send();
+    const { call } = asked;
+    if (call.kind === "watch") {
+      this.link.send("watch", this.#register(asked), { table: call.table.id, slot: call.slot, keys: call.keys });
+    } else if (call.kind === "batch") {
+      const watchId = call.watch?.takeId(this.link);
+      const commands = call.steps.map(({ argv }) => argv);
+      if (call.watch !== undefined && watchId === undefined) answerWatchBroken(asked);
+      else this.#forward(asked, commands, watchId);
+    } else this.#forward(asked, [call.argv], undefined);
+  }
+
+  onReply(id: number, reply: ForwardReply): void {
+    const asked = this.#take(id);
+    if (asked === undefined) return;
+    if (reply.kind === "reply") asked.onReply(reply.buf, reply.start, reply.end);
+    else if (reply.kind === "longReply") asked.onLongReply(reply.pieces);
+    else if (reply.kind === "watchBroken") answerWatchBroken(asked);
+    else if (reply.kind === "unknown") answerError(asked, outcomeUnknownText(reply.error));
+    else asked.onRefused();
+  }
+
+  onRunReply(id: number, reply: ForwardRunReply): void {
+    if (this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
+    this.#runs.onReply(id, reply);
+  }
+
+  onWatchReply(id: number, { watchId }: WatchReply): void {
+    const asked = this.#take(id);
+    if (asked?.call.kind === "watch") asked.call.watch.noteThere(this.link, watchId);
+    asked?.onReply(OK, 0, OK.length);
+  }
+
+  onClose(reason: string): void {
+    const why = `the link to the node that leads the slot broke (${reason}); the command may have been executed or not`;
+    const { sent, unsent } = this.#runs.takeAll();
+    for (const asked of [...this.#alone.values(), ...sent]) asked.onLost(why);
+    for (const asked of unsent) asked.onRefused();
+    this.#alone.clear();
+  }
+
+  #forward(asked: AskedCall, commands: readonly Argv[], watchId: number | undefined): void {
+    const { link } = this;
+    const { call, epoch } = asked;
+    if (call.weightBytes > LARGE_BYTES && forwardSizeBytes(commands) > MAX_MESSAGE_BYTES) {
+      answerError(asked, `ERR a command above ${MAX_MESSAGE_BYTES} bytes cannot be forwarded: nothing was executed`);
+      return;
+    }
+    const message: Forward = {
+      table: call.table.id,
+      scope: { slot: call.slot === LED_SLOTS ? "leading" : call.slot },
+      epoch,
+      protocol: call.protocol,
+      commands,
+      isExec: call.kind === "batch",
+      watchId,
+      lane: link.version >= LANES_VERSION ? asked.laneNumber : undefined,
+    };
+    const id = this.#register(asked);
+    if (isLarge(call)) {
+      this.#largeBytes += call.weightBytes;
+      link.sendLarge("forward", id, forwardPieces(message));
+    } else {
+      link.send("forward", id, message);
+      asked.recall = () => link.send("cancel", id, {});
+    }
+  }
+
+  #register(asked: AskedCall): number {
+    const id = this.#newId();
+    this.#alone.set(id, asked);
+    return id;
+  }
+
+  #take(id: number): AskedCall | undefined {
+    const asked = this.#alone.get(id);
+    if (asked === undefined) return undefined;
+    if (isLarge(asked.call) || this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
+    if (isLarge(asked.call)) this.#largeBytes -= asked.call.weightBytes;
+    this.#alone.delete(id);
+    return asked;
+  }
+
+  #newId(): number {
+    do this.#lastId = (this.#lastId % MAX_ID) + 1;
+    while (this.#alone.has(this.#lastId) || this.#runs.has(this.#lastId));
+    return this.#lastId;
+  }
+}
+
+/** A blocking command never counts as large: it would keep the room for ever, and its Cancel could overtake it. */
+function isLarge(call: SlotCall): boolean {
+  return call.weightBytes > LARGE_BYTES && !isBlocking(call);
+}
+
+function answerWatchBroken(asked: AskedCall): void {
+  const bytes = render(asked.call.protocol, (reply) => reply.nilArray());
+  asked.onReply(bytes, 0, bytes.length);
+}
+
+function answerError(asked: AskedCall, text: string): void {
+  const bytes = render(asked.call.protocol, (reply) => reply.error(text));
+  asked.onReply(bytes, 0, bytes.length);
+}

@@ -1,0 +1,82 @@
+/**
+ * The asking side of forwarding: the links that this node dialled, by peer. Nothing is queued here. A call that finds
+ * no link, or no room on it, waits in its own lane.
+ */
+
+import type { Clock } from "../base/clock.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { PeerLink, PeerLinkEvents } from "../peers/peer-link.ts";
+import type { ForwardReply } from "../wire/forward-reply.ts";
+import type { ForwardRunReply } from "../wire/forward-run.ts";
+import type { WatchReply } from "../wire/watch.ts";
+import { AskedPeer } from "./asked-peer.ts";
+import { Waiters } from "./waiters.ts";
+
+/** Calls that wait for a link look at their deadline so often. */
+const LOOK_AGAIN_MS = 100;
+/** Lane numbers stay small integers to V8. They come round long after a peer has forgotten them. */
+const MAX_LANE_NUMBER = 2 ** 30 - 1;
+
+export class Asker implements PeerLinkEvents {
+  readonly #peers = new Map<NodeId | undefined, AskedPeer>();
+  readonly #waiters: Waiters;
+  #laneNumber = 0;
+
+  constructor(clock: Clock) {
+    this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
+  }
+
+  readonly handlers = {
+    forwardReply: (link: PeerLink, id: number, reply: ForwardReply) => this.#peerOf(link)?.onReply(id, reply),
+    forwardRunReply: (link: PeerLink, id: number, reply: ForwardRunReply) => this.#peerOf(link)?.onRunReply(id, reply),
+    watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
+  };
+
+  /** Calls that were sent and not answered; for metrics. */
+  get inFlightCount(): number {
+    let count = 0;
+    for (const peer of this.#peers.values()) count += peer.inFlightCount;
+    return count;
+  }
+
+  /** Undefined while there is no link to the node. */
+  find(node: NodeId): AskedPeer | undefined {
+    return this.#peers.get(node);
+  }
+
+  newLaneNumber(): number {
+    this.#laneNumber = (this.#laneNumber % MAX_LANE_NUMBER) + 1;
+    return this.#laneNumber;
+  }
+
+  /** Calls `again` once: when a link has opened or has room again, or after a short while. */
+  lookAgain(again: () => void): void {
+    this.#waiters.add(again);
+  }
+
+  /** Something has changed for the calls that wait for a link. */
+  wake(): void {
+    this.#waiters.wakeAll();
+  }
+
+  onOpen(link: PeerLink): void {
+    this.#peers.set(link.peer, new AskedPeer(link, () => this.wake()));
+    this.wake();
+  }
+
+  onClose(link: PeerLink, reason: string): void {
+    const peer = this.#peerOf(link);
+    if (peer === undefined) return;
+    this.#peers.delete(link.peer);
+    peer.onClose(reason);
+  }
+
+  onDrain(): void {
+    this.wake();
+  }
+
+  #peerOf(link: PeerLink): AskedPeer | undefined {
+    const peer = this.#peers.get(link.peer);
+    return peer?.link === link ? peer : undefined;
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Everything between those who have commands and the slots' executors, put together. Clients get lanes from it, and
+ * the links to peers are given its asker and its answerer. It is started before both and stopped after both.
+ */
+
+import type { Clock } from "../base/clock.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
+import { Prng } from "../base/prng.ts";
+import type { NodeId, TableId } from "../meta/ids.ts";
+import type { TopologySource } from "../meta/topology-source.ts";
+import type { Executors } from "../shard/executor.ts";
+import { Answerer } from "./answerer.ts";
+import { Asker } from "./asker.ts";
+import { Backlog } from "./backlog.ts";
+import { BlockedCalls } from "./blocked.ts";
+import { Lane } from "./lane.ts";
+import { LocalSlots } from "./local-slots.ts";
+import { LongRuns } from "./long-runs.ts";
+import type { CallWorld } from "./open-call.ts";
+import { Parts } from "./parts.ts";
+import { PeerRequests } from "./peer-requests.ts";
+import { ReplicaWaits, type WaitFollowers } from "./replica-waits.ts";
+import { Routes } from "./routes.ts";
+import type { SlotCall } from "./slot-call.ts";
+import { SplitCalls } from "./split.ts";
+import { Tables } from "./tables.ts";
+import { Turn } from "./turn.ts";
+
+export interface CallsDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly executors: Executors;
+  readonly topology: TopologySource;
+  readonly waitFollowers: WaitFollowers;
+  /** By how much the next write is to be put off because the database is behind, ms. */
+  readonly writeDelayMs: () => number;
+  /** Seed of what need not be unpredictable (RANDOMKEY over slots). */
+  readonly seed: number;
+  /** The end of a turn has failed: the node must stop. */
+  readonly fatal: (error: unknown) => void;
+}
+
+export class Calls implements Service {
+  readonly tables = new Tables();
+  readonly routes: Routes;
+  readonly turn: Turn;
+  readonly backlog: Backlog;
+  readonly split: SplitCalls;
+  readonly waits: ReplicaWaits;
+  readonly asker: Asker;
+  readonly answerer: Answerer;
+  readonly #world: CallWorld;
+  readonly #deps: CallsDeps;
+  #unsubscribe: (() => void) | undefined;
+
+  constructor(deps: CallsDeps) {
+    const { self, clock, log, executors, writeDelayMs } = deps;
+    const turn = new Turn(() => executors.endTurn(), deps.fatal);
+    const backlog = new Backlog(clock, turn);
+    const blocked = new BlockedCalls(clock);
+    const routes = new Routes(self, clock);
+    const local = new LocalSlots({ self, clock, log, executors, turn, backlog, blocked, writeDelayMs });
+    const longRuns = new LongRuns({ clock, backlog, blocked });
+    const asker = new Asker(clock);
+    const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, asker, writeDelayMs };
+    this.#deps = deps;
+    this.#world = world;
+    this.routes = routes;
+    this.turn = turn;
+    this.backlog = backlog;
+    this.asker = asker;
+    this.split = new SplitCalls(world, new Prng(deps.seed));
+    this.waits = new ReplicaWaits(world, deps.waitFollowers);
+    this.answerer = new Answerer({ world, tables: this.tables, requests: new PeerRequests(this) });
+  }
+
+  async start(): Promise<void> {
+    this.#unsubscribe ??= this.#deps.topology.onChange(() => this.#takeTopology());
+    this.#takeTopology();
+  }
+
+  async stop(): Promise<void> {
+    this.#unsubscribe?.();
+    this.#unsubscribe = undefined;
+  }
+
+  /** A lane for a client's connection. */
+  newLane(): Lane {
+    return new Lane(this.#world, "client");
+  }
+
+  /** The reply to a call that the node makes for itself. */
+  async ask(call: SlotCall): Promise<Buffer> {
+    const [reply] = await new Parts(this.#world).ask([call]);
+    return reply as Buffer;
+  }
+
+  /** The records of a slot's replica on this node, expired ones included; undefined where there is none. */
+  countRecords(table: TableId, slot: number): number | undefined {
+    return this.#deps.executors.find(table, slot)?.recordCount;
+  }
+
+  /** Replicas here have other roles than before: calls that wait for data of one that does not lead any more are told. */
+  noteRoles(): void {
+    // A replica that leads in a new term does not serve for a moment, and keeps its waiters.
+    this.#world.blocked.releaseMoved(({ table, slot }) => this.routes.table?.find(table, slot).kind === "local");
+  }
+
+  #takeTopology(): void {
+    const topology = this.#deps.topology.current();
+    if (topology === undefined) return;
+    this.tables.update(topology);
+    this.routes.update(topology);
+    this.asker.wake();
+    this.noteRoles();
+  }
+}

@@ -1,0 +1,78 @@
+/** What a call needs to know of its command, worked out once: flags as booleans, and where the keys are. */
+
+import type { Argv } from "../base/argv.ts";
+import { present } from "../base/assert.ts";
+import type { DataCommand } from "../commands/command.ts";
+import { dataCommands } from "../commands/registry.ts";
+import { MAX_USER_KEY_BYTES } from "../engine/key-codec.ts";
+import { slotOf } from "../meta/slot.ts";
+
+/** Answers of `slotOfKeys` beside slots. */
+export const NO_KEYS = -1;
+export const SEVERAL_SLOTS = -2;
+/** The arguments make no sense: the command gives its own error, on any slot. */
+export const UNCLEAR_KEYS = -3;
+/** A key is longer than a record's can be: refused before anything runs. */
+export const LONG_KEY = -4;
+
+/** Redis does not call these fast because they may free a large value. Here that is done in the background. */
+const QUICK_HERE: ReadonlySet<string> = new Set(["set", "setex", "psetex", "del"]);
+
+export class CommandShape {
+  readonly command: DataCommand;
+  readonly isWrite: boolean;
+  readonly isBlocking: boolean;
+  /** Its work does not grow with the size of a collection. */
+  readonly isQuick: boolean;
+  /** Position of the only key; 0 where there is none or more than one. */
+  readonly #onlyKey: number;
+
+  constructor(command: DataCommand) {
+    const { flags, keys, name } = command;
+    this.command = command;
+    this.isWrite = flags.includes("write");
+    this.isBlocking = flags.includes("blocking");
+    this.isQuick = flags.includes("fast") || QUICK_HERE.has(name);
+    this.#onlyKey = keys.kind === "range" && keys.first === keys.last ? keys.first : 0;
+  }
+
+  /** The slot of all keys in a table of `slotCount` slots, or one of the answers above. */
+  slotOfKeys(argv: Argv, slotCount: number): number {
+    const key = this.#onlyKey;
+    if (key === 0) return this.#slotOfMany(argv, slotCount);
+    if (argv.lengthOf(key) > MAX_USER_KEY_BYTES) return LONG_KEY;
+    return slotCount === 1 ? 0 : slotOf(argv.buf, argv.start(key), argv.end(key), slotCount);
+  }
+
+  /** Positions of the keys; undefined where the arguments make no sense: too few, or a key of MSET has no value. */
+  keyPositions(argv: Argv): readonly number[] | undefined {
+    const { keys } = this.command;
+    if (keys.kind === "none") return [];
+    if (keys.kind === "find") return keys.find(argv);
+    const last = keys.last < 0 ? argv.count + keys.last : keys.last;
+    const hasPartOfGroup = (last - keys.first + 1) % keys.step !== 0 && keys.last < 0;
+    if (last >= argv.count || hasPartOfGroup) return undefined;
+    const positions: number[] = [];
+    for (let index = keys.first; index <= last; index += keys.step) positions.push(index);
+    return positions;
+  }
+
+  #slotOfMany(argv: Argv, slotCount: number): number {
+    const positions = this.keyPositions(argv);
+    if (positions === undefined) return UNCLEAR_KEYS;
+    let found = NO_KEYS;
+    for (const index of positions) if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
+    for (const index of positions) {
+      const slot = slotOf(argv.buf, argv.start(index), argv.end(index), slotCount);
+      if (found === NO_KEYS) found = slot;
+      else if (slot !== found) return SEVERAL_SLOTS;
+    }
+    return found;
+  }
+}
+
+/** The shape of a data command that the node calls for itself. */
+export function shapeNamed(name: string): CommandShape {
+  const command = dataCommands.find((one) => one.name === name);
+  return new CommandShape(present(command, `the command ${name}`));
+}

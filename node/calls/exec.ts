@@ -1,0 +1,108 @@
+/**
+ * WATCH and EXEC of one connection as calls. All watched keys lie in one slot, and the EXEC that follows runs there.
+ * Each method writes its reply, or gives a promise of it.
+ */
+
+import type { ReplyWriter } from "../resp/reply.ts";
+import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
+import type { Lane } from "./lane.ts";
+import { errorReply } from "./refusals.ts";
+import { render } from "./replies.ts";
+import { type BatchStep, batchCall, type CallTarget, type SlotCall, watchCall } from "./slot-call.ts";
+import { Watch, watchedBytesOf } from "./watch.ts";
+
+/** What the keys of one connection's watches may take: a client that watches more is refused. */
+const MAX_WATCHED_BYTES = 1024 * 1024;
+
+export class ExecCalls {
+  /** The slot of the watched keys; -1 while there are none. */
+  watchedSlot = -1;
+  readonly #lane: Lane;
+  #watch: Watch | undefined;
+  #keys: Buffer[] = [];
+  #watchedBytes = 0;
+
+  constructor(lane: Lane) {
+    this.#lane = lane;
+  }
+
+  /** A WATCH that fails makes the next EXEC answer nil, since the client may have sent that already. */
+  watch(target: CallTarget, keys: readonly Buffer[], reply: ReplyWriter): Promise<Buffer> | undefined {
+    this.#watch ??= new Watch();
+    const watch = this.#watch;
+    this.#watchedBytes += watchedBytesOf(keys);
+    if (this.#watchedBytes > MAX_WATCHED_BYTES) {
+      watch.end();
+      reply.error("ERR too many keys are watched: UNWATCH first");
+      return undefined;
+    }
+    const slotBefore = this.watchedSlot;
+    this.watchedSlot = target.slot;
+    for (const key of keys) this.#keys.push(key);
+    const later = watch.isThere
+      ? this.#watchAnew(target, watch)
+      : this.#lane.call(watchCall(target, keys, watch), reply)?.whole();
+    return later?.then((bytes) => {
+      if (isErrorReply(bytes)) {
+        this.#watch?.end();
+        this.watchedSlot = slotBefore;
+      }
+      return bytes;
+    });
+  }
+
+  /** Runs the steps as one under the watch, which ends with that. */
+  execute(target: CallTarget, steps: readonly BatchStep[], reply: ReplyWriter): Promise<Buffer> | undefined {
+    const watch = this.#watch;
+    this.#watch = undefined;
+    this.unwatch();
+    const later = this.#lane.call(batchCall(target, steps, watch), reply)?.whole();
+    if (later === undefined) watch?.end();
+    return later?.finally(() => watch?.end());
+  }
+
+  /** As `execute`, for a caller that goes on with the reply: it is given when it is in the log. */
+  async executeLogged(target: CallTarget, steps: readonly BatchStep[]): Promise<Buffer> {
+    const bytes = replyOf(target, (reply) => this.execute(target, steps, reply));
+    const error = bytes instanceof Promise ? undefined : await this.#lane.world.turn.ended();
+    return error === undefined ? bytes : errorReply(error);
+  }
+
+  unwatch(): void {
+    this.#watch?.end();
+    this.#watch = undefined;
+    this.watchedSlot = -1;
+    this.#keys = [];
+    this.#watchedBytes = 0;
+  }
+
+  /**
+   * A watch at a peer takes no more keys. So a new one is made of all keys, and then the former is tried with an empty
+   * EXEC: no change between the two is missed.
+   */
+  async #watchAnew(target: CallTarget, former: Watch): Promise<Buffer> {
+    const watch = new Watch();
+    this.#watch = watch;
+    const made = await this.#ask(watchCall(target, this.#keys, watch));
+    const tried = await this.#ask(batchCall(target, [], former));
+    if (isErrorReply(tried) || isNilReply(tried)) watch.end();
+    former.end();
+    return made;
+  }
+
+  #ask(call: SlotCall): Buffer | Promise<Buffer> {
+    return replyOf(call, (reply) => this.#lane.call(call, reply)?.whole());
+  }
+}
+
+/** What `run` writes, or promises. */
+function replyOf(
+  target: CallTarget,
+  run: (reply: ReplyWriter) => Promise<Buffer> | undefined,
+): Buffer | Promise<Buffer> {
+  let later: Promise<Buffer> | undefined;
+  const bytes = render(target.protocol, (reply) => {
+    later = run(reply);
+  });
+  return later ?? bytes;
+}

@@ -1,0 +1,223 @@
+/**
+ * The calls of one caller, in their order. A client's connection has a lane, and a leader has one for each client of a
+ * peer whose calls wait there. Whatever a call waits for, it holds up its own lane and no other.
+ *
+ * Invariants
+ * 1. Calls begin in their order. Beside a call that is at work here only reads begin, and only if that is a read.
+ * 2. Calls begin beside those that were sent only while each of those slots has the leader and term that it was sent
+ *    to. A new epoch that changes other slots stops nothing.
+ * 3. Once a call has come back, nothing begins until all that were sent are answered. Then those that came back begin
+ *    again in their order, unless one was overtaken by a call that it must precede.
+ */
+
+import type { ReplyWriter } from "../resp/reply.ts";
+import type { RouteTable } from "./core/route.ts";
+import type { Pace } from "./local-slots.ts";
+import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
+import { OVERTAKEN } from "./refusals.ts";
+import { SendWindow } from "./send-window.ts";
+import { LARGE_BYTES, mustPrecede, type SlotCall } from "./slot-call.ts";
+
+/** How long a call waits for a leader of its slot before it is refused: longer than a failover takes. */
+export const ROUTE_WAIT_MS = 5_000;
+/** Reads of one lane that wait for the disk at once. */
+const MAX_WORKING = 64;
+
+/** Whose calls a lane has. */
+export interface Caller {
+  /**
+   * Whether it can take a reply: the `next` one, one that would wait `behind` others, or a `long` one. After false it
+   * calls the lane's `goOn` when that has changed.
+   */
+  hasRoomFor(reply: "next" | "behind" | "long"): boolean;
+  /** Calls that had to wait have begun, or ended. */
+  onProgress(): void;
+}
+
+/** `client`: of this node. `peer`: one client of a peer. `shared`: many clients of a peer. `part`: of another call. */
+export type LaneKind = "client" | "peer" | "shared" | "part";
+
+const PATIENT_CALLER: Caller = { hasRoomFor: () => true, onProgress: () => {} };
+
+export class Lane implements CallLane, Pace {
+  readonly world: CallWorld;
+  readonly window = new SendWindow();
+  readonly mayForward: boolean;
+  readonly takesTurns: boolean;
+  readonly isThrottled: boolean;
+  caller = PATIENT_CALLER;
+  wasDelayed = false;
+  /** The weight of all open calls. */
+  heldBytes = 0;
+  /** When calls that no leader takes are given up, monotonic ms; 0 while none has waited. */
+  waitDeadlineMs = 0;
+  /** Says the deadline instead, where the lane is one of several that wait together. */
+  sharedDeadline: Pick<CallLane, "waitEndMs"> | undefined;
+  /** The oldest call that is waiting, working or sent. Calls behind it stay in the list when they are done. */
+  #head: OpenCall | undefined;
+  #tail: OpenCall | undefined;
+  /** Calls that wait for data or followers. They have had their turn, and later calls do not wait for them. */
+  #parked: Set<OpenCall> | undefined;
+  #waitingCount = 0;
+  #workingCount = 0;
+  #isWriteWorking = false;
+  /** The routes by which all calls on their way are with the right leaders. */
+  #sentBy: RouteTable | undefined;
+  #mustDrain = false;
+  #wireNumber = 0;
+  #isSuspended = false;
+  #isScheduled = false;
+
+  constructor(world: CallWorld, kind: LaneKind) {
+    this.world = world;
+    this.mayForward = kind === "client" || kind === "part";
+    this.takesTurns = kind !== "part";
+    this.isThrottled = kind === "client" || kind === "peer";
+  }
+
+  get isIdle(): boolean {
+    return this.#head === undefined && !this.#parked?.size;
+  }
+
+  /** Whether a further call would only wait. */
+  get isHeldUp(): boolean {
+    return this.#waitingCount > 0 || this.#mustDrain || this.#isWriteWorking;
+  }
+
+  get hasLongRoom(): boolean {
+    return this.caller.hasRoomFor("long");
+  }
+
+  /**
+   * Makes a call. Undefined: it is over, and its reply is in `reply`; for a peer's call that this node does not lead
+   * nothing is written. Else the caller must `begin` the open call at once, saying who takes its reply.
+   */
+  call(call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
+    if (this.#head !== undefined && (this.#waitingCount > 0 || !this.#mayBegin(call))) return this.enqueue(call);
+    const attempt = this.world.local.attempt(call, this, reply);
+    if (attempt === "done" || (attempt === "elsewhere" && !this.mayForward)) return undefined;
+    return this.#append(new OpenCall(call, this, attempt));
+  }
+
+  /** As `call`, without an attempt: it begins when its turn has come and the caller has room. */
+  enqueue(call: SlotCall): OpenCall {
+    const open = this.#append(new OpenCall(call, this, undefined));
+    this.goOn();
+    return open;
+  }
+
+  /** Hands back all calls that are not executed yet. */
+  cancel(): void {
+    for (let open = this.#head; open !== undefined; open = open.next) open.cancel();
+    for (const open of [...(this.#parked ?? [])]) open.cancel();
+  }
+
+  /** Lets waiting calls begin. Never within this call: another command may be half done. */
+  goOn(): void {
+    if (this.#isScheduled || this.#isSuspended || this.#waitingCount === 0) return;
+    this.#isScheduled = true;
+    queueMicrotask(() => {
+      this.#isScheduled = false;
+      this.#beginWaiting();
+    });
+  }
+
+  suspend(): () => void {
+    this.#isSuspended = true;
+    return () => {
+      this.#isSuspended = false;
+      this.#beginWaiting();
+    };
+  }
+
+  isOldest(open: OpenCall): boolean {
+    return open === this.#head;
+  }
+
+  wireNumber(): number {
+    if (this.window.count === 0) this.#wireNumber = this.world.asker.newLaneNumber();
+    return this.#wireNumber;
+  }
+
+  waitEndMs(nowMs: number): number {
+    if (this.sharedDeadline !== undefined) return this.sharedDeadline.waitEndMs(nowMs);
+    // Calls that came together wait together. A client that never stops sending gets a new wait long after the last.
+    if (this.waitDeadlineMs === 0 || nowMs > this.waitDeadlineMs + ROUTE_WAIT_MS) {
+      this.waitDeadlineMs = nowMs + ROUTE_WAIT_MS;
+    }
+    return this.waitDeadlineMs;
+  }
+
+  onState(open: OpenCall, before: CallState): void {
+    const { state, call } = open;
+    this.#count(open, before, -1);
+    this.#count(open, state, 1);
+    if (state === "sent") {
+      this.#sentBy = this.world.routes.table;
+      this.#mustDrain = call.weightBytes > LARGE_BYTES;
+    } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
+    if (state === "done") this.heldBytes -= call.weightBytes;
+    while (this.#head?.state === "done" || this.#head?.state === "parked") this.#head = this.#head.next;
+    if (this.#head === undefined) this.#tail = undefined;
+    this.goOn();
+  }
+
+  #count(open: OpenCall, state: CallState, change: number): void {
+    if (state === "waiting") this.#waitingCount += change;
+    else if (state === "sent") this.window.add(change, open.call.weightBytes);
+    else if (state === "working") {
+      this.#workingCount += change;
+      if (open.call.isWrite) this.#isWriteWorking = change > 0;
+    } else if (state === "parked") {
+      this.#parked ??= new Set();
+      if (change > 0) this.#parked.add(open);
+      else this.#parked.delete(open);
+    }
+  }
+
+  #append(open: OpenCall): OpenCall {
+    if (this.#tail === undefined) this.#head = open;
+    else this.#tail.next = open;
+    this.#tail = open;
+    this.#waitingCount++;
+    this.heldBytes += open.call.weightBytes;
+    return open;
+  }
+
+  #beginWaiting(): void {
+    for (let open = this.#head; open !== undefined && this.#waitingCount > 0 && !this.#isSuspended; open = open.next) {
+      if (open.state !== "waiting") continue;
+      if (!this.#mayBegin(open.call) || !this.caller.hasRoomFor(open === this.#head ? "next" : "behind")) break;
+      if (open.hasComeBack && isOvertaken(open)) open.fail(OVERTAKEN);
+      else open.attempt();
+      if (open.state === "waiting") break;
+    }
+    this.caller.onProgress();
+  }
+
+  #mayBegin(call: SlotCall): boolean {
+    const working = this.#workingCount;
+    if (working > 0 && (call.isWrite || this.#isWriteWorking || working >= MAX_WORKING)) return false;
+    if (this.window.count > 0 && this.#sentBy !== this.world.routes.table) this.#compareLeaders();
+    return !this.#mustDrain;
+  }
+
+  #compareLeaders(): void {
+    const before = this.#sentBy;
+    const now = this.world.routes.table;
+    this.#sentBy = now;
+    for (let open = this.#head; open !== undefined; open = open.next) {
+      const { table, slot } = open.call;
+      if (open.state === "sent" && before?.leadershipOf(table.id, slot) !== now?.leadershipOf(table.id, slot)) {
+        this.#mustDrain = true;
+      }
+    }
+  }
+}
+
+function isOvertaken(open: OpenCall): boolean {
+  for (let later = open.next; later !== undefined; later = later.next) {
+    if (later.mayHaveRun && mustPrecede(open.call, later.call)) return true;
+  }
+  return false;
+}

@@ -1,0 +1,129 @@
+/**
+ * One attempt of a call on this node. It is synchronous, and for most calls it is their whole life. An executor's
+ * outcomes are told apart here for all callers alike.
+ */
+
+import { present } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Logger } from "../base/log.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
+import type { Backlog } from "./backlog.ts";
+import type { BlockedCalls } from "./blocked.ts";
+import { execAbortText, failureText } from "./refusals.ts";
+import type { BatchCall, RunningTask, SlotCall, TaskCall, WatchCall } from "./slot-call.ts";
+import type { Turn } from "./turn.ts";
+
+/** A quick command of at most this weight runs in any turn, and is not timed. */
+const LIGHT_BYTES = 16 * 1024;
+/** A call of more weight takes its place behind the others in the backlog. */
+const HEAVY_BYTES = 64 * 1024;
+
+/**
+ * `done`: the reply is written, and may leave once the turn is in the log. A running task gives its reply later.
+ * In all other cases nothing has happened. `miss`, `block`, `long`: as the executor said. `elsewhere`: this node does not
+ * serve the slot. `turnFull`, `backlog`: others have used up this turn. `delayed`: the database is behind.
+ */
+export type Attempt = Exclude<Outcome, "refused"> | "elsewhere" | "turnFull" | "backlog" | "delayed" | RunningTask;
+
+/** How the calls of one lane give way to others. */
+export interface Pace {
+  /** False for the parts of a call, which has waited for its turn as a whole. */
+  readonly takesTurns: boolean;
+  /** Whether its writes are put off while the database is behind. */
+  readonly isThrottled: boolean;
+  /** Its next write has been put off already. */
+  wasDelayed: boolean;
+}
+
+export interface LocalSlotsDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly executors: Executors;
+  readonly turn: Turn;
+  readonly backlog: Backlog;
+  readonly blocked: BlockedCalls;
+  /** By how much the next write is to be put off because the database is behind, ms. */
+  readonly writeDelayMs: () => number;
+}
+
+export class LocalSlots {
+  readonly #deps: LocalSlotsDeps;
+
+  constructor(deps: LocalSlotsDeps) {
+    this.#deps = deps;
+  }
+
+  attempt(call: SlotCall, pace: Pace, reply: ReplyWriter): Attempt {
+    const deps = this.#deps;
+    const executor = call.kind === "task" ? undefined : deps.executors.find(call.table.id, call.slot);
+    if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
+    if (!pace.takesTurns) return this.#run(call, executor, reply);
+    if (deps.turn.isFull) return "turnFull";
+    if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
+    const isLight = call.kind === "command" && call.shape.isQuick && call.weightBytes <= LIGHT_BYTES;
+    const attempt = isLight ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
+    if (pace.wasDelayed && attempt !== "backlog" && attempt !== "miss") pace.wasDelayed = false;
+    return attempt;
+  }
+
+  /** The executor on which the call's attempt has just been made. */
+  executorOf(call: SlotCall): SlotExecutor {
+    return present(this.#deps.executors.find(call.table.id, call.slot), "the executor of a call that ran here");
+  }
+
+  #runTimed(call: SlotCall, executor: SlotExecutor | undefined, reply: ReplyWriter): Attempt {
+    const { backlog, clock } = this.#deps;
+    if (!backlog.admits(call.weightBytes > HEAVY_BYTES)) return "backlog";
+    const fromMs = clock.monotonicMs();
+    const attempt = this.#run(call, executor, reply);
+    backlog.spend(clock.monotonicMs() - fromMs);
+    return attempt;
+  }
+
+  #run(call: SlotCall, found: SlotExecutor | undefined, reply: ReplyWriter): Attempt {
+    if (call.kind === "task") return this.#runTask(call, reply);
+    const executor = found as SlotExecutor;
+    const mark = reply.length;
+    const outcome =
+      call.kind === "command"
+        ? executor.execute(call.shape.command, call.argv, reply)
+        : runTransactional(call, executor, reply);
+    if (outcome === "done") {
+      const { blocked } = this.#deps;
+      if (blocked.hasTouched) blocked.serve();
+      return "done";
+    }
+    reply.rewind(mark);
+    if (outcome !== "refused") return outcome;
+    const { refusal } = executor;
+    if (refusal?.reason !== "limit") return "elsewhere";
+    reply.error(call.kind === "batch" ? execAbortText(refusal.error) : refusal.error);
+    return "done";
+  }
+
+  #runTask(call: TaskCall, reply: ReplyWriter): Attempt {
+    const mark = reply.length;
+    try {
+      return call.run(reply) ?? "done";
+    } catch (error) {
+      reply.rewind(mark);
+      reply.error(failureText(error, this.#deps.log));
+      return "done";
+    }
+  }
+}
+
+function runTransactional(call: BatchCall | WatchCall, executor: SlotExecutor, reply: ReplyWriter): Outcome {
+  if (call.kind === "watch") {
+    call.watch.addHere(executor, call.keys);
+    reply.ok();
+  } else if (call.watch?.isIntactHere(executor) === false) reply.nilArray();
+  else {
+    reply.array(call.steps.length);
+    if (call.steps.length > 0) return executor.executeAll(call.steps, reply);
+  }
+  return "done";
+}

@@ -1,0 +1,328 @@
+/**
+ * The life of a call that its first attempt has not ended.
+ *
+ *                   ┌─ here ──► working: records are read, or it runs in steps ─┐
+ *   waiting ─ route ┤      └──► parked: it waits for data, or its task runs ────┼─► done
+ *      ▲            └─ there ─► sent ───────────────────────────────────────────┘
+ *      └── records are loaded · the peer refused it · it is a read and its link broke
+ *
+ * Invariants
+ * 1. Its taker is answered exactly once. What was executed here is answered after its turn is in the log.
+ * 2. A write is sent again only where the peer has said that it did not execute it.
+ * 3. It waits for a leader or a link until a deadline. For room it waits without one, as a client of Redis does.
+ */
+
+import type { Clock } from "../base/clock.ts";
+import type { Logger } from "../base/log.ts";
+import type { NodeId } from "../meta/ids.ts";
+import { replyLimit } from "../resp/limits.ts";
+import type { AskedCall } from "./asked-runs.ts";
+import type { Asker } from "./asker.ts";
+import type { Backlog } from "./backlog.ts";
+import { type BlockedCalls, releaseReply } from "./blocked.ts";
+import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
+import type { LongRuns } from "./long-runs.ts";
+import {
+  errorReply,
+  failureText,
+  LEADER_LOST,
+  NO_MEMORY,
+  noTableText,
+  outcomeUnknownText,
+  UNREACHABLE,
+} from "./refusals.ts";
+import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, sizeOf } from "./replies.ts";
+import type { Routes } from "./routes.ts";
+import type { SendWindow } from "./send-window.ts";
+import { type CommandCall, isBlocking, LARGE_BYTES, type RunningTask, type SlotCall } from "./slot-call.ts";
+import type { Turn } from "./turn.ts";
+
+export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
+
+/** What the calls of a node work with. */
+export interface CallWorld {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly turn: Turn;
+  readonly backlog: Backlog;
+  readonly routes: Routes;
+  readonly local: LocalSlots;
+  readonly blocked: BlockedCalls;
+  readonly longRuns: LongRuns;
+  readonly asker: Asker;
+  readonly writeDelayMs: () => number;
+}
+
+/** A lane, as its calls see it. */
+export interface CallLane extends Pace {
+  readonly world: CallWorld;
+  readonly window: SendWindow;
+  /** False for the calls of peers: what is not led here is handed back. */
+  readonly mayForward: boolean;
+  readonly hasLongRoom: boolean;
+  waitDeadlineMs: number;
+  isOldest(open: OpenCall): boolean;
+  /** What the lane is called at peers. It is a new number whenever nothing is on its way. */
+  wireNumber(): number;
+  /** Until when a call that begins to wait for a leader now does so, monotonic ms. */
+  waitEndMs(nowMs: number): number;
+  /** No call begins until the function that this returns is called. */
+  suspend(): () => void;
+  onState(open: OpenCall, before: CallState): void;
+}
+
+export class OpenCall implements AskedCall {
+  readonly call: SlotCall;
+  state: CallState = "waiting";
+  /** The lane's next call. */
+  next: OpenCall | undefined;
+  /** A peer has executed it, or may have. */
+  mayHaveRun = false;
+  /** It was sent, and has to be made again. */
+  hasComeBack = false;
+  laneNumber = 0;
+  /** The epoch by which it was routed last. A task keeps the one that it was made by. */
+  epoch: number;
+  /** Takes it away from where it is working, parked or sent. */
+  recall: (() => void) | undefined;
+  readonly #lane: CallLane;
+  readonly #firstAttempt: Attempt | undefined;
+  #taker: ReplyTaker | undefined;
+  #deadlineMs = 0;
+  /** Nothing else of its lane was on its way when it was sent, so a refusal is about its own slot. */
+  #wasSentFirst = false;
+  /** The reply that it gets if the peer hands it back: it was unblocked. */
+  #released: Reply | undefined;
+
+  constructor(call: SlotCall, lane: CallLane, firstAttempt: Attempt | undefined) {
+    // A blocked command may wait for hours, and must not keep the whole buffer that it came in.
+    if (call.kind === "command") call.argv = call.shape.isBlocking ? call.argv.own() : call.argv.shared();
+    this.call = call;
+    this.epoch = lane.world.routes.epoch;
+    this.#lane = lane;
+    this.#firstAttempt = firstAttempt;
+  }
+
+  /** Whether it waits for data, or is with a peer where it may. */
+  get isBlocked(): boolean {
+    return isBlocking(this.call) && (this.state === "parked" || this.state === "sent");
+  }
+
+  /** Says who takes the reply, which may be given within this call. */
+  begin(taker: ReplyTaker): void {
+    this.#taker = taker;
+    if (this.#firstAttempt !== undefined) this.#follow(this.#firstAttempt);
+  }
+
+  /** As `begin`, for callers that look into the reply. It is empty where the call was handed back. */
+  whole(): Promise<Buffer> {
+    return new Promise((resolve) => {
+      this.begin({ answer: (reply) => resolve(joined(reply)) });
+    });
+  }
+
+  /** Its turn in the lane has come. */
+  attempt(): void {
+    let attempt = "done" as Attempt;
+    const bytes = render(this.call.protocol, (reply) => {
+      attempt = this.#lane.world.local.attempt(this.call, this.#lane, reply);
+    });
+    if (attempt === "done") this.onExecuted([bytes]);
+    else this.#follow(attempt);
+  }
+
+  /** Hands it back, unless it was executed. A task that runs here is hurried instead, and gives its own reply. */
+  cancel(): void {
+    if (this.state === "done") return;
+    this.recall?.();
+    if (this.call.kind !== "task" || this.state !== "parked") this.#answer(HANDED_BACK);
+  }
+
+  /** Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply. */
+  unblock(how: "timeout" | "error"): void {
+    if (!this.isBlocked) return;
+    this.#released = [releaseReply(this.call as CommandCall, how)];
+    this.recall?.();
+    if (this.state === "parked") this.#answer(this.#released);
+  }
+
+  fail(text: string): void {
+    this.#answer([errorReply(text)]);
+  }
+
+  /** It was executed here in this turn. */
+  onExecuted(reply: Reply): void {
+    const { turn } = this.#lane.world;
+    this.#noteServed();
+    this.#become("done");
+    if (reply.length === 1) turn.noteReplyBeside(sizeOf(reply));
+    turn.join({ onTurnEnd: (_, error) => this.#taker?.answer(error === undefined ? reply : [errorReply(error)]) });
+  }
+
+  /** This node has stopped serving the slot while the call was working or parked. Nothing was executed. */
+  onMoved(): void {
+    if (this.state === "working") this.#become("waiting");
+    else if (this.#lane.mayForward) this.fail(LEADER_LOST);
+    else this.#answer(HANDED_BACK);
+  }
+
+  get hasLongRoom(): boolean {
+    return this.#lane.hasLongRoom;
+  }
+
+  onReply(buf: Buffer, start: number, end: number): void {
+    if (this.state !== "sent") return;
+    this.#noteReply(end - start);
+    this.#become("done");
+    const taker = this.#taker as ReplyTaker;
+    if (taker.answerRange !== undefined) taker.answerRange(buf, start, end);
+    else taker.answer([Buffer.from(buf.subarray(start, end))]);
+  }
+
+  onLongReply(reply: Reply): void {
+    if (this.state !== "sent") return;
+    // A link is always read, so dropping the reply and asking again is the only way to wait for memory.
+    if (this.call.kind === "command" && !this.call.isWrite && !replyLimit.hasRoom(LARGE_BYTES)) {
+      this.#lane.window.noteReply(sizeOf(reply));
+      this.#comeBack();
+      this.#awaitRoute(NO_MEMORY);
+      return;
+    }
+    this.#noteReply(sizeOf(reply));
+    this.#answer(reply);
+  }
+
+  onRefused(): void {
+    if (this.state !== "sent") return;
+    if (this.call.kind === "task") this.#answer(HANDED_BACK);
+    else if (isBlocking(this.call)) this.#answer(this.#released ?? [errorReply(LEADER_LOST)]);
+    else {
+      this.#comeBack();
+      if (this.#wasSentFirst) this.#awaitRoute(this.#lane.world.routes.explain(this.call));
+    }
+  }
+
+  onLost(why: string): void {
+    if (this.state !== "sent") return;
+    if (this.call.isWrite) {
+      this.mayHaveRun = true;
+      this.fail(outcomeUnknownText(why));
+    } else if (this.#isOverdue()) this.fail(UNREACHABLE);
+    else this.#comeBack();
+  }
+
+  #follow(attempt: Attempt): void {
+    const lane = this.#lane;
+    const { world } = lane;
+    if (attempt === "elsewhere") this.#route();
+    else if (attempt === "miss") this.#load();
+    else if (attempt === "block") this.#block(this.call as CommandCall);
+    else if (attempt === "long") this.#runLong(this.call as CommandCall);
+    else if (attempt === "backlog") world.backlog.add(lane.suspend());
+    else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
+    else if (attempt === "delayed") {
+      lane.wasDelayed = true;
+      world.clock.after(world.writeDelayMs(), lane.suspend());
+    } else if (attempt !== "done") this.#awaitTask(attempt);
+  }
+
+  #route(): void {
+    const { call } = this;
+    const { routes } = this.#lane.world;
+    const node = call.kind === "task" ? call.node : routes.table?.peerOf(call.table.id, call.slot);
+    if (!this.#lane.mayForward || (call.kind === "task" && this.epoch !== routes.epoch)) this.#answer(HANDED_BACK);
+    else if (!call.table.exists) this.fail(noTableText(call.table.name));
+    else if (node === undefined) this.#awaitRoute(routes.explain(call));
+    else if (this.#lane.window.admits(call.weightBytes)) this.#send(node);
+  }
+
+  #send(node: NodeId): void {
+    const lane = this.#lane;
+    const { asker, routes } = lane.world;
+    const peer = asker.find(node);
+    if (peer?.hasRoomFor(this.call)) {
+      this.epoch = routes.epoch;
+      this.laneNumber = lane.wireNumber();
+      this.#wasSentFirst = lane.window.count === 0;
+      this.#become("sent");
+      peer.send(this);
+    } else if (peer === undefined && this.#isOverdue()) this.fail(UNREACHABLE);
+    else asker.lookAgain(lane.suspend());
+  }
+
+  /** Looks again soon, or fails with the text where it has waited long enough. */
+  #awaitRoute(text: string): void {
+    if (this.#isOverdue()) this.fail(text);
+    else this.#lane.world.routes.lookAgain(this.#lane.suspend());
+  }
+
+  #isOverdue(): boolean {
+    const nowMs = this.#lane.world.clock.monotonicMs();
+    if (this.#deadlineMs === 0) this.#deadlineMs = this.#lane.waitEndMs(nowMs);
+    return nowMs >= this.#deadlineMs;
+  }
+
+  #load(): void {
+    this.#become("working");
+    const loaded = this.#lane.world.local.executorOf(this.call).loaded();
+    void loaded.then(() => {
+      if (this.state === "working") this.#become("waiting");
+    });
+  }
+
+  #block(call: CommandCall): void {
+    const { blocked, local } = this.#lane.world;
+    const timeoutMs = call.shape.command.timeoutMs?.(call.argv) ?? 0;
+    if (typeof timeoutMs === "string") this.fail(timeoutMs);
+    else {
+      this.#become("parked");
+      this.recall = blocked.add({ executor: local.executorOf(call), call, timeoutMs }, this);
+    }
+  }
+
+  #runLong(call: CommandCall): void {
+    // A long reply behind one that is not known yet could only lie in memory.
+    if (!this.#lane.isOldest(this)) return;
+    const { longRuns, local } = this.#lane.world;
+    this.#become("working");
+    this.recall = longRuns.add(local.executorOf(call), call, this);
+  }
+
+  #awaitTask(task: RunningTask): void {
+    this.#become("parked");
+    this.recall = task.hurry;
+    void task.reply.then(
+      (bytes) => this.#answer([bytes]),
+      (error: unknown) => this.fail(failureText(error, this.#lane.world.log)),
+    );
+  }
+
+  #comeBack(): void {
+    this.hasComeBack = true;
+    this.#lane.window.narrow();
+    this.#become("waiting");
+  }
+
+  #noteReply(sizeBytes: number): void {
+    this.mayHaveRun = true;
+    this.#lane.window.noteReply(sizeBytes);
+    this.#noteServed();
+  }
+
+  /** A wait that has ended well does not shorten the lane's next one. */
+  #noteServed(): void {
+    if (this.#deadlineMs !== 0) this.#lane.waitDeadlineMs = 0;
+  }
+
+  #answer(reply: Reply): void {
+    this.#become("done");
+    this.#taker?.answer(reply);
+  }
+
+  #become(state: CallState): void {
+    const before = this.state;
+    this.state = state;
+    this.recall = undefined;
+    this.#lane.onState(this, before);
+  }
+}

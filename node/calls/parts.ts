@@ -1,0 +1,87 @@
+/**
+ * The calls that one command makes of its own, side by side: the parts of an MGET, the slots of a DBSIZE.
+ * Those that this node can run at once do so with nothing between them. Their replies together have the limit of one.
+ */
+
+import { replyLimit } from "../resp/limits.ts";
+import { replyTooLong } from "../resp/reply.ts";
+import { Lane, ROUTE_WAIT_MS } from "./lane.ts";
+import type { CallWorld, OpenCall } from "./open-call.ts";
+import { errorReply } from "./refusals.ts";
+import { render } from "./replies.ts";
+import type { SlotCall } from "./slot-call.ts";
+
+export class Parts {
+  readonly #world: CallWorld;
+  readonly #waitMs: number;
+  readonly #open: OpenCall[] = [];
+  #lane: Lane;
+  /** When the parts give up waiting for leaders: counted from the first that finds none, and the same for all. */
+  #deadlineMs = 0;
+  #repliedBytes = 0;
+
+  constructor(world: CallWorld, waitMs = ROUTE_WAIT_MS) {
+    this.#world = world;
+    this.#waitMs = waitMs;
+    this.#lane = new Lane(world, "part");
+  }
+
+  /**
+   * The replies in the order of the calls. Where all ran at once they are given at once, and are safe to send when this
+   * turn is in the log. Else they are safe when they are given. @throws OperatingError `ReplyTooLong`
+   */
+  run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
+    const replies = calls.map((call) => this.#call(call));
+    return replies.every((reply) => reply instanceof Buffer) ? (replies as Buffer[]) : this.#settle(replies);
+  }
+
+  /** As `run`, with replies that are safe to send in any case. */
+  async ask(calls: readonly SlotCall[]): Promise<readonly Buffer[]> {
+    return await this.#settle(calls.map((call) => this.#call(call)));
+  }
+
+  /** Calls that have no reply yet get an empty one, or hurry to give theirs. */
+  cancel(): void {
+    for (const open of this.#open.splice(0)) open.cancel();
+  }
+
+  #call(call: SlotCall): Buffer | Promise<Buffer> {
+    const lane = this.#lane;
+    let open: OpenCall | undefined;
+    const bytes = render(call.protocol, (reply) => {
+      open = lane.call(call, reply);
+    });
+    if (open === undefined) {
+      this.#count(bytes);
+      this.#checkSize();
+      return bytes;
+    }
+    lane.sharedDeadline = this;
+    this.#lane = new Lane(this.#world, "part");
+    this.#open.push(open);
+    return open.whole().then((later) => this.#count(later));
+  }
+
+  waitEndMs(nowMs: number): number {
+    this.#deadlineMs ||= nowMs + this.#waitMs;
+    return this.#deadlineMs;
+  }
+
+  async #settle(replies: readonly (Buffer | Promise<Buffer>)[]): Promise<readonly Buffer[]> {
+    const error = replies.some((reply) => reply instanceof Buffer) ? await this.#world.turn.ended() : undefined;
+    const safe = replies.map((reply) => (error !== undefined && reply instanceof Buffer ? errorReply(error) : reply));
+    const all = await Promise.all(safe);
+    this.#checkSize();
+    return all;
+  }
+
+  #count(bytes: Buffer): Buffer {
+    this.#repliedBytes += bytes.length;
+    if (this.#repliedBytes > replyLimit.bytes) this.cancel();
+    return bytes;
+  }
+
+  #checkSize(): void {
+    if (this.#repliedBytes > replyLimit.bytes) throw replyTooLong();
+  }
+}

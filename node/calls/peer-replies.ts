@@ -1,0 +1,93 @@
+/**
+ * How replies go back to a peer. Those of a run that were made at once lie one behind the other in the turn's buffer,
+ * and leave after its append in few messages. A reply that comes later goes alone, a large one apart from all.
+ * An empty reply stands for a refusal.
+ */
+
+import type { PeerLink } from "../peers/peer-link.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import { isNilReply } from "../resp/reply-scan.ts";
+import { forwardReplyPieces } from "../wire/forward-reply.ts";
+import { runReplyPieces } from "../wire/forward-run.ts";
+import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
+import { errorReply } from "./refusals.ts";
+import { joined, type Reply, sizeOf } from "./replies.ts";
+import { LARGE_BYTES } from "./slot-call.ts";
+import type { TurnParticipant } from "./turn.ts";
+
+/** A message also has a few numbers in front of the reply. */
+const MAX_REPLY_BYTES = MAX_MESSAGE_BYTES - 1024;
+const TOO_LARGE: Reply = [errorReply("ERR the command was executed, but its reply is too large to be forwarded")];
+
+/** The message that is answered, and the epoch of the topology by which its calls are refused. */
+export interface ReplyAddress {
+  readonly link: Pick<PeerLink, "send" | "sendLarge">;
+  readonly id: number;
+  readonly epoch: number;
+}
+
+/** Answers a Forward. @param isWatched it is an EXEC under a watch, whose nil has a message of its own. */
+export function sendForwardReply({ link, id, epoch }: ReplyAddress, reply: Reply, isWatched: boolean): void {
+  const sizeBytes = sizeOf(reply);
+  if (sizeBytes === 0) link.send("forwardReply", id, { kind: "refused", epoch });
+  else if (sizeBytes > LARGE_BYTES) link.sendLarge("forwardReply", id, forwardReplyPieces(fitted(reply)));
+  else if (isWatched && isNilReply(joined(reply))) link.send("forwardReply", id, { kind: "watchBroken" });
+  else link.send("forwardReply", id, { kind: "reply", buf: joined(reply), start: 0, end: sizeBytes });
+}
+
+/** Replies to commands that follow each other, in bytes that follow each other. */
+interface Stretch {
+  readonly first: number;
+  readonly start: number;
+  end: number;
+  readonly lengths: number[];
+}
+
+export class RunReplies implements TurnParticipant {
+  readonly #address: ReplyAddress;
+  readonly #stretches: Stretch[] = [];
+  #last: Stretch | undefined;
+
+  constructor(address: ReplyAddress) {
+    this.#address = address;
+  }
+
+  /** The reply to command `index` is what the turn's buffer holds at [start, end). */
+  add(index: number, start: number, end: number): void {
+    let last = this.#last;
+    if (last?.end !== start || last.first + last.lengths.length !== index || end - last.start > LARGE_BYTES) {
+      last = { first: index, start, end, lengths: [] };
+      this.#stretches.push(last);
+      this.#last = last;
+    }
+    last.lengths.push(end - start);
+    last.end = end;
+  }
+
+  /** What sends the reply to command `index`, which comes later. */
+  senderOf(index: number): (reply: Reply) => void {
+    return (reply) => this.#sendAlone(index, reply);
+  }
+
+  onTurnEnd({ buf }: ReplyWriter, error: string | undefined): void {
+    const { link, id, epoch } = this.#address;
+    for (const { first, start, end, lengths } of this.#stretches) {
+      if (error !== undefined) {
+        for (const [i, length] of lengths.entries()) this.#sendAlone(first + i, length > 0 ? [errorReply(error)] : []);
+      } else if (end - start > LARGE_BYTES) this.#sendAlone(first, [Buffer.from(buf.subarray(start, end))]);
+      else link.send("forwardRunReply", id, { first, epoch, count: lengths.length, lengths, buf, start });
+    }
+  }
+
+  #sendAlone(first: number, reply: Reply): void {
+    const { link, id, epoch } = this.#address;
+    const sizeBytes = sizeOf(reply);
+    if (sizeBytes > LARGE_BYTES) link.sendLarge("forwardRunReply", id, runReplyPieces(first, epoch, fitted(reply)));
+    else
+      link.send("forwardRunReply", id, { first, epoch, count: 1, lengths: [sizeBytes], buf: joined(reply), start: 0 });
+  }
+}
+
+function fitted(reply: Reply): Reply {
+  return sizeOf(reply) > MAX_REPLY_BYTES ? TOO_LARGE : reply;
+}

@@ -1,0 +1,81 @@
+/**
+ * Makes calls of what peers send. A command whose keys are not of the slot that the peer names is not executed: it
+ * would write them where nobody finds them.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import { CommandRegistry, dataCommands } from "../commands/registry.ts";
+import { ERRORS } from "../resp/error-texts.ts";
+import type { Forward } from "../wire/forward.ts";
+import { CommandShape, NO_KEYS, UNCLEAR_KEYS } from "./command-shape.ts";
+import type { ReplicaWaits } from "./replica-waits.ts";
+import type { Routes } from "./routes.ts";
+import { type BatchStep, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "./slot-call.ts";
+import type { SplitCalls } from "./split.ts";
+import type { Watch } from "./watch.ts";
+
+const MISPLACED = "ERR the keys of a forwarded command are not of the slot that its node named: nothing was executed";
+
+/** A call; or the text of the error that the peer gets; or undefined, where the request is refused. */
+export type Requested = SlotCall | string | undefined;
+
+interface PeerRequestsDeps {
+  readonly routes: Routes;
+  readonly split: SplitCalls;
+  readonly waits: ReplicaWaits;
+}
+
+export class PeerRequests {
+  readonly #deps: PeerRequestsDeps;
+  readonly #registry = new CommandRegistry<never>(dataCommands);
+  readonly #shapes = new Map<unknown, CommandShape>(
+    dataCommands.map((command) => [command, new CommandShape(command)]),
+  );
+
+  constructor(deps: PeerRequestsDeps) {
+    this.#deps = deps;
+  }
+
+  /** One command of a run. */
+  ofRun(target: CallTarget, argv: Argv): Requested {
+    const shape = this.#check(target, argv);
+    if (typeof shape !== "object") return shape;
+    return shape.isBlocking ? "ERR not a command that is forwarded in a run" : commandCall(target, shape, argv);
+  }
+
+  ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
+    if (forward.isExec) return this.#ofExec(target, forward.commands, watch);
+    const { routes, split, waits } = this.#deps;
+    const argv = forward.commands[0] as Argv;
+    if (argv.count === 3 && argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "wait") {
+      const [count, timeoutMs] = [Number(argv.text(1)), Number(argv.text(2))];
+      return count >= 0 && timeoutMs >= 0 ? waits.callOf(target, routes.self, { count, timeoutMs }) : ERRORS.notInteger;
+    }
+    const shape = this.#check(target, argv);
+    if (typeof shape !== "object") return shape;
+    if (target.slot !== LED_SLOTS) return commandCall(target, shape, argv);
+    if (shape.command.fanOut?.over !== "leaders") return ERRORS.crossSlot;
+    // By another topology this node may lead other slots than the peer means: some would be missed, or asked twice.
+    return forward.epoch === routes.epoch ? split.callOfLeader({ ...target, shape, argv }, routes.self) : undefined;
+  }
+
+  #ofExec(target: CallTarget, commands: readonly Argv[], watch: Watch | undefined): Requested {
+    const steps: BatchStep[] = [];
+    for (const argv of commands) {
+      const shape = this.#check(target, argv);
+      if (typeof shape !== "object") return shape;
+      steps.push({ command: shape.command, argv });
+    }
+    return batchCall(target, steps, watch);
+  }
+
+  #check(target: CallTarget, argv: Argv): CommandShape | string | undefined {
+    if (target.slot >= target.table.slots) return undefined;
+    const command = this.#registry.resolve(argv);
+    if (typeof command === "string") return command;
+    const shape = this.#shapes.get(command);
+    if (shape === undefined) return "ERR not a command over data";
+    const slot = shape.slotOfKeys(argv, target.table.slots);
+    return slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS ? shape : MISPLACED;
+  }
+}

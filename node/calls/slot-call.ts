@@ -1,0 +1,125 @@
+/**
+ * A call to a slot: what is to be done, wherever the slot is led. Clients, peers, EXEC, WATCH, WAIT and split commands
+ * all make one of these and give it to a lane (lane.ts). It is only a record; open-call.ts has its life.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import type { DataCommand } from "../commands/command.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { Protocol, ReplyWriter } from "../resp/reply.ts";
+import type { CommandShape } from "./command-shape.ts";
+import type { TableView } from "./tables.ts";
+import type { Watch } from "./watch.ts";
+
+/** In place of a slot: all that one node leads of a table. */
+export const LED_SLOTS = -1;
+/** A request or a reply of more bytes travels apart from the others, which overtake it. */
+export const LARGE_BYTES = 256 * 1024;
+/** An argument costs about as much work as so many of its bytes do. */
+const ARGUMENT_BYTES = 64;
+
+/** Where a call goes, and in which protocol it is answered. */
+export interface CallTarget {
+  readonly table: TableView;
+  readonly slot: number;
+  readonly protocol: Protocol;
+}
+
+interface CallBase extends CallTarget {
+  /** A write is sent at most once, and neither overtakes nor is overtaken. */
+  readonly isWrite: boolean;
+  /** The bytes of the arguments, and something for each: a measure of both memory and work. */
+  readonly weightBytes: number;
+}
+
+export interface CommandCall extends CallBase {
+  readonly kind: "command";
+  readonly shape: CommandShape;
+  /** It may be a decoder's, which is filled anew for the next command: a call that waits puts a copy here. */
+  argv: Argv;
+}
+
+export interface BatchStep {
+  readonly command: DataCommand;
+  readonly argv: Argv;
+}
+
+/** Commands that run as one, if the watch is intact. The reply is their array, a nil array, or one error. */
+export interface BatchCall extends CallBase {
+  readonly kind: "batch";
+  readonly steps: readonly BatchStep[];
+  readonly watch: Watch | undefined;
+}
+
+/** Adds keys to a watch. */
+export interface WatchCall extends CallBase {
+  readonly kind: "watch";
+  readonly keys: readonly Buffer[];
+  readonly watch: Watch;
+}
+
+export interface RunningTask {
+  /** Resolves once all that the reply tells of is in the log. */
+  readonly reply: Promise<Buffer>;
+  /** Makes it answer now, with what it knows. */
+  readonly hurry?: () => void;
+}
+
+/** Work of one node that is no command on one executor: it calls several slots, or it waits for followers. */
+export interface Task {
+  readonly node: NodeId;
+  /** What the node is sent if it is a peer. */
+  readonly argv: Argv;
+  readonly isWrite: boolean;
+  /** What the node does if it is this one: it writes the reply, or begins what will give it. */
+  readonly run: (reply: ReplyWriter) => RunningTask | undefined;
+}
+
+/** A task is not routed again. Where its node refuses it, or the topology has changed, its reply is empty. */
+export interface TaskCall extends CallBase, Task {
+  readonly kind: "task";
+}
+
+export type SlotCall = CommandCall | BatchCall | WatchCall | TaskCall;
+
+export function commandCall({ table, slot, protocol }: CallTarget, shape: CommandShape, argv: Argv): CommandCall {
+  return { kind: "command", table, slot, protocol, isWrite: shape.isWrite, weightBytes: weigh(argv), shape, argv };
+}
+
+export function batchCall(target: CallTarget, steps: readonly BatchStep[], watch: Watch | undefined): BatchCall {
+  const { table, slot, protocol } = target;
+  const isWrite = steps.some(({ command }) => command.flags.includes("write"));
+  const weightBytes = steps.reduce((sum, { argv }) => sum + weigh(argv), 0);
+  return { kind: "batch", table, slot, protocol, isWrite, weightBytes, steps, watch };
+}
+
+export function watchCall({ table, slot, protocol }: CallTarget, keys: readonly Buffer[], watch: Watch): WatchCall {
+  return { kind: "watch", table, slot, protocol, isWrite: false, weightBytes: 0, keys, watch };
+}
+
+export function taskCall({ table, slot, protocol }: CallTarget, { node, argv, isWrite, run }: Task): TaskCall {
+  return { kind: "task", table, slot, protocol, isWrite, weightBytes: weigh(argv), node, argv, run };
+}
+
+/** Whether the call may wait for data as long as its client wants. */
+export function isBlocking(call: SlotCall): boolean {
+  return call.kind === "command" && call.shape.isBlocking;
+}
+
+/** Whether a client could tell from its replies or its data that `later` was executed before `earlier`. */
+export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
+  if (earlier.table !== later.table || earlier.slot !== later.slot) return false;
+  if (earlier.isWrite || !later.isWrite) return earlier.isWrite;
+  const read = keysOf(earlier);
+  const written = keysOf(later);
+  return read.size === 0 || written.size === 0 || !read.isDisjointFrom(written);
+}
+
+/** Empty where the call may concern any key. */
+function keysOf(call: SlotCall): ReadonlySet<string> {
+  return new Set(call.kind === "command" ? call.shape.keyPositions(call.argv)?.map((at) => call.argv.text(at)) : []);
+}
+
+function weigh(argv: Argv): number {
+  return argv.sizeBytes() + ARGUMENT_BYTES * argv.count;
+}

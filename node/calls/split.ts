@@ -1,0 +1,129 @@
+/**
+ * Commands that concern several slots, as tasks that call these slots and join the replies: split by key (MGET), sent
+ * to all leaders (DBSIZE), or from slot to slot by a cursor (SCAN).
+ */
+
+import type { Argv } from "../base/argv.ts";
+import { assert } from "../base/assert.ts";
+import type { Prng } from "../base/prng.ts";
+import { ScanJoin } from "../commands/scan-join.ts";
+import type { NodeId } from "../meta/ids.ts";
+import { slotOf } from "../meta/slot.ts";
+import type { Protocol, ReplyWriter } from "../resp/reply.ts";
+import type { CommandShape } from "./command-shape.ts";
+import type { RouteTable } from "./core/route.ts";
+import { joinLeaders, joinParts, splitByKeys } from "./fan-out.ts";
+import type { CallWorld } from "./open-call.ts";
+import { Parts } from "./parts.ts";
+import { errorReply } from "./refusals.ts";
+import { render } from "./replies.ts";
+import { commandCall, LED_SLOTS, type RunningTask, type Task, type TaskCall, taskCall } from "./slot-call.ts";
+import type { TableView } from "./tables.ts";
+
+/** Slots that are visited without letting others run in between. */
+const SLOTS_A_SLICE = 128;
+
+export interface TableCommand {
+  readonly table: TableView;
+  readonly protocol: Protocol;
+  readonly shape: CommandShape;
+  /** Must stay as it is until the reply is there. */
+  readonly argv: Argv;
+}
+
+export class SplitCalls {
+  readonly #world: CallWorld;
+  readonly #random: Prng;
+
+  constructor(world: CallWorld, random: Prng) {
+    this.#world = world;
+    this.#random = random;
+  }
+
+  /** The call that runs a command with a `fanOut` over the whole table. */
+  callOf(what: TableCommand): TaskCall {
+    const over = what.shape.command.fanOut?.over;
+    return taskOf(what, this.#world.routes.self, (reply) => {
+      if (over === "keys") return this.#runByKeys(what, reply);
+      return { reply: over === "cursor" ? this.#scan(what) : this.#runOnLeaders(what) };
+    });
+  }
+
+  /** The call that runs a command on the slots that a node leads by today's topology. */
+  callOfLeader(what: TableCommand, node: NodeId): TaskCall {
+    const { table } = this.#world.routes;
+    return taskOf(what, node, () => ({ reply: this.#runOnSlots(what, table?.slotsOf(what.table.id, node) ?? []) }));
+  }
+
+  #runByKeys(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
+    const { table, protocol, shape, argv } = what;
+    const { keys, fanOut } = shape.command;
+    assert(fanOut?.over === "keys", "only a command that says so is split by keys");
+    const parts = splitByKeys(argv, {
+      positions: shape.keyPositions(argv) ?? [],
+      step: keys.kind === "range" ? keys.step : 1,
+      slotOf: (buf, start, end) => slotOf(buf, start, end, table.slots),
+    });
+    const join = (replies: readonly Buffer[], into: ReplyWriter) => {
+      const answered = parts.map(({ places }, i) => ({ places, reply: replies[i] as Buffer }));
+      joinParts(fanOut.join, answered, into);
+    };
+    const calls = parts.map((part) => commandCall({ table, slot: part.slot, protocol }, shape, part.argv));
+    const replies = new Parts(this.#world).run(calls);
+    if (replies instanceof Promise)
+      return { reply: replies.then((all) => render(protocol, (into) => join(all, into))) };
+    join(replies, reply);
+    return undefined;
+  }
+
+  async #runOnLeaders(what: TableCommand): Promise<Buffer> {
+    const { id, name } = what.table;
+    const routes = this.#world.routes.table;
+    if (routes === undefined || routes.hasLeaderless(id)) {
+      return errorReply(`CLUSTERDOWN table '${name}' has slots without a leader`);
+    }
+    return this.#join(what, await Promise.all(routes.leaders(id).map((node) => this.#askLeader(what, node, routes))));
+  }
+
+  /** A peer is asked once for all that it leads. If it goes by another topology, these slots are called one by one. */
+  async #askLeader(what: TableCommand, node: NodeId, routes: RouteTable): Promise<Buffer> {
+    const [reply] = await new Parts(this.#world).ask([this.callOfLeader(what, node)]);
+    return reply?.length ? reply : this.#runOnSlots(what, routes.slotsOf(what.table.id, node));
+  }
+
+  async #runOnSlots(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
+    const { table, protocol, shape, argv } = what;
+    const { fanOut } = shape.command;
+    const parts = new Parts(this.#world);
+    const replies: Buffer[] = [];
+    // KEYS reads whole slots: one at a time, so that only one slot's records are in memory.
+    const sliceSize = fanOut?.over === "leaders" && fanOut.join === "arrays" ? 1 : SLOTS_A_SLICE;
+    for (let from = 0; from < slots.length; from += sliceSize) {
+      const slice = slots.slice(from, from + sliceSize);
+      replies.push(...(await parts.ask(slice.map((slot) => commandCall({ table, slot, protocol }, shape, argv)))));
+    }
+    return this.#join(what, replies);
+  }
+
+  #join({ shape, protocol }: TableCommand, replies: readonly Buffer[]): Buffer {
+    const { fanOut } = shape.command;
+    assert(fanOut?.over === "leaders", "only a command that says so is sent to all leaders");
+    const pick = this.#random.nextFloat();
+    return render(protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
+  }
+
+  async #scan({ table, protocol, shape, argv }: TableCommand): Promise<Buffer> {
+    const join = new ScanJoin(argv, table.slots);
+    const parts = new Parts(this.#world);
+    while (!join.isDone) {
+      const question = join.question();
+      const [reply] = await parts.ask([commandCall({ table, slot: join.slot, protocol }, shape, question)]);
+      join.add(reply as Buffer);
+    }
+    return render(protocol, (reply) => join.write(reply));
+  }
+}
+
+function taskOf({ table, protocol, shape, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {
+  return taskCall({ table, slot: LED_SLOTS, protocol }, { node, argv, isWrite: shape.isWrite, run });
+}

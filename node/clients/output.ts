@@ -1,0 +1,137 @@
+/**
+ * What one connection sends: ranges of the turn's buffer and long replies in their own pieces, in order, written at the
+ * end of the turn. A long reply is not copied, and reaches the socket a part in each turn.
+ */
+
+import type { Socket } from "node:net";
+import { errorReply } from "../calls/refusals.ts";
+import { type Reply, sizeOf } from "../calls/replies.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import type { Statistics } from "./statistics.ts";
+
+/** Replies up to this size are handed to the socket as one-byte strings, longer ones as buffers: measured faster. */
+const TEXT_BYTES = 16 * 1024;
+/** What the socket is given of a long reply at once. */
+const PART_BYTES = 1024 * 1024;
+/** In place of a range's count: the next long reply stands here. */
+const LONG = -1;
+
+export class Output {
+  /** Of what was added in this turn. */
+  turnBytes = 0;
+  readonly #socket: Socket;
+  readonly #statistics: Statistics;
+  readonly #onDrained: () => void;
+  /** Start, end and count of replies of each range. A count of 0: these are in the log already, or need not be. */
+  #ranges: number[] = [];
+  readonly #long: Reply[] = [];
+  /** The rest of a long reply, and all that came behind it. */
+  readonly #queued: Buffer[] = [];
+  #queuedBytes = 0;
+  #isWritingPart = false;
+  #isEnding = false;
+
+  /** @param onDrained is called when output that had to wait is with the system. */
+  constructor(socket: Socket, statistics: Statistics, onDrained: () => void) {
+    this.#socket = socket;
+    this.#statistics = statistics;
+    this.#onDrained = onDrained;
+    socket.on("drain", () => {
+      if (!this.#isWritingPart) onDrained();
+    });
+  }
+
+  /** Of earlier turns. */
+  get unsentBytes(): number {
+    return this.#socket.writableLength + this.#queuedBytes;
+  }
+
+  /** Whether `onDrained` is to come. */
+  get isDraining(): boolean {
+    return this.#isWritingPart || this.#socket.writableNeedDrain;
+  }
+
+  /** @param count of the replies in the range that become errors if the turn cannot be logged. */
+  addRange(start: number, end: number, count: number): void {
+    if (end === start) return;
+    this.turnBytes += end - start;
+    const ranges = this.#ranges;
+    const last = ranges.length - 3;
+    if (count === 0 && last >= 0 && ranges[last + 2] === 0 && ranges[last + 1] === start) ranges[last + 1] = end;
+    else ranges.push(start, end, count);
+  }
+
+  addLong(reply: Reply): void {
+    this.turnBytes += sizeOf(reply);
+    this.#ranges.push(0, 0, LONG);
+    this.#long.push(reply);
+  }
+
+  /** The turn has ended. With an error its effects were undone, and each of its replies is that error. */
+  write(reply: ReplyWriter, error: string | undefined): void {
+    const ranges = this.#ranges;
+    if (ranges.length === 0) return;
+    this.#statistics.outputBytes += this.turnBytes;
+    this.#ranges = [];
+    this.turnBytes = 0;
+    for (let i = 0; i < ranges.length; i += 3) {
+      const count = ranges[i + 2] as number;
+      if (count === LONG) this.#enqueue(this.#long.shift() as Reply);
+      else if (error !== undefined && count > 0) this.#enqueue(new Array(count).fill(errorReply(error)));
+      else {
+        const start = ranges[i] as number;
+        // Ranges between which nobody else has written go out with one call.
+        while (error === undefined && i + 3 < ranges.length && ranges[i + 3] === ranges[i + 1]) i += 3;
+        this.#writeRange(reply, start, ranges[i + 1] as number);
+      }
+    }
+  }
+
+  /** Closes the socket both ways once all is sent. */
+  end(): void {
+    this.#isEnding = true;
+    if (!this.#isWritingPart) this.#socket.destroySoon();
+  }
+
+  #writeRange(reply: ReplyWriter, start: number, end: number): void {
+    const { buf } = reply;
+    const sizeBytes = end - start;
+    this.#statistics.writeCount++;
+    if (sizeBytes <= TEXT_BYTES && !this.#isWritingPart) {
+      this.#socket.write(buf.toString("latin1", start, end), "latin1");
+      return;
+    }
+    // No copy is made where the buffer is given away, unless a small part would keep a huge one alive.
+    const isOurs = reply.isGivenAway && 2 * sizeBytes >= buf.length;
+    const bytes = isOurs ? buf.subarray(start, end) : Buffer.from(buf.subarray(start, end));
+    if (this.#isWritingPart) this.#enqueue([bytes]);
+    else this.#socket.write(bytes);
+  }
+
+  #enqueue(pieces: Reply): void {
+    for (const piece of pieces) this.#queued.push(piece);
+    this.#queuedBytes += sizeOf(pieces);
+    if (!this.#isWritingPart) this.#writePart();
+  }
+
+  #writePart(): void {
+    const socket = this.#socket;
+    if (socket.destroyed) return;
+    this.#isWritingPart = this.#queued.length > 0;
+    if (!this.#isWritingPart) {
+      if (this.#isEnding) socket.destroySoon();
+      this.#onDrained();
+      return;
+    }
+    this.#statistics.writeCount++;
+    const leftBytes = this.#queuedBytes - PART_BYTES;
+    socket.cork();
+    for (let isLast = false; !isLast; ) {
+      const piece = this.#queued.shift() as Buffer;
+      this.#queuedBytes -= piece.length;
+      isLast = this.#queued.length === 0 || this.#queuedBytes <= leftBytes;
+      socket.write(piece, isLast ? () => setImmediate(() => this.#writePart()) : undefined);
+    }
+    socket.uncork();
+  }
+}

@@ -1,0 +1,107 @@
+/** The order of one client's calls, whatever they have to wait for and wherever their slots are led. */
+
+import fc from "fast-check";
+import { afterEach, expect, test } from "vitest";
+import { nextTurn } from "../../../node/base/clock.ts";
+import { tableId } from "../../../node/meta/ids.ts";
+import { budget } from "../../support/random-budget.ts";
+import { command, Harness, type HarnessNode, type HarnessOptions } from "../../support/server-harness.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const TABLE = tableId(1);
+/** Keys of the slots 0 to 3 of a table with four slots. */
+const KEYS = ["b", "c", "d", "a"] as const;
+
+let harness: Harness | undefined;
+afterEach(() => harness?.stop());
+
+async function start(options: HarnessOptions = {}) {
+  const own = await new Harness({ nodeCount: 3, tables: [{ name: "default", slots: 4 }], ...options }).start();
+  harness = own;
+  const leaders = [0, 1, 2, 0];
+  const slots = leaders.map((node, slot) => own.nodes[node]?.executors.find(TABLE, slot));
+  // A slot's data go with its leadership, as if the new leader had all of the log.
+  for (const [node, { executors }] of own.nodes.entries()) {
+    executors.find = (_table, slot) => (leaders[slot] === node ? slots[slot] : undefined);
+  }
+  const handOver = (slot: number, to: number) => {
+    leaders[slot] = to;
+    const node = (own.nodes[to] as HarnessNode).id;
+    const assignments = (own.topology.value.assignments.get(TABLE) ?? []).map((old, i) =>
+      i === slot ? { ...old, term: old.term + 1, replicas: old.replicas.map((one) => ({ ...one, node })) } : old,
+    );
+    own.topology.replace({ assignments: new Map([[TABLE, assignments]]) });
+  };
+  const executorOf = (slot: number) => slots[slot] as NonNullable<(typeof slots)[0]>;
+  return { own, handOver, executorOf, asker: (own.nodes[0] as HarnessNode).calls.asker };
+}
+
+test("pipelines see one Redis while leaders change, slots stop serving, and records have to be read", async () => {
+  const { own, handOver, executorOf } = await start();
+  const clients = [await own.raw(0), await own.raw(0), await own.raw(1)];
+  const kind = fc.constantFrom("write", "write", "read", "read", "large", "exec", "move", "pause", "miss", "turn");
+  const steps = fc.array(fc.record({ kind, slot: fc.nat(3), who: fc.nat(2) }), { minLength: 20, maxLength: 80 });
+  let round = 0;
+  await fc.assert(
+    fc.asyncProperty(steps, async (all) => {
+      round++;
+      const lengths = new Map<string, number>();
+      const expected = ["", "", ""];
+      for (const { kind, slot, who } of all) {
+        const key = `{${KEYS[slot]}}${round}/${who}`;
+        if (kind === "move") handOver(slot, who);
+        else if (kind === "pause") executorOf(slot).isServing = who === 0;
+        else if (kind === "miss") executorOf(slot).missNext = who + 1;
+        else if (kind === "turn") await nextTurn();
+        else {
+          const length = (lengths.get(key) ?? 0) + (kind === "read" ? 0 : 1);
+          lengths.set(key, length);
+          const asked = kind === "read" ? command("STRLEN", key) : command("APPEND", key, "x");
+          if (kind === "large")
+            clients[who]?.send(command("SETNX", key, "") + command("SETNX", key, "v".repeat(270_000)));
+          if (kind === "large") expected[who] += `:${length === 1 ? 1 : 0}\r\n:0\r\n`;
+          clients[who]?.send(kind === "exec" ? command("MULTI") + asked + command("EXEC") : asked);
+          expected[who] += `${kind === "exec" ? "+OK\r\n+QUEUED\r\n*1\r\n" : ""}:${length}\r\n`;
+        }
+      }
+      for (const slot of KEYS.keys()) executorOf(slot).isServing = true;
+      for (const [who, client] of clients.entries()) await client.expect(expected[who] as string, 30_000);
+    }),
+    { numRuns: budget(100), endOnFailure: true },
+  );
+});
+
+test("a new epoch stops a pipeline only if it changes a slot for which calls are on their way", async () => {
+  const { own, handOver, asker } = await start();
+  const { statistics } = (own.nodes[0] as HarnessNode).server;
+  const release = own.links.hold("requests");
+  const client = await own.raw(0);
+  const inFlight: number[] = [];
+  for (const [i, changedSlot] of [2, 2, 1].entries()) {
+    handOver(changedSlot, 2);
+    client.send(command("INCR", KEYS[1]));
+    await waitFor(() => statistics.readCount === i + 1);
+    inFlight.push(asker.inFlightCount);
+  }
+  expect(inFlight).toEqual([1, 2, 2]);
+  release();
+  await client.expect(":1\r\n:2\r\n:3\r\n");
+});
+
+test.each([
+  { version: 4, replies: /^\+OK\r\n\+OK\r\n\$1\r\n2\r\n$/ },
+  { version: 3, replies: /^-TRYAGAIN not executed.*\r\n\+OK\r\n\$1\r\n2\r\n$/ },
+])("a refused write is never executed behind a later one, in protocol $version", async ({ version, replies }) => {
+  const { own, executorOf } = await start({ links: { version } });
+  const release = own.links.hold("answers");
+  const client = await own.raw(0);
+  for (const value of [1, 2]) {
+    executorOf(1).isServing = value === 2;
+    client.send(command("SET", KEYS[1], value));
+    await waitFor(() => own.links.arrived.length === value);
+  }
+  release();
+  client.send(command("GET", KEYS[1]));
+  await waitFor(() => /\$1\r\n.\r\n/.test(client.received));
+  expect(client.received).toMatch(replies);
+});
