@@ -8,12 +8,13 @@ import { type Clock, delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { isRunning } from "../../node/base/process-mark.ts";
+import { readManifest } from "../api/v1alpha1/manifest.ts";
 import { longestApplyMs } from "./local-cluster.ts";
 import type { LocalPlan } from "./local-plan.ts";
 import { readFiles } from "./manifest-files.ts";
 import type { Output } from "./output.ts";
 import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
-import { describeReady, describeWaiting, planFiles, refuseOrphans } from "./up.ts";
+import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
 
 /** The supervising process itself gives up before: so much later than its own deadline this one does. */
 const GRACE_MS = 30_000;
@@ -34,7 +35,8 @@ export async function runApply(
 ): Promise<void> {
   const files = readFiles(options.files);
   const { nodeOptions } = deps;
-  const draft = planFiles(files, { portBase: 0, hasEtcd: true, nodeOptions });
+  const manifest = readManifest(files);
+  const draft = planManifest(manifest, { portBase: 0, hasEtcd: true, nodeOptions });
   const state = new StateDirectory(options.dataDir, draft.cluster);
   const record = state.readRecord();
   if (!record || !isRunning(record.supervisor)) {
@@ -50,7 +52,7 @@ export async function runApply(
   process.kill(record.supervisor.pid, "SIGHUP");
   const deadlineMs = longestApplyMs(draft.tables.length) + GRACE_MS;
   await untilApplied(state, { generation: record.generation, deadlineMs }, deps);
-  const plan = planFiles(files, { portBase: record.portBase, hasEtcd: true, nodeOptions });
+  const plan = planManifest(manifest, { portBase: record.portBase, hasEtcd: true, nodeOptions });
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan)) deps.output.line(line);
 }

@@ -45,6 +45,9 @@ export interface Progress {
 
 /** Between two questions to the manager while starting. */
 const POLL_MS = 100;
+/** A status makes the manager look at every slot, so the pause after one grows with their number, up to a limit. */
+const SLOTS_PER_POLL_MS = 40;
+const MAX_POLL_MS = 1000;
 /** Without any progress for this long it is an error that says what is missing; the processes go on. */
 const STALLED_MS = 60_000;
 /** Time without the metadata store does not count to that, as somebody must start it; but there is an end to it, too. */
@@ -110,7 +113,7 @@ class Patience {
   }
 
   /** Tells what it waits for, and waits a little. @throws OperatingError `NotReady` with what is missing when the time is over. */
-  async wait(missing: string, cause?: unknown): Promise<void> {
+  async wait(missing: string, cause?: unknown, pauseMs = POLL_MS): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const isStoreAway = cause instanceof OperatingError && cause.code === "StoreUnavailable";
     if (isStoreAway) this.#goOn();
@@ -119,7 +122,7 @@ class Patience {
       const seconds = Math.round((nowMs - this.#startMs) / 1000);
       throw new OperatingError("NotReady", `not ready after ${seconds} s: ${missing}`, { cause });
     }
-    await delay(this.#clock, POLL_MS, this.signal);
+    await delay(this.#clock, pauseMs, this.signal);
   }
 }
 
@@ -221,10 +224,12 @@ export class LocalCluster {
     for (;;) {
       let missing: string;
       let cause: unknown;
+      let pauseMs = POLL_MS;
       try {
         const status = await this.#deps.manager.status();
         if (status.isReady && status.tables.total >= tableCount) return status;
         missing = describeProgress(status);
+        pauseMs = Math.min(MAX_POLL_MS, Math.max(POLL_MS, status.slots.total / SLOTS_PER_POLL_MS));
         patience.count(
           status.nodes.ready + status.slots.withLeader + status.slots.total - status.slots.underReplicated,
         );
@@ -232,7 +237,7 @@ export class LocalCluster {
         missing = messageOf(error);
         cause = error;
       }
-      await patience.wait(missing, cause);
+      await patience.wait(missing, cause, pauseMs);
     }
   }
 }

@@ -8,7 +8,7 @@ import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { isRunning, markOf } from "../../node/base/process-mark.ts";
-import { formatProblem, type ManifestFile, readManifest } from "../api/v1alpha1/manifest.ts";
+import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../api/v1alpha1/manifest.ts";
 import { describeProgress, LocalCluster, type ManagerPort, STORE_DEADLINE_MS } from "./local-cluster.ts";
 import { countLocalMembers } from "./local-members.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./local-plan.ts";
@@ -49,8 +49,8 @@ const STATUS_MS = 1000;
 const PROGRESS_MS = 2000;
 
 /** The plan of manifests. @throws OperatingError `InvalidManifest` with all problems, a line each. */
-export function planFiles(files: readonly ManifestFile[], options: LocalPlanOptions): LocalPlan {
-  const result = planLocalCluster(readManifest(files), options);
+export function planManifest(manifest: Manifest, options: LocalPlanOptions): LocalPlan {
+  const result = planLocalCluster(manifest, options);
   if (result.ok) return result.plan;
   throw new OperatingError("InvalidManifest", result.problems.map(formatProblem).join("\n"));
 }
@@ -59,7 +59,7 @@ export function planFiles(files: readonly ManifestFile[], options: LocalPlanOpti
 export function planAgain(files: readonly ManifestFile[], options: UpOptions, nodeOptions: OptionTable): LocalPlan {
   const { portBase, etcd, dataDir } = options;
   const countMembers = (cluster: string) => countLocalMembers(new StateDirectory(dataDir, cluster).path);
-  return planFiles(files, { portBase, hasEtcd: etcd.length > 0, nodeOptions, countMembers });
+  return planManifest(readManifest(files), { portBase, hasEtcd: etcd.length > 0, nodeOptions, countMembers });
 }
 
 /** Runs until the signal aborts, then stops everything in order. */

@@ -28,7 +28,8 @@ export interface NodeObservation {
 
 interface Entry extends NodeObservation {
   readonly startId: string;
-  readonly positions: Map<ReplicaId, ObservedPosition>;
+  /** Replicas whose positions it has reported. */
+  readonly replicas: Set<ReplicaId>;
   /** Replicas that were in sync once. */
   readonly synced: Set<ReplicaId>;
   /** All positions came once. */
@@ -40,7 +41,8 @@ const DRIFT_BOUND = 0.01;
 
 export class HeartbeatBook {
   readonly #entries = new Map<NodeId, Entry>();
-  readonly #owners = new Map<ReplicaId, NodeId>();
+  /** One map holds the positions of all nodes, because every plan and status looks up every replica. */
+  readonly #positions = new Map<ReplicaId, ObservedPosition>();
   readonly #grantedUntilMs = new Map<NodeId, number>();
 
   /** A node registered: everything known of an earlier start is forgotten. */
@@ -59,7 +61,7 @@ export class HeartbeatBook {
       secretIds: undefined,
       displacedTables: [],
       lastSyncMs: Number.NEGATIVE_INFINITY,
-      positions: new Map(),
+      replicas: new Set(),
       synced: new Set(),
       isComplete: true,
     });
@@ -86,7 +88,7 @@ export class HeartbeatBook {
       displacedTables: request.displacedTables ?? [],
       // A full report tells of long ago, too.
       lastSyncMs: isMerged && caughtUp.length > 0 ? nowMs : (before?.lastSyncMs ?? Number.NEGATIVE_INFINITY),
-      positions: isMerged ? before.positions : new Map(),
+      replicas: isMerged ? before.replicas : new Set(),
       synced,
       isComplete: request.isFull || (isSameStart && before.isComplete),
     };
@@ -115,19 +117,18 @@ export class HeartbeatBook {
   }
 
   positionOf(replica: ReplicaId): ObservedPosition | undefined {
-    const owner = this.#owners.get(replica);
-    return owner === undefined ? undefined : this.#entries.get(owner)?.positions.get(replica);
+    return this.#positions.get(replica);
   }
 
   #record(node: NodeId, positions: readonly ReplicaPosition[]): void {
     const entry = this.#entries.get(node);
     for (const [replica, term, index, state] of positions) {
-      entry?.positions.set(replica, { term, index, state });
-      this.#owners.set(replica, node);
+      this.#positions.set(replica, { term, index, state });
+      entry?.replicas.add(replica);
     }
   }
 
   #forget(node: NodeId): void {
-    for (const replica of this.#entries.get(node)?.positions.keys() ?? []) this.#owners.delete(replica);
+    for (const replica of this.#entries.get(node)?.replicas ?? []) this.#positions.delete(replica);
   }
 }

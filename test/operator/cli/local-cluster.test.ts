@@ -92,6 +92,22 @@ describe("LocalCluster", () => {
     expect(progress.at(-1)).toContain("slots 2/4 with a leader, 2/4 in sync");
   });
 
+  test.each([
+    [4, 21],
+    [16_000, 6],
+    [1_000_000, 3],
+  ])("asks for the status of %i slots %i times in two seconds", async (total, count) => {
+    const clock = new VirtualClock();
+    let asked = 0;
+    const status = async () => {
+      asked++;
+      const reply = statusOf(clock.monotonicMs() >= 2000);
+      return { ...reply, slots: { ...reply.slots, total } };
+    };
+    await run(clock, setUp({ status }, clock).applied);
+    expect(asked).toBe(count);
+  });
+
   test("asks again while the manager is starting", async () => {
     let tries = 0;
     const { applied, clock } = setUp({
