@@ -7,6 +7,8 @@
  *   bulk     logs and snapshots             take turns with large
  *
  * A large or bulk message never overtakes a small one that was sent before it.
+ * Nothing overtakes inside the system's buffers, which take tens of megabytes. So each part is followed by a Mark, which
+ * the peer answers when it reads it, and only a window of parts is written ahead of those answers.
  */
 
 import type { Socket } from "node:net";
@@ -14,7 +16,7 @@ import { TLSSocket } from "node:tls";
 import { ByteWriter } from "../base/byte-writer.ts";
 import { FrameWriter, MAX_FRAME_PAYLOAD_BYTES, PART_BYTES } from "../wire/frame.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
-import { isBulk } from "../wire/messages.ts";
+import { isBulk, MESSAGES } from "../wire/messages.ts";
 import { PieceQueue } from "./piece-queue.ts";
 
 /** Large and bulk bytes that a link writes before the event loop gets its turn: about a millisecond of work. */
@@ -33,6 +35,8 @@ export interface MessageRow<T> {
 }
 
 export class LinkWriter {
+  /** Whether the peer knows Marks. Without them there is no window. */
+  sendsMarks = false;
   readonly #socket: Socket;
   /** A write to a TLS socket is never done at once: the bytes are encrypted first. */
   readonly #isTls: boolean;
@@ -50,6 +54,8 @@ export class LinkWriter {
   #smallBytesAtLastPart = 0;
   #wasLargeLast = false;
   #turnBytes = 0;
+  /** Bytes of parts whose Marks are not answered yet. */
+  #unreadBytes = 0;
 
   /** @param pumpAgain is called in a later turn where `pump` left work although the socket had room. */
   constructor(socket: Socket, pumpAgain: () => void) {
@@ -96,13 +102,18 @@ export class LinkWriter {
     this.pump();
   }
 
-  /** Writes what waits, as long as the socket takes it. */
-  pump(): void {
+  /** The peer has read a part of this size. */
+  onPartRead(sizeBytes: number): void {
+    this.#unreadBytes = Math.max(0, this.#unreadBytes - sizeBytes);
+  }
+
+  /** Writes what waits, as long as the socket takes it. No part is written while `windowBytes` are unread. */
+  pump(windowBytes = Number.POSITIVE_INFINITY): void {
     while (!this.#socket.writableNeedDrain) {
       const hasSmall = this.#small.length + this.#chunkBytes > 0;
       const isPartDue = !hasSmall || this.#smallBytesWritten - this.#smallBytesAtLastPart >= PART_BYTES;
       if (this.#urgent.length > 0) this.#writeOut(this.#urgent);
-      else if (isPartDue && this.#writePart()) continue;
+      else if (isPartDue && this.#unreadBytes < windowBytes && this.#writePart()) continue;
       else if (hasSmall) this.#writeSmall();
       else return;
     }
@@ -159,6 +170,10 @@ export class LinkWriter {
     (this.#wasLargeLast ? this.#large : this.#bulk).takeFrames(this.#part, written);
     this.#smallBytesAtLastPart = written;
     this.#turnBytes += this.#part.length;
+    if (this.sendsMarks) {
+      this.#unreadBytes += this.#part.length;
+      this.#part.writeMessage(MESSAGES.mark, this.#part.length, {});
+    }
     this.#writeOut(this.#part);
     if (this.#turnBytes >= TURN_WRITE_BYTES) setImmediate(this.#beginTurn);
     return true;

@@ -31,6 +31,8 @@ export interface PeerLinkLimits {
   readonly maxLargeQueuedBytes: number;
   /** The same for bulk (logs, snapshots). */
   readonly maxBulkQueuedBytes: number;
+  /** Large and bulk bytes that may be written and not yet read by the peer: what a small message may wait behind. */
+  readonly windowBytes: number;
   /** How often the dialer says something, ms. */
   readonly pingIntervalMs: number;
   /** Intervals without a byte from the other side after which the link is given up. */
@@ -44,6 +46,7 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
   maxQueuedBytes: 64 * 1024 * 1024,
   maxLargeQueuedBytes: 16 * 1024 * 1024,
   maxBulkQueuedBytes: 2 * 1024 * 1024,
+  windowBytes: 2 * 1024 * 1024,
   pingIntervalMs: 1000,
   maxSilentIntervals: 5,
   handshakeMs: 5000,
@@ -72,8 +75,20 @@ export interface PeerLinkOptions {
 const FAREWELL_MS = 1000;
 /** A message of this size gives the peer one more interval to be silent in: it may execute it in one turn. */
 const BYTES_AN_INTERVAL = 16 * 1024 * 1024;
+const MARKS_FROM_VERSION = 4;
+
+/** The messages that links handle themselves, at either side. */
+export type OwnMessage = keyof typeof PeerLink.handlers;
 
 export class PeerLink {
+  static readonly handlers = {
+    mark: (link: PeerLink, sizeBytes: number): void => link.sendUrgent("markRead", sizeBytes, {}),
+    markRead: (link: PeerLink, sizeBytes: number): void => {
+      link.#writer.onPartRead(sizeBytes);
+      link.#scheduleFlush();
+    },
+  };
+
   readonly role: LinkRole;
   readonly #options: PeerLinkOptions;
   readonly #socket: Socket;
@@ -214,6 +229,7 @@ export class PeerLink {
   /** No message is taken from the link, whatever it is, until `release`. The link stays alive meanwhile. */
   hold(): void {
     this.#isHeld = true;
+    this.#scheduleFlush();
   }
 
   /** Messages are taken again. */
@@ -250,7 +266,8 @@ export class PeerLink {
 
   #pump(): void {
     if (this.#state === "closed") return;
-    this.#writer.pump();
+    // A held link reads no answers to its Marks, and its release may depend on what it writes.
+    this.#writer.pump(this.#isHeld ? undefined : this.#options.limits.windowBytes);
     if (!this.#isTls) this.#isBlocked = this.#socket.writableLength > 0;
     if (this.#wasSmallFull || this.#wasLargeFull || this.#wasBulkFull) this.#tellRoom();
   }
@@ -295,6 +312,7 @@ export class PeerLink {
     this.#state = "open";
     this.#peer = peer;
     this.#version = version;
+    this.#writer.sendsMarks = version >= MARKS_FROM_VERSION;
     this.#reader.open();
     this.#handshakeTimer?.cancel();
     this.#timer = every(this.#options.clock, this.#options.limits.pingIntervalMs, () => this.#tick());

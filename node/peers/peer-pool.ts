@@ -19,7 +19,13 @@ import type { Topology, TopologyNode } from "../meta/topology.ts";
 import type { HandlersOf } from "../wire/messages.ts";
 import { DialerHandshake } from "./core/handshake.ts";
 import { InboundTable } from "./inbound-table.ts";
-import { DEFAULT_LINK_LIMITS, PeerLink, type PeerLinkEvents, type PeerLinkLimits } from "./peer-link.ts";
+import {
+  DEFAULT_LINK_LIMITS,
+  type OwnMessage,
+  PeerLink,
+  type PeerLinkEvents,
+  type PeerLinkLimits,
+} from "./peer-link.ts";
 import type { PeerSecret } from "./peer-secret.ts";
 
 export interface PeerIdentity {
@@ -43,7 +49,7 @@ export interface PeerPoolDeps {
   /** A number in [0, 1), for the jitter. */
   readonly random: () => number;
   readonly atTurnEnd: (run: () => void) => void;
-  readonly handlers: Omit<HandlersOf<"acceptor", PeerLink>, "pong">;
+  readonly handlers: Omit<HandlersOf<"acceptor", PeerLink>, "pong" | OwnMessage>;
   /** Who is told of links in the order given. */
   readonly listeners: readonly PeerLinkEvents[];
   /** What peers are shown and known by, each by the host that was dialled; undefined: plain TCP. */
@@ -91,7 +97,7 @@ export class PeerPool implements Service {
   constructor(options: PeerPoolOptions, deps: PeerPoolDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#inbound = new InboundTable("acceptor", { ...deps.handlers, pong: () => {} });
+    this.#inbound = new InboundTable("acceptor", { ...deps.handlers, ...PeerLink.handlers, pong: () => {} });
   }
 
   async start(): Promise<void> {

@@ -16,7 +16,13 @@ import type { NodeId } from "../meta/ids.ts";
 import type { HandlersOf } from "../wire/messages.ts";
 import { AcceptorHandshake } from "./core/handshake.ts";
 import { InboundTable } from "./inbound-table.ts";
-import { DEFAULT_LINK_LIMITS, PeerLink, type PeerLinkEvents, type PeerLinkLimits } from "./peer-link.ts";
+import {
+  DEFAULT_LINK_LIMITS,
+  type OwnMessage,
+  PeerLink,
+  type PeerLinkEvents,
+  type PeerLinkLimits,
+} from "./peer-link.ts";
 import type { PeerIdentity } from "./peer-pool.ts";
 import type { PeerSecret } from "./peer-secret.ts";
 
@@ -34,7 +40,7 @@ export interface PeerServerDeps {
   readonly secret: PeerSecret;
   readonly isRetired: (node: NodeId) => boolean;
   readonly atTurnEnd: (run: () => void) => void;
-  readonly handlers: Omit<HandlersOf<"dialer", PeerLink>, "ping">;
+  readonly handlers: Omit<HandlersOf<"dialer", PeerLink>, "ping" | OwnMessage>;
   /** Who is told of links in the order given. */
   readonly listeners: readonly PeerLinkEvents[];
   /** What dialers are shown and known by; undefined: plain TCP. */
@@ -61,6 +67,7 @@ export class PeerServer implements Service {
     this.#deps = deps;
     this.#inbound = new InboundTable("dialer", {
       ...deps.handlers,
+      ...PeerLink.handlers,
       ping: (link) => link.sendUrgent("pong", 0, {}),
     });
   }

@@ -44,6 +44,8 @@ export const MESSAGES = {
   heartbeat: { type: 0x0a, sentBy: "dialer", codec: heartbeatCodec },
   heartbeatReply: { type: 0x0b, sentBy: "acceptor", codec: heartbeatReplyCodec },
   grantSet: { type: 0x0c, sentBy: "dialer", codec: grantSetCodec },
+  mark: { type: 0x0d, sentBy: "both", codec: emptyCodec },
+  markRead: { type: 0x0e, sentBy: "both", codec: emptyCodec },
   forward: { type: 0x10, sentBy: "dialer", codec: forwardCodec },
   forwardReply: { type: 0x11, sentBy: "acceptor", codec: forwardReplyCodec },
   cancel: { type: 0x12, sentBy: "dialer", codec: emptyCodec },

@@ -53,6 +53,18 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       expect(files.list(directory)).toEqual(["c", "d"]);
     });
 
+    test("a file that is open is written on under its new name", () => {
+      const { files, directory } = open();
+      files.makeDirectory(directory);
+      const file = files.open(`${directory}/a`, "create");
+      files.rename(`${directory}/a`, `${directory}/b`);
+      file.write(Buffer.from("xy"), { start: 0, end: 2 }, 3);
+      file.close();
+      const renamed = files.open(`${directory}/b`, "read");
+      expect(renamed.sizeBytes()).toBe(5);
+      renamed.close();
+    });
+
     test("knows how much room there is", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);

@@ -19,6 +19,8 @@ function tableOf(seen: unknown[]) {
   const ignore = () => {};
   return new InboundTable<string>("dialer", {
     ...IGNORED_BY_ACCEPTOR,
+    mark: () => {},
+    markRead: () => {},
     ping: ignore,
     forward: ignore,
     forwardRun: ignore,

@@ -161,7 +161,8 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
 
   it("takes a message that arrives slowly for a sign of life, and its absence not", async () => {
     const clock = new VirtualClock();
-    const limits = { pingIntervalMs: 100, maxSilentIntervals: 5 };
+    // Without a window, as towards a peer of protocol 3: nothing at all comes back while the message is on its way.
+    const limits = { pingIntervalMs: 100, maxSilentIntervals: 5, windowBytes: Number.POSITIVE_INFINITY };
     const sizes: number[] = [];
     const handlers = answering((argv) => {
       sizes.push(argv.lengthOf(1));

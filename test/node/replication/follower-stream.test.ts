@@ -1,11 +1,13 @@
 /** One stream of a follower against a leader that the test plays, on a replica whose disk the test holds up. */
 
 import { beforeEach, expect, it } from "vitest";
+import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { FollowerStream } from "../../../node/replication/follower-stream.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
 import { makeEntries, ReplicaMachine } from "../../support/replica-machine.ts";
+import { appendSet, TestLog } from "../../support/test-log.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { settle, VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -156,4 +158,40 @@ it("acknowledges no more than the present stream has sent", async () => {
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 0 });
   machine.plane.log.syncer.syncNow();
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 3 });
+});
+
+/** A large entry and a small one behind it, and the CRC of the first. */
+function largeAndSmall() {
+  const log = new TestLog().open();
+  const { crc } = appendSet(log, 0, Buffer.alloc(3_000_000));
+  const slot = appendSet(log, 0, "small");
+  log.writer.endTurn();
+  const bodies: Buffer[] = [];
+  log.reader.read(slot, { from: 1, to: 2 }, ({ buf, start, end }) => bodies.push(buf.subarray(start, end)) > 0);
+  return { large: bodies.slice(0, 1), small: bodies.slice(1), crc };
+}
+
+it("takes a large entry over several turns, and acknowledges it once it is written", async () => {
+  const { large, crc } = largeAndSmall();
+  sync(large);
+  await nextTurn();
+  expect([replica.shard.log.index, stream.isInSync, acknowledged]).toEqual([0, false, []]);
+  await waitFor(() => acknowledged.includes(1));
+  expect(replica.last.crc).toBe(crc);
+});
+
+it("keeps the order where more comes while a large entry is being prepared", () => {
+  const { large, small } = largeAndSmall();
+  sync(large);
+  sync(small);
+  machine.plane.executors.endTurn();
+  expect(acknowledged).toEqual([2]);
+});
+
+it("forgets a large entry whose stream has ended", async () => {
+  sync(largeAndSmall().large);
+  stream.connected(channel);
+  sync([]);
+  for (let turn = 0; turn < 10; turn++) await nextTurn();
+  expect(replica.shard.log.index).toBe(0);
 });

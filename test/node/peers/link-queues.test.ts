@@ -1,0 +1,72 @@
+/** The queues of a link over real sockets: who overtakes whom, and what a held link does. */
+
+import { describe, expect, it, onTestFinished } from "vitest";
+import { nextTurn } from "../../../node/base/clock.ts";
+import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
+import { PART_BYTES } from "../../../node/wire/frame.ts";
+import { PeerNode } from "../../support/peer-node.ts";
+import { TRANSPORTS } from "../../support/transports.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const { windowBytes, pingIntervalMs, maxSilentIntervals } = DEFAULT_LINK_LIMITS;
+/** The payload of a Watch of one key of 2^17 bytes, which is half a part. */
+const WATCH = [Buffer.from("00000001" + "0000" + "01" + "808008", "hex"), Buffer.alloc(PART_BYTES / 2)];
+
+/** Enough turns for all to arrive that can over loopback. */
+async function flow(): Promise<void> {
+  for (let turn = 0; turn < 50; turn++) await nextTurn();
+}
+
+describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
+  async function linked() {
+    const clock = new VirtualClock();
+    const arrived: string[] = [];
+    const handlers = { watch: () => void arrived.push("large"), cancel: () => void arrived.push("small") };
+    const [near, far] = [new PeerNode({ tls, clock, number: 1 }), new PeerNode({ tls, clock, number: 2, handlers })];
+    for (const node of [near, far]) {
+      await node.start();
+      onTestFinished(() => node.stop());
+    }
+    near.knows([{ number: 2, port: far.server.port }]);
+    const dialer = await near.linked(far);
+    return { clock, arrived, near, far, dialer, acceptor: await waitFor(() => [...far.links][0]) };
+  }
+
+  it("lets a small message wait behind one window, however late the peer reads", async () => {
+    const { arrived, near, dialer, acceptor } = await linked();
+    acceptor.hold();
+    let count = 0;
+    for (; dialer.hasLargeRoom; count++) dialer.sendLarge("watch", count, WATCH);
+    await flow();
+    expect(dialer.hasRoom).toBe(true);
+    dialer.send("cancel", 0, {});
+    dialer.flush();
+    acceptor.release();
+    await waitFor(() => arrived.length > count);
+    expect(arrived.indexOf("small")).toBeLessThanOrEqual(windowBytes / (PART_BYTES / 2));
+    expect(near.drainCount).toBe(1);
+  });
+
+  it("lives on while its acceptor holds it", async () => {
+    const { clock, arrived, near, far, dialer, acceptor } = await linked();
+    acceptor.hold();
+    dialer.send("cancel", 0, {});
+    for (let interval = 0; interval < 4 * maxSilentIntervals; interval++) {
+      await flow();
+      clock.advance(pingIntervalMs);
+    }
+    expect([arrived, near.closed, far.closed]).toEqual([[], [], []]);
+    acceptor.release();
+    await waitFor(() => arrived.length === 1);
+  });
+
+  it("writes more than a window while it is held, and tells of room for bulk again", async () => {
+    const { far, acceptor } = await linked();
+    acceptor.hold();
+    acceptor.send("binlogSync", 1, { term: 1, lastIndex: 1, entries: [Buffer.alloc(4 * windowBytes)] });
+    expect([acceptor.hasBulkRoom, acceptor.hasRoom]).toEqual([false, true]);
+    await waitFor(() => acceptor.queuedBytes === 0);
+    expect([far.drainCount, far.closed]).toEqual([1, []]);
+  });
+});
