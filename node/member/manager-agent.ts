@@ -10,13 +10,12 @@
 import type { ZodType } from "zod";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, delay } from "../base/clock.ts";
-import { type SecretSource, secretIdOf, secretsOf } from "../base/cluster-secret.ts";
+import { secretIdOf, secretsOf } from "../base/cluster-secret.ts";
 import { codeOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { randomHex } from "../base/mac.ts";
 import { readRefusal, readReply } from "../base/proven-caller.ts";
-import type { TlsSource } from "../base/tls-credentials.ts";
 import { forgetUnheld, keepDisplaced, listDisplaced } from "../meta/displaced-tables.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../meta/ids.ts";
 import {
@@ -34,32 +33,20 @@ import {
   topologyReplySchema,
 } from "../meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { Topology, TopologyNode } from "../meta/topology.ts";
 import { decodeTopology, encodeTopology } from "../meta/topology-codec.ts";
 import { applyDelta } from "../meta/topology-delta.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
-import { ManagerLink } from "./manager-link.ts";
+import { ManagerLink, type ManagerLinkOptions } from "./manager-link.ts";
 import { ManagerTroubles } from "./manager-troubles.ts";
 import { readTopologyFile, writeTopologyFile } from "./topology-file.ts";
 
-export interface ManagerAgentOptions {
-  /** Base URLs of the managers, `http://host:9230`, with TLS `https:`; at least one. */
-  readonly managers: readonly string[];
-  readonly secret: string | SecretSource;
+export interface ManagerAgentOptions extends ManagerLinkOptions, Omit<TopologyNode, "id" | "state"> {
   readonly dataDirectory: string;
   readonly nodeId: NodeId;
   /** The cluster that the data directory belongs to; undefined before the first registration. */
   readonly clusterId: ClusterId | undefined;
-  readonly name: string;
-  readonly host: string;
-  readonly peerPort: number;
-  readonly httpPort: number;
-  readonly announceHost: string;
-  readonly announcePort: number;
-  readonly zone: string;
   readonly programVersion: string;
-  /** What managers are shown and known by; absent: plain HTTP. */
-  readonly tls?: TlsSource | undefined;
 }
 
 /** What the node says of itself; asked for each registration and heartbeat, so it must be quick. */

@@ -11,7 +11,7 @@ import { ProvenCaller } from "../base/proven-caller.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
 
 export interface ManagerLinkOptions {
-  /** Base URLs of the managers that are known at the start. */
+  /** Base URLs of the managers that are known at the start, `http://host:9230`; at least one. */
   readonly managers: readonly string[];
   readonly secret: string | SecretSource;
   /** What managers are shown and known by: for https: only. */

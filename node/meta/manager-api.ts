@@ -10,7 +10,6 @@ import {
   clusterIdSchema,
   consistencySchema,
   countSchema,
-  hostSchema,
   MAX_NODES,
   MAX_TABLES,
   nodeConfigSchema,
@@ -18,7 +17,6 @@ import {
   nodeNameSchema,
   nodeStateSchema,
   passwordHashesSchema,
-  portSchema,
   replicaCountSchema,
   replicaIdSchema,
   slotCountSchema,
@@ -26,9 +24,8 @@ import {
   tableIdSchema,
   tableNameSchema,
   urlSchema,
-  zoneSchema,
 } from "./schemas.ts";
-import { managersSchema, topologyDocumentSchema } from "./topology-codec.ts";
+import { managersSchema, topologyDocumentSchema, topologyNodeSchema } from "./topology-codec.ts";
 import { topologyDeltaSchema } from "./topology-delta.ts";
 
 /** What a replica's position says beside term and index. It leads, or follows the leader's tail. */
@@ -50,13 +47,7 @@ export const registerRequestSchema = z.object({
   nodeId: nodeIdSchema,
   /** New at every process start. */
   startId: startIdSchema,
-  name: nodeNameSchema,
-  host: hostSchema,
-  peerPort: portSchema,
-  httpPort: portSchema,
-  announceHost: hostSchema,
-  announcePort: portSchema,
-  zone: zoneSchema,
+  ...topologyNodeSchema.omit({ id: true, state: true }).shape,
   /** Version of the program. */
   programVersion: z.string().max(64),
   maxFeatureLevel: z.int().min(1),
@@ -253,15 +244,7 @@ const leadPauseSchema = z.object({ slots: countSchema, durationMs: countSchema, 
 export type LeadPause = z.infer<typeof leadPauseSchema>;
 
 export const nodeReplySchema = z.object({
-  id: nodeIdSchema,
-  name: nodeNameSchema,
-  state: nodeStateSchema,
-  zone: zoneSchema,
-  host: hostSchema,
-  peerPort: portSchema,
-  httpPort: portSchema,
-  announceHost: hostSchema,
-  announcePort: portSchema,
+  ...topologyNodeSchema.shape,
   programVersion: z.string(),
   /** Heard of within the last few heartbeats. */
   isAlive: z.boolean(),

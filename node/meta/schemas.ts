@@ -9,15 +9,9 @@ import { type Gap, MAX_GAPS } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import { isSlotCount } from "./slot.ts";
 
-const HEX_128 = /^[0-9a-f]{32}$/;
-
-export const clusterIdSchema = z
-  .string()
-  .regex(HEX_128, "must be 32 lower-case hex digits") as unknown as z.ZodType<ClusterId>;
-export const nodeIdSchema = z
-  .string()
-  .regex(HEX_128, "must be 32 lower-case hex digits") as unknown as z.ZodType<NodeId>;
-export const startIdSchema = z.string().regex(HEX_128, "must be 32 lower-case hex digits");
+export const startIdSchema = z.string().regex(/^[0-9a-f]{32}$/, "must be 32 lower-case hex digits");
+export const clusterIdSchema = startIdSchema as unknown as z.ZodType<ClusterId>;
+export const nodeIdSchema = startIdSchema as unknown as z.ZodType<NodeId>;
 export const tableIdSchema = z.int().min(1).max(0xffffffff) as unknown as z.ZodType<TableId>;
 export const replicaIdSchema = z
   .int()

@@ -7,6 +7,7 @@
 
 import { z } from "zod";
 import { type Decoded, decodeWith } from "../base/decode.ts";
+import { isSameData } from "../base/plain-data.ts";
 import { encodeAssignment, MAX_REPLICAS } from "./assignment-codec.ts";
 import type { NodeId, TableId } from "./ids.ts";
 import {
@@ -20,7 +21,7 @@ import {
   replicaIdSchema,
   tableIdSchema,
 } from "./schemas.ts";
-import type { SlotAssignment, Topology, TopologyHistory, TopologyNode, TopologyTable } from "./topology.ts";
+import type { SlotAssignment, Topology } from "./topology.ts";
 import {
   assignmentTextSchema,
   checkTopology,
@@ -85,22 +86,22 @@ export function diffTopology(from: Topology, to: Topology): TopologyDelta {
     epoch: to.epoch,
   };
   if (from.featureLevel !== to.featureLevel) delta.featureLevel = to.featureLevel;
-  if (!isSameList(from.managers, to.managers)) delta.managers = [...to.managers];
-  if (!isSameList(from.adminPasswordHashes, to.adminPasswordHashes)) {
+  if (!isSameData(from.managers, to.managers)) delta.managers = [...to.managers];
+  if (!isSameData(from.adminPasswordHashes, to.adminPasswordHashes)) {
     delta.adminPasswordHashes = [...to.adminPasswordHashes];
   }
-  if (!isSameConfig(from.nodeConfig, to.nodeConfig)) delta.nodeConfig = { ...to.nodeConfig };
-  const nodes = changedValues(from.nodes, to.nodes, isSameNode);
+  if (!isSameData(from.nodeConfig, to.nodeConfig)) delta.nodeConfig = { ...to.nodeConfig };
+  const nodes = changedValues(from.nodes, to.nodes);
   if (nodes.length > 0) delta.nodes = sortById(nodes);
   const removedNodes = [...from.nodes.keys()].filter((id) => !to.nodes.has(id));
   if (removedNodes.length > 0) delta.removedNodes = removedNodes.toSorted();
-  const tables = changedValues(from.tables, to.tables, isSameTable);
+  const tables = changedValues(from.tables, to.tables);
   if (tables.length > 0) delta.tables = sortById(tables).map(copyTable);
   const removedTables = [...from.tables.keys()].filter((id) => !to.tables.has(id));
   if (removedTables.length > 0) delta.removedTables = removedTables.toSorted((a, b) => a - b);
   const assignments = diffAssignments(from, to);
   if (Object.keys(assignments).length > 0) delta.assignments = assignments;
-  if (to.history !== undefined && !isSameHistory(from.history, to.history)) delta.history = copyHistory(to.history);
+  if (to.history !== undefined && !isSameData(from.history, to.history)) delta.history = copyHistory(to.history);
   return delta;
 }
 
@@ -192,38 +193,8 @@ function applyChange(
   return { ok: true, value: slots };
 }
 
-function changedValues<K, V>(from: ReadonlyMap<K, V>, to: ReadonlyMap<K, V>, isSame: (a: V, b: V) => boolean): V[] {
-  const changed: V[] = [];
-  for (const [key, value] of to) {
-    const before = from.get(key);
-    if (before === undefined || (before !== value && !isSame(before, value))) changed.push(value);
-  }
-  return changed;
-}
-
-function isSameNode(a: TopologyNode, b: TopologyNode): boolean {
-  return (
-    a.name === b.name &&
-    a.host === b.host &&
-    a.peerPort === b.peerPort &&
-    a.httpPort === b.httpPort &&
-    a.announceHost === b.announceHost &&
-    a.announcePort === b.announcePort &&
-    a.zone === b.zone &&
-    a.state === b.state
-  );
-}
-
-function isSameTable(a: TopologyTable, b: TopologyTable): boolean {
-  return (
-    a.name === b.name &&
-    a.slots === b.slots &&
-    a.replicas === b.replicas &&
-    a.consistency === b.consistency &&
-    a.clientRouting === b.clientRouting &&
-    a.hashSeed === b.hashSeed &&
-    isSameList(a.passwordHashes, b.passwordHashes)
-  );
+function changedValues<K, V>(from: ReadonlyMap<K, V>, to: ReadonlyMap<K, V>): V[] {
+  return [...to].filter(([key, value]) => !isSameData(from.get(key), value)).map(([, value]) => value);
 }
 
 function isSameSlot(a: SlotAssignment | undefined, b: SlotAssignment): boolean {
@@ -231,18 +202,4 @@ function isSameSlot(a: SlotAssignment | undefined, b: SlotAssignment): boolean {
   if (a === undefined || a.term !== b.term || a.leader !== b.leader) return false;
   if (a.replicas.length !== b.replicas.length) return false;
   return a.replicas.every((replica, i) => replica.id === b.replicas[i]?.id && replica.node === b.replicas[i]?.node);
-}
-
-function isSameHistory(a: TopologyHistory | undefined, b: TopologyHistory): boolean {
-  return a?.nextTable === b.nextTable && a.epochs === b.epochs && a.tables === b.tables;
-}
-
-function isSameList(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((element, i) => element === b[i]);
-}
-
-/** Whether two sets of options say the same. */
-export function isSameConfig(a: Readonly<Record<string, string>>, b: Readonly<Record<string, string>>): boolean {
-  const names = Object.keys(a);
-  return names.length === Object.keys(b).length && names.every((name) => a[name] === b[name]);
 }

@@ -12,6 +12,7 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { decodeJson } from "../../node/base/decode.ts";
 import { makeDirectory } from "../../node/base/directories.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 
@@ -90,8 +91,8 @@ export class StateDirectory {
   readRecord(): ClusterRecord | undefined {
     const file = join(this.path, "cluster.json");
     if (!existsSync(file)) return undefined;
-    const parsed = clusterRecord.safeParse(parseJson(readFileSync(file, "utf8")));
-    if (parsed.success) return parsed.data;
+    const parsed = decodeJson(clusterRecord, readFileSync(file, "utf8"));
+    if (parsed.ok) return parsed.value;
     throw new OperatingError(
       "InvalidState",
       `${file} is not the record of a local cluster of this release; end its processes where some run, and remove that file: the data beside it stay`,
@@ -122,14 +123,6 @@ export class StateDirectory {
 export function listClusters(dataDir: string): string[] {
   if (!existsSync(dataDir)) return [];
   return readdirSync(dataDir).filter((name) => existsSync(join(dataDir, name, "cluster.json")));
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** A word as a shell takes it. */

@@ -3,16 +3,11 @@
  * run it in their process with managers of their own.
  */
 
-import type { Clock } from "../../node/base/clock.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
-import type { Logger } from "../../node/base/log.ts";
-import type { Metrics } from "../../node/base/metrics.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { keyOf, namespaceOf } from "../kube/core/api-object.ts";
-import type { Credentials } from "../kube/credentials.ts";
-import type { Transport } from "../kube/transport.ts";
 import { ManagerClient } from "../manager/api/client.ts";
-import { OperatorRuntime } from "../runtime/operator-runtime.ts";
+import { OperatorRuntime, type OperatorRuntimeDeps } from "../runtime/operator-runtime.ts";
 import { Caches } from "./caches.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { ClusterObserver, clusterAsker } from "./cluster-observer.ts";
@@ -37,18 +32,11 @@ export interface PikaOperatorOptions {
   readonly programVersion: string;
 }
 
-export interface PikaOperatorDeps {
-  readonly credentials: Credentials;
-  readonly clock: Clock;
-  /** In [0, 1). */
-  readonly random: () => number;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
+export interface PikaOperatorDeps extends OperatorRuntimeDeps {
   /** What `spec.nodes.config` may have. */
   readonly nodeOptions: OptionTable;
   /** Absent: over HTTP. */
   readonly connectManager?: ConnectManager;
-  readonly wrapTransport?: (transport: Transport) => Transport;
 }
 
 /** Clusters at once: each waits for the API server and its managers most of the time. */

@@ -13,7 +13,7 @@ import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataLease, MetadataStore, MetadataWatch } from "./store/metadata-store.ts";
-import { decodeManager, encodeManager, type ManagerAddress } from "./store/records.ts";
+import { decodeRecord, encodeRecord, type ManagerAddress } from "./store/records.ts";
 
 export interface ElectionOptions {
   readonly self: ManagerAddress;
@@ -165,7 +165,7 @@ export class Election implements Service {
     const sentMs = clock.monotonicMs();
     if (this.#lease === undefined) {
       const lease = await store.grantLease(this.#options.leaseTtlMs);
-      const value = encodeManager(this.#options.self);
+      const value = encodeRecord("manager", this.#options.self);
       const key = keys.manager(this.#options.self.id);
       try {
         await store.commit({ compares: [], writes: [{ kind: "put", key, value, lease }] });
@@ -190,7 +190,9 @@ export class Election implements Service {
   async #look(): Promise<void> {
     const { store, keys } = this.#deps;
     const { entries, revision } = await store.list(keys.managers);
-    this.#managers = entries.map(decodeManager).toSorted((a, b) => (a.url < b.url ? -1 : 1));
+    this.#managers = entries
+      .map((entry) => decodeRecord("manager", entry))
+      .toSorted((a, b) => (a.url < b.url ? -1 : 1));
     const current = await store.get(keys.leader);
     this.#watchFrom(revision);
     if (current === undefined) {
@@ -198,7 +200,7 @@ export class Election implements Service {
       this.#stepDown("the leader's key is gone");
       await this.#campaign(0);
     } else {
-      this.#leader = decodeManager(current);
+      this.#leader = decodeRecord("manager", current);
       // Ids are made anew at each start, so a key with this one is ours, also when the answer to its commit was lost.
       const isMine = this.#leader.id === this.#options.self.id;
       if (current.createdRevision !== this.#token) this.#stepDown("another manager was elected");
@@ -226,7 +228,7 @@ export class Election implements Service {
     if (lease === undefined || !this.#isRunning) return;
     const result = await store.commit({
       compares: [{ key: keys.leader, createdRevision }],
-      writes: [{ kind: "put", key: keys.leader, value: encodeManager(this.#options.self), lease }],
+      writes: [{ kind: "put", key: keys.leader, value: encodeRecord("manager", this.#options.self), lease }],
     });
     if (!result.isCommitted || !this.#isRunning) {
       this.#isAnotherRoundWanted = true;

@@ -14,7 +14,7 @@ import type { ClusterId } from "../../node/meta/ids.ts";
 import { type ClusterState, emptyState } from "./core/cluster-state.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataCompare, MetadataStore } from "./store/metadata-store.ts";
-import { decodeState, encodeCluster, encodeCounters, encodeEpoch, encodeSettings } from "./store/records.ts";
+import { decodeState, encodeRecord, encodeSettings } from "./store/records.ts";
 import { type Draft, diffStates } from "./store/state-diff.ts";
 
 export interface ExecutorOptions {
@@ -63,9 +63,13 @@ export class Executor {
         const isMade = await store.commit({
           compares: [this.#tokenCompare(), { key: keys.cluster, createdRevision: 0 }],
           writes: [
-            { kind: "put", key: keys.cluster, value: encodeCluster(make.clusterId, make.nowMs) },
-            { kind: "put", key: keys.epoch, value: encodeEpoch(state.epoch) },
-            { kind: "put", key: keys.counters, value: encodeCounters(state.counters) },
+            {
+              kind: "put",
+              key: keys.cluster,
+              value: encodeRecord("cluster", { clusterId: make.clusterId, createdMs: make.nowMs }),
+            },
+            { kind: "put", key: keys.epoch, value: encodeRecord("epoch", { epoch: state.epoch }) },
+            { kind: "put", key: keys.counters, value: encodeRecord("counters", state.counters) },
             { kind: "put", key: keys.settings, value: encodeSettings(state.settings) },
           ],
         });

@@ -25,7 +25,7 @@ import { LeaderSession } from "./leader-session.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
 import { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
-import { checkSettings, decodeCluster } from "./store/records.ts";
+import { decodeRecord } from "./store/records.ts";
 import type { StoreMembers } from "./store/store-members.ts";
 
 export interface ManagerOptions {
@@ -230,7 +230,8 @@ export class Manager implements Service {
   async #checkCluster(): Promise<void> {
     const { clusterId, newClusterId, prefix } = this.#options;
     const settings = await this.#deps.store.get(this.#keys.settings);
-    if (settings !== undefined) checkSettings(settings);
+    // This throws if the cluster is at a feature level that this program does not know.
+    if (settings !== undefined) decodeRecord("settings", settings);
     const expected = clusterId ?? newClusterId;
     if (expected === undefined) return;
     const entry = await this.#deps.store.get(this.#keys.cluster);
@@ -238,7 +239,7 @@ export class Manager implements Service {
       if (clusterId === undefined) return;
       throw new OperatingError("MetadataLost", metadataLostText(prefix, expected));
     }
-    const found = decodeCluster(entry);
+    const found = decodeRecord("cluster", entry).clusterId;
     if (found === expected) return;
     throw new OperatingError("WrongCluster", wrongClusterText(prefix, found, expected));
   }

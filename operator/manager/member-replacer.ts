@@ -11,7 +11,7 @@ import { type ApiReply, answer, fault } from "./api/api-reply.ts";
 import { type MemberClaim, nextMemberStep } from "./core/member-replacement.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
-import { decodeMember, encodeMember } from "./store/records.ts";
+import { decodeRecord, encodeRecord } from "./store/records.ts";
 import type { StoreMember, StoreMembers } from "./store/store-members.ts";
 
 export interface MemberReplacerDeps {
@@ -56,7 +56,7 @@ export class MemberReplacer {
       const step = nextMemberStep({
         claim,
         members: await Promise.all(listed.map(async (one) => ({ ...one, isHealthy: await members.isHealthy(one) }))),
-        record: entry && decodeMember(entry),
+        record: entry && decodeRecord("member", entry),
       });
       if (step.kind !== "start")
         logger.info({ member: claim.name, step }, "a member of the metadata store lost its volume");
@@ -68,7 +68,7 @@ export class MemberReplacer {
         case "start":
           return answer(replyOf(step.memberId, claim, listed));
         case "record":
-          await this.#commit(key, encodeMember(step.record));
+          await this.#commit(key, encodeRecord("member", step.record));
           break;
         case "remove":
           await members.remove(step.id);

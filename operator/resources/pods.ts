@@ -3,6 +3,7 @@
  * privileges, no service-account token. What the user's template says is laid over it; labels and annotations of ours win.
  */
 
+import { dropAbsent } from "../../node/base/plain-data.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { affinityOf } from "./affinity.ts";
 import { INPUT_HASH, labelsOf, nameOf, type Role, secretNames } from "./child-names.ts";
@@ -172,9 +173,4 @@ const SECRET_MODE = 0o440;
 /** Files of a Secret in a pod. */
 export function secretVolume(name: string, secretName: string): Fields {
   return { name, secret: { secretName, defaultMode: SECRET_MODE } };
-}
-
-/** The fields that have a value. */
-function dropAbsent(fields: Fields): Fields {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }

@@ -130,6 +130,16 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     await waitFor(async () => (await api.list(CRDS)).length === 0, { what: "the definitions to be gone" });
   }
 
+  test("kubectl finds the definitions through the links in crds/, and a packaged chart has them", () => {
+    const args = ["--kubeconfig", plane.kubeconfig, "apply", "--dry-run=server", "-o", "name", "-f"];
+    const applied = spawnSync(programPath("kubectl"), [...args, join(CHART, "../../crds")], { encoding: "utf8" });
+    const names = ["pikaclusters.pika.io", "pikatables.pika.io"];
+    expect(applied.stdout.match(/\w+\.pika\.io/g), applied.stderr).toEqual(names);
+    const [archive = ""] = /\S+\.tgz/.exec(run("package", CHART, "-d", folder)) ?? [];
+    const rendered = readObjects(run("template", archive, "--validate", "-n", NAMESPACE, "-s", "templates/crds.yaml"));
+    expect(rendered.map(({ metadata }) => metadata.name)).toEqual(names);
+  });
+
   test("says after the install how a first cluster is made, as it can be pasted", async () => {
     const said = install("pika-operator", { watchNamespaces: ["two"] });
     expect(said).toMatch(/^kubectl wait -n two --for=condition=Ready/m);

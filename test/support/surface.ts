@@ -21,7 +21,7 @@ import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-re
 import { createProgram, type ProgramDeps } from "../../operator/cli/program.ts";
 import { etcdMemberOptions } from "../../operator/etcd-member-options.ts";
 import { makeOpenApi } from "../../operator/manager/api/openapi.ts";
-import { encodeEpoch } from "../../operator/manager/store/records.ts";
+import { encodeRecord } from "../../operator/manager/store/records.ts";
 import { managerOptions } from "../../operator/manager-options.ts";
 import { operatorOptions } from "../../operator/operator-options.ts";
 import { runningNodeLines } from "./surface-node.ts";
@@ -174,7 +174,7 @@ function chartLines(): readonly string[] {
 
 /** Versions of what is stored and sent, read from what the program makes. */
 function formatLines(): readonly string[] {
-  const { version } = JSON.parse(encodeEpoch(1).toString()) as { version: number };
+  const { version } = JSON.parse(encodeRecord("epoch", { epoch: 1 }).toString()) as { version: number };
   return [
     `format metadata ${version}`,
     `format assignment ${encodeAssignment([])[0]}`,

@@ -1,6 +1,6 @@
 /** The status of a PikaCluster, from what was observed and what the tasks say. Nothing else writes its conditions. Pure. */
 
-import { isSameConfig } from "../../../node/meta/topology-delta.ts";
+import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { selectorOf } from "../../resources/child-names.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
@@ -109,10 +109,6 @@ function tlsPart({ certificates }: ClusterPlan, previous: ClusterStatus): Pick<C
   const { notAfterMs } = certificates ?? {};
   if (notAfterMs !== undefined) return { tls: { notAfter: new Date(notAfterMs).toISOString().replace(/\.\d+/, "") } };
   return previous.tls === undefined ? {} : { tls: previous.tls };
-}
-
-function dropAbsent<T extends object>(fields: T): Partial<T> {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<T>;
 }
 
 function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNullable<ClusterStatus["nodes"]> {
@@ -266,7 +262,7 @@ function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condit
 /** What of the nodes' live options is not in use everywhere; undefined: all of it is. */
 function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): string | undefined {
   const told = manager.cluster.spec?.nodeConfig ?? {};
-  if (manager.cluster.spec && desired && !isSameConfig(desired.spec.nodeConfig ?? {}, told)) {
+  if (manager.cluster.spec && desired && !isSameData(desired.spec.nodeConfig ?? {}, told)) {
     return "the managers are being told of other options of the nodes";
   }
   const names = manager.status.behind?.config ?? [];

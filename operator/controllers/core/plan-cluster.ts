@@ -3,8 +3,8 @@
  * the call to the manager. Pure; it remembers nothing: killed between any two writes, the next operator plans the same.
  */
 
+import { isSameData } from "../../../node/base/plain-data.ts";
 import type { PutClusterRequest } from "../../../node/meta/manager-api.ts";
-import { isSameConfig } from "../../../node/meta/topology-delta.ts";
 import { HELD_LEVEL_SINCE, heldLevelOf } from "../../api/v1alpha1/held-level.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../api/v1alpha1/node-config.ts";
 import { etcdReplicas } from "../../resources/addresses.ts";
@@ -264,7 +264,7 @@ function planDesired(
     known.spec.featureLevel === level.featureLevel &&
     known.spec.adminPasswordHashes.length === 1 &&
     known.spec.adminPasswordHashes[0] === wanted.adminPasswordHashes[0] &&
-    isSameConfig(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
+    isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
   return isKnown ? undefined : { owner, generation, adopt: known.clusterId, spec: wanted };
 }
 

@@ -45,6 +45,8 @@ export interface ManagerClientOptions extends CallerOptions {
 /** A manager that hangs must not keep a person waiting: another one is asked after this. The longest answer takes about a second. */
 const DEFAULT_TIMEOUT_MS = 4_000;
 const changedSchema = z.object({ clusterId: z.string(), epoch: z.number() });
+const nodePath = (node: string) => `/v1/nodes/${encodeURIComponent(node)}`;
+const tablePath = (name: string) => `/v1/tables/${encodeURIComponent(name)}`;
 
 /** The API for administration. Every method throws OperatingError with the manager's code, message and path. */
 export class ManagerClient {
@@ -76,31 +78,22 @@ export class ManagerClient {
 
   /** With what it holds. @param node id or name. */
   node(node: string): Promise<NodeReply> {
-    return this.#ask({ method: "GET", path: `/v1/nodes/${encodeURIComponent(node)}` }, nodeReplySchema);
+    return this.#ask({ method: "GET", path: nodePath(node) }, nodeReplySchema);
   }
 
   /** @param node id or name. */
   drain(node: string, body: DrainRequest): Promise<NodeStepReply> {
-    return this.#ask(
-      { method: "POST", path: `/v1/nodes/${encodeURIComponent(node)}/drain`, body },
-      nodeStepReplySchema,
-    );
+    return this.#ask({ method: "POST", path: `${nodePath(node)}/drain`, body }, nodeStepReplySchema);
   }
 
   /** @param node its id: once it is retired its name is free. */
   retire(node: string, body: RetireRequest): Promise<NodeStepReply> {
-    return this.#ask(
-      { method: "POST", path: `/v1/nodes/${encodeURIComponent(node)}/retire`, body },
-      nodeStepReplySchema,
-    );
+    return this.#ask({ method: "POST", path: `${nodePath(node)}/retire`, body }, nodeStepReplySchema);
   }
 
   /** @param node id or name. */
   restartSafety(node: string): Promise<RestartSafetyReply> {
-    return this.#ask(
-      { method: "GET", path: `/v1/nodes/${encodeURIComponent(node)}/restart-safety` },
-      restartSafetyReplySchema,
-    );
+    return this.#ask({ method: "GET", path: `${nodePath(node)}/restart-safety` }, restartSafetyReplySchema);
   }
 
   async tables(): Promise<readonly TableReply[]> {
@@ -109,18 +102,15 @@ export class ManagerClient {
   }
 
   table(name: string): Promise<TableReply> {
-    return this.#ask({ method: "GET", path: `/v1/tables/${encodeURIComponent(name)}` }, tableReplySchema);
+    return this.#ask({ method: "GET", path: tablePath(name) }, tableReplySchema);
   }
 
   putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
-    return this.#ask({ method: "PUT", path: `/v1/tables/${encodeURIComponent(name)}`, body: request }, changedSchema);
+    return this.#ask({ method: "PUT", path: tablePath(name), body: request }, changedSchema);
   }
 
   deleteTable(name: string, request: DeleteTableRequest): Promise<{ clusterId: string; epoch: number }> {
-    return this.#ask(
-      { method: "DELETE", path: `/v1/tables/${encodeURIComponent(name)}`, body: request },
-      changedSchema,
-    );
+    return this.#ask({ method: "DELETE", path: tablePath(name), body: request }, changedSchema);
   }
 
   acceptLoss(name: string, body: AcceptLossRequest): Promise<{ clusterId: string; epoch: number }> {

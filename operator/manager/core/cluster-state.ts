@@ -16,7 +16,7 @@ export interface NodeRecord {
   readonly programVersion: string;
   readonly maxFeatureLevel: number;
   /** Who asked for the draining; undefined where nobody did. */
-  readonly drainedBy: string | undefined;
+  readonly drainedBy?: string | undefined;
 }
 
 /** Who wants something, and in which version of its wish. */
@@ -142,4 +142,13 @@ export function findTable(state: ClusterState, name: string): TableRecord | unde
 /** A map with one entry put. */
 export function withEntry<K, V>(map: ReadonlyMap<K, V>, key: K, value: V): ReadonlyMap<K, V> {
   return new Map(map).set(key, value);
+}
+
+/** The state without a table and its assignment. */
+export function withoutTable(state: ClusterState, id: TableId): ClusterState {
+  const tables = new Map(state.tables);
+  tables.delete(id);
+  const assignments = new Map(state.assignments);
+  assignments.delete(id);
+  return { ...state, tables, assignments };
 }

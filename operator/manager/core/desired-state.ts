@@ -4,6 +4,7 @@
  * yet is refused with the field and the reason.
  */
 
+import { isSameData } from "../../../node/base/plain-data.ts";
 import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import {
   type DeleteTableRequest,
@@ -12,7 +13,6 @@ import {
   type PutTableRequest,
 } from "../../../node/meta/manager-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
-import { isSameConfig } from "../../../node/meta/topology-delta.ts";
 import {
   type ClusterState,
   findTable,
@@ -20,6 +20,7 @@ import {
   type TableRecord,
   usableNodes,
   withEntry,
+  withoutTable,
 } from "./cluster-state.ts";
 import { defaultReplicas, wantedReplicas } from "./plan.ts";
 
@@ -66,8 +67,8 @@ export function putCluster(state: ClusterState, request: PutClusterRequest): Des
   const { owner, generation, spec } = request;
   const { settings } = state;
   const before = current?.spec;
-  const isConfigKept = isSameConfig(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
-  const isAdminKept = isSameList(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
+  const isConfigKept = isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
+  const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
   const isKept =
     isConfigKept && isAdminKept && before?.nodes === spec.nodes && before.featureLevel === spec.featureLevel;
   if (isKept && owner === current?.owner && generation === current.generation) return { ok: true, state };
@@ -83,10 +84,6 @@ export function putCluster(state: ClusterState, request: PutClusterRequest): Des
 /** That of the transaction which a single visible change becomes (store/state-diff.ts). */
 function comingEpoch({ epoch }: ClusterState): number {
   return epoch + 1;
-}
-
-function isSameList(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((element, i) => element === b[i]);
 }
 
 /** Nodes do not hold exactly the same: below what one may tell of in one call. */
@@ -129,7 +126,7 @@ export function putTable(state: ClusterState, input: PutTableInput): DesiredResu
     const message = `table ${name} has ${current.table.slots} slots; that never changes`;
     return refuse("Immutable", message, "spec.slots");
   }
-  const isAsBefore = isSameList(spec.passwordHashes, current.table.passwordHashes);
+  const isAsBefore = isSameData(spec.passwordHashes, current.table.passwordHashes);
   // An equal one stays the same object: nodes need not hear of it.
   const isSeenAlike = isAsBefore && spec.clientRouting === current.table.clientRouting;
   const table = isSeenAlike
@@ -180,9 +177,5 @@ export function deleteTable(state: ClusterState, name: string, request: DeleteTa
   if (current === undefined) return refuse("NotFound", `there is no table ${name}`);
   const fault = intentFault(state, `table ${name}`, { current, wish: request });
   if (fault) return { ok: false, fault };
-  const tables = new Map(state.tables);
-  tables.delete(current.table.id);
-  const assignments = new Map(state.assignments);
-  assignments.delete(current.table.id);
-  return { ok: true, state: { ...state, tables, assignments } };
+  return { ok: true, state: withoutTable(state, current.table.id) };
 }

@@ -4,6 +4,7 @@
  * manager that dies between them gives new terms again.
  */
 
+import { isSameData } from "../../../node/base/plain-data.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import type { RegisterRequest } from "../../../node/meta/manager-api.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
@@ -124,7 +125,7 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
     state: drained?.node.state ?? "active",
   };
   const record: NodeRecord = {
-    node: known !== undefined && isSameNode(known.node, node) ? known.node : node,
+    node: known !== undefined && isSameData(known.node, node) ? known.node : node,
     startId: request.startId,
     programVersion: request.programVersion,
     maxFeatureLevel: request.maxFeatureLevel,
@@ -134,20 +135,6 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
   if (namesake && replaced) {
     nodes = withEntry(nodes, namesake.id, { ...replaced, node: { ...namesake, state: "retired" } });
   }
-  if (known === undefined || !isSameRecord(known, record)) nodes = withEntry(nodes, request.nodeId, record);
+  if (known === undefined || !isSameData(known, record)) nodes = withEntry(nodes, request.nodeId, record);
   return nodes === state.nodes ? state : { ...state, nodes };
-}
-
-function isSameRecord(a: NodeRecord, b: NodeRecord): boolean {
-  return (
-    a.node === b.node &&
-    a.startId === b.startId &&
-    a.programVersion === b.programVersion &&
-    a.maxFeatureLevel === b.maxFeatureLevel &&
-    a.drainedBy === b.drainedBy
-  );
-}
-
-function isSameNode(a: TopologyNode, b: TopologyNode): boolean {
-  return (Object.keys(b) as (keyof TopologyNode)[]).every((key) => a[key] === b[key]);
 }

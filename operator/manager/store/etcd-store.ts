@@ -16,7 +16,7 @@ import {
 import { assert } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { connectEtcd, isLoginStale, isMemberAway, toStoreError } from "./etcd-client.ts";
+import { connectEtcd, type EtcdTarget, isLoginStale, isMemberAway, toStoreError } from "./etcd-client.ts";
 import type { EtcdCredentials } from "./etcd-credentials.ts";
 import {
   type CommitResult,
@@ -35,14 +35,9 @@ import {
   transactionBytes,
 } from "./metadata-store.ts";
 
-export interface EtcdStoreOptions {
+export interface EtcdStoreOptions extends Partial<EtcdTarget> {
   /** `http://host:2379` or `https://…`, one or more, of one kind. */
   readonly endpoints: readonly string[];
-  readonly credentials?: EtcdCredentials;
-  /** A call that is not answered in so long has failed. */
-  readonly timeoutMs?: number;
-  /** Whether the environment's proxy is asked for an endpoint, given as host:port. Absent: for none. */
-  readonly usesProxy?: ((address: string) => boolean) | undefined;
 }
 
 /** etcd elects a new leader of its own in about a second; two calls of this length fit in a manager's lease. */
@@ -51,31 +46,25 @@ const DEFAULT_TIMEOUT_MS = 2000;
 const LIST_PAGE_COUNT = 500;
 
 export class EtcdMetadataStore implements MetadataStore {
-  readonly #endpoints: readonly string[];
   readonly #clock: Clock;
-  readonly #timeoutMs: number;
-  readonly #usesProxy: EtcdStoreOptions["usesProxy"];
   /** Each open watch with what tells its listener that it is lost. */
   readonly #watches = new Map<MetadataWatch, () => void>();
-  #credentials: EtcdCredentials;
+  #target: EtcdTarget;
   #client: Etcd3;
   #isClosed = false;
 
   constructor(options: EtcdStoreOptions, clock: Clock) {
     this.#clock = clock;
-    this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
-    this.#usesProxy = options.usesProxy;
-    this.#endpoints = options.endpoints;
-    this.#credentials = options.credentials ?? {};
-    this.#client = this.#connect();
+    this.#target = { credentials: {}, timeoutMs: DEFAULT_TIMEOUT_MS, ...options };
+    this.#client = connectEtcd(this.#target, this.#clock);
   }
 
   /** Goes on with these. Watches are lost, as when etcd restarts; leases stay, they are etcd's. */
   useCredentials(credentials: EtcdCredentials): void {
     if (this.#isClosed) return;
     const old = this.#client;
-    this.#credentials = credentials;
-    this.#client = this.#connect();
+    this.#target = { ...this.#target, credentials };
+    this.#client = connectEtcd(this.#target, this.#clock);
     for (const [watch, lose] of [...this.#watches]) {
       watch.close();
       lose();
@@ -169,15 +158,10 @@ export class EtcdMetadataStore implements MetadataStore {
     this.#client.close();
   }
 
-  #connect(): Etcd3 {
-    const [endpoints, credentials] = [this.#endpoints, this.#credentials];
-    return connectEtcd({ endpoints, credentials, timeoutMs: this.#timeoutMs, usesProxy: this.#usesProxy }, this.#clock);
-  }
-
   /** One renewal over a stream of its own: etcd has no other way to ask. */
   async #keepAliveOnce(id: string): Promise<void> {
     const stream = await this.#client.leaseClient.leaseKeepAlive({
-      deadline: this.#clock.wallMs() + this.#timeoutMs,
+      deadline: this.#clock.wallMs() + this.#target.timeoutMs,
     });
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     stream.on("data", (reply) => resolve(Number(reply.TTL)));
@@ -193,7 +177,7 @@ export class EtcdMetadataStore implements MetadataStore {
 
   /** For what may be done twice: each member has its turn, a single one a second try. */
   #callAny<T>(run: () => Promise<T>): Promise<T> {
-    return this.#call(run, Math.max(2, this.#endpoints.length));
+    return this.#call(run, Math.max(2, this.#target.endpoints.length));
   }
 
   async #call<T>(run: () => Promise<T>, tries = 1): Promise<T> {
@@ -202,8 +186,8 @@ export class EtcdMetadataStore implements MetadataStore {
       return await run();
     } catch (error) {
       if (tries > 1 && isMemberAway(error)) return await this.#call(run, tries - 1);
-      if (isLoginStale(error)) this.useCredentials(this.#credentials);
-      throw toStoreError(error, this.#endpoints);
+      if (isLoginStale(error)) this.useCredentials(this.#target.credentials);
+      throw toStoreError(error, this.#target.endpoints);
     }
   }
 }

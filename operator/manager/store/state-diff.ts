@@ -5,12 +5,13 @@
  * the epoch, so that its revision tells of every transaction.
  */
 
+import { isSameData } from "../../../node/base/plain-data.ts";
 import { encodeAssignment } from "../../../node/meta/assignment-codec.ts";
 import { addGap, type Gaps } from "../../../node/meta/gaps.ts";
-import type { ClusterState } from "../core/cluster-state.ts";
+import { type ClusterState, withoutTable } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
-import type { MetadataWrite } from "./metadata-store.ts";
-import { encodeCounters, encodeEpoch, encodeGaps, encodeNode, encodeSettings, encodeTable } from "./records.ts";
+import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";
+import { encodeRecord, encodeSettings } from "./records.ts";
 
 /** Writes of one transaction, with room to the 128 of etcd for the epoch and what callers add. */
 const MAX_WRITES = 120;
@@ -40,7 +41,7 @@ export function diffStates(current: ClusterState, next: ClusterState, keys: Meta
   const flush = (): void => {
     if (writes.length === 0) return;
     if (isVisible) state = { ...state, epoch: state.epoch + 1 };
-    writes.push(put(keys.epoch, encodeEpoch(state.epoch)));
+    writes.push(put(keys.epoch, encodeRecord("epoch", { epoch: state.epoch })));
     // Etcd takes a key once.
     drafts.push({ state, writes: [...new Map(writes.map((write) => [write.key, write])).values()] });
     writes = [];
@@ -48,7 +49,7 @@ export function diffStates(current: ClusterState, next: ClusterState, keys: Meta
     isVisible = false;
   };
   for (const change of changesOf(current, next, keys)) {
-    const changeBytes = sizeOf(change.writes);
+    const changeBytes = transactionBytes({ compares: [], writes: change.writes });
     if (writes.length + change.writes.length > MAX_WRITES || sizeBytes + changeBytes > MAX_BYTES) flush();
     writes.push(...change.writes);
     sizeBytes += changeBytes;
@@ -62,7 +63,7 @@ export function diffStates(current: ClusterState, next: ClusterState, keys: Meta
 function* changesOf(current: ClusterState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   if (next.counters !== current.counters) {
     yield {
-      writes: [put(keys.counters, encodeCounters(next.counters))],
+      writes: [put(keys.counters, encodeRecord("counters", next.counters))],
       isVisible: false,
       apply: (state) => ({ ...state, counters: next.counters }),
     };
@@ -71,7 +72,7 @@ function* changesOf(current: ClusterState, next: ClusterState, keys: MetadataKey
   if (openGaps !== current.gaps) {
     // The epoch may go on above a gap: the one that this transaction gets is then the one behind it.
     yield {
-      writes: [put(keys.gaps, encodeGaps(openGaps))],
+      writes: [put(keys.gaps, encodeRecord("gaps", openGaps))],
       isVisible: true,
       apply: (state) => ({ ...state, gaps: openGaps, epoch: Math.max(state.epoch, next.epoch - 1) }),
     };
@@ -93,9 +94,9 @@ function* changesOf(current: ClusterState, next: ClusterState, keys: MetadataKey
       apply: (state) => ({ ...state, assignments: new Map(state.assignments).set(id, slots) }),
     };
   }
-  if (!isSameGaps(openGaps, next.gaps)) {
+  if (!isSameData(openGaps, next.gaps)) {
     yield {
-      writes: [put(keys.gaps, encodeGaps(next.gaps))],
+      writes: [put(keys.gaps, encodeRecord("gaps", next.gaps))],
       isVisible: true,
       apply: (state) => ({ ...state, gaps: next.gaps }),
     };
@@ -112,16 +113,12 @@ function gapsMeanwhile({ gaps, epoch, counters }: ClusterState, next: ClusterSta
   return epochs === gaps.epochs && tables === gaps.tables ? gaps : { epochs, tables };
 }
 
-function isSameGaps(a: Gaps, b: Gaps): boolean {
-  return a === b || JSON.stringify([a.epochs, a.tables]) === JSON.stringify([b.epochs, b.tables]);
-}
-
 function* nodeChanges(current: ClusterState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   for (const [id, record] of next.nodes) {
     const before = current.nodes.get(id);
     if (before === record) continue;
     yield {
-      writes: [put(keys.node(id), encodeNode(record))],
+      writes: [put(keys.node(id), encodeRecord("node", record))],
       isVisible: before?.node !== record.node,
       apply: (state) => ({ ...state, nodes: new Map(state.nodes).set(id, record) }),
     };
@@ -133,7 +130,7 @@ function* tableChanges(current: ClusterState, next: ClusterState, keys: Metadata
     const before = current.tables.get(id);
     if (before === record) continue;
     yield {
-      writes: [put(keys.table(id), encodeTable(record))],
+      writes: [put(keys.table(id), encodeRecord("table", record))],
       isVisible: before?.table !== record.table,
       apply: (state) => ({ ...state, tables: new Map(state.tables).set(id, record) }),
     };
@@ -146,7 +143,7 @@ function* tableChanges(current: ClusterState, next: ClusterState, keys: Metadata
         { kind: "delete", key: keys.assignment(id) },
       ],
       isVisible: true,
-      apply: (state) => ({ ...state, tables: without(state.tables, id), assignments: without(state.assignments, id) }),
+      apply: (state) => withoutTable(state, id),
     };
   }
 }
@@ -159,17 +156,4 @@ function visibleSettings({ settings }: ClusterState): string {
 
 function put(key: string, value: Buffer): MetadataWrite {
   return { kind: "put", key, value };
-}
-
-function without<K, V>(map: ReadonlyMap<K, V>, key: K): ReadonlyMap<K, V> {
-  const copy = new Map(map);
-  copy.delete(key);
-  return copy;
-}
-
-function sizeOf(writes: readonly MetadataWrite[]): number {
-  return writes.reduce(
-    (sum, { key, ...write }) => sum + key.length + (write.kind === "put" ? write.value.length : 0),
-    0,
-  );
 }

@@ -10,13 +10,7 @@ import {
   type MetadataEntry,
   transactionBytes,
 } from "../../../../operator/manager/store/metadata-store.ts";
-import {
-  decodeState,
-  encodeCluster,
-  encodeCounters,
-  encodeEpoch,
-  encodeSettings,
-} from "../../../../operator/manager/store/records.ts";
+import { decodeState, encodeRecord, encodeSettings } from "../../../../operator/manager/store/records.ts";
 import { diffStates } from "../../../../operator/manager/store/state-diff.ts";
 import { clusterWith, planContext, withTable } from "../../../support/cluster-states.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
@@ -27,9 +21,9 @@ const keys = new MetadataKeys("/p");
 function replay(steps: readonly ClusterState[]) {
   const start = emptyState(CLUSTER);
   const values = new Map<string, Buffer>([
-    [keys.cluster, encodeCluster(CLUSTER, 0)],
-    [keys.epoch, encodeEpoch(0)],
-    [keys.counters, encodeCounters(start.counters)],
+    [keys.cluster, encodeRecord("cluster", { clusterId: CLUSTER, createdMs: 0 })],
+    [keys.epoch, encodeRecord("epoch", { epoch: 0 })],
+    [keys.counters, encodeRecord("counters", start.counters)],
     [keys.settings, encodeSettings(start.settings)],
   ]);
   let current = start;
@@ -93,9 +87,9 @@ describe("transactions between two states", () => {
     }
     const state = emptyState(CLUSTER);
     const stored = [
-      [keys.cluster, encodeCluster(CLUSTER, 0)],
-      [keys.epoch, encodeEpoch(0)],
-      [keys.counters, encodeCounters(state.counters)],
+      [keys.cluster, encodeRecord("cluster", { clusterId: CLUSTER, createdMs: 0 })],
+      [keys.epoch, encodeRecord("epoch", { epoch: 0 })],
+      [keys.counters, encodeRecord("counters", state.counters)],
       [keys.settings, encodeSettings(state.settings)],
     ] as const;
     const entries = stored.map(([key, value]) => ({ key, value, createdRevision: 1, modifiedRevision: 1 }));

@@ -1,0 +1,15 @@
+/** Operations on plain data: what JSON can hold. Pure parts may use them, unlike those of `node:util`. */
+
+/** Whether two values say the same. The order of fields does not matter, and an undefined field counts as absent. */
+export function isSameData<T>(a: T, b: T): boolean {
+  if (a === b) return true;
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
+  if (Array.isArray(a) !== Array.isArray(b)) return false;
+  const names = Object.keys({ ...a, ...b }) as (keyof T)[];
+  return names.every((name) => isSameData(a[name], b[name]));
+}
+
+/** A copy without the fields that are undefined. */
+export function dropAbsent<T extends object>(fields: T): Partial<T> {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<T>;
+}
