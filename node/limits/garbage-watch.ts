@@ -2,11 +2,11 @@
  * Gives the memory of a burst back. Buffers that nobody refers to any more are freed when the heap is collected, and a
  * node that rests after a burst (a value of 100 MB, KEYS of a million keys) has no reason of its own to collect.
  * So once a second it is looked whether the buffers take much more than what is known to be in use; if they have for
- * two looks in a row, the heap is collected, some tens of milliseconds, at most every ten seconds.
+ * two looks in a row, the heap is collected at most every ten seconds.
  */
 
 import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { measureMemory, runInNewContext } from "node:vm";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 
@@ -60,7 +60,22 @@ export class GarbageWatch implements Service {
   }
 }
 
-/** Collects this process's heap. */
+/**
+ * Has the heap collected in steps of a few milliseconds. Asking for an eager measurement is the only way that Node offers
+ * to start such a collection.
+ */
+export function collectInSteps(): void {
+  const { emitWarning } = process;
+  // The first call warns that it is experimental, in a line that would not be JSON among the node's log.
+  process.emitWarning = () => {};
+  try {
+    measureMemory({ execution: "eager" }).catch(() => undefined);
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
+
+/** Collects this process's heap at once, which holds the thread for ten milliseconds or more. */
 export function heapCollector(): () => void {
   setFlagsFromString("--expose-gc");
   return runInNewContext("gc") as () => void;

@@ -9,7 +9,7 @@ import { measureAnonymousBytes, measureMemory } from "../base/process-memory.ts"
 import type { DataPlane } from "../data-plane.ts";
 import { commandLimit, replyLimit } from "../resp/limits.ts";
 import { BufferRoom } from "./buffer-room.ts";
-import { GarbageWatch, heapCollector } from "./garbage-watch.ts";
+import { collectInSteps, GarbageWatch, heapCollector } from "./garbage-watch.ts";
 import type { MemoryBudget } from "./memory.ts";
 
 export class MemoryGuard implements Service {
@@ -23,11 +23,20 @@ export class MemoryGuard implements Service {
     const buffers = {
       bufferBytes: () => measureMemory().arrayBuffers,
       knownBytes: () => plane.engine.stats.cacheBytes,
-      collect: heapCollector(),
     };
     this.#budget = budget;
-    this.#room = new BufferRoom(budget, { clock, ...buffers, processBytes: measureAnonymousBytes });
-    this.#watch = new GarbageWatch({ clock, ...buffers, garbageBytes: budget.bufferBytes / 2 });
+    this.#room = new BufferRoom(budget, {
+      clock,
+      ...buffers,
+      collect: heapCollector(),
+      processBytes: measureAnonymousBytes,
+    });
+    this.#watch = new GarbageWatch({
+      clock,
+      ...buffers,
+      collect: collectInSteps,
+      garbageBytes: budget.bufferBytes / 2,
+    });
   }
 
   async start(): Promise<void> {

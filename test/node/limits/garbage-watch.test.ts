@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { GarbageWatch, heapCollector } from "../../../node/limits/garbage-watch.ts";
+import { collectInSteps, GarbageWatch, heapCollector } from "../../../node/limits/garbage-watch.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -42,8 +42,10 @@ test("a peak that goes by itself is no reason", async () => {
   expect(countAfter(60_000)).toBe(0);
 });
 
-test("the collector frees buffers that nobody refers to", async () => {
-  const collect = heapCollector();
+test.each([
+  ["at once", heapCollector()],
+  ["in steps", collectInSteps],
+])("a collection %s frees buffers that nobody refers to", async (_, collect) => {
   let held: Buffer[] | undefined = Array.from({ length: 10 }, () => Buffer.alloc(10 * MIB));
   const before = process.memoryUsage().arrayBuffers;
   expect(held.length).toBe(10);
