@@ -8,6 +8,8 @@ import type { Ref } from "./slab.ts";
 import type { StoreBatch } from "./store.ts";
 
 const FIRST_CAPACITY = 16;
+/** Sort keys of pages start here: behind all hashes of records. */
+export const PAGE_SORT_BASE = 2 ** 32;
 /** Sorted in one go, about a millisecond: the order only makes the database's work shorter. */
 export const SORTED_TOGETHER = 16 * 1024;
 /** A sort key of 33 bits and a position of 20 fit a double. */
@@ -50,6 +52,14 @@ export class DirtyList {
   order(from: number): Uint32Array {
     const end = Math.min(this.count, from + SORTED_TOGETHER);
     return orderByKey(this.sortKeys.subarray(from, end), end - from).map((position) => from + position);
+  }
+
+  hasMorePagesThan(limit: number): boolean {
+    let pageCount = 0;
+    for (let i = 0; i < this.count; i++) {
+      if ((this.sortKeys[i] as number) >= PAGE_SORT_BASE && ++pageCount > limit) return true;
+    }
+    return false;
   }
 
   #grow(): void {

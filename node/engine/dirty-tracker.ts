@@ -17,13 +17,10 @@ import {
   WORD_HASH,
   WORD_LENGTH,
 } from "./cache-entry.ts";
-import { DirtyList, EarlyWrites, KeyPack } from "./dirty-list.ts";
+import { DirtyList, EarlyWrites, KeyPack, PAGE_SORT_BASE } from "./dirty-list.ts";
 import { encodeEntry } from "./entry-encoder.ts";
 import type { Ref, Slab } from "./slab.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
-
-/** Sort keys of pages start here: behind all hashes of records. */
-const PAGE_SORT_BASE = 2 ** 32;
 
 export class DirtyTracker {
   /** Bytes of all dirty entries with their headers, frozen ones and copies of those included. */

@@ -37,6 +37,8 @@ import { Slab } from "./slab.ts";
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
 import { type SlotIdentity, SlotSpace } from "./slot-space.ts";
 import type { Store, StoreBatch } from "./store.ts";
+import { FIRST_DRAFT_TREE, ValueDraft } from "./value-draft.ts";
+import { type RecordCopy, ValueSnapshot, type ValueSnapshotDeps } from "./value-snapshot.ts";
 
 const NOTHING = Buffer.alloc(0);
 /** Slot records read at a time when the database is opened. */
@@ -57,6 +59,8 @@ export interface EngineStats {
   readonly cacheBytes: number;
   readonly cacheEntries: number;
   readonly dirtyBytes: number;
+  /** Snapshots and drafts of values that are open. */
+  readonly openValues: number;
   readonly hits: number;
   readonly misses: number;
   readonly evictions: number;
@@ -80,6 +84,7 @@ export class Engine {
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
   readonly #transaction: OverlayTransaction;
+  readonly #snapshotDeps: ValueSnapshotDeps;
   /** By the low 32 bits of the generation: what the cache knows entries by. */
   readonly #byGeneration = new Map<number, SlotSpace>();
   readonly #spaces = new Map<string, SlotSpace>();
@@ -97,6 +102,7 @@ export class Engine {
     this.#store = store;
     this.#cache = cache;
     this.#reads = reads;
+    this.#snapshotDeps = { cache, store, loads: new Map(), fatal: deps.fatal };
     this.#transaction = new OverlayTransaction({
       cache,
       reads,
@@ -280,6 +286,23 @@ export class Engine {
     return this.#transaction;
   }
 
+  /** Holds the value of a record that was read just now as it is. The snapshot must be closed. */
+  openSnapshot(space: SlotSpace, record: RecordCopy): ValueSnapshot {
+    return new ValueSnapshot(space, record, this.#snapshotDeps);
+  }
+
+  /** A place beside the slot in which a value is built over several turns. The draft must be closed. */
+  openDraft(origin: SlotSpace): ValueDraft {
+    const space = new SlotSpace(origin, { ...this.#newRecord(origin.replica), nextTreeId: FIRST_DRAFT_TREE }, false);
+    this.#byGeneration.set(space.generation | 0, space);
+    return new ValueDraft(space, origin, {
+      cache: this.#cache,
+      tx: this.#transaction,
+      forget: () => this.#byGeneration.delete(space.generation | 0),
+      fail: (error) => this.flusher.fail(error),
+    });
+  }
+
   /**
    * Takes a slot back to what the database has of it: the log refused what was executed since. The caller keeps
    * commands away from the slot until this resolves, and replays the log behind the applied index then.
@@ -308,6 +331,7 @@ export class Engine {
       cacheBytes: this.#cache.sizeBytes,
       cacheEntries: this.#cache.index.count,
       dirtyBytes: this.#cache.dirty.sizeBytes,
+      openValues: this.#cache.readers.count + this.#byGeneration.size - this.#spaces.size,
       hits: this.#transaction.hitCount,
       misses: this.#transaction.missCount,
       evictions: this.#cache.evictionCount,

@@ -15,7 +15,7 @@ import { findDueDirty } from "./dirty-expiry.ts";
 import { EXPIRY_KEY_OFFSET, expiryKeyTime, expiryRange } from "./key-codec.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
 import { Pace } from "./pace.ts";
-import { isRecordExpired, isRecordTree, recordExpireAtMs, recordPayloadStart } from "./record-format.ts";
+import { isRecordExpired, recordExpireAtMs, recordTreeIds } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { isStoreDamage } from "./store.ts";
 import { MISS, View } from "./transaction.ts";
@@ -25,9 +25,6 @@ const REST_MS = 100;
 const TURN_ENTRIES = 512;
 /** Records visited together: those that are not cached are read at once. */
 const GROUP_ENTRIES = 32;
-/** A tree descriptor's bytes; the tree id is the first six (docs/formats/keys.md). */
-const TREE_DESCRIPTOR_BYTES = 32;
-const TREE_ID_BYTES = 6;
 /** A key with this behind it is the next possible key. */
 const LOWEST = Buffer.alloc(1);
 
@@ -148,12 +145,7 @@ export class Expirer {
     if (!tx.readRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length, value)) return;
     const { buf, start, end } = value;
     if (!isRecordExpired(buf, start, nowMs) || recordExpireAtMs(buf, start) !== expiryKeyTime(indexKey)) return;
-    if (isRecordTree(buf, start)) {
-      const first = recordPayloadStart(buf, start);
-      for (let at = first; at + TREE_DESCRIPTOR_BYTES <= end; at += TREE_DESCRIPTOR_BYTES) {
-        tx.discardTree(buf.readUIntBE(at, TREE_ID_BYTES));
-      }
-    }
+    for (const tree of recordTreeIds(buf, start, end)) tx.discardTree(tree);
     tx.deleteRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length);
     this.expiredCount++;
   }

@@ -1,7 +1,8 @@
 /**
  * Makes one batch of the frozen sets of some slots: entries by key, what changed since as it was, markers of dropped
  * trees and generations, the slot record, and the node's counters.
- * Invariant: a batch holds a slot's frozen set whole or not at all. Where a slot's data is dropped while it is being
+ * Invariant: a batch holds a slot's frozen set whole or not at all, but for pages that went ahead of it.
+ * Where a slot's data is dropped while it is being
  * encoded, the batch is thrown away and made again without that slot.
  */
 
@@ -9,7 +10,7 @@ import type { Clock } from "../base/clock.ts";
 import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import { KeyPack, SORTED_TOGETHER } from "./dirty-list.ts";
 import { encodeEntry } from "./entry-encoder.ts";
-import { countersKey, droppedGenerationKey, droppedTreeKey, slotKey } from "./key-codec.ts";
+import { countersKey, droppedGenerationKey, droppedTreeKey, incomingGenerationKey, slotKey } from "./key-codec.ts";
 import { Pace } from "./pace.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { encodeSlotRecord } from "./slot-record.ts";
@@ -74,7 +75,8 @@ async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: Flu
   for (let step = 0; step < list.count && !frozen.isAbandoned; step++) {
     const at = step % SORTED_TOGETHER;
     if (at === 0 && step > 0) order = list.order(step);
-    const ref = list.refs[order[at] as number] as number;
+    const position = order[at] as number;
+    const ref = frozen.writtenAhead?.[position] ? 0 : (list.refs[position] as number);
     if (ref !== 0) encodeEntry(slab, ref, deps.cache.isOfTrees(ref, frozen.droppedTrees) ? dropped : target);
     if (pace.isDue(step)) await pace.nextTurn();
   }
@@ -104,6 +106,7 @@ function finishPart({ space, frozen }: FlushPart, batch: StoreBatch): void {
   frozen.early.addTo(batch);
   for (const tree of frozen.droppedTrees) batch.put(droppedTreeKey(generation, tree), NOTHING);
   for (const dropped of frozen.droppedGenerations) batch.put(droppedGenerationKey(dropped), NOTHING);
+  if (space.markedGenerations?.has(generation)) batch.delete(incomingGenerationKey(generation));
   batch.put(slotKey(space.table, space.slot), encodeSlotRecord(frozen.record));
   frozen.phase = "writing";
 }

@@ -1,7 +1,7 @@
 /**
  * Writes back: brings the dirty records of slots to the database, each slot's together with its slot record in one
  * atomic batch. The loop is never stalled: a dirty set is frozen, encoded in slices between turns,
- * written by LevelDB's thread, and marked clean in slices.
+ * written by LevelDB's thread, and marked clean in slices. New pages of a large set go ahead of it (pages-ahead.ts).
  *
  * Invariants
  * - A batch is written only after the log durably has all that was executed before the freeze (`LogGate`).
@@ -21,6 +21,7 @@ import { codeOf, OperatingError } from "../base/errors.ts";
 import { assembleBatch, type FlushPart } from "./flush-job.ts";
 import { slotKey } from "./key-codec.ts";
 import { Pace } from "./pace.ts";
+import { isLargePart, writePagesAhead } from "./pages-ahead.ts";
 import type { ReadPath } from "./read-path.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { SaveTime } from "./save-time.ts";
@@ -375,6 +376,11 @@ export class Flusher {
     const { store, cache, log } = this.#deps;
     let written: readonly FlushPart[] = job;
     try {
+      for (const part of job.filter(isLargePart)) {
+        await log.syncExecuted([toApplied(part)]);
+        const sizeBytes = await writePagesAhead(part, this.#deps);
+        this.flushedBytes += sizeBytes;
+      }
       const assembled = await assembleBatch(job, this.#deps);
       written = assembled.parts;
       if (written.length === 0) return true;
@@ -407,8 +413,7 @@ export class Flusher {
     }
     const pace = new Pace(clock);
     for (let position = 0; position < frozen.list.count && !frozen.isAbandoned; position++) {
-      const ref = cache.dirty.clean(frozen, position);
-      if (ref !== 0) cache.settled(space, frozen, ref);
+      cache.settle(space, frozen, position);
       if (pace.isDue(position)) await pace.nextTurn();
     }
     cache.dirty.endFrozen(space, frozen);

@@ -199,9 +199,10 @@ export class LevelStore implements Store {
     return this.#getSync(key, undefined);
   }
 
-  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
+  getMany(keys: readonly Buffer[], snapshot?: StoreSnapshot): Promise<readonly (Buffer | undefined)[]> {
+    const options = snapshot instanceof LevelStoreSnapshot ? { snapshot: snapshot.handle } : {};
     // The library only reads the list; its type asks for a mutable one.
-    return this.#convert("reading", () => this.#opened().getMany(keys as Buffer[]));
+    return this.#convert("reading", () => this.#opened().getMany<Buffer, Buffer>(keys as Buffer[], options));
   }
 
   newBatch(): StoreBatch {

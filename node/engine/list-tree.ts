@@ -9,7 +9,7 @@
 import { assert } from "../base/assert.ts";
 import { compareRanges } from "../base/bytes.ts";
 import { ElementTree } from "./element-tree.ts";
-import { childHolding, childPage, countBefore } from "./inner-page.ts";
+import { childCount, childHolding, childPage, countBefore } from "./inner-page.ts";
 import { elementAt, viewValue } from "./leaf-page.ts";
 import { LIST, slotCount } from "./page.ts";
 import { type PageNumber, View } from "./transaction.ts";
@@ -32,6 +32,7 @@ export class ListTree extends ElementTree {
   // The change that is under way, and where below the page at hand.
   #change: ListChange = "set";
   #position = 0;
+  #isAtEnd = false;
 
   constructor() {
     super(LIST);
@@ -114,6 +115,7 @@ export class ListTree extends ElementTree {
 
   #changeAt(position: number, change: ListChange): void {
     this.#position = position;
+    this.#isAtEnd = position === this.count;
     this.#change = change;
     this.#changeIn(this.root, this.height, ListTree.allEdges);
   }
@@ -131,8 +133,9 @@ export class ListTree extends ElementTree {
       return;
     }
     const isBehind = change === "insert" && position > 0 ? 1 : 0;
-    const index = childHolding(page, position - isBehind);
-    this.#position = position - countBefore(page, index);
+    // The end of the list is found without adding up the counts of all children.
+    const index = this.#isAtEnd ? slotCount(page) - 1 : childHolding(page, position - isBehind);
+    this.#position = this.#isAtEnd ? childCount(page, index) : position - countBefore(page, index);
     this.#changeIn(childPage(page, index), level - 1, this.edgesOf(page, index, edges));
     this.absorb(level, index);
   }

@@ -134,9 +134,11 @@ export class MemoryStore implements Store {
     return copyOf(this.#data.get(key.toString("latin1")));
   }
 
-  async getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
+  async getMany(keys: readonly Buffer[], snapshot?: StoreSnapshot): Promise<readonly (Buffer | undefined)[]> {
     this.#checkOpen();
-    const values = keys.map((key) => copyOf(this.#data.get(key.toString("latin1"))));
+    const values = keys.map((key) =>
+      snapshot ? snapshot.getSync(key) : copyOf(this.#data.get(key.toString("latin1"))),
+    );
     await this.faults.delayRead?.();
     return values;
   }

@@ -4,6 +4,7 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { OperatingError } from "../base/errors.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
 import { pageKey } from "./key-codec.ts";
 import type { LoadedRange } from "./loaded-range.ts";
@@ -84,7 +85,7 @@ export class Misses {
   addPage(space: SlotSpace, tree: TreeId, page: PageNumber): void {
     const missed = this.#missed;
     if (missed?.kind !== "entries" || missed.entries.length >= MAX_ENTRIES) return;
-    missed.entries.push(missedPage(space, tree, page));
+    missed.entries.push(missedPage(space.origin ?? space, tree, page));
   }
 
   /** The database's records that a scan from `fromHash` begins with, or undefined where the database has none. */
@@ -109,6 +110,15 @@ export class Misses {
     this.#hasMissed = true;
     throw MISS;
   }
+}
+
+/** The error for a page that a tree names and the database lacks. */
+export function lostPage({ table, slot, generation }: SlotSpace, tree: TreeId, page: PageNumber): OperatingError {
+  return new OperatingError(
+    "StoreCorrupt",
+    `page ${page} of tree ${tree} of table ${table}, slot ${slot} is missing: restore this node from its replicas`,
+    { data: { table, slot, generation, tree, page } },
+  );
 }
 
 function missedPage(space: SlotSpace, tree: TreeId, page: PageNumber): MissedEntry {

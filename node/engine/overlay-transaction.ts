@@ -10,7 +10,6 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { OperatingError } from "../base/errors.ts";
 import { type HashKey, hash32 } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PARITY, PageKey } from "./cache-entry.ts";
@@ -18,7 +17,7 @@ import type { DirtyList } from "./dirty-list.ts";
 import { dropStoredExpiry, noteExpiry } from "./expiry-notes.ts";
 import { pageKey, rawPageKey, recordKey } from "./key-codec.ts";
 import { HASHES, rangePiece } from "./loaded-range.ts";
-import { Misses } from "./misses.ts";
+import { lostPage, Misses } from "./misses.ts";
 import { Overlay } from "./overlay.ts";
 import {
   OVERLAY_DELETED,
@@ -229,7 +228,7 @@ export class OverlayTransaction implements Transaction {
     if (this.#overlay.count !== 0) {
       const entry = this.#overlay.findPage(tree, page);
       if (entry !== undefined) {
-        if (!entry.viewPresent(out)) throw this.#lostPage(tree, page);
+        if (!entry.viewPresent(out)) throw lostPage(this.#activeSpace(), tree, page);
         return;
       }
     }
@@ -239,7 +238,7 @@ export class OverlayTransaction implements Transaction {
       this.hitCount++;
       return;
     }
-    if (ref !== 0 || this.#isFlushed || this.#activeSpace().isComplete) throw this.#lostPage(tree, page);
+    if (ref !== 0 || this.#isFlushed || this.#activeSpace().isComplete) throw lostPage(this.#activeSpace(), tree, page);
     this.#loadPage(tree, page).viewPresent(out);
   }
 
@@ -432,13 +431,22 @@ export class OverlayTransaction implements Transaction {
   }
 
   #loadPage(tree: TreeId, page: PageNumber): OverlayEntry {
-    const space = this.#activeSpace();
-    if (this.#misses.mustMiss()) this.#misses.missPage(space, tree, page);
-    const value = this.#reads.readSync(pageKey(space.generation, tree, page));
-    if (value === undefined) throw this.#lostPage(tree, page);
+    const { origin } = this.#activeSpace();
+    const space = origin ?? this.#activeSpace();
+    let value = origin && this.#cachedPage(origin, tree, page);
+    if (value === undefined && this.#misses.mustMiss()) this.#misses.missPage(space, tree, page);
+    value ??= this.#reads.readSync(pageKey(space.generation, tree, page));
+    if (value === undefined) throw lostPage(space, tree, page);
     const entry = this.#overlay.addPage(tree, page);
     this.#setLoaded(entry, value);
     return entry;
+  }
+
+  #cachedPage(space: SlotSpace, tree: TreeId, page: PageNumber): Buffer | undefined {
+    const view = this.#view;
+    this.#pageKey.set(tree, page);
+    const ref = this.#cache.index.findPage(space.generation, this.#pageKey, 0);
+    return ref !== 0 && this.#cache.view(ref, view) ? view.buf.subarray(view.start, view.end) : undefined;
   }
 
   #setLoaded(entry: OverlayEntry, value: Buffer | undefined): void {
@@ -451,6 +459,7 @@ export class OverlayTransaction implements Transaction {
 
   /** The overlay's entry of a page that is about to be written. Whether the database has it does not matter. */
   #pageToChange(tree: TreeId, page: PageNumber): OverlayEntry {
+    this.#cache.readers.beforeChange(this.#activeSpace().generation, tree, page);
     const known = this.#overlay.findPage(tree, page);
     if (known !== undefined) return known;
     const entry = this.#overlay.addPage(tree, page);
@@ -460,6 +469,7 @@ export class OverlayTransaction implements Transaction {
 
   /** Makes a page editable that is not, or whose memory lacks the room. */
   #startEdit(tree: TreeId, page: PageNumber, change: PageChange): OverlayEntry {
+    this.#cache.readers.beforeChange(this.#activeSpace().generation, tree, page);
     const view = this.#view;
     let entry = this.#overlay.findPage(tree, page);
     const ref = entry === undefined ? this.#findPage(tree, page, 0) : 0;
@@ -480,14 +490,5 @@ export class OverlayTransaction implements Transaction {
 
   #isNew(tree: TreeId): boolean {
     return this.#isFlushed || tree >= this.#activeSpace().flushed.nextTreeId;
-  }
-
-  #lostPage(tree: TreeId, page: PageNumber): OperatingError {
-    const { table, slot, generation } = this.#activeSpace();
-    return new OperatingError(
-      "StoreCorrupt",
-      `page ${page} of tree ${tree} of table ${table}, slot ${slot} is missing: restore this node from its replicas`,
-      { data: { table, slot, generation, tree, page } },
-    );
   }
 }

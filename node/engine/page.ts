@@ -132,7 +132,8 @@ export function makeInnerPage(page: View, kind: TreeKind, capacity: number): voi
 }
 
 function makePage(page: View, firstByte: number, capacity: number): void {
-  const buf = Buffer.alloc(capacity);
+  // This takes from Node's pool of buffers. Memory of its own for each page costs more than filling the page.
+  const buf = Buffer.allocUnsafe(capacity).fill(0);
   buf[0] = firstByte;
   page.buf = buf;
   page.start = 0;
@@ -147,7 +148,7 @@ export function openSlot(page: View, index: number, width: number): void {
   assert(index <= count, "a slot is opened within the page's slots or behind them");
   const low = page.end - width * count;
   assert(low - width >= page.start + heapEnd(page), "a page that gets a slot has room for it");
-  page.buf.copyWithin(low - width, low, page.end - width * index);
+  if (index < count) page.buf.copyWithin(low - width, low, page.end - width * index);
   setSlotCount(page, count + 1);
 }
 

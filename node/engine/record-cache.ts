@@ -15,8 +15,11 @@ import {
   FLAG_ABSENT,
   FLAG_DIRTY,
   FLAG_PAGE,
+  FLAG_PARITY,
   FLAG_REFERENCED,
   KEY_LENGTH_MASK,
+  type PageKey,
+  WORD_DIRTY_POSITION,
   WORD_FLAGS,
   WORD_GENERATION,
   WORD_HASH,
@@ -26,6 +29,7 @@ import type { DirtyList } from "./dirty-list.ts";
 import type { DirtyTracker } from "./dirty-tracker.ts";
 import type { Generation } from "./key-codec.ts";
 import type { OverlayEntry } from "./overlay-entry.ts";
+import { PageReaders } from "./page-readers.ts";
 import { recordExpireAtMs } from "./record-format.ts";
 import { ALLOCATED, type Ref, type Slab, type SlabChunk } from "./slab.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
@@ -54,6 +58,7 @@ export class RecordCache {
   readonly slab: Slab;
   readonly index: ByteIndex;
   readonly dirty: DirtyTracker;
+  readonly readers: PageReaders;
   evictionCount = 0;
   /** Slots by the low 32 bits of their generation (signed). */
   readonly #spaces: ReadonlyMap<number, SlotSpace>;
@@ -73,6 +78,7 @@ export class RecordCache {
     this.dirty = deps.dirty;
     this.#spaces = deps.spaces;
     this.index = new ByteIndex(deps.slab);
+    this.readers = new PageReaders(deps.slab);
     this.#cacheBytes = options.cacheBytes;
     this.#reserveBytes = Math.min(RESERVE_CHUNKS * deps.slab.chunkBytes, options.cacheBytes / 4);
     this.#moved = (from, to) => this.#entryMoved(from, to);
@@ -192,6 +198,28 @@ export class RecordCache {
     this.dirty.afterChange(space, moved);
   }
 
+  /** Makes the page at `ref`, which is in no dirty list, the slot's page of that key, without copying its bytes. */
+  movePage(ref: Ref, space: SlotSpace, key: PageKey): void {
+    const { buf, words } = this.slab.chunkOf(ref);
+    const at = this.slab.wordOf(ref);
+    const old = this.index.findPage(space.generation, key, 0);
+    this.index.remove(ref);
+    let flags = (words[at + WORD_FLAGS] as number) & ~(FLAG_DIRTY | FLAG_PARITY);
+    if (old !== 0) {
+      this.dirty.beforeChange(space, old);
+      flags |= this.flagsOf(old) & (FLAG_DIRTY | FLAG_PARITY);
+      const position = this.slab.chunkOf(old).words[this.slab.wordOf(old) + WORD_DIRTY_POSITION];
+      words[at + WORD_DIRTY_POSITION] = position as number;
+      this.drop(old);
+    }
+    words[at + WORD_FLAGS] = flags;
+    words[at + WORD_HASH] = key.hash;
+    words[at + WORD_GENERATION] = space.generation;
+    copyBytes(key.bytes, 0, key.bytes.length, buf, (at << 2) + ENTRY_HEADER_BYTES);
+    this.index.insert(ref);
+    this.dirty.afterChange(space, ref);
+  }
+
   /** Frees what the commit of several entries replaced. */
   endCommit(): void {
     for (const ref of this.#retired) this.slab.free(ref);
@@ -225,12 +253,17 @@ export class RecordCache {
     this.index.insert(made);
   }
 
-  /** A frozen entry is in the database now and clean: what need not be kept is freed. */
-  settled(space: SlotSpace, frozen: FrozenSet, ref: Ref): void {
+  /** Entry `position` of a frozen set is in the database now: it is clean, and freed if it need not be kept. */
+  settle(space: SlotSpace, frozen: FrozenSet, position: number): void {
+    const ref = frozen.list.refs[position] as number;
+    if (ref === 0) return;
+    const isDropped = this.isOfTrees(ref, frozen.droppedTrees);
+    this.readers.beforeClean(ref, !isDropped);
+    this.dirty.clean(frozen, position);
     const flags = this.flagsOf(ref);
     if (flags & FLAG_ABSENT) {
       if (space.isComplete) this.drop(ref);
-    } else if (this.isOfTrees(ref, frozen.droppedTrees)) {
+    } else if (isDropped) {
       space.sizeBytes -= this.sizeOf(ref);
       this.drop(ref);
     }
@@ -246,7 +279,11 @@ export class RecordCache {
   /** Frees the entries of abandoned lists: they must not come back if the slot goes back to their generation. */
   dropListed(lists: readonly DirtyList[]): void {
     for (const { refs, count } of lists) {
-      for (let i = 0; i < count; i++) if (refs[i] !== 0) this.drop(refs[i] as number);
+      for (const ref of refs.subarray(0, count)) {
+        if (ref === 0) continue;
+        this.readers.beforeClean(ref, false);
+        this.drop(ref);
+      }
     }
   }
 

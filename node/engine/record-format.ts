@@ -74,3 +74,17 @@ export function writeRecordHeader(
   out[at] = header.type | (hasExpiry ? HAS_EXPIRY : 0) | (header.isTree ? TREE_FORM : 0);
   return hasExpiry ? writeU64(out, at + 1, header.expireAtMs) : at + 1;
 }
+
+/** A tree descriptor's bytes, of which the tree's id is the first six. */
+const TREE_DESCRIPTOR_BYTES = 32;
+const TREE_ID_BYTES = 6;
+
+/** The trees of the record value `buf[start, end)`: none in the inline form, two in a sorted set. */
+export function recordTreeIds(buf: Buffer, start: number, end: number): number[] {
+  const ids: number[] = [];
+  if (!isRecordTree(buf, start)) return ids;
+  for (let at = recordPayloadStart(buf, start); at + TREE_DESCRIPTOR_BYTES <= end; at += TREE_DESCRIPTOR_BYTES) {
+    ids.push(buf.readUIntBE(at, TREE_ID_BYTES));
+  }
+  return ids;
+}

@@ -33,6 +33,8 @@ export interface FrozenSet {
   nextExpiryMs: number;
   /** Entries that changed after the freeze, as they were at the freeze. */
   early: EarlyWrites;
+  /** By position in `list`: 1 for the pages that were written ahead of the batch. */
+  writtenAhead?: Uint8Array;
   /** `held` waits for its turn, `encoding` is being put into a batch, `writing` is with the database. */
   phase: "held" | "encoding" | "writing";
   /** The slot's data was dropped or switched to another generation meanwhile: must not be written (or settled). */
@@ -93,6 +95,10 @@ export class SlotSpace {
   /** Whether the database may have marks of dropped trees in the generation. */
   mayHaveDroppedTrees = false;
   isDropped = false;
+  /** Generations that were marked as incoming, because pages of them were written before a slot record named them. */
+  markedGenerations: ReadonlySet<Generation> | undefined;
+  /** In the space of a draft (value-draft.ts): the slot from which it reads the pages that it has not changed. */
+  origin: SlotSpace | undefined;
 
   constructor(identity: SlotIdentity, record: SlotRecord, isComplete: boolean) {
     this.table = identity.table;

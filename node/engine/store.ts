@@ -60,7 +60,7 @@ export interface Store {
   /** Reads one value on this thread (about 3 to 6 µs from the page cache). */
   getSync(key: Buffer): Buffer | undefined;
   /** Reads values on the thread pool, in the order of `keys`. */
-  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]>;
+  getMany(keys: readonly Buffer[], snapshot?: StoreSnapshot): Promise<readonly (Buffer | undefined)[]>;
   newBatch(): StoreBatch;
   /** Writes a batch atomically; durable on return only with `sync`. A batch can be written once. */
   write(batch: StoreBatch, options: { readonly sync: boolean }): Promise<void>;

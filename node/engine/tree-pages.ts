@@ -34,6 +34,11 @@ export const NO_SEPARATOR = new View();
 /** A page that is packed gets a share of its content as room, so that it is not packed again at once: 1/8. */
 const SLACK_SHARE = 8;
 
+/** The content of all leaves of the tree whose descriptor lies at `buf[at]`. */
+export function treeSizeBytes(buf: Buffer, at: number): number {
+  return readU48(buf, at + 26);
+}
+
 export class TreePages {
   readonly kind: TreeKind;
   /** Elements, or bytes for kind 3. */
@@ -82,7 +87,7 @@ export class TreePages {
     this.root = readU32(buf, at + 8);
     this.#nextPage = readU32(buf, at + 12);
     this.count = readU48(buf, at + 18);
-    this.sizeBytes = readU48(buf, at + 26);
+    this.sizeBytes = treeSizeBytes(buf, at);
     this.isChanged = false;
   }
 

@@ -80,7 +80,7 @@ export class EngineSlotCopies implements SlotCopies {
     const space = spaceOf(engine, shard);
     if (record !== undefined) {
       const { generation, nowMs } = record;
-      const tx = new SnapshotTransaction({ snapshot, generation, nowMs, counts: record, hashKey: space.hashKey });
+      const tx = new SnapshotTransaction({ snapshot, generation, nowMs, hashKey: space.hashKey });
       const dump = this.#dumpCommand();
       const iterator = store.iterate(recordRange(generation, 0), snapshot);
       for (;;) {

@@ -103,6 +103,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       const iterator = store.iterate(range);
       await put(store, { a: "2", b: undefined, c: "2" });
       expect(snapshot.getSync(bytes("a"))).toEqual(bytes("1"));
+      expect(await store.getMany([bytes("b"), bytes("c")], snapshot)).toEqual([bytes("1"), undefined]);
       expect(snapshot.getSync(bytes("c"))).toBeUndefined();
       expect(text(await readAll(store, range, snapshot))).toEqual(["a=1", "b=1"]);
       expect(text(await iterator.next(10))).toEqual(["a=1", "b=1"]);
@@ -131,6 +132,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
         await reopen();
         await expect(iterator.next(1)).rejects.toMatchObject({ code: "StoreFailed" });
         expect(() => snapshot.getSync(bytes("a"))).toThrow("not open");
+        await expect(store.getMany([bytes("a")], snapshot)).rejects.toMatchObject({ code: "StoreFailed" });
       }
       await iterator.close();
       await snapshot.close();
