@@ -4,7 +4,7 @@
  *     ["mget", -2, ["readonly", "fast"], ALL_KEYS, executeMget, { fanOut: { over: "keys", join: "array" } }],
  */
 
-import type { CommandDocs, CommandFlag, DataCommand, KeySpec } from "./command.ts";
+import type { CommandDocs, CommandFlag, DataCommand, ElementSlicing, KeySpec } from "./command.ts";
 import { DATA_COMMAND_DOCS } from "./command-docs.ts";
 
 export const NO_KEYS: KeySpec = { kind: "none" };
@@ -20,7 +20,12 @@ export function keyRange(first: number, last: number, step = 1): KeySpec {
 }
 
 /** The fields that only some commands have. A new one is named here and copied in `createRecord`. */
-export type CommandExtras = Pick<DataCommand, "fanOut" | "timeoutMs" | "overKey" | "replyTimeout">;
+export type CommandExtras = Pick<DataCommand, "fanOut" | "slicing" | "timeoutMs" | "overKey" | "replyTimeout">;
+
+/** The extras of a write that takes any number of elements. */
+export function byElements(width: 1 | 2, reply: ElementSlicing["reply"]): CommandExtras {
+  return { slicing: { width, reply } };
+}
 
 type Row<Name, Execute> = readonly [
   name: Name,
@@ -55,6 +60,7 @@ export function createRecord<const Scope, Execute>(
     keys,
     execute,
     fanOut: extras.fanOut,
+    slicing: extras.slicing,
     timeoutMs: extras.timeoutMs,
     overKey: extras.overKey,
     replyTimeout: extras.replyTimeout,

@@ -7,6 +7,7 @@
 import type { Argv } from "../base/argv.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { ReplyPart } from "./reply-part.ts";
 
 /**
  * `write`: may change data (its log entry is made when the overlay is not empty). `random`: draws from the entry's seed.
@@ -49,7 +50,22 @@ export interface DataContext {
   readonly argv: Argv;
   readonly reply: ReplyWriter;
   readonly tx: Transaction;
+  /** How much of a long reply is written; all of it where this is absent. */
+  readonly part?: ReplyPart;
 }
+
+/** A write whose elements, given to it a few at a time, have the same effect as all at once. */
+export interface ElementSlicing {
+  /** Arguments of one element. */
+  readonly width: 1 | 2;
+  /** The command's reply: the sum of the slices' integers, the last of them, or OK. */
+  readonly reply: "sum" | "last" | "ok";
+  /** The argument at which the elements begin, where that is not 2. The count of arguments where they cannot be cut. */
+  readonly findFirst?: (argv: Argv) => number;
+}
+
+/** How a large write to the key in argument 1 is spread over turns: by its elements, or by the string that it stores. */
+export type Slicing = ElementSlicing | { readonly valueIndex: number };
 
 /** Returned by a blocking command that found nothing to serve: no reply was written, nothing was changed. */
 export const BLOCK: unique symbol = Symbol("block");
@@ -82,12 +98,14 @@ interface CommandBase {
 
 /**
  * A command over the data of one slot: synchronous, restartable, deterministic (Transaction's invariants).
- * A client's mistake is written with `reply.error`; nothing is thrown but MISS and assertion failures.
+ * A client's mistake is written with `reply.error`; nothing is thrown but MISS, LONG and assertion failures.
  */
 export interface DataCommand extends CommandBase {
   readonly scope: "data";
   readonly fanOut?: FanOut | undefined;
   readonly execute: (context: DataContext) => typeof BLOCK | void;
+  /** See write-slices.ts. */
+  readonly slicing?: Slicing | undefined;
   /** Of a blocking command: its timeout in ms (0 for ever), or the error to reply. */
   readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
   /**

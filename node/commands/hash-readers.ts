@@ -9,6 +9,7 @@ import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
 import { openCollection } from "./open-collection.ts";
 import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
+import { beginPart } from "./reply-part.ts";
 
 const hash = new Hash();
 const WITHVALUES = optionWord("withvalues");
@@ -21,29 +22,19 @@ function replyValue(reply: ReplyWriter): void {
   reply.bulk(hash.value.buf, hash.value.start, hash.value.end);
 }
 
-function executeHgetall(context: DataContext): void {
+function replyAll(context: DataContext, what: "names" | "values" | "both"): void {
   if (!openCollection(context, hash)) return;
   const { reply } = context;
-  reply.map(hash.count());
-  hash.seek(0);
-  while (hash.next()) {
-    replyName(reply);
-    replyValue(reply);
+  const part = beginPart(context, hash);
+  if (part.from === 0) {
+    if (what === "both") reply.map(part.count);
+    else reply.array(part.count);
   }
-}
-
-function executeHkeys(context: DataContext): void {
-  if (!openCollection(context, hash)) return;
-  context.reply.array(hash.count());
-  hash.seek(0);
-  while (hash.next()) replyName(context.reply);
-}
-
-function executeHvals(context: DataContext): void {
-  if (!openCollection(context, hash)) return;
-  context.reply.array(hash.count());
-  hash.seek(0);
-  while (hash.next()) replyValue(context.reply);
+  hash.seek(part.from);
+  for (let i = part.from; part.has(i) && hash.next(); i++) {
+    if (what !== "values") replyName(reply);
+    if (what !== "names") replyValue(reply);
+  }
 }
 
 function executeHrandfield(context: DataContext): void {
@@ -89,9 +80,9 @@ function executeHscan(context: DataContext): void {
 }
 
 export const hashReaderCommands = defineCommands("hash", [
-  ["hgetall", 2, ["readonly"], ONE_KEY, executeHgetall],
-  ["hkeys", 2, ["readonly"], ONE_KEY, executeHkeys],
-  ["hvals", 2, ["readonly"], ONE_KEY, executeHvals],
+  ["hgetall", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "both")],
+  ["hkeys", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "names")],
+  ["hvals", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "values")],
   ["hrandfield", -2, ["readonly", "random"], ONE_KEY, executeHrandfield],
   ["hscan", -3, ["readonly"], ONE_KEY, executeHscan],
 ]);

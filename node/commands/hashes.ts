@@ -8,7 +8,7 @@ import { addLongDoubles, formatLongDouble, parseLongDouble } from "../datatypes/
 import { ERRORS, wrongArityText } from "../resp/error-texts.ts";
 import { addIntegers, parseInteger, readInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
-import { defineCommands, ONE_KEY } from "./command-rows.ts";
+import { byElements, defineCommands, ONE_KEY } from "./command-rows.ts";
 import { hashReaderCommands } from "./hash-readers.ts";
 import { openCollection } from "./open-collection.ts";
 
@@ -157,12 +157,12 @@ function putText({ argv }: DataContext, text: string): void {
 
 export const hashCommands: readonly DataCommand[] = [
   ...defineCommands("hash", [
-    ["hset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHset],
-    ["hmset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHmset],
+    ["hset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHset, byElements(2, "sum")],
+    ["hmset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHmset, byElements(2, "ok")],
     ["hsetnx", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHsetnx],
     ["hget", 3, ["readonly", "fast"], ONE_KEY, executeHget],
     ["hmget", -3, ["readonly", "fast"], ONE_KEY, executeHmget],
-    ["hdel", -3, ["write", "fast"], ONE_KEY, executeHdel],
+    ["hdel", -3, ["write", "fast"], ONE_KEY, executeHdel, byElements(1, "sum")],
     ["hlen", 2, ["readonly", "fast"], ONE_KEY, executeHlen],
     ["hexists", 3, ["readonly", "fast"], ONE_KEY, executeHexists],
     ["hstrlen", 3, ["readonly", "fast"], ONE_KEY, executeHstrlen],

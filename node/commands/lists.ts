@@ -4,14 +4,16 @@ import { List } from "../datatypes/list.ts";
 import { ERRORS, wrongArityText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
-import { defineCommands, ONE_KEY } from "./command-rows.ts";
+import { byElements, defineCommands, ONE_KEY } from "./command-rows.ts";
 import { listMoveCommands } from "./list-moves.ts";
 import { listPopCommands } from "./list-pops.ts";
 import { listPositionCommands } from "./list-positions.ts";
 import { popFirstElements, popLastElements, replyElement } from "./list-reply.ts";
 import { openCollection } from "./open-collection.ts";
+import { beginPart } from "./reply-part.ts";
 
 const list = new List();
+const PUSHES = byElements(1, "last");
 const BEFORE = optionWord("before");
 const AFTER = optionWord("after");
 
@@ -84,10 +86,11 @@ function executeRange(context: DataContext): void {
     reply.array(0);
     return;
   }
-  reply.array(to - from);
-  list.visitForward(from, (position) => {
+  const part = beginPart(context, list, to - from);
+  if (part.from === 0) reply.array(part.count);
+  list.visitForward(from + part.from, (position) => {
     replyElement(reply, list);
-    return position + 1 < to;
+    return part.has(position + 1 - from);
   });
 }
 
@@ -192,10 +195,10 @@ function executeRemove(context: DataContext): void {
 
 export const listCommands: readonly DataCommand[] = [
   ...defineCommands("list", [
-    ["lpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", false)],
-    ["rpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", false)],
-    ["lpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", true)],
-    ["rpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", true)],
+    ["lpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", false), PUSHES],
+    ["rpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", false), PUSHES],
+    ["lpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", true), PUSHES],
+    ["rpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", true), PUSHES],
     ["lpop", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "left")],
     ["rpop", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "right")],
     ["llen", 2, ["readonly", "fast"], ONE_KEY, executeLength],

@@ -8,10 +8,11 @@ import { RedisSet } from "../datatypes/set.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isSameArgument, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
-import { defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
+import { byElements, defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
 import { openCollection } from "./open-collection.ts";
 import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
+import { beginPart, WHOLE_REPLY } from "./reply-part.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";
 
 const set = new RedisSet();
@@ -65,9 +66,10 @@ function executeSmembers(context: DataContext): void {
 }
 
 function replyAll(context: DataContext): void {
-  context.reply.set(set.count());
-  set.seek(0);
-  while (set.next()) replyElement(context);
+  const part = beginPart(context, set);
+  if (part.from === 0) context.reply.set(part.count);
+  set.seek(part.from);
+  for (let i = part.from; part.has(i) && set.next(); i++) replyElement(context);
 }
 
 function executeSmove(context: DataContext): void {
@@ -127,7 +129,7 @@ function popSeveral(context: DataContext): void {
   }
   if (!openCollection(context, set)) return;
   if (count >= set.count()) {
-    replyAll(context);
+    replyAll({ ...context, part: WHOLE_REPLY });
     set.delete();
     return;
   }
@@ -175,8 +177,8 @@ function executeSscan(context: DataContext): void {
 
 export const setCommands: readonly DataCommand[] = [
   ...defineCommands("set", [
-    ["sadd", -3, ["write", "denyoom", "fast"], ONE_KEY, executeSadd],
-    ["srem", -3, ["write", "fast"], ONE_KEY, executeSrem],
+    ["sadd", -3, ["write", "denyoom", "fast"], ONE_KEY, executeSadd, byElements(1, "sum")],
+    ["srem", -3, ["write", "fast"], ONE_KEY, executeSrem, byElements(1, "sum")],
     ["sismember", 3, ["readonly", "fast"], ONE_KEY, executeSismember],
     ["smismember", -3, ["readonly", "fast"], ONE_KEY, executeSmismember],
     ["scard", 2, ["readonly", "fast"], ONE_KEY, executeScard],

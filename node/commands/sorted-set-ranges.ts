@@ -21,6 +21,7 @@ import { isWord, optionWord, parseDouble, readClampedInteger } from "./argument-
 import type { DataCommand, DataContext } from "./command.ts";
 import { defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
 import { openCollection } from "./open-collection.ts";
+import { beginPart } from "./reply-part.ts";
 
 const zset = new Zset();
 const result = new Zset();
@@ -156,15 +157,17 @@ function executeRange(context: DataContext, form: RangeForm): void {
   if (read !== undefined) replyRange(context, read.range, read.request);
 }
 
-function replyRange({ reply }: DataContext, { from, to }: PositionRange, request: RangeRequest): void {
+function replyRange(context: DataContext, { from, to }: PositionRange, request: RangeRequest): void {
+  const { reply } = context;
   const count = Math.max(0, to - from);
+  const part = beginPart(context, zset, count);
   const { hasScores, isReverse } = request;
   const isPaired = hasScores && reply.protocol === 3;
-  reply.array(hasScores && !isPaired ? 2 * count : count);
+  if (part.from === 0) reply.array(hasScores && !isPaired ? 2 * count : count);
   if (count === 0) return;
-  if (isReverse) zset.seekBack(to);
-  else zset.seek(from);
-  for (let i = 0; i < count; i++) {
+  if (isReverse) zset.seekBack(to - part.from);
+  else zset.seek(from + part.from);
+  for (let i = part.from; part.has(i); i++) {
     if (isReverse) zset.previous();
     else zset.next();
     if (isPaired) reply.array(2);

@@ -8,8 +8,8 @@ import { Zset } from "../datatypes/zset.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { formatDouble, type ReplyWriter } from "../resp/reply.ts";
 import { isWord, optionWord, readDouble } from "./argument-reader.ts";
-import type { DataCommand, DataContext } from "./command.ts";
-import { defineCommands, ONE_KEY } from "./command-rows.ts";
+import type { DataCommand, DataContext, ElementSlicing } from "./command.ts";
+import { byElements, defineCommands, ONE_KEY } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
 import { openCollection } from "./open-collection.ts";
 import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
@@ -63,6 +63,12 @@ function readZaddOptions(argv: Argv): string | undefined {
   if (options.isGt && options.isLt) return ERRORS.zaddGtLtNx;
   return options.isIncr && rest > 2 ? ERRORS.zaddIncrPairs : undefined;
 }
+
+const ZADD_SLICING: ElementSlicing = {
+  width: 2,
+  reply: "sum",
+  findFirst: (argv) => (readZaddOptions(argv) === undefined ? options.first : argv.count),
+};
 
 function executeZadd(context: DataContext): void {
   const { argv, reply } = context;
@@ -241,9 +247,9 @@ function executeZscan(context: DataContext): void {
 
 export const sortedSetCommands: readonly DataCommand[] = [
   ...defineCommands("sorted-set", [
-    ["zadd", -4, ["write", "denyoom", "fast"], ONE_KEY, executeZadd],
+    ["zadd", -4, ["write", "denyoom", "fast"], ONE_KEY, executeZadd, { slicing: ZADD_SLICING }],
     ["zincrby", 4, ["write", "denyoom", "fast"], ONE_KEY, executeZincrby],
-    ["zrem", -3, ["write", "fast"], ONE_KEY, executeZrem],
+    ["zrem", -3, ["write", "fast"], ONE_KEY, executeZrem, byElements(1, "sum")],
     ["zcard", 2, ["readonly", "fast"], ONE_KEY, executeZcard],
     ["zscore", 3, ["readonly", "fast"], ONE_KEY, executeZscore],
     ["zmscore", -3, ["readonly", "fast"], ONE_KEY, executeZmscore],

@@ -27,7 +27,8 @@ function executeAppend({ argv, reply, tx }: DataContext): void {
   reply.integer(sizeBefore + added);
 }
 
-function executeGetrange({ argv, reply, tx }: DataContext): void {
+function executeGetrange(context: DataContext): void {
+  const { argv, reply, tx } = context;
   const first = readClampedInteger(argv, 2);
   const last = readClampedInteger(argv, 3);
   if (first === undefined || last === undefined) {
@@ -47,7 +48,7 @@ function executeGetrange({ argv, reply, tx }: DataContext): void {
   const start = Math.max(0, first < 0 ? size + first : first);
   const end = Math.min(size, Math.max(0, last < 0 ? size + last : last) + 1);
   if (isReversed || start >= end) reply.bulk(EMPTY);
-  else replyStringRange(tx, reply, { record, start, end });
+  else replyStringRange(context, { record, start, end });
 }
 
 function executeSetrange({ argv, reply, tx }: DataContext): void {

@@ -4,10 +4,12 @@ import type { LiveRecord } from "../datatypes/record.ts";
 import { stringSize, visitString } from "../datatypes/string.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { DataContext } from "./command.ts";
+import { WHOLE_REPLY } from "./reply-part.ts";
 
 /** Replies with the whole string that `record`, which exists and is a string, holds. */
 export function replyString(tx: Transaction, reply: ReplyWriter, record: LiveRecord): void {
-  if (record.isTree) replyLongRange(tx, reply, { record, start: 0, end: stringSize(record) });
+  if (record.isTree) replyStringRange({ tx, reply }, { record, start: 0, end: stringSize(record) });
   else reply.bulk(record.buf, record.payloadStart, record.payloadEnd);
 }
 
@@ -18,15 +20,17 @@ export interface StringRange {
   readonly end: number;
 }
 
-/** Replies with a part of a string. */
-export function replyStringRange(tx: Transaction, reply: ReplyWriter, range: StringRange): void {
-  const { record, start, end } = range;
-  if (record.isTree) replyLongRange(tx, reply, range);
-  else reply.bulk(record.buf, record.payloadStart + start, record.payloadStart + end);
-}
-
-function replyLongRange(tx: Transaction, reply: ReplyWriter, range: StringRange): void {
-  reply.bulkBegin(range.end - range.start);
-  visitString(tx, range, (buf, start, end) => reply.raw(buf, start, end));
-  reply.bulkEnd();
+/** Replies with a range of a string, or with as much of that as the context's part allows. */
+export function replyStringRange(
+  { tx, reply, part = WHOLE_REPLY }: Omit<DataContext, "argv">,
+  { record, start, end }: StringRange,
+): void {
+  if (!record.isTree) {
+    reply.bulk(record.buf, record.payloadStart + start, record.payloadStart + end);
+    return;
+  }
+  const { from, to, count } = part.chooseBytes(end - start);
+  if (from === 0) reply.bulkBegin(count, to);
+  visitString(tx, { record, start: start + from, end: start + to }, (buf, first, last) => reply.raw(buf, first, last));
+  if (to === count) reply.bulkEnd();
 }

@@ -14,16 +14,20 @@ import { readExpireAt, SetOptions } from "./set-options.ts";
 import { stringBatchCommands } from "./string-batches.ts";
 import { stringCounterCommands } from "./string-counters.ts";
 import { stringRangeCommands } from "./string-ranges.ts";
-import { replyString } from "./string-reply.ts";
+import { replyString, replyStringRange } from "./string-reply.ts";
 
 const record = new LiveRecord();
 const options = new SetOptions();
 
 function executeGet(context: DataContext): void {
-  replyCurrent(context);
+  const { argv, reply, tx } = context;
+  if (!record.findArgument(tx, argv, 1)) reply.nil();
+  else if (record.type !== RECORD_STRING) reply.error(ERRORS.wrongType);
+  else if (record.isTree) replyStringRange(context, { record, start: 0, end: stringSize(record) });
+  else reply.bulk(record.buf, record.payloadStart, record.payloadEnd);
 }
 
-/** Looks up argument 1 and replies with its value, nil or WRONGTYPE. False after WRONGTYPE. */
+/** For writes: looks up argument 1 and replies with its whole value, nil or WRONGTYPE. False after WRONGTYPE. */
 function replyCurrent({ argv, reply, tx }: DataContext): boolean {
   if (!record.findArgument(tx, argv, 1)) {
     reply.nil();
@@ -161,11 +165,11 @@ function executeStrlen({ argv, reply, tx }: DataContext): void {
 export const stringCommands: readonly DataCommand[] = [
   ...defineCommands("string", [
     ["get", 2, ["readonly", "fast"], ONE_KEY, executeGet],
-    ["set", -3, ["write", "denyoom"], ONE_KEY, executeSet],
-    ["setnx", 3, ["write", "denyoom", "fast"], ONE_KEY, executeSetnx],
-    ["setex", 4, ["write", "denyoom"], ONE_KEY, executeSetex],
-    ["psetex", 4, ["write", "denyoom"], ONE_KEY, executePsetex],
-    ["getset", 3, ["write", "denyoom", "fast"], ONE_KEY, executeGetset],
+    ["set", -3, ["write", "denyoom"], ONE_KEY, executeSet, { slicing: { valueIndex: 2 } }],
+    ["setnx", 3, ["write", "denyoom", "fast"], ONE_KEY, executeSetnx, { slicing: { valueIndex: 2 } }],
+    ["setex", 4, ["write", "denyoom"], ONE_KEY, executeSetex, { slicing: { valueIndex: 3 } }],
+    ["psetex", 4, ["write", "denyoom"], ONE_KEY, executePsetex, { slicing: { valueIndex: 3 } }],
+    ["getset", 3, ["write", "denyoom", "fast"], ONE_KEY, executeGetset, { slicing: { valueIndex: 2 } }],
     ["getex", -2, ["write", "fast"], ONE_KEY, executeGetex],
     ["getdel", 2, ["write", "fast"], ONE_KEY, executeGetdel],
     ["strlen", 2, ["readonly", "fast"], ONE_KEY, executeStrlen],

@@ -11,7 +11,7 @@ import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { RECORD_ZSET, type RecordType } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
+import { DESCRIPTOR_BYTES, treeSizeBytes } from "../engine/tree-pages.ts";
 import type { InlineEntries } from "./inline-entries.ts";
 import { LiveRecord, TREE_FORM } from "./record.ts";
 import { Scratch } from "./scratch.ts";
@@ -58,6 +58,12 @@ export abstract class Collection {
   /** Whether the key held a value when it was opened, or has been given elements since. */
   exists(): boolean {
     return this.count() > 0;
+  }
+
+  /** About the bytes of all elements, as they were stored. */
+  sizeBytes(): number {
+    const { record } = this;
+    return record.isTree ? treeSizeBytes(record.buf, record.payloadStart) : record.payloadSize;
   }
 
   /** Number of elements. */

@@ -15,14 +15,26 @@ import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
 export const INLINE_STRING_MAX_BYTES = 16_384;
 
 const tree = new ByteTree();
+let claimPrepared: (() => Buffer) | undefined;
 
 /** The length in bytes of the string whose descriptor lies at `buf[at]`. */
 export function longStringSize(buf: Buffer, at: number): number {
   return readU48(buf, at + 18);
 }
 
+/** Runs a command that stores at most one long string, whose tree was built beforehand: `claim` answers its descriptor. */
+export function withPreparedString(claim: () => Buffer, execute: () => void): void {
+  claimPrepared = claim;
+  try {
+    execute();
+  } finally {
+    claimPrepared = undefined;
+  }
+}
+
 /** Makes a new tree of the string `buf[start, end)`; answers its descriptor. */
 export function createLongString(tx: Transaction, buf: Buffer, start: number, end: number): Buffer {
+  if (claimPrepared !== undefined) return claimPrepared();
   tree.create(tx);
   tree.append(buf, start, end);
   return descriptorOfTree();

@@ -111,10 +111,13 @@ export class ReplyWriter {
     this.#crlf();
   }
 
-  /** Opens a bulk string of `sizeBytes` that are then given piece by piece with `raw`, and ended with `bulkEnd`. */
-  bulkBegin(sizeBytes: number): void {
+  /**
+   * Opens a bulk string of `sizeBytes` that are then given piece by piece with `raw`, and ended with `bulkEnd`.
+   * Makes room for the `followingBytes` of them that are written before this writer is emptied.
+   */
+  bulkBegin(sizeBytes: number, followingBytes = sizeBytes): void {
     this.#header(36, sizeBytes);
-    this.#reserve(sizeBytes + 2);
+    this.#reserve(followingBytes + 2);
   }
 
   bulkEnd(): void {

@@ -4,6 +4,8 @@ import { nextTurn } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { OverlayTransaction } from "../engine/overlay-transaction.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
+import type { ValueDraft } from "../engine/value-draft.ts";
+import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
 import type { SlotData, SlotState, TransactionStamp } from "./slot-data.ts";
 
 export class EngineSlotData implements SlotData {
@@ -70,6 +72,14 @@ export class EngineSlotData implements SlotData {
 
   loaded(): Promise<void> {
     return this.#loading;
+  }
+
+  openSnapshot(record: RecordCopy): ValueSnapshot {
+    return this.#engine.openSnapshot(this.space, record);
+  }
+
+  openDraft(): ValueDraft {
+    return this.#engine.openDraft(this.space);
   }
 
   relief(): Promise<void> | undefined {

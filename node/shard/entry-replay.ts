@@ -4,14 +4,28 @@
  * Refuses an entry that this program cannot execute (OperatingError LogEntryUnknown): it was made by a newer version.
  */
 
+import { Argv } from "../base/argv.ts";
 import { OperatingError } from "../base/errors.ts";
-import { ENTRY_HEADER_BYTES, KIND_COMMANDS, readCommand, readHeader } from "../binlog/entry.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  EntryHeader,
+  KIND_COMMANDS,
+  LARGE_ENTRY_BYTES,
+  readCommand,
+  readHeader,
+} from "../binlog/entry.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { BLOCK, type DataCommand } from "../commands/command.ts";
+import { WHOLE_REPLY } from "../commands/reply-part.ts";
+import { LONG_WRITE_ARGUMENTS, sliceWrite } from "../commands/write-slices.ts";
 import { MISS } from "../engine/transaction.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
+import type { DraftedWrite, SlicedCommand } from "./drafted-write.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotData, SlotState } from "./slot-data.ts";
+
+/** No smaller entry is long: each argument takes four bytes for its length. */
+const LEAST_LONG_BYTES = 4 * LONG_WRITE_ARGUMENTS;
 
 /** The position behind the last entry executed. One object of a slot, changed in place. */
 export interface MutableState extends SlotState {
@@ -21,29 +35,87 @@ export interface MutableState extends SlotState {
   nowMs: number;
 }
 
+interface ReplayTarget {
+  readonly data: SlotData;
+  readonly state: MutableState;
+  readonly mayMiss: boolean;
+}
+
+/** An entry of one large write, in memory that stays valid. */
+export interface LongEntry extends SlicedCommand {
+  readonly header: EntryHeader;
+  readonly crc: number;
+}
+
 /** Executes `entry` and moves `state` behind it. False: something must be read first (`data.loaded()`), nothing happened. */
-export function replayEntry(
-  node: ShardNode,
-  target: { readonly data: SlotData; readonly state: MutableState; readonly mayMiss: boolean },
-  entry: EntryBytes,
-): boolean {
-  const { header, stamp } = node;
-  const { data, state } = target;
+export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryBytes): boolean {
+  const { header } = node;
   readHeader(entry.view, entry.start, header);
+  begin(node, target, header);
+  if (header.kind === KIND_COMMANDS && !executeCommands(node, target.data, entry)) return false;
+  commit(target, header, entry.crc);
+  return true;
+}
+
+/** The entry's write where that can be executed in slices. Undefined for all others, which `replayEntry` executes or refuses. */
+export function readLongEntry(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
+  if (entry.end - entry.start < LEAST_LONG_BYTES) return undefined;
+  const header = new EntryHeader();
+  const read = new Argv(entry.buf);
+  readHeader(entry.view, entry.start, header);
+  if (header.kind !== KIND_COMMANDS || header.count !== 1) return undefined;
+  if (readCommand(entry, { at: entry.start + ENTRY_HEADER_BYTES, end: entry.end }, read) < 0) return undefined;
+  const command = node.deps.resolve(read);
+  if (typeof command === "string" || command.scope !== "data" || !sliceWrite(command, read)) return undefined;
+  const argv = entry.end - entry.start >= LARGE_ENTRY_BYTES ? read : read.own();
+  const slices = sliceWrite(command, argv);
+  return slices && { command, argv, slices, header, crc: entry.crc };
+}
+
+/** As `replayEntry`, for a long entry whose draft is ready. */
+export function commitLongEntry(
+  node: ShardNode,
+  target: ReplayTarget,
+  { argv, header, crc, drafted }: LongEntry & { readonly drafted: DraftedWrite },
+): boolean {
+  begin(node, target, header);
+  try {
+    drafted.execute({ argv, reply: node.replayReply, tx: target.data.tx, part: WHOLE_REPLY });
+  } catch (thrown) {
+    return abort(target.data, thrown);
+  } finally {
+    node.replayReply.clear();
+  }
+  drafted.beforeCommit();
+  commit(target, header, crc);
+  return true;
+}
+
+function begin({ stamp }: ShardNode, { data, mayMiss }: ReplayTarget, header: EntryHeader): void {
   if (header.level > MAX_FEATURE_LEVEL) throw unknownEntry(`feature level ${header.level}`, header);
-  const { nowMs, term, index } = header;
-  stamp.nowMs = nowMs;
+  stamp.nowMs = header.nowMs;
   stamp.seed = header.seed;
   stamp.level = header.level;
-  stamp.mayMiss = target.mayMiss;
+  stamp.mayMiss = mayMiss;
   data.begin(stamp);
-  if (header.kind === KIND_COMMANDS && !executeCommands(node, data, entry)) return false;
-  state.index = index;
-  state.term = term;
-  state.crc = entry.crc;
-  state.nowMs = Math.max(state.nowMs, nowMs);
+}
+
+function commit({ data, state }: ReplayTarget, header: EntryHeader, crc: number): void {
+  state.index = header.index;
+  state.term = header.term;
+  state.crc = crc;
+  state.nowMs = Math.max(state.nowMs, header.nowMs);
   data.commit(state);
-  return true;
+}
+
+/** Ends the transaction. Answers false after a MISS, and throws all else again. */
+function abort(data: SlotData, thrown: unknown): false {
+  if (thrown === MISS) {
+    data.rollbackMiss();
+    return false;
+  }
+  data.rollback();
+  throw thrown;
 }
 
 function executeCommands(node: ShardNode, data: SlotData, entry: EntryBytes): boolean {
@@ -68,12 +140,7 @@ function executeCommands(node: ShardNode, data: SlotData, entry: EntryBytes): bo
     }
     return true;
   } catch (thrown) {
-    if (thrown === MISS) {
-      data.rollbackMiss();
-      return false;
-    }
-    data.rollback();
-    throw thrown;
+    return abort(data, thrown);
   }
 }
 

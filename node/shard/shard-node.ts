@@ -9,10 +9,12 @@ import type { Prng } from "../base/prng.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import { EntryHeader } from "../binlog/entry.ts";
 import type { Command, DataContext } from "../commands/command.ts";
+import { ReplyPart, WHOLE_REPLY } from "../commands/reply-part.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { CommandTraitsTable } from "./command-traits.ts";
+import { NamedQueues } from "./named-queues.ts";
 import { SteadyTime } from "./steady-time.ts";
 
 /** A DataContext that is filled anew for each command. */
@@ -52,7 +54,21 @@ export class ShardNode {
   readonly log: Binlog;
   readonly traits = new CommandTraitsTable();
   /** `tx` is set before each use. */
-  readonly context: MutableContext = { argv: new Argv(), reply: new ReplyWriter(), tx: undefined as never };
+  readonly context: MutableContext = {
+    argv: new Argv(),
+    reply: new ReplyWriter(),
+    tx: undefined as never,
+    part: WHOLE_REPLY,
+  };
+  /** The context of a command that runs alone, and so may turn out to be long. */
+  readonly shortContext: MutableContext = {
+    argv: new Argv(),
+    reply: this.context.reply,
+    tx: undefined as never,
+    part: new ReplyPart("short"),
+  };
+  /** Long writes wait here by their key, and the replays of long writes under one name. */
+  readonly draftQueues = new NamedQueues();
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   /** Of the replay: its header, arguments, and replies that nobody reads. */
   readonly header = new EntryHeader();

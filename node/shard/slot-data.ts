@@ -8,7 +8,15 @@
  */
 
 import type { AppliedPosition } from "../engine/slot-record.ts";
-import type { Transaction } from "../engine/transaction.ts";
+import { MISS, type Transaction, View } from "../engine/transaction.ts";
+import type { ValueDraft } from "../engine/value-draft.ts";
+import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
+
+/**
+ * After this many misses of one command it reads on the main thread, so that it ends. By then a walk has read
+ * ahead some 200 MB.
+ */
+export const MAX_MISSES = 32;
 
 /** What a transaction is begun with. One object is reused. */
 export interface TransactionStamp {
@@ -43,7 +51,11 @@ export interface SlotData {
   rollbackMiss(): void;
   /** Resolves when what the last MISS needed has been read. */
   loaded(): Promise<void>;
-  /** What a replay waits for before it goes on, while too much waits for the database; undefined: nothing. */
+  /** For a long read: holds the value of a record that was read just now as it is. */
+  openSnapshot(record: RecordCopy): ValueSnapshot;
+  /** For a long write: a place in which a value is built beside the slot. */
+  openDraft(): ValueDraft;
+  /** What a replay or a long write waits for before it goes on, while too much waits for the database; undefined: nothing. */
   relief(): Promise<void> | undefined;
   /** The highest index that the database has, or may have at its next opening: a full disk refused it. */
   readonly storedIndex: number;
@@ -52,4 +64,23 @@ export interface SlotData {
    * No transaction meanwhile.
    */
   dropUnflushed(limit: number): Promise<SlotState>;
+}
+
+/** A copy of the value of a key's record, whatever its expiry. */
+export function copyRecord(tx: Transaction, key: Buffer): Buffer | undefined {
+  const view = new View();
+  return tx.readRecord(key, 0, key.length, view) ? Buffer.from(view.buf.subarray(view.start, view.end)) : undefined;
+}
+
+/** The same in a transaction of its own, read on this thread. Answers MISS only while the database is closed. */
+export function peekRecord(data: SlotData, key: Buffer, nowMs: number): Buffer | undefined | typeof MISS {
+  data.begin({ nowMs, seed: 0, level: 1, mayMiss: false });
+  try {
+    return copyRecord(data.tx, key);
+  } catch (thrown) {
+    if (thrown !== MISS) throw thrown;
+    return MISS;
+  } finally {
+    data.rollback();
+  }
 }

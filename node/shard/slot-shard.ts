@@ -10,42 +10,39 @@
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { nextTurn } from "../base/clock.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { MAX_BODY_BYTES } from "../binlog/segment.ts";
 import { BLOCK, type DataCommand } from "../commands/command.ts";
+import { LONG, WHOLE_REPLY } from "../commands/reply-part.ts";
+import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/write-slices.ts";
 import { lookups } from "../datatypes/record.ts";
 import { recordExpireAtMs } from "../engine/record-format.ts";
-import { MISS, View } from "../engine/transaction.ts";
+import { MISS } from "../engine/transaction.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { executeInBatch, type MutableState, replayEntry, seedInBatch } from "./entry-replay.ts";
 import type { LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";
 import { KeyWatchers } from "./key-watchers.ts";
+import { LongRead } from "./long-read.ts";
+import type { PreparedWrite, RunHost } from "./long-run.ts";
+import { isLongWrite, LongWrite } from "./long-write.ts";
 import type { ReplicaRole } from "./replica-log.ts";
 import type { ShardNode } from "./shard-node.ts";
-import type { SlotData, SlotState } from "./slot-data.ts";
+import { MAX_MISSES, peekRecord, type SlotData, type SlotState } from "./slot-data.ts";
+import { replayUpTo } from "./slot-replay.ts";
 import { SteadyTime } from "./steady-time.ts";
 
-/**
- * After this many misses of one command it reads on the main thread, so that it ends. By then a walk has read
- * ahead some 200 MB.
- */
-export const MAX_MISSES = 32;
-/** An EXEC whose arguments take more cannot be logged as one entry. */
+/** A command or EXEC whose arguments take more cannot be logged as one entry. */
 const MAX_ENTRY_BYTES = MAX_BODY_BYTES - 1024 * 1024;
-/** Entries, and bytes of them, that are replayed in one go before others get their turn: about a millisecond. */
-const REPLAY_SLICE = 200;
-const REPLAY_SLICE_BYTES = 256 * 1024;
 
 const NOT_LEADER: Refusal = { reason: "notLeader" };
 const FENCED: Refusal = { reason: "fenced" };
 const RECOVERING: Refusal = { reason: "recovering" };
 const TOO_LARGE = "ERR the command is too large for the log";
 
-export class SlotShard implements SlotExecutor {
+export class SlotShard implements SlotExecutor, RunHost {
   readonly log: SlotLog;
   readonly data: SlotData;
   refusal: Refusal | undefined;
@@ -57,6 +54,8 @@ export class SlotShard implements SlotExecutor {
   followersNeedFrom = Number.POSITIVE_INFINITY;
   copiesNeedFrom = Number.POSITIVE_INFINITY;
   followersAcknowledged = Number.POSITIVE_INFINITY;
+  interruptionCount = 0;
+  isClosed = false;
   readonly #node: ShardNode;
   /** Made when someone watches for the first time. */
   #watchers: KeyWatchers | undefined;
@@ -69,7 +68,6 @@ export class SlotShard implements SlotExecutor {
   #keptSeeds: KeptSeeds | undefined;
   #replaying: Promise<void> | undefined;
   #undoing: Promise<void> = Promise.resolve();
-  #isClosed = false;
   /** The slot's time while the clock is behind it: its last leader's clock was ahead. */
   #aheadTime: SteadyTime | undefined;
 
@@ -109,8 +107,12 @@ export class SlotShard implements SlotExecutor {
     if (this.#leaseUntilMs !== Number.POSITIVE_INFINITY) node.noteLease(this.#leaseUntilMs);
     const traits = node.traits.of(command);
     if (traits.isLimited && this.#isLimited()) return "refused";
+    if (traits.isWrite && (argv.count > LONG_WRITE_ARGUMENTS || argv.buf.length > LONG_WRITE_BYTES)) {
+      if (argv.buf.length > MAX_ENTRY_BYTES && argv.sizeBytes() > MAX_ENTRY_BYTES) return this.#refuseWith(TOO_LARGE);
+      if (isLongWrite(command, argv)) return "long";
+    }
     const mark = reply.begin();
-    const { context, stamp } = node;
+    const { shortContext: context, stamp } = node;
     this.#begin(traits.isRandom ? this.#drawSeed([argv]) : 0);
     context.argv = argv;
     context.reply = reply;
@@ -122,11 +124,13 @@ export class SlotShard implements SlotExecutor {
       hasChanges = result !== BLOCK && this.data.hasChanges();
       if (hasChanges) {
         assert(traits.isWrite, "only a command with the flag write changes data");
-        if (argv.buf.length > MAX_ENTRY_BYTES && argv.sizeBytes() > MAX_ENTRY_BYTES)
-          return this.#refuseTooLarge(reply, mark);
         node.log.writer.append(this.log, stamp, argv);
       }
     } catch (thrown) {
+      if (thrown === LONG) {
+        this.#rollback(reply, mark);
+        return "long";
+      }
       const outcome = this.#abort(thrown, reply, mark);
       if (traits.isRandom && outcome === "miss") this.#keepSeed([argv]);
       return outcome;
@@ -168,7 +172,8 @@ export class SlotShard implements SlotExecutor {
       hasChanges = this.data.hasChanges();
       if (hasChanges) {
         if (writes.reduce((sum, { argv }) => sum + argv.sizeBytes() + 4 * argv.count, 0) > MAX_ENTRY_BYTES) {
-          return this.#refuseTooLarge(reply, mark);
+          this.#rollback(reply, mark);
+          return this.#refuseWith(TOO_LARGE);
         }
         node.log.writer.appendAll(this.log, node.stamp, writes);
       }
@@ -186,11 +191,46 @@ export class SlotShard implements SlotExecutor {
   }
 
   beginLong(command: DataCommand, argv: Argv): LongRun {
-    const step = (reply: ReplyWriter) => {
-      const outcome = this.executeAll([{ command, argv }], reply);
-      return outcome === "miss" || outcome === "refused" ? outcome : "done";
-    };
-    return { step, loaded: () => this.loaded(), cancel: () => {} };
+    const Run = this.#node.traits.of(command).isWrite ? LongWrite : LongRead;
+    return new Run(this, this.#node, { command, argv });
+  }
+
+  executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "miss" | "refused" {
+    const mark = reply.begin();
+    this.#begin(0);
+    try {
+      write.execute({ reply, tx: this.data.tx, part: WHOLE_REPLY });
+      if (this.data.hasChanges()) write.append();
+    } catch (thrown) {
+      return this.#abort(thrown, reply, mark);
+    }
+    reply.end();
+    this.#missCount = 0;
+    if (this.#node.traits.of(write.command).countsLookups) this.#node.countLookups();
+    if (this.data.hasChanges()) this.#commit();
+    else this.data.rollback();
+    return "done";
+  }
+
+  admits(command: DataCommand): boolean {
+    if (!this.isServing) {
+      this.#refuse();
+      return false;
+    }
+    this.#node.noteLease(this.#leaseUntilMs);
+    return !(this.#node.traits.of(command).isLimited && this.#isLimited());
+  }
+
+  refuseForNow(): "refused" {
+    this.refusal = RECOVERING;
+    return "refused";
+  }
+
+  /** A fault of a command ends the command, whoever waits for it, and not the node: all it did was an overlay. */
+  refuseFault(thrown: unknown): "refused" {
+    if (codeOf(thrown) === "ReplyTooLong") return this.#refuseWith(messageOf(thrown));
+    this.#node.deps.onCommandFailed(thrown);
+    return this.#refuseWith(`ERR internal error: ${messageOf(thrown)}`);
   }
 
   loaded(): Promise<void> {
@@ -200,7 +240,7 @@ export class SlotShard implements SlotExecutor {
   /** Whether records here have expired and only the time of the slot's last entry keeps them from being removed. */
   isExpiryDue(): boolean {
     const dueMs = this.data.nextExpiryMs;
-    return dueMs > this.state.nowMs && dueMs <= this.#nowMs() && this.isServing;
+    return dueMs > this.state.nowMs && dueMs <= this.nowMs() && this.isServing;
   }
 
   /** Moves the slot's time on by an entry without commands, within the current turn. False: not here, or not now. */
@@ -215,7 +255,7 @@ export class SlotShard implements SlotExecutor {
   }
 
   watchVersion(key: Buffer): number {
-    const nowMs = this.#nowMs();
+    const nowMs = this.nowMs();
     this.#watchers ??= new KeyWatchers();
     try {
       return this.#watchers.versionOf(key, nowMs, () => this.#expireAtMs(key));
@@ -233,6 +273,7 @@ export class SlotShard implements SlotExecutor {
 
   /** Takes the role. A leader serves once it is `ready`; see SlotReplica for the protocol around it. */
   setRole(role: ReplicaRole): void {
+    this.interruptionCount++;
     this.#role = role;
     this.#isReady = false;
   }
@@ -253,9 +294,13 @@ export class SlotShard implements SlotExecutor {
     this.#leaseUntilMs = untilMonotonicMs;
   }
 
+  touchAll(): void {
+    if (this.#watchers?.isActive) this.#watchers.touchAll();
+  }
+
   /** Executes one entry of the log; false where something must be read first. */
   replay(entry: EntryBytes, mayMiss: boolean): boolean {
-    if (this.#watchers?.isActive) this.#watchers.touchAll();
+    this.touchAll();
     return replayEntry(this.#node, { data: this.data, state: this.state, mayMiss }, entry);
   }
 
@@ -263,8 +308,8 @@ export class SlotShard implements SlotExecutor {
   async replayRest(): Promise<void> {
     for (;;) {
       if (this.#replaying) await this.#replaying;
-      else if (this.#isClosed || this.state.index >= this.#node.log.writer.writtenIndex(this.log)) return;
-      else await this.#startReplay(this.#replaySlices(Number.POSITIVE_INFINITY));
+      else if (this.isClosed || this.state.index >= this.#node.log.writer.writtenIndex(this.log)) return;
+      else await this.#startReplay(replayUpTo(this.#node, this, Number.POSITIVE_INFINITY));
     }
   }
 
@@ -273,13 +318,14 @@ export class SlotShard implements SlotExecutor {
    * background; commands are refused meanwhile.
    */
   undoTurn(): void {
+    this.interruptionCount++;
     this.#watchers?.touchAll();
     this.#watchers?.notify();
     if (this.state.index <= this.log.index) return;
     this.#isReady = false;
     this.#undoing = this.rewind(this.log.index).then((isRewound) => {
       assert(isRewound, "the database never knows what the log does not");
-      if (this.#role === "leader" && !this.#isClosed) this.becomeReady();
+      if (this.#role === "leader" && !this.isClosed) this.becomeReady();
     });
     this.#undoing.catch(this.#node.deps.fatal);
   }
@@ -322,7 +368,7 @@ export class SlotShard implements SlotExecutor {
   /** The replica leaves this node: nothing is executed any more. */
   close(): void {
     this.setRole("recovering");
-    this.#isClosed = true;
+    this.isClosed = true;
     this.#watchers?.touchAll();
     this.#watchers?.notify();
   }
@@ -332,7 +378,7 @@ export class SlotShard implements SlotExecutor {
     while (this.#replaying) await this.#replaying.catch(() => undefined);
   }
 
-  #nowMs(): number {
+  nowMs(): number {
     const wallMs = this.#node.turnWallMs();
     const { nowMs } = this.state;
     if (wallMs >= nowMs && this.#aheadTime === undefined) return wallMs;
@@ -355,7 +401,7 @@ export class SlotShard implements SlotExecutor {
 
   #begin(seed: number): void {
     const { stamp, deps } = this.#node;
-    stamp.nowMs = this.#nowMs();
+    stamp.nowMs = this.nowMs();
     stamp.seed = seed;
     stamp.level = deps.level();
     stamp.mayMiss = this.#missCount < MAX_MISSES;
@@ -383,23 +429,22 @@ export class SlotShard implements SlotExecutor {
     if (!areListed) watchers.flush();
   }
 
-  #abort(thrown: unknown, reply: ReplyWriter, mark: number): Outcome {
+  #abort(thrown: unknown, reply: ReplyWriter, mark: number): "miss" | "refused" {
+    if (thrown !== MISS) {
+      this.#rollback(reply, mark);
+      return this.refuseFault(thrown);
+    }
     reply.rewind(mark);
     reply.end();
-    if (thrown !== MISS) {
-      // A fault of a command ends the command, whoever waits for it, and not the node: all it did was an overlay.
-      this.data.rollback();
-      if (codeOf(thrown) === "ReplyTooLong") {
-        this.refusal = { reason: "limit", error: messageOf(thrown) };
-        return "refused";
-      }
-      this.#node.deps.onCommandFailed(thrown);
-      this.refusal = { reason: "limit", error: `ERR internal error: ${messageOf(thrown)}` };
-      return "refused";
-    }
     this.data.rollbackMiss();
     this.#missCount++;
     return "miss";
+  }
+
+  #rollback(reply: ReplyWriter, mark: number): void {
+    this.data.rollback();
+    reply.rewind(mark);
+    reply.end();
   }
 
   #refuse(): Outcome {
@@ -416,28 +461,15 @@ export class SlotShard implements SlotExecutor {
     return true;
   }
 
-  #refuseTooLarge(reply: ReplyWriter, mark: number): Outcome {
-    this.data.rollback();
-    reply.rewind(mark);
-    reply.end();
-    this.refusal = { reason: "limit", error: TOO_LARGE };
+  #refuseWith(error: string): "refused" {
+    this.refusal = { reason: "limit", error };
     return "refused";
   }
 
   #expireAtMs(key: Buffer): number | undefined {
-    const { stamp, deps } = this.#node;
-    stamp.nowMs = this.#nowMs();
-    stamp.seed = 0;
-    stamp.level = deps.level();
-    stamp.mayMiss = false;
-    this.data.begin(stamp);
-    try {
-      const value = new View();
-      const isFound = this.data.tx.readRecord(key, 0, key.length, value);
-      return isFound ? recordExpireAtMs(value.buf, value.start) : undefined;
-    } finally {
-      this.data.rollback();
-    }
+    const value = peekRecord(this.data, key, this.nowMs());
+    if (value === MISS) throw MISS;
+    return value && recordExpireAtMs(value, 0);
   }
 
   /** One replay at a time: others wait for it, and only who started it is told of its failure. */
@@ -452,29 +484,7 @@ export class SlotShard implements SlotExecutor {
   /** False: the database is past `index`. */
   async #dropAndReplay(index: number): Promise<boolean> {
     Object.assign(this.state, await this.data.dropUnflushed(index));
-    await this.#replaySlices(index);
+    await replayUpTo(this.#node, this, index);
     return this.state.index <= index;
-  }
-
-  /** Executes what is written up to `limit`. */
-  async #replaySlices(limit: number): Promise<void> {
-    const { log } = this.#node;
-    for (let misses = 0; ; ) {
-      const to = Math.min(limit, log.writer.writtenIndex(this.log));
-      if (this.#isClosed || this.state.index >= to) return;
-      let isMissing = false;
-      let count = 0;
-      let sizeBytes = 0;
-      const isHeld = log.reader.read(this.log, { from: this.state.index + 1, to }, (entry) => {
-        isMissing = !this.replay(entry, misses < MAX_MISSES);
-        misses = isMissing ? misses + 1 : 0;
-        sizeBytes += entry.end - entry.start;
-        return !isMissing && ++count < REPLAY_SLICE && sizeBytes < REPLAY_SLICE_BYTES;
-      });
-      assert(isHeld, "the log holds what the database lacks");
-      const pause = isMissing ? this.data.loaded() : this.data.relief();
-      if (pause !== undefined) await pause;
-      else if (this.state.index < to) await nextTurn();
-    }
   }
 }

@@ -5,6 +5,7 @@
 
 import { type Clock, delay, nextTurn } from "../base/clock.ts";
 import { LogScan } from "../binlog/log-scan.ts";
+import { readLongEntry } from "./entry-replay.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
 import type { SlotShard } from "./slot-shard.ts";
@@ -35,6 +36,8 @@ export async function replayAtStart(
   const visit: Parameters<LogScan["next"]>[1] = (slotLog, entry) => {
     const shard = wanted.get(slotLog);
     if (shard === undefined || entry.index !== shard.state.index + 1) return;
+    // A large write, and all of its slot behind it, is left to `replayRest`, which executes it in steps.
+    if (readLongEntry(node, entry) !== undefined) return;
     shard.replay(entry, false);
     entryCount++;
   };
@@ -46,7 +49,9 @@ export async function replayAtStart(
   }
   for (const shard of wanted.values()) {
     signal.throwIfAborted();
+    const { index } = shard.state;
     await shard.replayRest();
+    entryCount += shard.state.index - index;
   }
   return entryCount;
 }

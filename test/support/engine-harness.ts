@@ -5,7 +5,7 @@ import { type EngineOptions, engineOptions } from "../../node/engine/engine-opti
 import { MemoryStore } from "../../node/engine/memory-store.ts";
 import type { SlotSpace } from "../../node/engine/slot-space.ts";
 import { MISS, type Transaction, View } from "../../node/engine/transaction.ts";
-import { MAX_MISSES } from "../../node/shard/slot-shard.ts";
+import { MAX_MISSES } from "../../node/shard/slot-data.ts";
 import type { TransactionHarness } from "../contract/transaction.contract.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 

@@ -53,6 +53,14 @@ export class MapSlotData implements SlotData {
     this.loadCount++;
   }
 
+  openSnapshot(): never {
+    throw new Error("long reads need the engine: use TestDataPlane");
+  }
+
+  openDraft(): never {
+    throw new Error("long writes need the engine: use TestDataPlane");
+  }
+
   relief(): undefined {}
 
   get storedIndex(): number {

@@ -11,6 +11,7 @@ import type { Outcome } from "../../node/shard/executor.ts";
 import type { SlotReplica } from "../../node/shard/slot-replica.ts";
 import { MemoryFileSystem } from "./memory-file-system.ts";
 import { LOG_IDENTITY, TABLE } from "./test-log.ts";
+import { TestRun } from "./test-run.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 const registry = new CommandRegistry<never>(dataCommands);
@@ -99,6 +100,7 @@ export class TestDataPlane {
       const shard = this.replica(slot).shard;
       const outcome: Outcome = shard.execute(command, argv, this.#reply);
       if (outcome === "done") return this.#reply.buf.toString("latin1", 0, this.#reply.length);
+      if (outcome === "long") return await new TestRun(shard, parts).finish();
       if (outcome !== "miss") throw new Error(`${outcome} ${JSON.stringify(shard.refusal)}`);
       await shard.loaded();
     }

@@ -1,0 +1,116 @@
+/**
+ * Executes a slot's log behind its state, with turns of the event loop in between: small entries in slices, a large write
+ * in steps. A node replays one large write at a time, whatever the number of its slots.
+ */
+
+import { assert } from "../base/assert.ts";
+import { nextTurn } from "../base/clock.ts";
+import type { SlotLog } from "../binlog/log-index.ts";
+import type { EntryBytes } from "../binlog/reader.ts";
+import { DraftedWrite } from "./drafted-write.ts";
+import { commitLongEntry, type LongEntry, type MutableState, readLongEntry } from "./entry-replay.ts";
+import type { QueuePlace } from "./named-queues.ts";
+import type { ShardNode } from "./shard-node.ts";
+import { MAX_MISSES, type SlotData } from "./slot-data.ts";
+
+/** Entries, and bytes of them, that are replayed in one go before others get their turn: about a millisecond. */
+const SLICE_ENTRIES = 200;
+const SLICE_BYTES = 256 * 1024;
+/** An entry of this size may have hundreds of elements, so the clock is read after it. */
+const TIMED_ENTRY_BYTES = 1024;
+const SLICE_MS = 2;
+
+export interface ReplayedSlot {
+  readonly log: SlotLog;
+  readonly data: SlotData;
+  readonly state: MutableState;
+  readonly isClosed: boolean;
+  replay(entry: EntryBytes, mayMiss: boolean): boolean;
+  /** The data is about to change by an entry of the log. */
+  touchAll(): void;
+}
+
+/** Why a slice ended before its time: at an entry that is long or is being loaded, or by a miss. */
+interface SliceEnd {
+  long?: LongEntry | undefined;
+  loading?: Promise<void>;
+  /** How often the next entry has missed. */
+  missCount: number;
+}
+
+/** Executes what is written in the log, up to the index `limit`. */
+export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: number): Promise<void> {
+  const { state, data } = slot;
+  let place: QueuePlace | undefined;
+  try {
+    for (let missCount = 0; ; ) {
+      const to = Math.min(limit, node.log.writer.writtenIndex(slot.log));
+      if (slot.isClosed || state.index >= to) return;
+      const end = replaySlice(node, slot, { to, missCount });
+      missCount = end.missCount;
+      if ((end.long || end.loading) && place === undefined) {
+        // The entry is read again when its turn has come, so that slots that wait hold no memory.
+        end.long = undefined;
+        place = node.draftQueues.enter("replay");
+        await place.before;
+      } else if (end.loading) await end.loading;
+      else {
+        if (end.long) await replayLong(node, slot, end.long);
+        end.long = undefined;
+        const pause = missCount > 0 ? data.loaded() : data.relief();
+        if (pause !== undefined) await pause;
+        else if (state.index < to || place !== undefined) await nextTurn();
+        place?.leave();
+        place = undefined;
+      }
+    }
+  } finally {
+    place?.leave();
+  }
+}
+
+function replaySlice(
+  node: ShardNode,
+  slot: ReplayedSlot,
+  { to, missCount }: { readonly to: number; readonly missCount: number },
+): SliceEnd {
+  const { log, clock } = node.deps;
+  const end: SliceEnd = { missCount };
+  let count = 0;
+  let sizeBytes = 0;
+  let untilMs = 0;
+  const onLoading = (loaded: Promise<void>) => {
+    end.loading = loaded;
+  };
+  const isHeld = log.reader.read(slot.log, { from: slot.state.index + 1, to, onLoading }, (entry) => {
+    const isTimed = entry.end - entry.start > TIMED_ENTRY_BYTES;
+    if (isTimed) {
+      end.long = readLongEntry(node, entry);
+      if (end.long !== undefined) return false;
+      untilMs ||= clock.monotonicMs() + SLICE_MS;
+    }
+    end.missCount = slot.replay(entry, end.missCount < MAX_MISSES) ? 0 : end.missCount + 1;
+    sizeBytes += entry.end - entry.start;
+    if (end.missCount > 0 || (isTimed && clock.monotonicMs() > untilMs)) return false;
+    return ++count < SLICE_ENTRIES && sizeBytes < SLICE_BYTES;
+  });
+  assert(isHeld, "the log holds what the database lacks");
+  return end;
+}
+
+async function replayLong(node: ShardNode, slot: ReplayedSlot, entry: LongEntry): Promise<void> {
+  const { data, state } = slot;
+  const drafted = new DraftedWrite(entry, data, node.deps.clock);
+  try {
+    for (let misses = 0; !slot.isClosed; ) {
+      const outcome = drafted.step(entry.header.nowMs);
+      if (outcome === "ready") {
+        slot.touchAll();
+        if (commitLongEntry(node, { data, state, mayMiss: misses++ < MAX_MISSES }, { ...entry, drafted })) return;
+        await data.loaded();
+      } else await (outcome === "miss" ? drafted.loading : nextTurn());
+    }
+  } finally {
+    drafted.close();
+  }
+}
