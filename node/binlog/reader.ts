@@ -192,9 +192,11 @@ export class LogReader {
       offset + sizeBytes <= this.#windowOffset + this.#windowBytes;
     if (!isHeld) {
       if (offset + sizeBytes > segment.sizeBytes) throw corrupt(segment.path, offset);
+      // The file comes first, because a change of files lets go of a window that has grown.
+      const file = this.#fileOf(segment);
       if (this.#window.length < sizeBytes) this.#window = Buffer.allocUnsafeSlow(Math.max(WINDOW_BYTES, sizeBytes));
       const wantedBytes = Math.max(sizeBytes, this.#nextWindowBytes(segment, offset));
-      this.#windowBytes = this.#fileOf(segment).read(this.#window.subarray(0, wantedBytes), offset);
+      this.#windowBytes = file.read(this.#window.subarray(0, wantedBytes), offset);
       this.#windowBytes = Math.min(this.#windowBytes, segment.sizeBytes - offset);
       this.#windowSegment = segment;
       this.#windowOffset = offset;

@@ -60,3 +60,13 @@ test("segments that go while the log is scanned are passed over, and nothing beh
   while (reading.next(1, visit));
   expect(seen).toEqual(Array.from({ length: 41 - third.firstIndex }, (_, i) => third.firstIndex + i));
 });
+
+test("an entry larger than the reader's window may end a segment", () => {
+  const machine = new TestLog();
+  const log = machine.open({ segmentBytes: 700 });
+  for (const value of [Buffer.alloc(300_000), "next"]) {
+    appendSet(log, 0, value);
+    log.writer.endTurn();
+  }
+  expect(scan(machine, () => 0)).toEqual(["0:1", "0:2"]);
+});
