@@ -6,7 +6,6 @@
 
 import type { Argv } from "../base/argv.ts";
 import { LARGE_ENTRY_BYTES } from "../binlog/entry.ts";
-import { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { DataCommand } from "../commands/command.ts";
 import { sliceWrite } from "../commands/write-slices.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -22,7 +21,8 @@ export function isLongWrite(command: DataCommand, argv: Argv): boolean {
 
 export class LongWrite extends SlotRun {
   readonly #slices = sliceWrite(this.command, this.argv);
-  readonly #payload = this.argv.sizeBytes() >= LARGE_ENTRY_BYTES ? new PreparedCommands([this.argv]) : undefined;
+  readonly #payload =
+    this.argv.sizeBytes() >= LARGE_ENTRY_BYTES ? this.node.log.writer.prepare([this.argv]) : undefined;
   #drafted: DraftedWrite | undefined;
   #hasWaited = false;
   #leaveQueue: (() => void) | undefined;
@@ -43,6 +43,7 @@ export class LongWrite extends SlotRun {
   }
 
   protected release(): void {
+    this.#payload?.discard();
     this.#forgetKey?.();
     this.#drafted?.close();
     this.#leaveQueue?.();
