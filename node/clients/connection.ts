@@ -35,6 +35,9 @@ import type { Statistics } from "./statistics.ts";
 const TURN_OUTPUT_BYTES = 1024 * 1024;
 /** So much input is run without a break, as in Redis: its client may close without waiting for the replies. */
 const UNBROKEN_INPUT_BYTES = 16 * 1024;
+/** A read of this size says that the client has sent more. Such reads of all clients have a bound in each turn. */
+const FULL_READ_BYTES = 32 * 1024;
+const TURN_UPLOAD_BYTES = 2 * 1024 * 1024;
 const MINUS = 45;
 
 export interface ConnectionDeps {
@@ -169,7 +172,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
 
   /** Reads on, unless there is no room for what this client sends. */
   #readOn(): void {
-    if (this.#memory.mustWait()) this.#socket.pause();
+    const memory = this.#memory;
+    const isFull = this.#state === "ready" ? memory.mustWait() : this.#decoder.bufferedBytes > memory.stalledInputBytes;
+    if (isFull) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();
   }
 
@@ -257,10 +262,21 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.session.lane.waitDeadlineMs !== 0) this.#laterBytes += chunk.length;
     if (this.#state === "ready") this.#run();
     // What is whole is executed by now.
-    if (this.#decoder.heldBytes === 0) return;
-    this.#memory.note();
-    if (this.#state === "ready") this.#readOn();
-    else if (this.#decoder.bufferedBytes > this.#memory.stalledInputBytes) this.#socket.pause();
+    if (this.#decoder.heldBytes > 0) {
+      this.#memory.note();
+      this.#readOn();
+    }
+    if (chunk.length >= FULL_READ_BYTES) this.#noteUpload(chunk.length);
+  }
+
+  /** The event loop would read 2 MiB from each socket before it does anything else. */
+  #noteUpload(sizeBytes: number): void {
+    const { turn } = this.#deps;
+    turn.schedule();
+    turn.uploadedBytes += sizeBytes;
+    if (turn.uploadedBytes <= TURN_UPLOAD_BYTES) return;
+    this.#socket.pause();
+    turn.atEnd(() => this.#readOn());
   }
 
   /** Runs the commands that are there, as far as their order allows. */

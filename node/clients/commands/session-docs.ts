@@ -24,7 +24,7 @@ export const SESSION_COMMAND_DOCS = {
   "client|pause": "6.2.0 | O(1) | Lets commands wait for a time.",
   "client|unpause": "6.2.0 | O(1) | Ends a pause.",
   "client|reply": "6.2.0 | O(1) | Switches replies on and off, or skips the next one.",
-  "client|no-evict": "6.2.0 | O(1) | Kept for clients that set it: connections are not evicted.",
+  "client|no-evict": "6.2.0 | O(1) | Keeps the connection from being closed for maxmemory-clients.",
   "client|no-touch": "6.2.0 | O(1) | Kept for clients that set it.",
   "client|getredir": "6.2.0 | O(1) | Always -1: there is no tracking.",
   "client|trackinginfo": "6.2.0 | O(1) | Says that tracking is off.",

@@ -160,7 +160,7 @@ test("forwarded writes are put off while the database is behind, and other clien
   const { run, turn } = await start({ clock, writeDelayMs: () => 20 });
   const texts = run(["INCR b", "EXISTS b"], [1, 2]);
   await turn.ended();
-  await clock.advance(20);
+  clock.advance(20);
   await expectAnswers(texts, [":1", ":0"]);
 });
 

@@ -104,7 +104,7 @@ describe("without a link", () => {
     links.disconnect();
     client.send(command("INCR", "a").repeat(50));
     await waitFor(() => server.statistics.readCount === 1);
-    await clock.advance(5200);
+    await clock.advanceAsync(5200);
     await waitFor(() => client.received.match(/-CLUSTERDOWN [^\r]*not executed/g)?.length === 50);
     await links.connect();
     client.received = "";

@@ -17,6 +17,7 @@ const anyHeader = fc.record({
   epoch: anyU64,
   protocol: fc.constantFrom(2 as const, 3 as const),
   watchId: fc.option(anyU32, { nil: undefined }),
+  lane: fc.option(anyU32, { nil: undefined }),
 });
 const anyForward: fc.Arbitrary<Forward> = fc
   .tuple(anyHeader, anyCommands)
