@@ -69,6 +69,8 @@ export class AnsweredPeer {
     const table = this.#tableOf(run.table);
     const replies = new RunReplies({ link: this.#link, id, epoch: world.routes.epoch });
     reply.protocol = protocol;
+    // A command may end the wait of a blocked client, whose replies must not get between these.
+    world.turn.isWriting = true;
     for (let i = 0; i < run.count; i++) {
       const slot = run.slots[i] as number;
       const key = laneKey(run.lanes?.[i], run.table, slot);
@@ -77,6 +79,7 @@ export class AnsweredPeer {
       if (open === undefined) replies.add(i, start, reply.length);
       else this.#await(key, open, replies.senderOf(i));
     }
+    world.turn.isWriting = false;
     world.turn.join(replies);
   }
 
@@ -142,7 +145,7 @@ export class AnsweredPeer {
     const start = reply.length;
     const open = typeof requested === "object" ? this.lanes.call(key, requested, reply) : undefined;
     if (typeof requested === "string") reply.error(requested);
-    if (open === undefined) this.lanes.noteAnswer(key, reply.length - start);
+    if (open === undefined) this.lanes.noteAnswer(key, reply.length - start, false);
     return open;
   }
 
@@ -156,7 +159,7 @@ export class AnsweredPeer {
       answer: (reply) => {
         send(reply);
         this.#countOpen(-1, weightBytes);
-        this.lanes.noteAnswer(key, sizeOf(reply));
+        this.lanes.noteAnswer(key, sizeOf(reply), reply.length > 1);
       },
     });
   }

@@ -29,6 +29,8 @@ export class Asker implements PeerLinkEvents {
   readonly handlers = {
     forwardReply: (link: PeerLink, id: number, reply: ForwardReply) => this.#peerOf(link)?.onReply(id, reply),
     forwardRunReply: (link: PeerLink, id: number, reply: ForwardRunReply) => this.#peerOf(link)?.onRunReply(id, reply),
+    forwardRunLargeReply: (link: PeerLink, id: number, reply: ForwardRunReply) =>
+      this.#peerOf(link)?.onRunReply(id, reply),
     watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
   };
 

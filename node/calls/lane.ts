@@ -3,7 +3,8 @@
  * peer whose calls wait there. Whatever a call waits for, it holds up its own lane and no other.
  *
  * Invariants
- * 1. Calls begin in their order. Beside a call that is at work here only reads begin, and only if that is a read.
+ * 1. Calls begin in their order, and none beside a call that is at work here. Only the reads of a peer wait for the disk
+ *    side by side: those of one client if their slots differ, those of a shared lane in any case.
  * 2. Calls begin beside those that were sent only while each of those slots has the leader and term that it was sent
  *    to. A new epoch that changes other slots stops nothing.
  * 3. Once a call has come back, nothing begins until all that were sent are answered. Then those that came back begin
@@ -16,7 +17,7 @@ import type { Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
 import { OVERTAKEN } from "./refusals.ts";
 import { SendWindow } from "./send-window.ts";
-import { LARGE_BYTES, mustPrecede, type SlotCall } from "./slot-call.ts";
+import { LARGE_BYTES, type SlotCall } from "./slot-call.ts";
 
 /** How long a call waits for a leader of its slot before it is refused: longer than a failover takes. */
 export const ROUTE_WAIT_MS = 5_000;
@@ -30,14 +31,16 @@ export interface Caller {
    * calls the lane's `goOn` when that has changed.
    */
   hasRoomFor(reply: "next" | "behind" | "long"): boolean;
+  /** Whether CLIENT PAUSE holds the call. After true it calls the lane's `goOn` when that has changed. */
+  isPaused?(call: SlotCall): boolean;
   /** Calls that had to wait have begun, or ended. */
-  onProgress(): void;
+  onProgress?(): void;
 }
 
 /** `client`: of this node. `peer`: one client of a peer. `shared`: many clients of a peer. `part`: of another call. */
 export type LaneKind = "client" | "peer" | "shared" | "part";
 
-const PATIENT_CALLER: Caller = { hasRoomFor: () => true, onProgress: () => {} };
+const PATIENT_CALLER: Caller = { hasRoomFor: () => true };
 
 export class Lane implements CallLane, Pace {
   readonly world: CallWorld;
@@ -60,7 +63,11 @@ export class Lane implements CallLane, Pace {
   #parked: Set<OpenCall> | undefined;
   #waitingCount = 0;
   #workingCount = 0;
-  #isWriteWorking = false;
+  /** The call that is at work lets no other begin. */
+  #isTaken = false;
+  /** Only a lane of the kind `peer` keeps these. */
+  #workingSlots: Set<number> | undefined;
+  readonly #kind: LaneKind;
   /** The routes by which all calls on their way are with the right leaders. */
   #sentBy: RouteTable | undefined;
   #mustDrain = false;
@@ -70,6 +77,7 @@ export class Lane implements CallLane, Pace {
 
   constructor(world: CallWorld, kind: LaneKind) {
     this.world = world;
+    this.#kind = kind;
     this.mayForward = kind === "client" || kind === "part";
     this.takesTurns = kind !== "part";
     this.isThrottled = kind === "client" || kind === "peer";
@@ -81,7 +89,7 @@ export class Lane implements CallLane, Pace {
 
   /** Whether a further call would only wait. */
   get isHeldUp(): boolean {
-    return this.#waitingCount > 0 || this.#mustDrain || this.#isWriteWorking;
+    return this.#waitingCount > 0 || this.#mustDrain || this.#isTaken;
   }
 
   get hasLongRoom(): boolean {
@@ -106,10 +114,10 @@ export class Lane implements CallLane, Pace {
     return open;
   }
 
-  /** Hands back all calls that are not executed yet. */
-  cancel(): void {
-    for (let open = this.#head; open !== undefined; open = open.next) open.cancel();
-    for (const open of [...(this.#parked ?? [])]) open.cancel();
+  /** Hands back the calls that are not executed yet: all, or those that are chosen. */
+  cancel(isChosen: (open: OpenCall) => boolean = () => true): void {
+    for (let open = this.#head; open !== undefined; open = open.next) if (isChosen(open)) open.cancel();
+    for (const open of [...(this.#parked ?? [])]) if (isChosen(open)) open.cancel();
   }
 
   /** Lets waiting calls begin. Never within this call: another command may be half done. */
@@ -167,12 +175,9 @@ export class Lane implements CallLane, Pace {
     else if (state === "sent") this.window.add(change, open.call.weightBytes);
     else if (state === "working") {
       this.#workingCount += change;
-      if (open.call.isWrite) this.#isWriteWorking = change > 0;
-    } else if (state === "parked") {
-      this.#parked ??= new Set();
-      if (change > 0) this.#parked.add(open);
-      else this.#parked.delete(open);
-    }
+      if (open.call.isWrite || this.mayForward) this.#isTaken = change > 0;
+      else if (this.#kind === "peer") this.#workingSlots = changed(this.#workingSlots, open.call.slot, change);
+    } else if (state === "parked") this.#parked = changed(this.#parked, open, change);
   }
 
   #append(open: OpenCall): OpenCall {
@@ -188,16 +193,18 @@ export class Lane implements CallLane, Pace {
     for (let open = this.#head; open !== undefined && this.#waitingCount > 0 && !this.#isSuspended; open = open.next) {
       if (open.state !== "waiting") continue;
       if (!this.#mayBegin(open.call) || !this.caller.hasRoomFor(open === this.#head ? "next" : "behind")) break;
-      if (open.hasComeBack && isOvertaken(open)) open.fail(OVERTAKEN);
+      if (this.caller.isPaused?.(open.call)) break;
+      if (open.hasComeBack && open.isOvertaken) open.fail(OVERTAKEN);
       else open.attempt();
       if (open.state === "waiting") break;
     }
-    this.caller.onProgress();
+    this.caller.onProgress?.();
   }
 
   #mayBegin(call: SlotCall): boolean {
     const working = this.#workingCount;
-    if (working > 0 && (call.isWrite || this.#isWriteWorking || working >= MAX_WORKING)) return false;
+    if (working > 0 && (call.isWrite || this.#isTaken || working >= MAX_WORKING)) return false;
+    if (working > 0 && this.#workingSlots?.has(call.slot)) return false;
     if (this.window.count > 0 && this.#sentBy !== this.world.routes.table) this.#compareLeaders();
     return !this.#mustDrain;
   }
@@ -215,9 +222,9 @@ export class Lane implements CallLane, Pace {
   }
 }
 
-function isOvertaken(open: OpenCall): boolean {
-  for (let later = open.next; later !== undefined; later = later.next) {
-    if (later.mayHaveRun && mustPrecede(open.call, later.call)) return true;
-  }
-  return false;
+/** The set with the member added (`change` is 1) or taken out. Most lanes never need one, so it is made here. */
+function changed<T>(set: Set<T> | undefined, member: T, change: number): Set<T> | undefined {
+  if (change > 0) return (set ?? new Set<T>()).add(member);
+  set?.delete(member);
+  return set;
 }

@@ -34,7 +34,14 @@ import {
 import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, sizeOf } from "./replies.ts";
 import type { Routes } from "./routes.ts";
 import type { SendWindow } from "./send-window.ts";
-import { type CommandCall, isBlocking, LARGE_BYTES, type RunningTask, type SlotCall } from "./slot-call.ts";
+import {
+  type CommandCall,
+  isBlocking,
+  LARGE_BYTES,
+  mustPrecede,
+  type RunningTask,
+  type SlotCall,
+} from "./slot-call.ts";
 import type { Turn } from "./turn.ts";
 
 export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
@@ -76,8 +83,6 @@ export class OpenCall implements AskedCall {
   state: CallState = "waiting";
   /** The lane's next call. */
   next: OpenCall | undefined;
-  /** A peer has executed it, or may have. */
-  mayHaveRun = false;
   /** It was sent, and has to be made again. */
   hasComeBack = false;
   laneNumber = 0;
@@ -89,6 +94,8 @@ export class OpenCall implements AskedCall {
   readonly #firstAttempt: Attempt | undefined;
   #taker: ReplyTaker | undefined;
   #deadlineMs = 0;
+  /** A peer has executed it, or may have. */
+  #mayHaveRun = false;
   /** Nothing else of its lane was on its way when it was sent, so a refusal is about its own slot. */
   #wasSentFirst = false;
   /** The reply that it gets if the peer hands it back: it was unblocked. */
@@ -106,6 +113,14 @@ export class OpenCall implements AskedCall {
   /** Whether it waits for data, or is with a peer where it may. */
   get isBlocked(): boolean {
     return isBlocking(this.call) && (this.state === "parked" || this.state === "sent");
+  }
+
+  /** Whether a later call that it must precede is with a peer, or may have been executed there. */
+  get isOvertaken(): boolean {
+    for (let later = this.next; later !== undefined; later = later.next) {
+      if ((later.#mayHaveRun || later.state === "sent") && mustPrecede(this.call, later.call)) return true;
+    }
+    return false;
   }
 
   /** Says who takes the reply, which may be given within this call. */
@@ -139,9 +154,9 @@ export class OpenCall implements AskedCall {
   }
 
   /** Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply. */
-  unblock(how: "timeout" | "error"): void {
-    if (!this.isBlocked) return;
-    this.#released = [releaseReply(this.call as CommandCall, how)];
+  unblock(how: "timeout" | "error" | "silently"): void {
+    if (!this.isBlocked || this.#released !== undefined) return;
+    this.#released = how === "silently" ? HANDED_BACK : [releaseReply(this.call as CommandCall, how)];
     this.recall?.();
     if (this.state === "parked") this.#answer(this.#released);
   }
@@ -182,7 +197,7 @@ export class OpenCall implements AskedCall {
   onLongReply(reply: Reply): void {
     if (this.state !== "sent") return;
     // A link is always read, so dropping the reply and asking again is the only way to wait for memory.
-    if (this.call.kind === "command" && !this.call.isWrite && !replyLimit.hasRoom(LARGE_BYTES)) {
+    if (this.call.kind === "command" && !this.call.isWrite && !replyLimit.hasRoom(LARGE_BYTES) && !this.isOvertaken) {
       this.#lane.window.noteReply(sizeOf(reply));
       this.#comeBack();
       this.#awaitRoute(NO_MEMORY);
@@ -205,7 +220,7 @@ export class OpenCall implements AskedCall {
   onLost(why: string): void {
     if (this.state !== "sent") return;
     if (this.call.isWrite) {
-      this.mayHaveRun = true;
+      this.#mayHaveRun = true;
       this.fail(outcomeUnknownText(why));
     } else if (this.#isOverdue()) this.fail(UNREACHABLE);
     else this.#comeBack();
@@ -304,7 +319,7 @@ export class OpenCall implements AskedCall {
   }
 
   #noteReply(sizeBytes: number): void {
-    this.mayHaveRun = true;
+    this.#mayHaveRun = true;
     this.#lane.window.noteReply(sizeBytes);
     this.#noteServed();
   }

@@ -3,7 +3,7 @@
  * calls alone. A peer of protocol 3 does not: then all its calls for one slot share a lane.
  *
  * A numbered lane is cut when one of its calls is refused, or when its replies are far larger than the peer can have
- * foreseen. All its calls that are not executed yet, and all that still come, are handed back. So nothing overtakes a
+ * foreseen. All its calls that have not begun, and all that still come, are handed back. So nothing overtakes a
  * refused call, and a client that does not read fills nobody's memory. The peer sends them again under a new number.
  */
 
@@ -12,11 +12,13 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import { Lane } from "./lane.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { REPLY_WINDOW_BYTES } from "./send-window.ts";
-import type { SlotCall } from "./slot-call.ts";
+import { LARGE_BYTES, type SlotCall } from "./slot-call.ts";
 
 /** Smaller replies are not counted: a whole window of them is small. */
 const COUNTED_REPLY_BYTES = 16 * 1024;
 const CUT_BYTES = 2 * REPLY_WINDOW_BYTES;
+/** Large replies that nobody foresaw may add so much to a link that has no room for them. Then all lanes wait. */
+const MAX_EXCESS_BYTES = 16 * 1024 * 1024;
 /** Lanes whose replies are remembered; the older half is forgotten then. The peer notices what is overtaken in these. */
 const MAX_REMEMBERED = 32_768;
 
@@ -35,6 +37,7 @@ export class PeerLanes {
   /** Idle lanes for the calls that end at once, which is nearly all. */
   #spare: Lane;
   #spareShared: Lane;
+  #excessBytes = 0;
 
   constructor(world: CallWorld, link: PeerLink) {
     this.#world = world;
@@ -49,19 +52,24 @@ export class PeerLanes {
     if (repliedBytes > CUT_BYTES && key >= 0) return undefined;
     const busy = this.#busy.size === 0 ? undefined : this.#busy.get(key);
     const lane = busy ?? (key >= 0 ? this.#spare : this.#spareShared);
-    const open = repliedBytes > 0 && !this.#link.hasLargeRoom ? lane.enqueue(call) : lane.call(call, reply);
+    const open = this.#hasRoom(repliedBytes > 0) ? lane.call(call, reply) : lane.enqueue(call);
     if (open !== undefined && busy === undefined) this.#keep(key, lane);
     return open;
   }
 
-  /** @param sizeBytes of the reply; 0 for a call that is handed back. */
-  noteAnswer(key: number, sizeBytes: number): void {
+  /**
+   * @param sizeBytes of the reply; 0 for a call that is handed back.
+   * @param isLong it was made in steps, which began only when the link had room.
+   */
+  noteAnswer(key: number, sizeBytes: number, isLong: boolean): void {
+    if (sizeBytes > LARGE_BYTES && !isLong && !this.#link.hasLargeRoom) this.#excessBytes += sizeBytes;
     if (sizeBytes === 0 ? key >= 0 : sizeBytes > COUNTED_REPLY_BYTES) this.#count(key, sizeBytes || Infinity);
     if (this.#busy.size > 0 && this.#busy.get(key)?.isIdle) this.#busy.delete(key);
   }
 
   /** The link has room again. */
   goOn(): void {
+    if (this.#link.hasLargeRoom) this.#excessBytes = 0;
     for (const lane of this.#busy.values()) lane.goOn();
   }
 
@@ -70,19 +78,21 @@ export class PeerLanes {
     for (const lane of [...this.#busy.values()]) lane.cancel();
   }
 
+  #hasRoom(isLargeExpected: boolean): boolean {
+    return (!isLargeExpected && this.#excessBytes <= MAX_EXCESS_BYTES) || this.#link.hasLargeRoom;
+  }
+
   #count(key: number, sizeBytes: number): void {
     const before = this.#replied.get(key) ?? 0;
     if (before > CUT_BYTES) return;
     if (this.#replied.size >= MAX_REMEMBERED) this.#replied = new Map([...this.#replied].slice(MAX_REMEMBERED / 2));
     this.#replied.set(key, before + sizeBytes);
-    if (key >= 0 && before + sizeBytes > CUT_BYTES) this.#busy.get(key)?.cancel();
+    if (key >= 0 && before + sizeBytes > CUT_BYTES) this.#busy.get(key)?.cancel(({ state }) => state === "waiting");
   }
 
   #keep(key: number, lane: Lane): void {
-    const link = this.#link;
     lane.caller = {
-      hasRoomFor: (reply) => link.hasRoom && ((reply !== "long" && !this.#replied.has(key)) || link.hasLargeRoom),
-      onProgress: () => {},
+      hasRoomFor: (reply) => this.#link.hasRoom && this.#hasRoom(reply === "long" || this.#replied.has(key)),
     };
     this.#busy.set(key, lane);
     if (key >= 0) this.#spare = new Lane(this.#world, "peer");

@@ -10,6 +10,7 @@ import { isNilReply } from "../resp/reply-scan.ts";
 import { forwardReplyPieces } from "../wire/forward-reply.ts";
 import { runReplyPieces } from "../wire/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
+import { LANES_VERSION } from "../wire/protocol-version.ts";
 import { errorReply } from "./refusals.ts";
 import { joined, type Reply, sizeOf } from "./replies.ts";
 import { LARGE_BYTES } from "./slot-call.ts";
@@ -21,7 +22,7 @@ const TOO_LARGE: Reply = [errorReply("ERR the command was executed, but its repl
 
 /** The message that is answered, and the epoch of the topology by which its calls are refused. */
 export interface ReplyAddress {
-  readonly link: Pick<PeerLink, "send" | "sendLarge">;
+  readonly link: Pick<PeerLink, "send" | "sendLarge" | "version">;
   readonly id: number;
   readonly epoch: number;
 }
@@ -82,7 +83,9 @@ export class RunReplies implements TurnParticipant {
   #sendAlone(first: number, reply: Reply): void {
     const { link, id, epoch } = this.#address;
     const sizeBytes = sizeOf(reply);
-    if (sizeBytes > LARGE_BYTES) link.sendLarge("forwardRunReply", id, runReplyPieces(first, epoch, fitted(reply)));
+    // No message can pass a cut one of the same type and id, so small replies of this run would wait for it.
+    const largeName = link.version >= LANES_VERSION ? "forwardRunLargeReply" : "forwardRunReply";
+    if (sizeBytes > LARGE_BYTES) link.sendLarge(largeName, id, runReplyPieces(first, epoch, fitted(reply)));
     else
       link.send("forwardRunReply", id, { first, epoch, count: 1, lengths: [sizeBytes], buf: joined(reply), start: 0 });
   }

@@ -115,9 +115,17 @@ export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
   return read.size === 0 || written.size === 0 || !read.isDisjointFrom(written);
 }
 
+/** After a broken link each read of a pipeline is compared with each later write. */
+const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
+
 /** Empty where the call may concern any key. */
 function keysOf(call: SlotCall): ReadonlySet<string> {
-  return new Set(call.kind === "command" ? call.shape.keyPositions(call.argv)?.map((at) => call.argv.text(at)) : []);
+  let keys = knownKeys.get(call);
+  if (keys === undefined) {
+    keys = new Set(call.kind === "command" ? call.shape.keyPositions(call.argv)?.map((at) => call.argv.text(at)) : []);
+    knownKeys.set(call, keys);
+  }
+  return keys;
 }
 
 function weigh(argv: Argv): number {

@@ -10,34 +10,35 @@
 
 import type { Socket } from "node:net";
 import type { Argv } from "../base/argv.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { type Backlog, SLICE_MS } from "../calls/backlog.ts";
 import type { Caller } from "../calls/lane.ts";
 import type { OpenCall } from "../calls/open-call.ts";
 import { errorReply, failureText, NO_MEMORY } from "../calls/refusals.ts";
 import { sizeOf } from "../calls/replies.ts";
-import { LARGE_BYTES } from "../calls/slot-call.ts";
+import { LARGE_BYTES, type SlotCall } from "../calls/slot-call.ts";
 import type { Turn, TurnParticipant } from "../calls/turn.ts";
 import { Decoder } from "../resp/decoder.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { BufferUse, Client, Verdict } from "./client.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { Input } from "./input.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
 import { Output } from "./output.ts";
 import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits } from "./output-limits.ts";
-import { type PendingReply, ReplyQueue } from "./reply-queue.ts";
+import { ReplyQueue } from "./reply-queue.ts";
 import type { ClientSession } from "./session.ts";
 import type { Statistics } from "./statistics.ts";
 
 /** Output of one connection in one turn, after which it waits for the next: others get their share. */
 const TURN_OUTPUT_BYTES = 1024 * 1024;
-/** So much input is run without a break, as in Redis: its client may close without waiting for the replies. */
+/** So much input is run without a break, as in Redis. */
 const UNBROKEN_INPUT_BYTES = 16 * 1024;
-/** A read of this size says that the client has sent more. Such reads of all clients have a bound in each turn. */
-const FULL_READ_BYTES = 32 * 1024;
-const TURN_UPLOAD_BYTES = 2 * 1024 * 1024;
+/** Writes that a client sent before it closed are still executed, if they are at most one read and take no longer. */
+const ORPHAN_BYTES = 64 * 1024;
+const ORPHAN_MS = 5_000;
 const MINUS = 45;
 
 export interface ConnectionDeps {
@@ -50,12 +51,6 @@ export interface ConnectionDeps {
   readonly outputLimits: () => OutputLimits;
   readonly memory: ClientMemory;
   readonly onClosed: (connection: Connection) => void;
-}
-
-/** A reply that was executed in this turn and waits behind one that is not known yet. */
-interface HeldReply {
-  readonly place: PendingReply;
-  readonly bytes: Buffer;
 }
 
 export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
@@ -74,21 +69,23 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   readonly #decoder = new Decoder();
   readonly #guard = new OutputGuard();
   readonly #memory: MemoryUse;
+  readonly #input: Input;
   readonly #output: Output;
   /** What its commands have taken of this turn. */
   #turnMs = 0;
-  #held: HeldReply[] = [];
-  #heldBytes = 0;
   #isInTurn = false;
   /** Whether the decoder's command is to be dispatched again. */
   #isDeferred = false;
   #state: "ready" | "untilEmpty" | "untilWoken" | "untilTurnEnd" | "untilDrained" | "closing" | "closed" = "ready";
   #hasEnded = false;
+  /** Set once the socket is closed while commands are left: it ends them in any case. */
+  #orphanTimer: Timer | undefined;
 
   constructor(socket: Socket, session: ClientSession, deps: ConnectionDeps) {
     this.#socket = socket;
     this.session = session;
     this.#deps = deps;
+    this.#input = new Input(socket, deps.turn, () => this.#isInputFull());
     this.#output = new Output(socket, deps.statistics, () => this.#onDrain());
     session.lane.caller = this;
     this.#memory = new MemoryUse(this, deps);
@@ -105,7 +102,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
     socket.on("end", () => this.#onEnd());
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#release());
+    socket.on("close", () => this.#onClose());
   }
 
   get bufferUse(): BufferUse {
@@ -114,6 +111,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   }
 
   wake(): void {
+    this.session.lane.goOn();
     this.#deps.turn.whenIdle(() => {
       if (this.#state === "untilWoken") this.#resume();
     });
@@ -166,16 +164,17 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     return this.#output.unsentBytes + this.#output.turnBytes + heldBytes <= HIGH_WATER_BYTES;
   }
 
+  isPaused(call: SlotCall): boolean {
+    return this.#deps.dispatcher.isPaused(this, call.isWrite);
+  }
+
   onProgress(): void {
     if (this.#hasEnded) this.#leaveBlocked();
   }
 
-  /** Reads on, unless there is no room for what this client sends. */
-  #readOn(): void {
+  #isInputFull(): boolean {
     const memory = this.#memory;
-    const isFull = this.#state === "ready" ? memory.mustWait() : this.#decoder.bufferedBytes > memory.stalledInputBytes;
-    if (isFull) this.#socket.pause();
-    else if (this.#socket.isPaused()) this.#socket.resume();
+    return this.#state === "ready" ? memory.mustWait() : this.#decoder.bufferedBytes > memory.stalledInputBytes;
   }
 
   onHeadReady(): void {
@@ -225,12 +224,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
     this.#turnMs = 0;
     output.write(reply, error);
-    if (this.#held.length > 0) {
-      const held = this.#held;
-      this.#held = [];
-      this.#heldBytes = 0;
-      for (const { place, bytes } of held) place.answer([error === undefined ? bytes : errorReply(error)]);
-    }
+    if (this.queue.hasUnlogged) this.queue.settle(error);
     if (!this.#checkOutput(this.lastActiveMs)) return;
     this.#memory.note();
     this.session.lane.goOn();
@@ -264,19 +258,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     // What is whole is executed by now.
     if (this.#decoder.heldBytes > 0) {
       this.#memory.note();
-      this.#readOn();
+      this.#input.adjust();
     }
-    if (chunk.length >= FULL_READ_BYTES) this.#noteUpload(chunk.length);
-  }
-
-  /** The event loop would read 2 MiB from each socket before it does anything else. */
-  #noteUpload(sizeBytes: number): void {
-    const { turn } = this.#deps;
-    turn.schedule();
-    turn.uploadedBytes += sizeBytes;
-    if (turn.uploadedBytes <= TURN_UPLOAD_BYTES) return;
-    this.#socket.pause();
-    turn.atEnd(() => this.#readOn());
+    this.#input.noteRead(chunk.length);
   }
 
   /** Runs the commands that are there, as far as their order allows. */
@@ -304,6 +288,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
           count += this.#fail(decoder.error);
           break;
         }
+        if (this.#orphanTimer !== undefined && this.#deps.dispatcher.isRead(decoder.argv)) continue;
         // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
         if (this.#laterBytes > decoder.bufferedBytes && this.session.lane.isIdle) {
           this.#laterBytes = 0;
@@ -321,10 +306,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
         else if (this.queue.isEmpty) count++;
         else {
           this.#output.addRange(start, mark, count);
-          this.#hold(mark);
+          this.queue.addUnlogged(Buffer.from(reply.buf.subarray(mark, reply.length)));
+          reply.rewind(mark);
           start = reply.length;
           count = 0;
-          if (this.#heldBytes + this.queue.heldBytes > HIGH_WATER_BYTES) this.#state = "untilEmpty";
+          if (this.queue.heldBytes > HIGH_WATER_BYTES) this.#state = "untilEmpty";
         }
         if (this.session.isClosing) this.#state = "closing";
         else if (reply.length - start > TURN_OUTPUT_BYTES || this.#isOverTime || turn.isFull) {
@@ -334,10 +320,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     }
     if (this.#state === "ready" && this.#hasEnded) this.#state = "closing";
     this.#output.addRange(start, reply.length, count);
-    if (this.#output.turnBytes > 0 || this.#held.length > 0 || this.#state !== "ready") this.#joinTurn();
+    if (this.#output.turnBytes > 0 || this.queue.hasUnlogged || this.#state !== "ready") this.#joinTurn();
     turn.isWriting = false;
     if (this.#hasEnded) this.#leaveBlocked();
-    if (this.#state === "ready" && this.#socket.isPaused()) this.#readOn();
+    if (this.#state === "ready" && this.#socket.isPaused()) this.#input.adjust();
   }
 
   /** Counts and times the command whose reply has just been written from `mark` on. */
@@ -349,11 +335,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.lastActiveMs = nowMs;
     this.#turnMs += elapsedMs;
     this.#memory.noteReply(length - mark);
-    const isError = buf[mark] === MINUS;
-    if (isError) statistics.countError(buf, mark, length);
+    const error = length > mark && buf[mark] === MINUS ? statistics.countError(buf, mark, length) : undefined;
     const { plan } = dispatcher;
     if (plan === undefined) return;
-    statistics.count(plan, elapsedMs, isError);
+    statistics.count(plan, elapsedMs, error);
     if (elapsedMs >= statistics.slowMs && plan.isSlowLogged) {
       statistics.noteSlow(this, { argv: this.#decoder.argv }, elapsedMs);
     }
@@ -401,13 +386,6 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (isSkipped) this.session.endSkip();
   }
 
-  #hold(mark: number): void {
-    const { reply } = this.#deps.turn;
-    this.#held.push({ place: this.queue.add(), bytes: Buffer.from(reply.buf.subarray(mark, reply.length)) });
-    this.#heldBytes += reply.length - mark;
-    reply.rewind(mark);
-  }
-
   /** Writes a protocol error; answers the number of replies that this made in the turn's buffer. */
   #fail(text: string): number {
     this.#state = "closing";
@@ -453,15 +431,12 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
 
   /**
    * The client sends no more and would wait for ever, as nobody could tell that it has left: its blocking command is
-   * given up without a reply. What it asked for before is answered, nothing behind it is run.
+   * given up without a reply, unless a peer has served it already. Nothing behind it is run.
    */
   #leaveBlocked(): void {
-    const { blocking } = this;
-    const place = this.queue.last;
-    if (!blocking?.isBlocked || place === undefined || this.#state === "closed") return;
+    if (!this.blocking?.isBlocked || this.#state === "closed") return;
     this.#state = "closing";
-    place.isMuted = true;
-    blocking.unblock("timeout");
+    this.blocking.unblock("silently");
   }
 
   /** Closes both ways once all is sent: a client that goes on sending must not keep the connection. */
@@ -470,9 +445,24 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.#hasEnded && this.#output.unsentBytes === 0) this.#release();
   }
 
+  /** A client that closes without reading resets the connection, perhaps while the rest of its pipeline waits its turn. */
+  #onClose(): void {
+    const leftBytes = this.#decoder.bufferedBytes;
+    const isDone = this.queue.isEmpty && !this.#isDeferred && leftBytes === 0;
+    if (isDone || leftBytes > ORPHAN_BYTES || this.#state === "closed" || this.#state === "untilDrained") {
+      this.#release();
+      return;
+    }
+    this.#orphanTimer = this.#deps.clock.after(ORPHAN_MS, () => this.#release());
+    this.#output.discard();
+    this.#onEnd();
+    this.session.lane.cancel(({ call }) => call.kind === "command" && !call.isWrite);
+  }
+
   #release(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
+    this.#orphanTimer?.cancel();
     this.session.release();
     this.#memory.note(0);
     this.#deps.onClosed(this);

@@ -85,13 +85,22 @@ export class Dispatcher {
     // Whoever pauses clients must not keep others from saying who they are.
     if (this.#pause.isActive && !plan.isNoAuth) {
       const isWrite = plan.isWrite || (plan.isExec && session.transaction.hasWrites);
-      if (this.#pause.holds(session.access.owner?.id, isWrite)) {
-        this.#pause.wait(client);
-        return "retry";
-      }
+      if (this.isPaused(client, isWrite)) return "retry";
     }
     const { shape } = plan;
     return shape === undefined ? this.#runSession(client, plan, argv) : this.#runData(client, shape, argv);
+  }
+
+  /** Whether CLIENT PAUSE holds a command of the client. Then the client is woken when the pause ends. */
+  isPaused(client: Client, isWrite: boolean): boolean {
+    const isHeld = this.#pause.isActive && this.#pause.holds(client.session.access.owner?.id, isWrite);
+    if (isHeld) this.#pause.wait(client);
+    return isHeld;
+  }
+
+  /** Whether the command only reads data. */
+  isRead(argv: Argv): boolean {
+    return this.plans.get(this.#registry.resolve(argv))?.shape?.isWrite === false;
   }
 
   #runData(client: Client, shape: CommandShape, argv: Argv): Verdict {

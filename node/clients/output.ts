@@ -30,6 +30,7 @@ export class Output {
   #queuedBytes = 0;
   #isWritingPart = false;
   #isEnding = false;
+  #isDiscarding = false;
 
   /** @param onDrained is called when output that had to wait is with the system. */
   constructor(socket: Socket, statistics: Statistics, onDrained: () => void) {
@@ -43,7 +44,7 @@ export class Output {
 
   /** Of earlier turns. */
   get unsentBytes(): number {
-    return this.#socket.writableLength + this.#queuedBytes;
+    return this.#isDiscarding ? 0 : this.#socket.writableLength + this.#queuedBytes;
   }
 
   /** Whether `onDrained` is to come. */
@@ -64,7 +65,7 @@ export class Output {
   addLong(reply: Reply): void {
     this.turnBytes += sizeOf(reply);
     this.#ranges.push(0, 0, LONG);
-    this.#long.push(reply);
+    if (!this.#isDiscarding) this.#long.push(reply);
   }
 
   /** The turn has ended. With an error its effects were undone, and each of its replies is that error. */
@@ -74,6 +75,7 @@ export class Output {
     this.#statistics.outputBytes += this.turnBytes;
     this.#ranges = [];
     this.turnBytes = 0;
+    if (this.#isDiscarding) return;
     for (let i = 0; i < ranges.length; i += 3) {
       const count = ranges[i + 2] as number;
       if (count === LONG) this.#enqueue(this.#long.shift() as Reply);
@@ -85,6 +87,13 @@ export class Output {
         this.#writeRange(reply, start, ranges[i + 1] as number);
       }
     }
+  }
+
+  /** The socket is closed: all that waits, and all that comes, is dropped. */
+  discard(): void {
+    this.#isDiscarding = true;
+    this.#isWritingPart = false;
+    this.#queued.length = 0;
   }
 
   /** Closes the socket both ways once all is sent. */

@@ -4,10 +4,12 @@
  * go straight to the turn's buffer.
  */
 
+import { errorReply } from "../calls/refusals.ts";
 import { type Reply, type ReplyTaker, sizeOf } from "../calls/replies.ts";
 
 /** Places of replies that have left are given back once there are so many. */
 const COMPACT_AT = 4096;
+const NO_BYTES = Buffer.alloc(0);
 
 /** Told when the reply at the head is there. */
 export interface ReplyQueueOwner {
@@ -43,8 +45,8 @@ export class PendingReply implements ReplyTaker {
   }
 
   answer(reply: Reply): void {
-    const [first] = reply;
-    if (first !== undefined) this.#tell(first, 0, first.length);
+    const [first = NO_BYTES] = reply;
+    this.#tell(first, 0, first.length);
     this.reply = reply;
     this.#queue.onAnswered(this);
   }
@@ -71,6 +73,8 @@ export class ReplyQueue {
   #places: (PendingReply | undefined)[] = [];
   #first = 0;
   #heldBytes = 0;
+  /** Replies that were made in this turn behind one that is not known yet. */
+  #unlogged: { readonly place: PendingReply; readonly bytes: Buffer }[] = [];
 
   constructor(owner: ReplyQueueOwner) {
     this.#owner = owner;
@@ -104,6 +108,26 @@ export class ReplyQueue {
     const place = new PendingReply(this);
     this.#places.push(place);
     return place;
+  }
+
+  get hasUnlogged(): boolean {
+    return this.#unlogged.length > 0;
+  }
+
+  /** Takes the next place for a reply that is known, and is safe once this turn is in the log. */
+  addUnlogged(bytes: Buffer): void {
+    this.#unlogged.push({ place: this.add(), bytes });
+    this.#heldBytes += bytes.length;
+  }
+
+  /** The turn is in the log, or was undone with this error. */
+  settle(error: string | undefined): void {
+    const unlogged = this.#unlogged;
+    this.#unlogged = [];
+    for (const { place, bytes } of unlogged) {
+      this.#heldBytes -= bytes.length;
+      place.answer([error === undefined ? bytes : errorReply(error)]);
+    }
   }
 
   /** Gives the reply of `place` to the owner at once, if nothing is before it and the owner can take it. */

@@ -23,6 +23,9 @@ const ERROR_NAME_BYTES = 32;
 /** Errors have some twenty names: more would be a mistake, and must not fill the memory. */
 const MAX_ERROR_NAMES = 128;
 
+/** Errors of commands that no slot has taken, wherever that was found out. */
+const REJECTIONS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "OOM", "TRYAGAIN"]);
+
 const MINUS = 45;
 const ARRAY = 42;
 const ERROR_BEHIND_LINE = Buffer.from("\r\n-");
@@ -73,22 +76,27 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.#slowLog = slowLog;
   }
 
-  /** Counts a command that has its reply. */
-  count(plan: CommandPlan, elapsedMs: number, isError: boolean): void {
+  /** Counts a command that has its reply. @param error the first word of that, if it is one. */
+  count(plan: CommandPlan, elapsedMs: number, error: string | undefined): void {
+    if (error !== undefined && REJECTIONS.has(error)) {
+      plan.rejectedCount++;
+      return;
+    }
     this.commandCount++;
     plan.callCount++;
     plan.totalMs += elapsedMs;
     plan.latency.add(elapsedMs);
-    if (isError) plan.failedCount++;
+    if (error !== undefined) plan.failedCount++;
   }
 
-  /** Counts an error reply, `buf[start, end)`, by its first word. */
-  countError(buf: Buffer, start: number, end: number): void {
+  /** Counts an error reply, `buf[start, end)`, by its first word, which it returns. */
+  countError(buf: Buffer, start: number, end: number): string {
     this.errorCount++;
     const text = buf.toString("latin1", start + 1, Math.min(end, start + 1 + ERROR_NAME_BYTES));
     const name = /^[A-Z0-9_-]+/i.exec(text)?.[0] ?? "ERR";
     const count = this.errors.get(name);
     if (count !== undefined || this.errors.size < MAX_ERROR_NAMES) this.errors.set(name, (count ?? 0) + 1);
+    return name;
   }
 
   /**
@@ -103,13 +111,13 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     const mayHaveErrors = reply.includes(ERROR_BEHIND_LINE);
     let at = mayHaveErrors ? lineEnd(reply, 0) : 0;
     for (const { plan } of queued) {
-      const isError = mayHaveErrors && reply[at] === MINUS;
-      if (mayHaveErrors) {
-        const end = replyEnd(reply, at);
-        if (isError) this.countError(reply, at, end);
-        at = end;
-      }
-      this.count(plan, elapsedMs / queued.length, isError);
+      const start = at;
+      if (mayHaveErrors) at = replyEnd(reply, start);
+      this.count(
+        plan,
+        elapsedMs / queued.length,
+        reply[start] === MINUS ? this.countError(reply, start, at) : undefined,
+      );
     }
   }
 
@@ -118,9 +126,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     const { client, plan, argv, begunMs } = command;
     // What waits for data or followers takes as long as its client wants: that is no work, and not slow.
     const elapsedMs = plan.isWaiting ? 0 : this.#replyMs() - begunMs;
-    const isError = buf[start] === MINUS;
-    if (isError) this.countError(buf, start, end);
-    this.count(plan, elapsedMs, isError);
+    this.count(plan, elapsedMs, buf[start] === MINUS ? this.countError(buf, start, end) : undefined);
     if (plan.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
     else if (elapsedMs >= this.slowMs && plan.isSlowLogged) this.noteSlow(client, { argv }, elapsedMs);
   }

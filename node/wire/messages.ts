@@ -54,6 +54,7 @@ export const MESSAGES = {
   unwatch: { type: 0x15, sentBy: "dialer", codec: unwatchCodec },
   forwardRun: { type: 0x16, sentBy: "dialer", codec: forwardRunCodec },
   forwardRunReply: { type: 0x17, sentBy: "acceptor", codec: forwardRunReplyCodec },
+  forwardRunLargeReply: { type: 0x18, sentBy: "acceptor", codec: forwardRunReplyCodec },
   binlogSyncOpen: { type: 0x20, sentBy: "dialer", codec: binlogSyncOpenCodec },
   binlogSync: { type: 0x21, sentBy: "acceptor", codec: binlogSyncCodec },
   binlogSyncAck: { type: 0x22, sentBy: "dialer", codec: binlogSyncAckCodec },

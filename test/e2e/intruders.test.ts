@@ -96,7 +96,13 @@ async function whyRefused(who: { cluster: ClusterId; node: NodeId; secret: strin
       secret: createPeerSecret(secret),
       random: () => 0.5,
       atTurnEnd: setImmediate,
-      handlers: { ...IGNORED_BY_DIALER, forwardReply: ignore, forwardRunReply: ignore, watchReply: ignore },
+      handlers: {
+        ...IGNORED_BY_DIALER,
+        forwardReply: ignore,
+        forwardRunReply: ignore,
+        forwardRunLargeReply: ignore,
+        watchReply: ignore,
+      },
       listeners: [],
     },
   );

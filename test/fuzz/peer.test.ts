@@ -18,7 +18,7 @@ import { DialerHandshake } from "../../node/peers/core/handshake.ts";
 import { DEFAULT_LINK_LIMITS } from "../../node/peers/peer-link.ts";
 import { createPeerSecret } from "../../node/peers/peer-secret.ts";
 import { StandaloneTopology } from "../../node/standalone/standalone.ts";
-import { writeRunCommand } from "../../node/wire/forward-run.ts";
+import { writeRunCommand, writeRunLane } from "../../node/wire/forward-run.ts";
 import { FRAME_HEADER_BYTES, FrameReader, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
 import { HANDSHAKE_MESSAGES, MESSAGES, type MessageName, type MessageOf } from "../../node/wire/messages.ts";
@@ -233,13 +233,24 @@ const forward = fc
     commands: fc.array(command, { maxLength: 3 }),
     isExec: fc.boolean(),
     watchId: fc.option(smallId, { nil: undefined, freq: 2 }),
+    lane: fc.option(u32, { nil: undefined }),
   })
   .map(({ id, slot: where, ...rest }) => messageFrame("forward", id, { ...rest, scope: { slot: where } }));
 const forwardRun = fc
-  .record({ id: smallId, table, epoch: u64, protocol, members: fc.array(fc.tuple(slot, command), { maxLength: 5 }) })
+  .record({
+    id: smallId,
+    table,
+    epoch: u64,
+    protocol,
+    lanes: fc.constantFrom([], undefined),
+    members: fc.array(fc.tuple(slot, command, u32), { maxLength: 5 }),
+  })
   .map(({ id, members, ...rest }) => {
     const body = new ByteWriter(64);
-    for (const [where, argv] of members) writeRunCommand(body, where, argv);
+    for (const [where, argv, lane] of members) {
+      if (rest.lanes !== undefined) writeRunLane(body, lane);
+      writeRunCommand(body, where, argv);
+    }
     return messageFrame("forwardRun", id, { ...rest, count: members.length, slots: [], commands: [], body });
   });
 const watching = fc.oneof(

@@ -41,6 +41,10 @@ class RecordingLink {
     }
   }
 
+  sendLarge(): void {
+    this.messageCount++;
+  }
+
   hold(): void {
     this.isHeld = true;
   }
@@ -145,10 +149,10 @@ test.each([
   await expectAnswers(texts, all);
 });
 
-test("a read that waits for records lets reads pass, and no write", async () => {
+test("at a peer of protocol 3 a read that waits for records lets reads pass, and no write", async () => {
   const { run, stall, turn } = await start();
   const load = stall();
-  const texts = run(["EXISTS b", "EXISTS c", "INCR b"], [1, 1, 1]);
+  const texts = run(["EXISTS b", "EXISTS c", "INCR b"]);
   await turn.ended();
   expect(Object.keys(texts)).toEqual(["1"]);
   load();
@@ -247,8 +251,36 @@ test("a reply that is too large for a message becomes an error", () => {
   const sendLarge = (_name: string, _id: number, pieces: readonly Buffer[]) => {
     sent = String(pieces.at(-1));
   };
-  new RunReplies({ link: { send() {}, sendLarge }, id: 1, epoch: 1 }).senderOf(0)(
+  new RunReplies({ link: { version: 4, send() {}, sendLarge }, id: 1, epoch: 1 }).senderOf(0)(
     new Array(1024).fill(Buffer.alloc(MIB)),
   );
   expect(sent).toBe("-ERR the command was executed, but its reply is too large to be forwarded\r\n");
+});
+
+test("what a blocked client is told meanwhile does not get between the replies of a run", async () => {
+  const { run, executor } = await start();
+  const client = await (harness as Harness).raw();
+  client.send("BLPOP b 0\r\nECHO private\r\n");
+  await waitFor(() => harness?.nodes[0]?.server.clients.blockedCount === 1);
+  const execute = executor.execute.bind(executor);
+  executor.execute = (what, argv, reply) => {
+    if (what.name === "blpop") executor.refusal = { reason: "limit", error: "OOM no room" };
+    return execute(what, argv, reply);
+  };
+  await expectAnswers(run(["RPUSH b 1"], [1]), [":1"]);
+  await client.expect("-OOM no room\r\n$7\r\nprivate\r\n");
+});
+
+test("large replies to many clients stop when the link does not take them", async () => {
+  const { run, link, turn, answerer } = await start();
+  await expectAnswers(run([`SET b ${"v".repeat(300_000)}`]), ["+OK"]);
+  link.hasLargeRoom = false;
+  for (let lane = 1; lane <= 200; lane++) {
+    run(["GET b"], [lane]);
+    await turn.ended();
+  }
+  expect(link.messageCount * 300_000).toBeLessThan(20 * MIB);
+  link.hasLargeRoom = true;
+  answerer.onDrain(link);
+  await waitFor(() => link.messageCount === 201);
 });

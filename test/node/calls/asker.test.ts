@@ -108,7 +108,8 @@ describe("without a link", () => {
     await waitFor(() => client.received.match(/-CLUSTERDOWN [^\r]*not executed/g)?.length === 50);
     await links.connect();
     client.received = "";
-    await client.send(command("INCR", "a")).expect(":1\r\n");
+    await client.send(command("INCR", "a") + command("INFO", "commandstats")).expect(":1\r\n");
+    await waitFor(() => /cmdstat_incr:calls=1,.*rejected_calls=50,/.test(client.received));
   });
 });
 
@@ -136,10 +137,17 @@ describe.each(TRANSPORTS)("over %s", (_name, tls) => {
     const value = "0123456789".repeat(3 * MIB);
     await atLeader.send(command("SET", "a", value)).expect("+OK\r\n", 30_000);
     const release = links.hold("answers");
+    const other = await own.raw(1);
+    await other.send(command("PING")).expect("+PONG\r\n");
+    // Both travel in one run, and the small one is answered when the large reply is on the link already.
+    const loaded = Promise.withResolvers<void>();
+    const [executor] = own.executors.leading(1 as never);
+    Object.assign(executor ?? {}, { missNext: 1, loaded: () => loaded.promise });
+    other.send(command("STRLEN", "a"));
     client.send(command("GET", "a"));
     await waitFor(() => [...(links.peers[0]?.links ?? [])].some((link) => !link.hasLargeRoom));
-    const other = (await own.raw(1)).send(command("STRLEN", "a"));
-    await waitFor(() => links.arrived.length === 2);
+    loaded.resolve();
+    await atLeader.send(command("PING")).expect("+PONG\r\n");
     const answered: string[] = [];
     server.statistics.count = (plan) => void answered.push(plan.command.name);
     release();
@@ -171,4 +179,16 @@ it("a further WATCH at a peer misses no change of the keys before it", async () 
   await client.send(command("WATCH", "b") + EXEC_SET).expect("+OK\r\n+OK\r\n+QUEUED\r\n*-1\r\n");
   client.send(command("WATCH", "a") + command("WATCH", "b") + EXEC_SET);
   await client.expect("+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+});
+
+it("an element that a peer has popped reaches a client that has stopped sending meanwhile", async () => {
+  const { links, client, atLeader, own } = await start();
+  const release = links.hold("answers");
+  client.send(command("BLPOP", "l", 0));
+  await waitFor(() => links.arrived.length === 1);
+  await atLeader.send(command("RPUSH", "l", 1)).expect(":1\r\n");
+  client.socket.end();
+  await (await own.raw(1)).send(command("PING")).expect("+PONG\r\n");
+  release();
+  await client.expect(`*2\r\n${bulk("l")}${bulk("1")}`);
 });

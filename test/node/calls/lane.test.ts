@@ -33,7 +33,13 @@ async function start(options: HarnessOptions = {}) {
     own.topology.replace({ assignments: new Map([[TABLE, assignments]]) });
   };
   const executorOf = (slot: number) => slots[slot] as NonNullable<(typeof slots)[0]>;
-  return { own, handOver, executorOf, asker: (own.nodes[0] as HarnessNode).calls.asker };
+  /** The slot's next command waits for records until `load` is called. */
+  const stall = (slot: number) => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    Object.assign(executorOf(slot), { missNext: 1, loaded: () => promise });
+    return { missed: () => waitFor(() => executorOf(slot).missNext === 0), load: resolve };
+  };
+  return { own, stall, handOver, executorOf, asker: (own.nodes[0] as HarnessNode).calls.asker };
 }
 
 test("pipelines see one Redis while leaders change, slots stop serving, and records have to be read", async () => {
@@ -104,4 +110,51 @@ test.each([
   client.send(command("GET", KEYS[1]));
   await waitFor(() => /\$1\r\n.\r\n/.test(client.received));
   expect(client.received).toMatch(replies);
+});
+
+test.each([0, 1])("the reads of a client at node %i do not go back in time", async (node) => {
+  const { own, stall } = await start();
+  const { missed, load } = stall(0);
+  const client = (await own.raw(node)).send(command("EXISTS", "{b}flag") + command("EXISTS", "{b}data"));
+  await missed();
+  await (await own.raw(0)).send(command("MSET", "{b}flag", 1, "{b}data", 1)).expect("+OK\r\n");
+  load();
+  await client.expect(":1\r\n:1\r\n");
+});
+
+test("a refusal does not take back an earlier read of another slot", async () => {
+  const { own, stall, executorOf } = await start();
+  const { missed, load } = stall(0);
+  executorOf(3).isServing = false;
+  const client = (await own.raw(1)).send(command("EXISTS", KEYS[0]) + command("STRLEN", KEYS[3]));
+  await missed();
+  executorOf(3).isServing = true;
+  load();
+  await client.expect(":0\r\n:0\r\n");
+  expect(own.links.arrived).toEqual(["EXISTS", "STRLEN", "STRLEN"]);
+});
+
+test("the writes of a client that has closed without reading are executed, though they had to wait", async () => {
+  const { own, stall } = await start();
+  const { missed, load } = stall(0);
+  const client = (await own.raw(0)).send(KEYS.map((key) => command("INCR", key) + command("GET", key)).join(""));
+  await missed();
+  client.socket.resetAndDestroy();
+  const other = await own.raw(0);
+  await other.send(command("PING")).expect("+PONG\r\n");
+  load();
+  await waitFor(() => own.nodes[0]?.server.clients.count === 1);
+  await other.send(command("DBSIZE")).expect(":4\r\n");
+});
+
+test("CLIENT PAUSE holds a write that was waiting when it began", async () => {
+  const { own, stall } = await start();
+  const { missed, load } = stall(0);
+  const client = (await own.raw(0)).send(command("INCR", "b"));
+  await missed();
+  const admin = await own.raw(0);
+  await admin.send(command("CLIENT", "PAUSE", 600_000, "WRITE")).expect("+OK\r\n");
+  load();
+  await admin.send(command("EXISTS", "b") + command("CLIENT", "UNPAUSE")).expect(":0\r\n+OK\r\n");
+  await client.expect(":1\r\n");
 });

@@ -109,3 +109,9 @@ test("a reply has its limit while it grows, and the parts of an MGET have it tog
   await waitFor(() => other.received.endsWith("+PONG\r\n"));
   expect(other.received).toMatch(/^-ERR the reply is too large.*\r\n\+OK\r\n-ERR the reply is too large.*\r\n\+PONG/);
 });
+
+test("a peer's reply is kept without memory where the client's next command has deleted the value", async () => {
+  const { own, runs } = await start();
+  replyLimit.hasRoom = () => runs.count > 0;
+  await (await own.raw(1)).send(command("GET", "b") + command("DEL", "b")).expect(`${REPLY}:1\r\n`, PATIENCE_MS);
+});

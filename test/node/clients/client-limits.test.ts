@@ -171,12 +171,15 @@ it("a client that asks for many large values of two nodes and does not read has 
 
 it("the replies to a client on their way from peers that pass the output limit close it", async () => {
   const limits = { hardBytes: 4 * MIB, softBytes: 0, softSeconds: 0 };
-  const own = await start({ tables: [{ name: "default", slots: 2 }], nodeCount: 2, server: { outputLimits: limits } });
+  const own = await start({ tables: [{ name: "default", slots: 4 }], nodeCount: 4, server: { outputLimits: limits } });
   const client = await own.raw();
   await client.send(command("SET", "a", "x".repeat(MIB))).expect("+OK\r\n");
   // The first reply never comes, those behind it wait for it.
-  Object.assign(own.executors.find(1 as never, 0) ?? {}, { missNext: 1, loaded: () => new Promise(() => undefined) });
-  client.send(command("GET", "b") + command("GET", "a").repeat(12));
+  Object.assign(own.nodes[1]?.executors.find(1 as never, 1) ?? {}, {
+    missNext: 1,
+    loaded: () => new Promise(() => undefined),
+  });
+  client.send(command("GET", "c") + command("GET", "a").repeat(12));
   await client.closed();
   await isServed(own);
 });

@@ -142,7 +142,9 @@ describe("over sockets", () => {
       const value = "x".repeat(2 * MIB);
       await client.send(command("SET", "a", value)).expect("+OK\r\n");
       expect(lookCount).toBe(1);
-      for (let i = 0; i < 2; i++) await client.send(command("GET", "a")).expect(`$${2 * MIB}\r\n${value}\r\n`);
+      // Within a transaction the reply is made at once. By itself it would look for room step by step.
+      client.send(command("MULTI") + command("GET", "a") + command("EXEC") + command("EXISTS", "a"));
+      await client.expect(`+OK\r\n+QUEUED\r\n*1\r\n$${2 * MIB}\r\n${value}\r\n:1\r\n`);
       expect(lookCount).toBe(2);
     });
   });
