@@ -6,6 +6,7 @@
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import type { KubeApi, KubeObject } from "./kube-api.ts";
+import { WatchedList } from "./watched-list.ts";
 
 export const GROWING_CLASS = "growing";
 
@@ -18,13 +19,15 @@ interface Claim extends KubeObject {
 }
 
 const clock = new SystemClock();
-const LOOK_EVERY_MS = 250;
+const LOOK_EVERY_MS = 100;
 const VOLUMES = "/api/v1/persistentvolumes";
 const CLASSES = "/apis/storage.k8s.io/v1/storageclasses";
 
 export class FakeVolumes {
   readonly #api: KubeApi;
   readonly #namespace: string;
+  readonly #claimsPath: string;
+  readonly #claims: WatchedList<Claim>;
   /** Names of the volumes that it made, by the UID of their claim. */
   readonly #made = new Map<string, string>();
   #isStopping = false;
@@ -35,6 +38,8 @@ export class FakeVolumes {
   constructor(api: KubeApi, namespace: string) {
     this.#api = api;
     this.#namespace = namespace;
+    this.#claimsPath = `/api/v1/namespaces/${namespace}/persistentvolumeclaims`;
+    this.#claims = new WatchedList(api, this.#claimsPath);
   }
 
   async start(): Promise<void> {
@@ -45,12 +50,14 @@ export class FakeVolumes {
       provisioner: "pika.io/fake-volumes",
       allowVolumeExpansion: true,
     });
+    this.#claims.start();
     this.#working = this.#work();
   }
 
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#working;
+    await this.#claims.stop();
     for (const name of this.#made.values()) await this.#remove(name);
   }
 
@@ -66,8 +73,7 @@ export class FakeVolumes {
   }
 
   async #look(): Promise<void> {
-    const path = `/api/v1/namespaces/${this.#namespace}/persistentvolumeclaims`;
-    const all = await this.#api.list<Claim>(path);
+    const all = [...this.#claims.objects.values()];
     const claims = all.filter(({ spec }) => spec.storageClassName?.startsWith(GROWING_CLASS));
     for (const [uid, name] of this.#made) {
       if (claims.some(({ metadata }) => metadata.uid === uid)) continue;
@@ -81,7 +87,7 @@ export class FakeVolumes {
       if (volume === undefined) await this.#make(claim);
       else if (claim.status?.phase === "Bound" && claim.status.capacity?.storage !== storage) {
         await this.#api.patch(`${VOLUMES}/${volume}`, { spec: { capacity: { storage } } });
-        await this.#api.patch(`${path}/${name}/status`, { status: { capacity: { storage } } });
+        await this.#api.patch(`${this.#claimsPath}/${name}/status`, { status: { capacity: { storage } } });
       }
     }
   }

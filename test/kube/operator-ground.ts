@@ -350,9 +350,21 @@ export class OperatorPlace {
     await this.api.delete(this.path("apps/v1", "statefulsets")).catch(() => undefined);
     await this.kubelet.stop();
     await this.#volumes?.stop();
+    // A test may have deleted the tables, or their definition.
+    await this.#releaseTables().catch(() => undefined);
     await this.api.delete(`/api/v1/namespaces/${this.namespace}`).catch((error: unknown) => {
       if (!/: (404|409) /.test(String(error))) throw error;
     });
+  }
+
+  /**
+   * Removes the finalizers that the stopped operators left. With one of them the namespace would never go, and Kubernetes
+   * would go through all its kinds of objects again and again for as long as the control plane runs.
+   */
+  async #releaseTables(): Promise<void> {
+    for (const { metadata } of await this.list("pika.io/v1alpha1", "pikatables")) {
+      if (metadata.finalizers) await this.edit("pikatables", metadata.name, { metadata: { finalizers: null } });
+    }
   }
 }
 
