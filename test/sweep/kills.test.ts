@@ -4,7 +4,7 @@
  * counted. KILL_SWEEP_PARALLEL says how many clusters are made at once, KILL_SWEEP_VERBOSE=1 prints each run.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { OperatorGround } from "../kube/operator-ground.ts";
 import { hasControlPlane } from "../kube/shared-control-plane.ts";
 import type { Death } from "./mortal-operator.ts";
@@ -45,6 +45,25 @@ function comesByChance({ write, occurrence }: Death): boolean {
   return write.endsWith("/status") || (occurrence > 1 && /^delete |\/eviction$/.test(write));
 }
 
+/** A death that did not happen, because the operator reached the end of the phase without that write. */
+interface Unsent {
+  readonly phase: Phase;
+  readonly death: Death;
+  readonly what: string;
+}
+
+/**
+ * On a busy machine the first recording may hold a write that was repeated after a conflict. So an unsent write is a fault
+ * only if a second recording has it too.
+ */
+function faultsOf(unsent: readonly Unsent[], second: readonly PhaseRecord[]): string[] {
+  const isRecorded = ({ phase, death }: Unsent): boolean => {
+    const writes = second.find((record) => record.phase === phase)?.writes ?? [];
+    return writes.filter((write) => write === death.write).length >= death.occurrence;
+  };
+  return unsent.filter(isRecorded).map(({ what }) => `${what}: was not sent`);
+}
+
 /** One line for each run, where asked for. */
 function tell(line: string): void {
   if (process.env.KILL_SWEEP_VERBOSE) process.stdout.write(`${Math.round(process.uptime())} s: ${line}\n`);
@@ -60,19 +79,28 @@ async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<voi
 
 describe.runIf(hasControlPlane())("an operator that is killed at each write", () => {
   let ground: OperatorGround;
+  const recordings = new Map<Scenario, Promise<readonly PhaseRecord[]>>();
   beforeAll(async () => {
     ground = await OperatorGround.open();
   }, 60_000);
+  // A run without a kill mostly waits for the operator to rest, so all chosen scenarios are recorded at once, before the first.
+  beforeEach(async ({ task }) => {
+    if (recordings.size > 0) return;
+    const chosen = SCENARIOS.filter((_, index) => task.suite?.tasks[index]?.mode !== "skip");
+    for (const scenario of chosen) recordings.set(scenario, recordScenario(ground, scenario));
+    await Promise.allSettled(recordings.values());
+  }, TIMEOUT_MS);
   afterAll(() => ground?.close(), 60_000);
 
   test.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))(
     "%s",
     async (name, scenario) => {
       const startedMs = Date.now();
-      const records = await recordScenario(ground, scenario);
+      const records = (await recordings.get(scenario)) ?? [];
       const runs = runsOf(records, scenario);
       for (const { phase, writes } of records) tell(`${phase.name}: ${writes.join(", ")}`);
       const faults: string[] = [];
+      const unsent: Unsent[] = [];
       let reached = 0;
       let missed = 0;
       await inParallel(runs, async (deaths) => {
@@ -85,10 +113,11 @@ describe.runIf(hasControlPlane())("an operator that is killed at each write", ()
           tell(`${what}: ${report.isReached ? "killed" : "not killed"}, ${JSON.stringify(report.faults)}`);
           if (report.isReached) reached++;
           else if (death) missed++;
-          if (!report.isReached && death && !comesByChance(death)) faults.push(`${what}: was not sent`);
+          if (!report.isReached && death && !comesByChance(death)) unsent.push({ phase, death, what });
           for (const fault of report.faults) faults.push(`${what}: ${fault}`);
         }
       });
+      if (unsent.length > 0) faults.push(...faultsOf(unsent, await recordScenario(ground, scenario)));
       const writes = records
         .filter(({ phase }) => scenario.phases.includes(phase))
         .map(({ phase, writes }) => {

@@ -5,6 +5,7 @@
  */
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
+import { messageOf } from "../../node/base/errors.ts";
 import { differences, type EndState, type Kept, StateReader } from "../kube/end-state.ts";
 import type { OperatorGround, OperatorPlace } from "../kube/operator-ground.ts";
 import { type Death, MortalOperator } from "./mortal-operator.ts";
@@ -27,7 +28,7 @@ const clock = new SystemClock();
 /** A deadline, on a machine that has much else to do: only a fault costs that long. */
 const END_MS = 300_000;
 /** Between looks at a cluster by the test: many runs share a machine. */
-const LOOK_EVERY_MS = 400;
+const LOOK_EVERY_MS = 250;
 /** The manager is asked so often by an operator at rest: then it was not only between two writes. */
 const QUIET_LOOKS = 2;
 
@@ -126,7 +127,7 @@ class Run {
     this.#operator?.expect(death);
     await phase.act(this.#place);
     let isReached = false;
-    let last: string[] = ["nothing was read"];
+    const compare = async () => differences(end, await this.#reader.read());
     const faults: string[] = [];
     try {
       await eventually("the same end", async () => {
@@ -134,14 +135,16 @@ class Run {
           isReached = true;
           faults.push(...(await this.#replace(phase)));
         }
-        last = differences(end, await this.#reader.read());
+        if (faults.length > 0) return true;
+        // Reading the whole state takes fifteen requests, so a cheaper question comes first.
+        if (!(await phase.isDone(this.#place))) return undefined;
+        const isSame = (await compare()).length === 0;
         // One that died meanwhile is replaced first, though the end is reached without it.
-        const isOver = last.length === 0 && !this.#operator?.isDoomed;
-        return isOver || faults.length > 0 || undefined;
+        return (isSame && !this.#operator?.isDoomed) || undefined;
       });
-    } catch {
-      faults.push(...last.slice(0, 8));
-      if (last.length === 0) faults.push("the end is reached, but the write that it was to die after has no answer");
+    } catch (error) {
+      faults.push(messageOf(error), ...(await compare().catch(() => ["nothing was read"])).slice(0, 8));
+      if (this.#operator?.isDoomed) faults.push("the write that it was to die after has no answer");
       if (this.#place.kubelet.fault !== undefined) faults.push(`the kubelet: ${this.#place.kubelet.fault}`);
     }
     faults.push(...this.#compare(phase, await this.#reader.kept()));

@@ -56,13 +56,13 @@ async function isReady(place: OperatorPlace, plural: "pikaclusters" | "pikatable
 }
 
 async function areReady(place: OperatorPlace, ...tables: readonly string[]): Promise<boolean> {
-  const all = [isReady(place, "pikaclusters", "demo"), ...tables.map((name) => isReady(place, "pikatables", name))];
-  return (await Promise.all(all)).every(Boolean);
+  if (!(await isReady(place, "pikaclusters", "demo"))) return false;
+  return (await Promise.all(tables.map((name) => isReady(place, "pikatables", name)))).every(Boolean);
 }
 
 async function hasNone(place: OperatorPlace, ...kinds: readonly (readonly [string, string])[]): Promise<boolean> {
-  const lists = await Promise.all(kinds.map(([apiVersion, plural]) => place.list(apiVersion, plural)));
-  return lists.every(({ length }) => length === 0);
+  for (const [apiVersion, plural] of kinds) if ((await place.list(apiVersion, plural)).length > 0) return false;
+  return true;
 }
 
 function editing(name: string, spec: object): Phase {
@@ -129,9 +129,8 @@ function deletion(name: string, loses: NonNullable<Phase["loses"]>): Phase {
       const found = await place.custom("pikatables", "default");
       const isLetGo = found.metadata.finalizers === undefined;
       const isToldSo = isLetGo && conditionOf(found, "Ready")?.reason === "ClusterNotFound";
-      const areGone = await hasNone(place, [API, "pikaclusters"], ...CHILDREN);
-      const areVolumesGone = !loses.includes("volumes") || (await hasNone(place, ["v1", "persistentvolumeclaims"]));
-      return isToldSo && areGone && areVolumesGone;
+      if (!isToldSo || !(await hasNone(place, ...CHILDREN, [API, "pikaclusters"]))) return false;
+      return !loses.includes("volumes") || (await hasNone(place, ["v1", "persistentvolumeclaims"]));
     },
   };
 }
