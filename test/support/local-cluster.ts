@@ -193,17 +193,10 @@ export async function eventually<T>(
   isGood: (answer: T) => boolean,
   deadlineMs = 30_000,
 ): Promise<T> {
-  const start = performance.now();
-  let last: unknown;
-  while (performance.now() - start < deadlineMs) {
-    try {
-      const answer = await ask();
-      if (isGood(answer)) return answer;
-      last = answer;
-    } catch (error) {
-      last = error;
-    }
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-  throw new Error(`not within ${deadlineMs} ms; last: ${last instanceof Error ? last.stack : JSON.stringify(last)}`);
+  const look = async () => {
+    const answer = await ask();
+    if (!isGood(answer)) throw new Error(`the last answer was ${JSON.stringify(answer)}`);
+    return { answer };
+  };
+  return (await waitFor(look, { timeoutMs: deadlineMs, what: `${isGood}` })).answer;
 }
