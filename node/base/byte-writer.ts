@@ -2,11 +2,10 @@
  * Writes fields one after the other into a buffer that grows: big-endian integers, varints, byte strings and ids
  * (docs/formats/peer-wire.md defines them). Fields at known offsets are written with bytes.ts instead.
  * Numbers out of range are programmer's errors: they come from this node.
+ * The methods do not call bytes.ts or varint.ts: every forwarded command passes here, and those calls measured slower.
  */
 
 import { assert } from "./assert.ts";
-import { writeU32, writeU64 } from "./bytes.ts";
-import { writeVarint } from "./varint.ts";
 
 const HEX_128_DIGITS = 32;
 
@@ -33,19 +32,30 @@ export class ByteWriter {
 
   u32(value: number): void {
     this.reserve(4);
-    this.length = writeU32(this.buf, this.length, value);
+    this.putU32At(this.length, value);
+    this.length += 4;
   }
 
   /** A whole number of 0 … 2^53−1. */
   u64(value: number): void {
-    this.reserve(8);
-    this.length = writeU64(this.buf, this.length, value);
+    assert(Number.isSafeInteger(value) && value >= 0, "a u64 is a whole number below 2^53");
+    this.u32(Math.floor(value / 0x100000000));
+    this.u32(value >>> 0);
   }
 
   /** LEB128 of a whole number of 0 … 2^53−1. */
   varint(value: number): void {
     this.reserve(8);
-    this.length = writeVarint(this.buf, this.length, value);
+    let rest = value;
+    while (rest > 0x7fffffff) {
+      this.buf[this.length++] = (rest % 128) | 128;
+      rest = Math.floor(rest / 128);
+    }
+    while (rest > 127) {
+      this.buf[this.length++] = (rest & 127) | 128;
+      rest >>>= 7;
+    }
+    this.buf[this.length++] = rest;
   }
 
   /** `buf[start, end)` without a length. */
@@ -86,7 +96,10 @@ export class ByteWriter {
 
   /** Overwrites four bytes already written. */
   putU32At(offset: number, value: number): void {
-    writeU32(this.buf, offset, value);
+    this.buf[offset] = value >>> 24;
+    this.buf[offset + 1] = value >>> 16;
+    this.buf[offset + 2] = value >>> 8;
+    this.buf[offset + 3] = value;
   }
 
   /** What was written, as a view. */
