@@ -1,0 +1,72 @@
+/**
+ * `node test/bench/against.ts CHECKOUT [rounds] [command …]`: the CPU of this checkout's nodes against another's, for
+ * differences of a few percent. Both get the same load at the same time on the same core, so whatever slows the machine
+ * slows both. Each round has new processes, since two starts of one program differ, too.
+ */
+
+import { execFileSync } from "node:child_process";
+import { resolve } from "node:path";
+import { BenchCluster } from "./bench-cluster.ts";
+import { runRedisBenchmark } from "./redis-benchmark.ts";
+import { cpuSecondsOf, findFreePorts, ROOT } from "./server-process.ts";
+import { formatSpread, spreadOf } from "./statistics.ts";
+
+const [other = ROOT, rounds = "5", ...named] = process.argv.slice(2);
+const commands = named.length > 0 ? named : ["set", "get"];
+const LOADS = (["leader", "other"] as const).flatMap((at) =>
+  commands.flatMap((command) => [16, 1].map((pipeline) => ({ at, command, pipeline }))),
+);
+
+function pin(pid: number, cores: string): void {
+  execFileSync("taskset", ["--all-tasks", "--pid", "--cpu-list", cores, `${pid}`]);
+}
+
+/** CPU seconds of both nodes for a million requests. */
+async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share: number): Promise<number> {
+  const { port } = (await cluster.roles())[load.at];
+  const { command, pipeline } = load;
+  const requests = share * (pipeline === 1 ? 200_000 : 1_000_000);
+  const cpu = () => cluster.nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
+  const before = cpu();
+  await runRedisBenchmark({
+    port,
+    what: ["-t", command],
+    requests,
+    pipeline,
+    clients: 50,
+    keyspace: 100_000,
+    valueBytes: 100,
+  });
+  return (1e6 * (cpu() - before)) / requests;
+}
+
+const results = LOADS.map((): { theirs: number; ours: number }[] => []);
+for (let round = 0; round < Number(rounds); round++) {
+  const clusters = [resolve(other), ROOT].map(
+    (root) => new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root }),
+  );
+  try {
+    pin(process.pid, "0,1");
+    for (const cluster of clusters) await cluster.start(await findFreePorts(50));
+    for (const { pid } of clusters.flatMap(({ nodes }) => nodes)) pin(pid, "0");
+    pin(process.pid, "1");
+    for (const [i, load] of LOADS.entries()) {
+      await Promise.all(clusters.map((cluster) => sample(cluster, load, 0.25)));
+      const [theirs = 0, ours = 0] = await Promise.all(clusters.map((cluster) => sample(cluster, load, 1)));
+      results[i]?.push({ theirs, ours });
+    }
+  } finally {
+    for (const cluster of clusters) await cluster.remove();
+  }
+}
+process.stdout.write("| load | CPU s per million, the other | this one | ratio |\n|---|---|---|---|\n");
+for (const [i, { at, command, pipeline }] of LOADS.entries()) {
+  const all = results[i] ?? [];
+  const columns = [
+    all.map(({ theirs }) => theirs),
+    all.map(({ ours }) => ours),
+    all.map((one) => one.ours / one.theirs),
+  ];
+  const name = `${command.toUpperCase()} P=${pipeline}, ${at === "leader" ? "local" : "forwarded"}`;
+  process.stdout.write(`| ${name} | ${columns.map((values) => formatSpread(spreadOf(values), 2)).join(" | ")} |\n`);
+}
