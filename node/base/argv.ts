@@ -64,7 +64,8 @@ export class Argv {
   /** Bytes of all arguments together. */
   sizeBytes(): number {
     let total = 0;
-    for (let i = 0; i < this.count; i++) total += this.lengthOf(i);
+    const { offsets } = this;
+    for (let at = 2 * this.count; at > 0; at -= 2) total += (offsets[at - 1] as number) - (offsets[at - 2] as number);
     return total;
   }
 
@@ -87,7 +88,8 @@ export class Argv {
    */
   shared(): Argv {
     const copy = new Argv(this.buf, Math.max(1, this.count));
-    for (let i = 0; i < this.count; i++) copy.push(this.start(i), this.end(i));
+    copy.count = this.count;
+    for (let at = 0; at < 2 * this.count; at++) copy.offsets[at] = this.offsets[at] as number;
     return copy;
   }
 

@@ -3,6 +3,9 @@
  * Invariants: `monotonicMs` never goes back; a timer never fires early by the monotonic clock.
  */
 
+// The global of this name is a getter, and the clock is read for every command.
+import { performance } from "node:perf_hooks";
+
 export interface Timer {
   /** Forgets the timer; safe to call again and after it fired. */
   cancel(): void;

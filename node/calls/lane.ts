@@ -116,7 +116,7 @@ export class Lane implements CallLane, Pace {
 
   /** Hands back the calls that are not executed yet: all, or those that are chosen. */
   cancel(isChosen: (open: OpenCall) => boolean = () => true): void {
-    for (let open = this.#head; open !== undefined; open = open.next) if (isChosen(open)) open.cancel();
+    for (let open = this.#head; open !== undefined; open = this.#behind(open)) if (isChosen(open)) open.cancel();
     for (const open of [...(this.#parked ?? [])]) if (isChosen(open)) open.cancel();
   }
 
@@ -165,9 +165,22 @@ export class Lane implements CallLane, Pace {
       this.#mustDrain = call.weightBytes > LARGE_BYTES;
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
     if (state === "done") this.heldBytes -= call.weightBytes;
-    while (this.#head?.state === "done" || this.#head?.state === "parked") this.#head = this.#head.next;
+    if (open === this.#head) this.#advanceHead();
+    if (this.#waitingCount > 0) this.goOn();
+  }
+
+  #advanceHead(): void {
+    for (let head = this.#head; head?.state === "done" || head?.state === "parked"; head = this.#head) {
+      this.#head = head.next;
+      // A blocked call lives long, and must not keep all later ones alive.
+      head.next = undefined;
+    }
     if (this.#head === undefined) this.#tail = undefined;
-    this.goOn();
+  }
+
+  /** The next call of the list behind one that may just have left it. */
+  #behind(open: OpenCall): OpenCall | undefined {
+    return open === this.#tail ? undefined : (open.next ?? this.#head);
   }
 
   #count(open: OpenCall, state: CallState, change: number): void {
@@ -190,7 +203,11 @@ export class Lane implements CallLane, Pace {
   }
 
   #beginWaiting(): void {
-    for (let open = this.#head; open !== undefined && this.#waitingCount > 0 && !this.#isSuspended; open = open.next) {
+    for (
+      let open = this.#head;
+      open !== undefined && this.#waitingCount > 0 && !this.#isSuspended;
+      open = this.#behind(open)
+    ) {
       if (open.state !== "waiting") continue;
       if (!this.#mayBegin(open.call) || !this.caller.hasRoomFor(open === this.#head ? "next" : "behind")) break;
       if (this.caller.isPaused?.(open.call)) break;

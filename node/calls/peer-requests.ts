@@ -31,6 +31,7 @@ export class PeerRequests {
   readonly #shapes = new Map<unknown, CommandShape>(
     dataCommands.map((command) => [command, new CommandShape(command)]),
   );
+  #lastShape: CommandShape | undefined;
 
   constructor(deps: PeerRequestsDeps) {
     this.#deps = deps;
@@ -73,7 +74,8 @@ export class PeerRequests {
     if (target.slot >= target.table.slots) return undefined;
     const command = this.#registry.resolve(argv);
     if (typeof command === "string") return command;
-    const shape = this.#shapes.get(command);
+    if (this.#lastShape?.command !== command) this.#lastShape = this.#shapes.get(command);
+    const shape = this.#lastShape;
     if (shape === undefined) return "ERR not a command over data";
     const slot = shape.slotOfKeys(argv, target.table.slots);
     return slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS ? shape : MISPLACED;

@@ -227,7 +227,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.queue.hasUnlogged) this.queue.settle(error);
     if (!this.#checkOutput(this.lastActiveMs)) return;
     this.#memory.note();
-    this.session.lane.goOn();
+    if (!this.queue.isEmpty) this.session.lane.goOn();
     if (this.#state === "closing") {
       if (this.queue.isEmpty && !this.#isInTurn) this.#finish();
     } else if (output.unsentBytes > HIGH_WATER_BYTES || (this.#deps.memory.isFull && output.isDraining)) {

@@ -65,7 +65,7 @@ export class Dispatcher {
       }
       return this.#refuse(client, found);
     }
-    const plan = this.plans.get(found) as CommandPlan;
+    const plan = this.plan?.command === found ? this.plan : (this.plans.get(found) as CommandPlan);
     this.plan = plan;
     client.lastCommand = plan.command.name;
     if (!session.access.table.exists) session.findTable();

@@ -23,7 +23,9 @@ export class Output {
   readonly #statistics: Statistics;
   readonly #onDrained: () => void;
   /** Start, end and count of replies of each range. A count of 0: these are in the log already, or need not be. */
-  #ranges: number[] = [];
+  readonly #ranges: number[] = [];
+  /** How much of that array is of this turn. It is used again, since most turns have one range. */
+  #usedCount = 0;
   readonly #long: Reply[] = [];
   /** The rest of a long reply, and all that came behind it. */
   readonly #queued: Buffer[] = [];
@@ -57,33 +59,34 @@ export class Output {
     if (end === start) return;
     this.turnBytes += end - start;
     const ranges = this.#ranges;
-    const last = ranges.length - 3;
+    const last = this.#usedCount - 3;
     if (count === 0 && last >= 0 && ranges[last + 2] === 0 && ranges[last + 1] === start) ranges[last + 1] = end;
-    else ranges.push(start, end, count);
+    else this.#push(start, end, count);
   }
 
   addLong(reply: Reply): void {
     this.turnBytes += sizeOf(reply);
-    this.#ranges.push(0, 0, LONG);
+    this.#push(0, 0, LONG);
     if (!this.#isDiscarding) this.#long.push(reply);
   }
 
   /** The turn has ended. With an error its effects were undone, and each of its replies is that error. */
   write(reply: ReplyWriter, error: string | undefined): void {
     const ranges = this.#ranges;
-    if (ranges.length === 0) return;
+    const usedCount = this.#usedCount;
+    if (usedCount === 0) return;
     this.#statistics.outputBytes += this.turnBytes;
-    this.#ranges = [];
+    this.#usedCount = 0;
     this.turnBytes = 0;
     if (this.#isDiscarding) return;
-    for (let i = 0; i < ranges.length; i += 3) {
+    for (let i = 0; i < usedCount; i += 3) {
       const count = ranges[i + 2] as number;
       if (count === LONG) this.#enqueue(this.#long.shift() as Reply);
       else if (error !== undefined && count > 0) this.#enqueue(new Array(count).fill(errorReply(error)));
       else {
         const start = ranges[i] as number;
         // Ranges between which nobody else has written go out with one call.
-        while (error === undefined && i + 3 < ranges.length && ranges[i + 3] === ranges[i + 1]) i += 3;
+        while (error === undefined && i + 3 < usedCount && ranges[i + 3] === ranges[i + 1]) i += 3;
         this.#writeRange(reply, start, ranges[i + 1] as number);
       }
     }
@@ -100,6 +103,14 @@ export class Output {
   end(): void {
     this.#isEnding = true;
     if (!this.#isWritingPart) this.#socket.destroySoon();
+  }
+
+  #push(start: number, end: number, count: number): void {
+    const at = this.#usedCount;
+    this.#ranges[at] = start;
+    this.#ranges[at + 1] = end;
+    this.#ranges[at + 2] = count;
+    this.#usedCount = at + 3;
   }
 
   #writeRange(reply: ReplyWriter, start: number, end: number): void {

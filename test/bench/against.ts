@@ -25,7 +25,7 @@ function pin(pid: number, cores: string): void {
 async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share: number): Promise<number> {
   const { port } = (await cluster.roles())[load.at];
   const { command, pipeline } = load;
-  const requests = share * (pipeline === 1 ? 200_000 : 1_000_000);
+  const requests = share * (pipeline === 1 ? 100_000 : 800_000);
   const cpu = () => cluster.nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
   const before = cpu();
   await runRedisBenchmark({
