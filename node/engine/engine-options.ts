@@ -31,13 +31,13 @@ export const LEVEL_BLOCK_CACHE_BYTES = 8 * MIB;
  * tables at once, in the worst case 25, and as much room on the disk, which the watermark must leave.
  */
 export const LEVEL_TABLE_BYTES = 8 * MIB;
-/** The index of a table, in memory while that is open: some 45 bytes for each block of 4 KiB, which has half of that on disk. */
-const LEVEL_TABLE_INDEX_BYTES = LEVEL_TABLE_BYTES / 45;
+/** An open table keeps its index in memory. Measured, that is a 32nd of the file where Snappy leaves 41 % of the data. */
+const LEVEL_TABLE_INDEX_BYTES = LEVEL_TABLE_BYTES / 32;
 const LEAST_OPEN_TABLES = 100;
 
 /**
  * How many tables may stay open if their indexes may take `indexBytes` beside the cache: a read in one that is not open
- * costs six times the CPU (docs/benchmarks.md). A database of 100 GB on disk wants 12,000 of them, and 2.2 GB for that.
+ * costs six to twelve times the CPU (docs/benchmarks.md). A database of 100 GB on disk wants 12,000 of them, and 3.1 GB for that.
  */
 export function openTablesWithin(indexBytes: number): number {
   return Math.max(LEAST_OPEN_TABLES, Math.floor(indexBytes / LEVEL_TABLE_INDEX_BYTES));

@@ -33,7 +33,7 @@ type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
 
 /**
  * The memory for indexes of open tables where nobody says how many may be open, in write buffers, which are smaller where
- * memory is short: 96 MiB, enough for 4 GB on disk, with the default of 16 MiB.
+ * memory is short: 96 MiB, enough for 3 GB on disk, with the default of 16 MiB.
  */
 const INDEX_BUFFERS = 6;
 /** What an iterator reads in one go on the library's thread; the library's 16 KiB are four pages. */

@@ -41,8 +41,8 @@ const MAX_COMMAND_BYTES = GIB;
 const MAX_REPLY_BYTES = GIB;
 /** What the log, the database and sockets have of the buffers at any time. */
 const OTHER_BUFFER_BYTES = 16 * MIB;
-/** Enough for more tables than LevelDB keeps open. */
-const MAX_INDEX_BYTES = 4 * GIB;
+/** This is enough for the 50,000 tables that LevelDB keeps open at most. */
+const MAX_INDEX_BYTES = 13 * GIB;
 const PROCESS_SHARE = 0.82;
 const LEAST_KERNEL_BYTES = 64 * MIB;
 const LEAST_COMMAND_BYTES = 4 * MIB;
