@@ -17,6 +17,8 @@ const LEAST_ROOM_BYTES = 1024 * 1024;
 /** Commands of more bytes wait for room, too, whatever the others hold: while they are executed some five copies are there. */
 const LARGE_BYTES = 1024 * 1024;
 const COPIES = 5;
+/** These copy their value only once, page by page into the cache. */
+const STORES_STRING = /^(set|setnx|p?setex)$/i;
 /** Of a large value that is read from the database and answered. */
 const READ_COPIES = 3;
 /** How long a command waits for room, and how often it looks. */
@@ -118,7 +120,8 @@ export class MemoryUse implements MemoryHolder {
     const { largestReplyBytes } = this.#memory;
     const replyBytes = Math.max(LEAST_ROOM_BYTES, READ_COPIES * largestReplyBytes);
     const neededBytes =
-      replyBytes * this.#memory.countAdmitted(nowMs) + (sizeBytes > LARGE_BYTES ? COPIES * sizeBytes : 0);
+      replyBytes * this.#memory.countAdmitted(nowMs) +
+      (sizeBytes > LARGE_BYTES ? (STORES_STRING.test(argv.text(0)) ? 1 : COPIES) * sizeBytes : 0);
     if (replyLimit.hasRoom(neededBytes) || WITHOUT_ROOM.has(argv.text(0).toLowerCase())) {
       this.#deadlineMs = 0;
       return "run";

@@ -151,7 +151,7 @@ export class Transaction implements SessionTransaction {
 
   #refusal(plan: CommandPlan, argv: Argv): string | undefined {
     if (plan.isNoMulti) return "ERR Command not allowed inside a transaction";
-    if (this.#queuedBytes > Math.min(QUEUED_BYTES, commandLimit.bytes))
+    if (this.#queuedBytes > Math.min(QUEUED_BYTES, (2 * commandLimit.bytes) / 3))
       return "ERR the transaction is too large to be queued";
     const { table } = this.#session.access;
     if (plan.shape === undefined) return this.#leavesTable(plan.command.name, argv) ? ONE_TABLE : undefined;

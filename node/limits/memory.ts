@@ -23,7 +23,7 @@ export interface MemoryBudget {
   readonly bufferBytes: number;
   /** What all clients together may fill: input, output, queued commands. */
   readonly clientBytes: number;
-  /** The largest command that a client may send. While it is executed and logged, some five copies of a large value are there. */
+  /** The largest command that a client may send. Two SETs of this size have room, each with its value in the cache. */
   readonly commandBytes: number;
   /** The largest reply to one command. */
   readonly replyBytes: number;
@@ -71,7 +71,7 @@ export function memoryBudget(limitBytes: number, chosenCacheBytes: number): Memo
     processBytes: Math.max(limitBytes * PROCESS_SHARE, limitBytes - LEAST_KERNEL_BYTES),
     bufferBytes,
     clientBytes: Math.max(2 * LEAST_COMMAND_BYTES, Math.floor(leftBytes / 5)),
-    commandBytes: between(LEAST_COMMAND_BYTES, (bufferBytes - OTHER_BUFFER_BYTES) / 6, MAX_COMMAND_BYTES),
+    commandBytes: between(1.5 * LEAST_COMMAND_BYTES, (bufferBytes - OTHER_BUFFER_BYTES) / 4, MAX_COMMAND_BYTES),
     replyBytes: between(2 * LEAST_COMMAND_BYTES, leftBytes / 4, MAX_REPLY_BYTES),
   };
 }

@@ -14,8 +14,8 @@ export interface ReplyLimit {
 export const replyLimit: ReplyLimit = { bytes: 1024 * 1024 * 1024, hasRoom: () => true };
 
 /**
- * The most bytes of one command, and of what a client queues in a transaction, where memory is short: Redis's limits hold
- * beside it. One for the process, too.
+ * The most bytes of one command where memory is short: Redis's limits hold beside it. One for the process, too.
+ * A transaction may queue two thirds of it, because it is executed in one go, with more copies.
  */
 export const commandLimit = { bytes: 1024 * 1024 * 1024 };
 

@@ -1,5 +1,6 @@
 /** A node in a container of 200 MiB: whatever clients send, the kernel has no reason to end it. */
 
+import { randomBytes } from "node:crypto";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LoadClient } from "../support/load-client.ts";
@@ -30,6 +31,14 @@ test.runIf(isRunnable)("default options and SETs of 4 kB, nine times the cache",
   await client.run(30_000, (i) => ["SET", `k${i}`, value]);
   expect(await client.bulkBytes(["GET", "k1"])).toBe(4096);
   expect(node.hasEnded).toBe(false);
+  client.end();
+});
+
+test.runIf(isRunnable)("SETs of 7 MB, half of the cache each", { timeout: 120_000 }, async () => {
+  const client = await RespClient.connect(node.port, 2);
+  const value = randomBytes(3_500_000).toString("hex");
+  for (let i = 0; i < 20; i++) expect(await client.call(["SET", `k${i}`, value])).toBe("+OK\r\n");
+  expect(await client.call(["GETRANGE", "k1", "-9", "-1"])).toBe(`$9\r\n${value.slice(-9)}\r\n`);
   client.end();
 });
 
