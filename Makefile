@@ -67,7 +67,7 @@ kube-long: kube-tools build ## test on a whole Kubernetes what takes minutes: ou
 
 .PHONY: kill-sweep
 kill-sweep: test-tools ## kill the operator before and after each of its writes, nodes at random; count writes at rest for minutes
-	$(VITEST) run --project sweep --maxWorkers 2
+	$(VITEST) run --project sweep --maxWorkers 3
 
 .PHONY: build
 build: install ## emit JavaScript to dist/ for the image and the npm package

@@ -350,6 +350,8 @@ export class OperatorPlace {
     await this.api.delete(this.path("apps/v1", "statefulsets")).catch(() => undefined);
     await this.kubelet.stop();
     await this.#volumes?.stop();
+    // Claims have a finalizer. If they are gone when Kubernetes begins to empty the namespace, one pass is enough.
+    await this.api.delete(this.path("v1", "persistentvolumeclaims")).catch(() => undefined);
     // A test may have deleted the tables, or their definition.
     await this.#releaseTables().catch(() => undefined);
     await this.api.delete(`/api/v1/namespaces/${this.namespace}`).catch((error: unknown) => {

@@ -180,19 +180,19 @@ export const SCENARIOS: readonly Scenario[] = [
       editing("update etcd", { etcd: { managed: withAnnotation } }),
     ],
   },
-  {
-    name: "scale",
-    phases: [editing("scale out", { nodes: { replicas: 2 } }), SCALE_IN],
-  },
   { name: "tables", phases: TABLES },
-  { name: "suspension", phases: [SUSPEND, editing("resume", { suspend: false })] },
   {
-    name: "volumes",
+    // These have about as many writes each, so they share the clusters that are made for their deaths.
+    name: "suspension, volumes and scale",
     phases: [
+      SUSPEND,
+      editing("resume", { suspend: false }),
       editing("grow volumes", {
         nodes: { storage: { size: "20Gi" } },
         etcd: { managed: { storage: { size: "4Gi" } } },
       }),
+      editing("scale out", { nodes: { replicas: 2 } }),
+      SCALE_IN,
     ],
   },
 ];
