@@ -294,6 +294,11 @@ describe("purity", () => {
 });
 
 describe("tests", () => {
+  test("take the number of a property's runs from budget(), so that TEST_BUDGET scales it", () => {
+    const wrong = tests.filter((file) => /^(?!.*\.sample\().*\bnumRuns: \d/m.test(file.code));
+    expect(wrong.map((file) => file.path)).toEqual([]);
+  });
+
   test("none is skipped or singled out, none sleeps", () => {
     const wrong = tests
       .filter((file) => file.path !== "test/tidy.test.ts")

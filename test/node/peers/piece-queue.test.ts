@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { PieceQueue } from "../../../node/peers/piece-queue.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
 import { messagesIn } from "../../support/link-ends.ts";
+import { budget } from "../../support/random-budget.ts";
 
 it("frames pieces of any sizes, at most two parts at a time", () => {
   const size = fc.constantFrom(0, 1, 100, PART_BYTES - 1, PART_BYTES, 3 * PART_BYTES + 1);
@@ -22,5 +23,5 @@ it("frames pieces of any sizes, at most two parts at a time", () => {
     expect(read.map(({ payload }, i) => payload.equals(Buffer.concat(sent[i] ?? [])))).toEqual(sent.map(() => true));
     expect(queue.sizeBytes).toBe(0);
   });
-  fc.assert(property, { numRuns: 40 });
+  fc.assert(property, { numRuns: budget(40) });
 });
