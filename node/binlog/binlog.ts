@@ -1,6 +1,6 @@
 /**
  * The node's log as a whole: recovery, then one writer, one syncer, one reader over one index.
- * Everything here runs on the main thread; only background syncs do not.
+ * Everything here runs on the main thread; only background syncs and the removal of segments do not.
  */
 
 import type { FileSystem } from "./file-system.ts";
@@ -45,6 +45,7 @@ export class Binlog {
   readonly #files: FileSystem;
   readonly #staging: Staging;
   readonly #directory: string;
+  #removals: Promise<void> = Promise.resolve();
 
   /**
    * Recovers the log in `options.directory` (made where it is missing).
@@ -98,11 +99,16 @@ export class Binlog {
     return log;
   }
 
-  /** Removes the segments before `segment`. */
-  dropBefore(segment: Segment): number {
+  /** Forgets the segments before `segment` at once, and answers their number when their files are gone. */
+  async dropBefore(segment: Segment): Promise<number> {
     const dropped = this.index.dropBefore(segment);
-    for (const { path } of dropped) this.#files.remove(path);
-    if (dropped.length > 0) this.#files.syncDirectory(this.#directory);
+    if (dropped.length === 0) return 0;
+    // Files go one after the other, the oldest first, so that a crash in between leaves no gap in the log.
+    this.#removals = this.#removals.then(async () => {
+      for (const { path } of dropped) await this.#files.removeInBackground(path);
+      await this.#files.syncDirectoryInBackground(this.#directory);
+    });
+    await this.#removals;
     return dropped.length;
   }
 
@@ -117,5 +123,7 @@ export class Binlog {
   async stop(): Promise<void> {
     this.#staging.stop();
     await this.syncer.stop();
+    // A failure has gone to the caller of `dropBefore`.
+    await this.#removals.catch(() => undefined);
   }
 }

@@ -19,6 +19,7 @@ import {
   unlinkSync,
   writeSync,
 } from "node:fs";
+import { open, unlink } from "node:fs/promises";
 import { makeDirectory } from "../base/directories.ts";
 
 export interface LogFile {
@@ -43,9 +44,13 @@ export interface FileSystem {
   /** `create`: must not exist. `write`: exists. `read`: exists. */
   open(path: string, mode: "create" | "write" | "read"): LogFile;
   remove(path: string): void;
+  /** The same on another thread: freeing a segment's blocks can take a tenth of a second. */
+  removeInBackground(path: string): Promise<void>;
   rename(from: string, to: string): void;
   /** Makes creations, removals and renames in a directory durable. */
   syncDirectory(directory: string): void;
+  /** The same on another thread. */
+  syncDirectoryInBackground(directory: string): Promise<void>;
   /** Bytes that this process may still write to the directory's disk, and the disk's size. */
   room(directory: string): { readonly availableBytes: number; readonly sizeBytes: number };
 }
@@ -115,6 +120,10 @@ export class NodeFileSystem implements FileSystem {
     unlinkSync(path);
   }
 
+  removeInBackground(path: string): Promise<void> {
+    return unlink(path);
+  }
+
   rename(from: string, to: string): void {
     renameSync(from, to);
   }
@@ -131,5 +140,10 @@ export class NodeFileSystem implements FileSystem {
     } finally {
       closeSync(fd);
     }
+  }
+
+  async syncDirectoryInBackground(directory: string): Promise<void> {
+    const handle = await open(directory, "r");
+    await handle.sync().finally(() => handle.close());
   }
 }

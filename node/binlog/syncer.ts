@@ -30,8 +30,8 @@ interface DirtyFile {
   readonly segment: number;
   readonly path: string;
   readonly file: LogFile;
-  /** Also makes the file's directory entry durable; once. */
-  syncDirectory: (() => void) | undefined;
+  /** The file's directory, until the file's entry in it is durable. */
+  directory: Pick<LogFile, "sync" | "syncNow"> | undefined;
   writtenBytes: number;
 }
 
@@ -73,7 +73,7 @@ export class LogSyncer {
   }
 
   /** From now on the log is written to `file`. Files before it are closed when they are durable. */
-  startFile(segment: number, path: string, target: Pick<DirtyFile, "file" | "syncDirectory">): void {
+  startFile(segment: number, path: string, target: Pick<DirtyFile, "file" | "directory">): void {
     this.#dirty.push({ segment, path, writtenBytes: 0, ...target });
   }
 
@@ -104,8 +104,8 @@ export class LogSyncer {
     try {
       for (const dirty of this.#dirty) {
         dirty.file.syncNow();
-        dirty.syncDirectory?.();
-        dirty.syncDirectory = undefined;
+        dirty.directory?.syncNow();
+        dirty.directory = undefined;
       }
     } catch (thrown) {
       throw this.#fail(thrown);
@@ -154,8 +154,8 @@ export class LogSyncer {
     try {
       for (const dirty of this.#dirty.slice()) {
         await dirty.file.sync();
-        dirty.syncDirectory?.();
-        dirty.syncDirectory = undefined;
+        if (dirty.directory) await dirty.directory.sync();
+        dirty.directory = undefined;
       }
     } catch (thrown) {
       this.#fail(thrown);

@@ -464,8 +464,9 @@ export class LogWriter {
     this.#segment = segment;
     this.#recordedDurable = durable;
     index.addSegment(segment);
-    const syncDirectory = () => files.syncDirectory(this.#options.directory);
-    syncer.startFile(segment.firstSequence, segment.path, { file, syncDirectory });
+    const path = this.#options.directory;
+    const directory = { syncNow: () => files.syncDirectory(path), sync: () => files.syncDirectoryInBackground(path) };
+    syncer.startFile(segment.firstSequence, segment.path, { file, directory });
   }
 }
 

@@ -49,7 +49,8 @@ export class LogKeeper {
     const { keepFrom, flushFirst } = decideRetention(segments, slots(), this.limits);
     // What later segments say anew (positions, promises) must be durable before the earlier ones go, whatever the policy.
     if (keepFrom !== segments[0]) await log.syncer.sync();
-    this.droppedCount += log.dropBefore(keepFrom);
+    const droppedCount = await log.dropBefore(keepFrom);
+    this.droppedCount += droppedCount;
     for (const pinning of flushFirst) {
       if (this.#isStopped) return;
       // A full disk is the flusher's to report; the segment stays until the slot could be flushed.

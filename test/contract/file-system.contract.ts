@@ -65,6 +65,16 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       renamed.close();
     });
 
+    test("removes a file and syncs a directory in the background", async () => {
+      const { files, directory } = open();
+      files.makeDirectory(directory);
+      files.open(`${directory}/a`, "create").close();
+      await files.removeInBackground(`${directory}/a`);
+      await files.syncDirectoryInBackground(directory);
+      expect(files.list(directory)).toEqual([]);
+      await expect(files.removeInBackground(`${directory}/a`)).rejects.toMatchObject({ code: "ENOENT" });
+    });
+
     test("knows how much room there is", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);

@@ -82,6 +82,14 @@ export class MemoryFileSystem implements FileSystem {
     for (const path of this.#removed.keys()) if (path.startsWith(`${directory}/`)) this.#removed.delete(path);
   }
 
+  async removeInBackground(path: string): Promise<void> {
+    this.remove(path);
+  }
+
+  async syncDirectoryInBackground(directory: string): Promise<void> {
+    this.syncDirectory(directory);
+  }
+
   room(): { readonly availableBytes: number; readonly sizeBytes: number } {
     const availableBytes = Math.min(this.freeBytes, 1e12);
     return { availableBytes, sizeBytes: 1e12 };

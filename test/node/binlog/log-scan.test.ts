@@ -41,7 +41,7 @@ test("segments that hold nothing new are not read, slots with void entries are l
   expect(scan(machine, (slot) => slot.index)).toEqual([]);
 });
 
-test("segments that go while the log is scanned are passed over, and nothing behind them is", () => {
+test("segments that go while the log is scanned are passed over, and nothing behind them is", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 700 });
   for (let i = 0; i < 40; i++) {
@@ -55,7 +55,7 @@ test("segments that go while the log is scanned are passed over, and nothing beh
   const seen: number[] = [];
   const visit = (_slot: SlotLog, entry: { readonly index: number }) => void seen.push(entry.index);
   while (seen.at(-1) !== second.firstIndex) reading.next(1, visit);
-  again.dropBefore(third.segment);
+  await again.dropBefore(third.segment);
   seen.length = 0;
   while (reading.next(1, visit));
   expect(seen).toEqual(Array.from({ length: 41 - third.firstIndex }, (_, i) => third.firstIndex + i));

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { appendSet, LOG_DIRECTORY, REPLICA, readValues, TABLE, TestLog } from "../../support/test-log.ts";
 
-test("what the log does not hold is said, nothing is visited", () => {
+test("what the log does not hold is said, nothing is visited", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 400 });
   for (let i = 0; i < 10; i++) {
     appendSet(log, 0, i);
     log.writer.endTurn();
   }
-  log.dropBefore(log.index.segments.at(-2) as never);
+  await log.dropBefore(log.index.segments.at(-2) as never);
   const slot = log.slot(TABLE, 0, REPLICA);
   const first = slot.firstIndex();
   expect(first).toBeGreaterThan(1);

@@ -250,7 +250,7 @@ test("a snapshot that led back is void, too, where the database went on behind w
   expect(readValues(machine.open(), 0)).toEqual(["a", "b", "c"]);
 });
 
-test("void entries whose beginning went with an older segment are passed over", () => {
+test("void entries whose beginning went with an older segment are passed over", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 600 });
   const positions = Array.from({ length: 10 }, (_, i) => {
@@ -267,11 +267,11 @@ test("void entries whose beginning went with an older segment are passed over", 
     const { term, index, crc } = slot;
     if (value === "b") machine.stored.set(0, { replica: REPLICA, term, index, crc });
   }
-  expect(log.dropBefore(log.index.segments[1] as never)).toBe(1);
+  expect(await log.dropBefore(log.index.segments[1] as never)).toBe(1);
   expect(readValues(machine.open(), 0, 3)).toEqual(["a", "b", "c"]);
 });
 
-test("a replica that was never flushed is known by its position, also when older segments are gone", () => {
+test("a replica that was never flushed is known by its position, also when older segments are gone", async () => {
   const machine = new TestLog();
   machine.stored.clear();
   const log = machine.open({ segmentBytes: 400 });
@@ -283,7 +283,7 @@ test("a replica that was never flushed is known by its position, also when older
     appendSet(log, 6, i);
     log.writer.endTurn();
   }
-  log.dropBefore(log.index.segments.at(-1) as never);
+  await log.dropBefore(log.index.segments.at(-1) as never);
   const again = machine.open();
   expect(again.index.find(TABLE, 5)).toMatchObject({ replica: 9, index: 0 });
   expect(again.index.find(TABLE, 6)).toBeUndefined();
@@ -322,7 +322,7 @@ test("entries of a slot that left this node are passed over", () => {
   expect(machine.open().index.find(TABLE, 0)).toBeUndefined();
 });
 
-test("promises come back from records and from checkpoints", () => {
+test("promises come back from records and from checkpoints", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 300 });
   const state = { table: TABLE, slot: 2, term: 9, vote: 4, commit: 3 };
@@ -334,7 +334,7 @@ test("promises come back from records and from checkpoints", () => {
   }
   expect(machine.open().raftStates.find(TABLE, 2)).toEqual(state);
   machine.stored.set(0, { replica: REPLICA, term: 1, index: 10, crc: log.slot(TABLE, 0, REPLICA).crc });
-  log.dropBefore(log.index.segments.at(-1) as never);
+  await log.dropBefore(log.index.segments.at(-1) as never);
   expect(machine.open().raftStates.find(TABLE, 2)).toEqual(state);
 });
 

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { appendSet, TestLog } from "../../support/test-log.ts";
 
 test("always: a turn is durable when it ends", () => {
@@ -118,4 +118,22 @@ test("stopping syncs, closes, and can be done twice", async () => {
   expect(machine.clock.pendingCount).toBe(0);
   machine.files.losePower(3);
   expect(machine.open().recovered.entryCount).toBe(1);
+});
+
+test("a background sync and the removal of segments leave the main thread alone", async () => {
+  const machine = new TestLog();
+  const log = machine.open({ segmentBytes: 100 });
+  const onMainThread = [vi.spyOn(machine.files, "syncDirectory"), vi.spyOn(machine.files, "remove")];
+  const synced = vi.spyOn(machine.files, "syncDirectoryInBackground").mockResolvedValue();
+  const removed = vi.spyOn(machine.files, "removeInBackground").mockResolvedValue();
+  for (const value of [1, 2, 3]) {
+    appendSet(log, 0, value);
+    log.writer.endTurn();
+  }
+  await log.syncer.sync();
+  expect(synced).toHaveBeenCalled();
+  const segments = [...log.index.segments];
+  await Promise.all(segments.slice(2).map((segment) => log.dropBefore(segment)));
+  expect(removed.mock.calls.flat()).toEqual(segments.slice(0, 3).map(({ path }) => path));
+  for (const spy of onMainThread) expect(spy).not.toHaveBeenCalled();
 });
