@@ -15,6 +15,8 @@ export interface Scenario {
   readonly load: () => Request[][];
   /** How long the measuring goes on behind the last reply, where that is more than usual. */
   readonly afterMs?: number;
+  /** It takes long, so it runs only where it is named. */
+  readonly isOptional?: boolean;
 }
 
 export const LARGE_KEY = "{large}";
@@ -98,5 +100,5 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     load: () => same(1, 1, ["EXPIRE", LARGE_KEY, "1"]),
     afterMs: 3000,
   },
-  "rpush-1k": { title: "40 clients RPUSH 20,000 × 1 kB", at: "leader", load: () => pushes(1000) },
+  "rpush-1k": { title: "40 clients RPUSH 20,000 × 1 kB", at: "leader", load: () => pushes(1000), isOptional: true },
 };

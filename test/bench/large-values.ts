@@ -53,6 +53,7 @@ export async function benchLargeValues(choice: Choice = {}): Promise<string> {
   for (const name of choice.names ?? Object.keys(SCENARIOS)) {
     const scenario = SCENARIOS[name];
     if (!scenario) throw new Error(`no scenario ${name}; there are ${Object.keys(SCENARIOS).join(", ")}`);
+    if (scenario.isOptional && choice.names === undefined) continue;
     if (!choice.skipsRedis) add(await onRedis(scenario));
     add(await onCluster(scenario, choice.root));
   }
