@@ -19,6 +19,7 @@ import type { Logger } from "./base/log.ts";
 import type { Prng } from "./base/prng.ts";
 import { Binlog } from "./binlog/binlog.ts";
 import type { FileSystem } from "./binlog/file-system.ts";
+import { prepareLogDirectory } from "./binlog/staging.ts";
 import type { FsyncPolicy } from "./binlog/syncer.ts";
 import type { Command } from "./commands/command.ts";
 import { Engine } from "./engine/engine.ts";
@@ -205,6 +206,8 @@ export class DataPlane implements Service {
   async #start(): Promise<void> {
     const { clock } = this.#deps;
     this.#deps.files.makeDirectory(this.#options.paths.root);
+    // On a full disk the database may need the room of half-written entries to open.
+    prepareLogDirectory(this.#deps.files, this.#options.paths.binlog);
     this.#room.prepareStart();
     await this.engine.open();
     const log = this.#recoverLog();

@@ -11,7 +11,7 @@ import type { RaftStates } from "./raft-states.ts";
 import { LogReader } from "./reader.ts";
 import { type RecoveryOptions, recoverLog } from "./recovery.ts";
 import type { LogIdentity } from "./segment.ts";
-import { Staging } from "./staging.ts";
+import { prepareLogDirectory, Staging } from "./staging.ts";
 import { type FsyncPolicy, LogSyncer, type SyncerDeps } from "./syncer.ts";
 import { LogTail } from "./tail.ts";
 import { LogWriter } from "./writer.ts";
@@ -53,7 +53,7 @@ export class Binlog {
    */
   constructor(options: BinlogOptions, deps: BinlogDeps) {
     const { files } = deps;
-    files.makeDirectory(options.directory);
+    prepareLogDirectory(files, options.directory);
     const recovered = recoverLog(options, files);
     const tail = new LogTail(options.tailBytes ?? DEFAULT_TAIL_BYTES);
     const largeBodies = new LargeBodies(files);
@@ -86,7 +86,6 @@ export class Binlog {
 
   /** Opens a new segment behind what was recovered. Nothing is appended before. */
   start(): void {
-    this.#staging.start();
     this.writer.start();
   }
 

@@ -40,13 +40,6 @@ export class Staging {
     this.#clock = clock;
   }
 
-  /** Removes what the process before has left. */
-  start(): void {
-    for (const name of this.#files.list(this.#directory)) {
-      if (name.endsWith(SUFFIX)) this.#files.remove(`${this.#directory}/${name}`);
-    }
-  }
-
   stop(): void {
     for (const staged of this.#open.keys()) this.discard(staged);
   }
@@ -102,4 +95,10 @@ function unlessDiskFails<T>(run: () => T): T | undefined {
     if (codeOf(thrown) === undefined) throw thrown;
     return undefined;
   }
+}
+
+/** Makes the log's directory, or removes the staged files that the process before has left in it. */
+export function prepareLogDirectory(files: FileSystem, directory: string): void {
+  files.makeDirectory(directory);
+  for (const name of files.list(directory)) if (name.endsWith(SUFFIX)) files.remove(`${directory}/${name}`);
 }

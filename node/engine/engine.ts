@@ -13,6 +13,7 @@
 import { assert } from "../base/assert.ts";
 import { readU64, writeU64 } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
+import { codeOf } from "../base/errors.ts";
 import type { DirtyList } from "./dirty-list.ts";
 import { DirtyTracker } from "./dirty-tracker.ts";
 import { chunkBytesFor, type EngineOptions } from "./engine-options.ts";
@@ -31,6 +32,7 @@ import {
   slotKeyRange,
 } from "./key-codec.ts";
 import { OverlayTransaction } from "./overlay-transaction.ts";
+import { dropPagesAhead } from "./pages-ahead.ts";
 import { ReadPath } from "./read-path.ts";
 import { RecordCache } from "./record-cache.ts";
 import { Slab } from "./slab.ts";
@@ -92,6 +94,8 @@ export class Engine {
   #nextGeneration: Generation = 1;
   /** Incoming generations that a full disk kept from being given to the collector. */
   readonly #undiscarded = new Set<Generation>();
+  /** Slots that were closed and are not dropped yet. */
+  readonly #closed = new Map<string, SlotSpace>();
 
   constructor(options: EngineOptions, deps: EngineDeps) {
     const { store, clock } = deps;
@@ -211,6 +215,7 @@ export class Engine {
     const space = this.#spaces.get(name);
     if (space === undefined) return;
     space.isDropped = true;
+    this.#closed.set(name, space);
     this.#spaces.delete(name);
     this.#byGeneration.delete(space.generation | 0);
     this.#cache.dirty.abandon(space);
@@ -231,6 +236,7 @@ export class Engine {
       await this.flusher.write(batch, { sync: true });
     });
     this.#stored.delete(nameOf(table, slot));
+    this.#closed.delete(nameOf(table, slot));
     this.garbage.noteDropped();
   }
 
@@ -316,6 +322,16 @@ export class Engine {
     if (generation !== space.generation) this.garbage.noteDropped();
   }
 
+  /** Entries are cut from the slot's log: what was written ahead for them goes, unless the disk is too full for that. */
+  async dropPagesAhead(space: SlotSpace): Promise<void> {
+    const { flusher } = this;
+    try {
+      await flusher.runAlone(() => dropPagesAhead(space, this.#store, (batch) => flusher.write(batch, { sync: true })));
+    } catch (error) {
+      if (codeOf(error) !== "StoreFull") throw error;
+    }
+  }
+
   /** The slot's applied index has moved without a change of its data: it is flushed too, or the log would be kept for it. */
   noteApplied(space: SlotSpace): void {
     this.#cache.dirty.enqueue(space);
@@ -350,10 +366,15 @@ export class Engine {
     for (const { key } of marks) await this.discard(parseDroppedGenerationKey(key));
   }
 
-  /** Marks the generation of a slot in the database as dropped: others that it had are marked, or were never written. */
+  /** Marks what the database has of a slot as dropped: its record's generation, and those with pages written ahead. */
   #markStored(batch: StoreBatch, table: number, slot: number): void {
     const stored = this.#store.getSync(slotKey(table, slot));
     if (stored !== undefined) batch.put(droppedGenerationKey(decodeSlotRecord(stored).generation), NOTHING);
+    const space = this.slot(table, slot) ?? this.#closed.get(nameOf(table, slot));
+    for (const generation of space?.markedGenerations ?? []) {
+      batch.delete(incomingGenerationKey(generation));
+      batch.put(droppedGenerationKey(generation), NOTHING);
+    }
   }
 
   /** Makes the slot what `flushed` says, forgetting what is dirty (also what the expirer did just now). */

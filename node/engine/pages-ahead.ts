@@ -4,7 +4,8 @@
  *
  * Invariants
  * 1. Only pages that nothing in the database refers to go ahead, so the slot's stored state changes with the last batch alone.
- * 2. The log durably has the entries that made them. After a crash the replay makes the same pages again.
+ * 2. The log durably has the entries that made them. After a crash the replay makes the same pages again; where
+ *    the entries are cut from the log instead, `dropPagesAhead` deletes the new trees.
  * 3. A generation that no slot record names yet is marked as incoming until the last batch, so that a start drops it.
  */
 
@@ -12,10 +13,11 @@ import { readU48 } from "../base/bytes.ts";
 import { FLAG_ABSENT, FLAG_PAGE } from "./cache-entry.ts";
 import { encodeEntry } from "./entry-encoder.ts";
 import type { FlushJobDeps, FlushPart } from "./flush-job.ts";
-import { countersKey, incomingGenerationKey, rawPageKey, slotKey } from "./key-codec.ts";
+import { countersKey, incomingGenerationKey, rawPageKey, slotKey, treeRange } from "./key-codec.ts";
 import { Pace } from "./pace.ts";
 import { decodeSlotRecord } from "./slot-record.ts";
-import type { FrozenSet } from "./slot-space.ts";
+import type { FrozenSet, SlotSpace } from "./slot-space.ts";
+import type { Store, StoreBatch } from "./store.ts";
 import { type TreeId, View } from "./transaction.ts";
 
 const NOTHING = Buffer.alloc(0);
@@ -23,6 +25,8 @@ const NOTHING = Buffer.alloc(0);
 const BATCH_BYTES = 3 * 1024 * 1024;
 /** Entries of the dirty list that are looked at together. */
 const GROUP_ENTRIES = 128;
+const DELETED_PAGES_A_BATCH = 512;
+const LAST_TREE = 2 ** 48 - 1;
 
 /** Whether the part is larger than a batch, and not by its records alone. */
 export function isLargePart({ frozen }: FlushPart): boolean {
@@ -61,6 +65,32 @@ export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJ
   }
   frozen.writtenAhead = written;
   return sizeBytes;
+}
+
+/** Deletes the pages of trees that the slot's stored record does not know. No flush may be under way. */
+export async function dropPagesAhead(
+  space: SlotSpace,
+  store: Store,
+  write: (batch: StoreBatch) => Promise<void>,
+): Promise<void> {
+  const [value] = await store.getMany([slotKey(space.table, space.slot)]);
+  if (value === undefined) return;
+  const { generation, nextTreeId } = decodeSlotRecord(value);
+  const iterator = store.iterate({
+    gte: treeRange(generation, nextTreeId).gte,
+    lt: treeRange(generation, LAST_TREE).lt,
+  });
+  try {
+    for (;;) {
+      const pages = await iterator.next(DELETED_PAGES_A_BATCH);
+      if (pages.length === 0) return;
+      const batch = store.newBatch();
+      for (const { key } of pages) batch.delete(key);
+      await write(batch);
+    }
+  } finally {
+    await iterator.close();
+  }
 }
 
 /** The positions, within one group of the list, of pages that belong to new trees or that the database lacks. */

@@ -90,6 +90,10 @@ export class EngineSlotData implements SlotData {
     return this.#engine.flusher.storedIndex(this.space);
   }
 
+  dropPagesAhead(): Promise<void> {
+    return this.#engine.dropPagesAhead(this.space);
+  }
+
   async dropUnflushed(limit: number): Promise<SlotState> {
     await this.#engine.revert(this.space, limit);
     return this.state;

@@ -64,6 +64,8 @@ export interface SlotData {
    * No transaction meanwhile.
    */
   dropUnflushed(limit: number): Promise<SlotState>;
+  /** Entries are about to be cut from the log: deletes what a flush that never ended has written for them. */
+  dropPagesAhead?(): Promise<void>;
 }
 
 /** A copy of the value of a key's record, whatever its expiry. */

@@ -1,6 +1,7 @@
 /**
  * Executes a slot's log behind its state, with turns of the event loop in between: small entries in slices, a large write
- * in steps. A node replays one large write at a time, whatever the number of its slots.
+ * in steps. A node replays one large write at a time, whatever the number of its slots, and one more for slots
+ * that it is to lead, since clients wait for those.
  */
 
 import { assert } from "../base/assert.ts";
@@ -10,6 +11,7 @@ import type { EntryBytes } from "../binlog/reader.ts";
 import { DraftedWrite } from "./drafted-write.ts";
 import { commitLongEntry, type LongEntry, type MutableState, readLongEntry } from "./entry-replay.ts";
 import type { QueuePlace } from "./named-queues.ts";
+import type { ReplicaRole } from "./replica-log.ts";
 import type { ShardNode } from "./shard-node.ts";
 import { MAX_MISSES, type SlotData } from "./slot-data.ts";
 
@@ -25,6 +27,7 @@ export interface ReplayedSlot {
   readonly data: SlotData;
   readonly state: MutableState;
   readonly isClosed: boolean;
+  readonly role: ReplicaRole;
   replay(entry: EntryBytes, mayMiss: boolean): boolean;
   /** The data is about to change by an entry of the log. */
   touchAll(): void;
@@ -51,7 +54,7 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: num
       if ((end.long || end.loading) && place === undefined) {
         // The entry is read again when its turn has come, so that slots that wait hold no memory.
         end.long = undefined;
-        place = node.draftQueues.enter("replay");
+        place = node.draftQueues.enter(slot.role === "leader" ? "replay to lead" : "replay");
         await place.before;
       } else if (end.loading) await end.loading;
       else {

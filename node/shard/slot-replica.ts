@@ -246,6 +246,7 @@ export class SlotReplica implements ReplicaLog {
     if (bodies.length === 0) return { kind: "cut", lostCount: 0, path: undefined };
     const path = this.#setAside(index + 1, bodies);
     const isCut = await this.shard.rewind(index, async () => {
+      await this.shard.data.dropPagesAhead?.();
       // An entry that the log no longer holds is in the database, so the rewound data stand exactly at it.
       this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
       this.#durable.reset(index);

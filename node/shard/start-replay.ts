@@ -50,7 +50,10 @@ export async function replayAtStart(
   for (const shard of wanted.values()) {
     signal.throwIfAborted();
     const { index } = shard.state;
-    await shard.replayRest();
+    const close = () => shard.close();
+    signal.addEventListener("abort", close);
+    await shard.replayRest().finally(() => signal.removeEventListener("abort", close));
+    signal.throwIfAborted();
     entryCount += shard.state.index - index;
   }
   return entryCount;
