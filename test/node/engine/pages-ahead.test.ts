@@ -1,66 +1,75 @@
-/** What a large write has put on the disk ahead of its end does not stay there where that end never comes. */
-
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { TABLE } from "../../support/test-log.ts";
-import { longText, TestRun } from "../../support/test-run.ts";
 
 const MIB = 1024 * 1024;
-const start = (disk = new TestDisk()) => new TestDataPlane(disk, { cacheBytes: 256 * MIB, segmentBytes: MIB }).lead(1);
+const TEXT = Array.from({ length: 7000 }, (_, i) => `${i}`.padEnd(1024, "t")).join("");
+/** What the database has of the slot before the large value comes. */
+const BEFORE = { "no slot record": undefined, "another key": "other", "the value's first pages": "k" };
 
-async function countStored(node: TestDataPlane): Promise<number> {
-  await node.plane.save();
-  while (!(await node.plane.engine.garbage.collect()));
-  return (await node.disk.store.iterate({ gte: Buffer.alloc(1), lt: Buffer.of(255) }).next(100_000)).length;
+function start(disk = new TestDisk()): Promise<TestDataPlane> {
+  return new TestDataPlane(disk, { cacheBytes: 256 * MIB }).lead(1);
 }
 
-/** Sets a large value and flushes it; `interrupt` runs before its third batch. */
-async function flushInterrupted(node: TestDataPlane, interrupt: () => void): Promise<void> {
-  await node.run(0, "SET", "large", longText(7 * MIB));
+async function startWithDirtyValue(storedKey: string | undefined): Promise<TestDataPlane> {
+  const node = await start();
+  if (storedKey !== undefined) {
+    await node.run(0, "SET", storedKey, TEXT.slice(0, 50_000));
+    await node.plane.save();
+  }
+  await node.run(0, "APPEND", "k", storedKey === "k" ? TEXT.slice(50_000) : TEXT);
   await node.endTurn();
+  return node;
+}
+
+async function collect({ plane }: TestDataPlane): Promise<void> {
+  await plane.save();
+  while (!(await plane.engine.garbage.collect()));
+}
+
+async function countStored({ disk }: TestDataPlane): Promise<number> {
+  return (await disk.store.iterate({ gte: Buffer.alloc(1), lt: Buffer.from([255]) }).next(10_000)).length;
+}
+
+/** After a crash the value is whole, and its deletion leaves none of its pages. */
+async function expectRecovery(dying: TestDataPlane): Promise<void> {
+  const node = await start(await dying.die());
+  await collect(node);
+  expect((await node.run(0, "GET", "k")) === `$${TEXT.length}\r\n${TEXT}\r\n`).toBe(true);
+  await node.run(0, "DEL", "k", "other");
+  await collect(node);
+  expect([await countStored(node), node.fatals]).toEqual([2, []]);
+}
+
+test.each(Object.entries(BEFORE))("a large value is flushed in small batches beside %s", async (_, storedKey) => {
+  const node = await startWithDirtyValue(storedKey);
+  const write = vi.spyOn(node.disk.store, "write");
+  await node.plane.save();
+  expect(Math.max(...write.mock.calls.map(([batch]) => batch.sizeBytes))).toBeLessThan(4 * MIB);
+  await expectRecovery(node);
+});
+
+test.each(Object.entries(BEFORE))(
+  "a crash between its batches loses and leaks nothing beside %s",
+  async (_, storedKey) => {
+    const node = await startWithDirtyValue(storedKey);
+    const { faults } = node.disk.store;
+    let count = 0;
+    faults.beforeWrite = async () => {
+      if (++count === 3) throw new OperatingError("StoreFailed", "the disk is gone");
+    };
+    await expect(node.plane.save()).rejects.toThrow("could not be written");
+    await expectRecovery(node);
+  },
+);
+
+test.each(["FLUSHDB", "DEL k"])("%s between its batches leaves none of its pages", async (line) => {
+  const node = await startWithDirtyValue("k");
   let count = 0;
   node.disk.store.faults.beforeWrite = async () => {
-    if (++count === 3) interrupt();
+    if (++count === 1) await node.run(0, ...line.split(" "));
   };
-  await node.plane.save().catch(() => undefined);
-}
-
-test("pages go with their entry when that is cut from the log after a crash", async () => {
-  const leader = await start();
-  await leader.run(0, "SET", "kept", longText(4 * MIB));
-  await leader.endTurn();
-  const before = [await countStored(leader), await leader.replica(0).digest()];
-  await flushInterrupted(leader, () => {
-    throw new OperatingError("StoreFailed", "the power is gone");
-  });
-  const follower = new TestDataPlane(await leader.die(), { hasPeers: () => true });
-  await follower.plane.start();
-  follower.replica(0).becomeFollower(5);
-  expect((await follower.replica(0).cutBehind({ index: 1 })).kind).toBe("cut");
-  expect([await countStored(follower), await follower.replica(0).digest()]).toEqual(before);
-});
-
-test("pages go with a slot that is dropped during its first flush", async () => {
-  const node = await start();
-  let dropped: Promise<void> | undefined;
-  await flushInterrupted(node, () => {
-    dropped = node.plane.engine.dropSlot(TABLE, 0);
-  });
-  await dropped;
-  expect(await countStored(node)).toBeLessThan(3);
-});
-
-test("a half-written log entry gives its room back before the database needs it to open", async () => {
-  const node = await start();
-  const staged = () => node.disk.files.list("/data/binlog").filter((name) => name.endsWith(".staged"));
-  const run = new TestRun(node.replica(0).shard, ["SET", "large", longText(9 * MIB)]);
-  while (staged().length === 0) await run.step();
-  const disk = await node.die();
-  let seen: unknown;
-  disk.store.faults.beforeOpen = async () => {
-    seen = staged();
-  };
-  await start(disk);
-  expect(seen).toEqual([]);
+  await node.plane.save();
+  await collect(node);
+  expect([await countStored(node), node.plane.engine.stats.dirtyBytes, node.fatals]).toEqual([2, 0, []]);
 });
