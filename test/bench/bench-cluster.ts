@@ -14,6 +14,8 @@ export interface ClusterShape {
   readonly replicaCount: number;
   /** The checkout whose program runs; this one by default. */
   readonly root?: string | undefined;
+  /** What each node may take, such as `640Mi`; by default its share of the machine. */
+  readonly memory?: string | undefined;
 }
 
 const manifestOf = (shape: ClusterShape) => `apiVersion: pika.io/v1alpha1
@@ -23,6 +25,7 @@ metadata:
 spec:
   nodes:
     replicas: ${shape.nodeCount}
+    config: ${JSON.stringify({ memoryBytes: shape.memory })}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable

@@ -1,7 +1,8 @@
 /**
  * What small commands wait while others move large values: three nodes with default options and two replicas, beside
  * redis-server under the same load. Each scenario gets new servers, so that none pays for the one before.
- * `node test/bench/large-values.ts [scenario …] [--root checkout] [--no-redis]` prints rows and writes no document.
+ * `node test/bench/large-values.ts [scenario …] [--root checkout] [--memory 640Mi] [--no-redis]`
+ * prints rows and writes no document.
  */
 
 import { fork } from "node:child_process";
@@ -40,6 +41,7 @@ interface Target {
 interface Choice {
   readonly names?: readonly string[] | undefined;
   readonly root?: string | undefined;
+  readonly memory?: string | undefined;
   readonly skipsRedis?: boolean | undefined;
 }
 
@@ -55,7 +57,7 @@ export async function benchLargeValues(choice: Choice = {}): Promise<string> {
     if (!scenario) throw new Error(`no scenario ${name}; there are ${Object.keys(SCENARIOS).join(", ")}`);
     if (scenario.isOptional && choice.names === undefined) continue;
     if (!choice.skipsRedis) add(await onRedis(scenario));
-    add(await onCluster(scenario, choice.root));
+    add(await onCluster(scenario, choice));
   }
   return `${LEGEND}\n\n${rows.join("\n")}`;
 }
@@ -73,8 +75,8 @@ async function onRedis(scenario: Scenario): Promise<string> {
   );
 }
 
-async function onCluster(scenario: Scenario, root: string | undefined): Promise<string> {
-  const cluster = new BenchCluster({ nodeCount: 3, slotCount: SLOT_COUNT, replicaCount: 2, root });
+async function onCluster(scenario: Scenario, { root, memory }: Choice): Promise<string> {
+  const cluster = new BenchCluster({ nodeCount: 3, slotCount: SLOT_COUNT, replicaCount: 2, root, memory });
   const portBase = await findFreePorts(50);
   return await removingAfter(cluster, async () => {
     await cluster.start(portBase);
@@ -182,8 +184,8 @@ async function run(scenario: Scenario, target: Target): Promise<string> {
 }
 
 if (import.meta.main) {
-  const options = { root: { type: "string" }, "no-redis": { type: "boolean" } } as const;
+  const options = { root: { type: "string" }, memory: { type: "string" }, "no-redis": { type: "boolean" } } as const;
   const { values, positionals } = parseArgs({ allowPositionals: true, options });
   const names = positionals.length > 0 ? positionals : undefined;
-  await benchLargeValues({ names, root: values.root, skipsRedis: values["no-redis"] });
+  await benchLargeValues({ names, ...values, skipsRedis: values["no-redis"] });
 }
