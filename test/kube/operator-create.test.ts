@@ -28,7 +28,16 @@ describe.runIf(hasControlPlane())("the operator creates", () => {
   test("the quickstart: identity first, then children, Ready, and no writes at rest", async () => {
     const place = await ground.place();
     const operator = await place.operator();
+    // An object's first reason is no event. So the tables come before their cluster, and its managers only after the event.
+    await place.apply(readExample("quickstart.yaml").filter(({ kind }) => kind !== "PikaCluster"));
+    await place.until("pikatables", "default", { type: "Ready", status: "Unknown", reason: "ClusterNotFound" });
+    const managers = [0, 1, 2].map((index) => `demo-manager-${index}`);
+    for (const pod of managers) place.kubelet.hold(pod);
     await place.apply(readExample("quickstart.yaml"));
+    const isWaiting = async () =>
+      (await place.list<KubeEvent>("v1", "events")).some(({ reason }) => reason === "WaitingForManagers");
+    await waitFor(isWaiting, { timeoutMs: 60_000, what: "the operator to wait for managers" });
+    for (const pod of managers) place.kubelet.release(pod);
     const cluster = await place.ready("pikaclusters", "demo");
     expect(place.judge.count).toBeGreaterThan(0);
     for (const table of ["default", "orders"]) await place.ready("pikatables", table);
@@ -39,7 +48,7 @@ describe.runIf(hasControlPlane())("the operator creates", () => {
       "demo-nodes": 3,
     });
     expect(operator.writes()[0]).toMatch(/pikaclusters\/demo\/status$|pikatables/);
-    const firstChild = operator.writes().findIndex((write) => !write.endsWith("/status"));
+    const firstChild = operator.writes().findIndex((write) => !/\/(status|events)$/.test(write));
     expect(
       operator
         .writes()
