@@ -4,7 +4,7 @@
  */
 
 import { FRAME_HEADER_BYTES, type ReceivedMessage } from "../wire/frame.ts";
-import { isBulk } from "../wire/messages.ts";
+import { isBulk, MESSAGES } from "../wire/messages.ts";
 
 /** Bytes that may wait behind the message that is being joined before the link stops reading. */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
@@ -19,6 +19,8 @@ interface Waiting {
 }
 
 export class JoinQueue {
+  /** Whether the peer sends a large Forward only where other forwards may pass it. */
+  hasLanes = false;
   #waiting: Waiting[] = [];
   #sizeBytes = 0;
   #joined: Buffer | undefined;
@@ -28,13 +30,19 @@ export class JoinQueue {
     return this.#waiting.length === 0;
   }
 
-  /** Whether the link may read on. Only bulk may be overtaken, so nothing is read behind another message. */
+  /** Whether the link may read on. Nothing is read behind a message that must not be overtaken. */
   get hasRoom(): boolean {
     const waiting = this.#waiting;
     if (waiting.length === 0) return true;
     const behindBytes = this.#sizeBytes - (waiting[0] as Waiting).sizeBytes;
     const isFull = behindBytes >= MAX_WAITING_BYTES || waiting.length >= MAX_WAITING_MESSAGES;
-    return !isFull && isBulk((waiting.at(-1) as Waiting).type);
+    const { type } = waiting.at(-1) as Waiting;
+    return !isFull && (this.holds(type) || (this.hasLanes && type === MESSAGES.forward.type));
+  }
+
+  /** Whether a message that is whole must wait here all the same: bulk keeps its order, and a Cancel follows its Forward. */
+  holds(type: number): boolean {
+    return this.#waiting.length > 0 && (isBulk(type) || type === MESSAGES.cancel.type);
   }
 
   /** The size of what the next `step` works on. */

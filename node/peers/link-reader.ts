@@ -1,7 +1,7 @@
 /**
  * The receiving half of a link: from the socket's chunks to whole messages, a bounded amount in a turn of the event loop.
- * Messages are handed on in the order in which their last frames came. The one exception: while a cut message of bulk
- * (logs, snapshots) is being joined, only other bulk waits for it.
+ * Messages are handed on in the order in which their last frames came. The exceptions are cut messages that others may
+ * pass while they are being joined (join-queue.ts).
  */
 
 import type { Socket } from "node:net";
@@ -9,14 +9,14 @@ import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { FrameReader, MAX_FRAME_PAYLOAD_BYTES, type ReceivedMessage } from "../wire/frame.ts";
 import { MAX_HANDSHAKE_PAYLOAD_BYTES } from "../wire/handshake-messages.ts";
-import { isBulk } from "../wire/messages.ts";
+import { LANES_VERSION } from "../wire/protocol-version.ts";
 import { isProtocolError } from "./inbound-table.ts";
 import { JoinQueue } from "./join-queue.ts";
 
 /** Bytes that a link reads, and bytes that it joins, before the event loop gets its turn. */
-export const TURN_READ_BYTES = 2 * 1024 * 1024;
+export const TURN_READ_BYTES = 1024 * 1024;
 /** The same as a time, since small messages cost far more for each byte than large ones. */
-const TURN_READ_MS = 4;
+const TURN_READ_MS = 3;
 /** A shorter chunk has emptied the socket, so it is not counted. This is the size of a TLS record. */
 const FULL_CHUNK_BYTES = 16 * 1024;
 
@@ -55,7 +55,8 @@ export class LinkReader {
   }
 
   /** The handshake is done: frames may have their full size. */
-  open(): void {
+  open(version: number): void {
+    this.#joins.hasLanes = version >= LANES_VERSION;
     this.#frames.maxPayloadBytes = MAX_FRAME_PAYLOAD_BYTES;
   }
 
@@ -96,7 +97,7 @@ export class LinkReader {
     while (taker.isTaking() && joins.hasRoom) {
       if (!frames.next()) return true;
       const mustJoin = frames.pieces !== undefined && !taker.takesPieces(frames.type);
-      if (mustJoin || (!joins.isEmpty && isBulk(frames.type))) joins.push(frames);
+      if (mustJoin || joins.holds(frames.type)) joins.push(frames);
       else taker.take(frames);
     }
     return false;

@@ -46,7 +46,7 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
   maxQueuedBytes: 64 * 1024 * 1024,
   maxLargeQueuedBytes: 16 * 1024 * 1024,
   maxBulkQueuedBytes: 2 * 1024 * 1024,
-  windowBytes: 2 * 1024 * 1024,
+  windowBytes: 1024 * 1024,
   pingIntervalMs: 1000,
   maxSilentIntervals: 5,
   handshakeMs: 5000,
@@ -313,7 +313,7 @@ export class PeerLink {
     this.#peer = peer;
     this.#version = version;
     this.#writer.sendsMarks = version >= MARKS_FROM_VERSION;
-    this.#reader.open();
+    this.#reader.open(version);
     this.#handshakeTimer?.cancel();
     this.#timer = every(this.#options.clock, this.#options.limits.pingIntervalMs, () => this.#tick());
     this.#options.events.onOpen(this);

@@ -12,7 +12,7 @@ const SHORT = Buffer.from("x");
 const { forward, forwardReply, binlogSync } = MESSAGES;
 
 /** Reads chunks that are all there at once, one message in each, and notes the turn in which each is handed on. */
-async function read(chunks: readonly Buffer[], messageMs = 0) {
+async function read(chunks: readonly Buffer[], messageMs = 0, version = 3) {
   const socket = new Readable({ objectMode: true, read: () => {} });
   const clock = new VirtualClock();
   const taken: { id: number; turn: number; isCut: boolean; payload: Buffer }[] = [];
@@ -26,17 +26,23 @@ async function read(chunks: readonly Buffer[], messageMs = 0) {
     },
     onFault: (reason) => expect.fail(reason),
   });
-  reader.open();
+  reader.open(version);
   for (const chunk of chunks) socket.push(chunk);
   socket.on("data", (chunk) => reader.push(chunk));
   for (; taken.length < chunks.length; turn++) await new Promise(setImmediate);
   return taken;
 }
 
-it("joins a cut forward over several turns, and no forward passes it", async () => {
+it("joins a cut forward over several turns, and in protocol 3 no forward passes it", async () => {
   const [long, short] = await read([framesOf(forward.type, 1, LONG), framesOf(forward.type, 2, SHORT)]);
   expect([long?.isCut, long?.payload.equals(LONG), short?.id]).toEqual([false, true, 2]);
   expect(long?.turn).toBeGreaterThanOrEqual(3);
+});
+
+it("lets forwards of other lanes pass one that is being joined, but not its Cancel", async () => {
+  const large = [framesOf(forward.type, 1, LONG), framesOf(MESSAGES.cancel.type, 2, SHORT)];
+  const taken = await read([...large, framesOf(forward.type, 3, SHORT)], 0, 4);
+  expect(taken.map(({ id }) => id)).toEqual([3, 1, 2]);
 });
 
 it("lets replies pass bulk that is being joined, but no other bulk", async () => {
