@@ -20,8 +20,6 @@ const FULL_BYTES = 8 * 1024 * 1024;
 export class Turn {
   /** The replies of the turn, of all participants one behind the other. */
   reply = new ReplyWriter();
-  /** What clients that send a lot have had read in this turn. */
-  uploadedBytes = 0;
   #spare = new ReplyWriter();
   /** Run after the participants, when the turn is in the log. */
   #after: (() => void)[] = [];
@@ -114,7 +112,6 @@ export class Turn {
     const waiting = this.#waiting;
     this.reply = this.#spare;
     this.#besideBytes = 0;
-    this.uploadedBytes = 0;
     this.#participants = [];
     this.#waiting = [];
     this.#isEnding = true;

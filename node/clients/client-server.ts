@@ -7,7 +7,6 @@ import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
-
 import { ClientList } from "./client-list.ts";
 import { ClientMemory } from "./client-memory.ts";
 import { createClusterView } from "./cluster-view.ts";
@@ -16,6 +15,7 @@ import { sessionCommands } from "./commands/session-commands.ts";
 import { Config, type Parameter } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { type InfoLines, InfoText } from "./info.ts";
+import { Uploads } from "./input.ts";
 import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
 import { createNodeControl } from "./node-control.ts";
 import { DEFAULT_OUTPUT_LIMITS, type OutputLimits } from "./output-limits.ts";
@@ -95,6 +95,7 @@ export class ClientServer implements Service {
       dispatcher,
       turn,
       backlog,
+      uploads: new Uploads(turn),
       clock,
       log,
       statistics,

@@ -24,7 +24,7 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import type { BufferUse, Client, Verdict } from "./client.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
-import { Input } from "./input.ts";
+import { Input, type Uploads } from "./input.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
 import { Output } from "./output.ts";
 import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits } from "./output-limits.ts";
@@ -45,6 +45,7 @@ export interface ConnectionDeps {
   readonly dispatcher: Dispatcher;
   readonly turn: Turn;
   readonly backlog: Backlog;
+  readonly uploads: Uploads;
   readonly clock: Clock;
   readonly log: Logger;
   readonly statistics: Statistics;
@@ -85,7 +86,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.#socket = socket;
     this.session = session;
     this.#deps = deps;
-    this.#input = new Input(socket, deps.turn, () => this.#isInputFull());
+    this.#input = new Input(socket, deps.uploads, () => this.#isInputFull());
     this.#output = new Output(socket, deps.statistics, () => this.#onDrain());
     session.lane.caller = this;
     this.#memory = new MemoryUse(this, deps);
@@ -155,7 +156,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     const waitingBytes = this.#output.unsentBytes + this.queue.heldBytes;
     const { lane, transaction } = this.session;
     // Open calls lie in the decoder's buffers. A few small ones are not worth counting anew in each turn.
-    const inputBytes = Math.max(this.#decoder.heldBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
+    const inputBytes = Math.max(this.#decoder.reservedBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
     return inputBytes + waitingBytes + transaction.queuedBytes;
   }
 
@@ -250,6 +251,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   }
 
   #onData(chunk: Buffer): void {
+    this.#decoder.mayReserve = !this.#deps.memory.isFull;
     this.#decoder.feed(chunk);
     this.#deps.statistics.inputBytes += chunk.length;
     this.#deps.statistics.readCount++;

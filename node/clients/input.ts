@@ -6,32 +6,71 @@ import type { Turn } from "../calls/turn.ts";
 /** A read of this size says that the client has sent more. */
 const FULL_READ_BYTES = 32 * 1024;
 /** What such reads of all clients may bring in a turn. The event loop would read 2 MiB from each socket. */
-const TURN_UPLOAD_BYTES = 2 * 1024 * 1024;
+const TURN_UPLOAD_BYTES = 1024 * 1024;
+/** Clients that are read on in one turn after they had to wait. Each gets at least two reads of 64 KiB. */
+const RESUMED_A_TURN = 4;
+
+/** The large reads of all clients of a node. */
+export class Uploads {
+  readonly #turn: Turn;
+  /** At most one for each client, in the order in which they were stopped. */
+  readonly #waiting: (() => void)[] = [];
+  #turnBytes = 0;
+  #isInTurn = false;
+
+  constructor(turn: Turn) {
+    this.#turn = turn;
+  }
+
+  /** Counts a read, and says whether its client may be read on in this turn. */
+  admits(sizeBytes: number): boolean {
+    this.#joinTurn();
+    this.#turnBytes += sizeBytes;
+    return this.#turnBytes <= TURN_UPLOAD_BYTES;
+  }
+
+  wait(resume: () => void): void {
+    this.#waiting.push(resume);
+  }
+
+  onTurnEnd(): void {
+    this.#isInTurn = false;
+    this.#turnBytes = 0;
+    for (const resume of this.#waiting.splice(0, RESUMED_A_TURN)) resume();
+    if (this.#waiting.length > 0) this.#joinTurn();
+  }
+
+  #joinTurn(): void {
+    if (!this.#isInTurn) this.#turn.join(this);
+    this.#isInTurn = true;
+  }
+}
 
 export class Input {
   readonly #socket: Socket;
-  readonly #turn: Turn;
+  readonly #uploads: Uploads;
   readonly #isFull: () => boolean;
+  #isWaiting = false;
 
-  constructor(socket: Socket, turn: Turn, isFull: () => boolean) {
+  constructor(socket: Socket, uploads: Uploads, isFull: () => boolean) {
     this.#socket = socket;
-    this.#turn = turn;
+    this.#uploads = uploads;
     this.#isFull = isFull;
   }
 
   /** Reads on, or stops reading, as there is room. */
   adjust(): void {
-    if (this.#isFull()) this.#socket.pause();
+    if (this.#isWaiting || this.#isFull()) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();
   }
 
   noteRead(sizeBytes: number): void {
-    if (sizeBytes < FULL_READ_BYTES) return;
-    const turn = this.#turn;
-    turn.schedule();
-    turn.uploadedBytes += sizeBytes;
-    if (turn.uploadedBytes <= TURN_UPLOAD_BYTES) return;
+    if (sizeBytes < FULL_READ_BYTES || this.#uploads.admits(sizeBytes) || this.#isWaiting) return;
+    this.#isWaiting = true;
     this.#socket.pause();
-    turn.atEnd(() => this.adjust());
+    this.#uploads.wait(() => {
+      this.#isWaiting = false;
+      this.adjust();
+    });
   }
 }

@@ -14,9 +14,9 @@ const FREE_BYTES = 16 * 1024;
 const STALLED_INPUT_BYTES = 1024 * 1024;
 /** The least room for what a command reads and answers, without which it waits. */
 const LEAST_ROOM_BYTES = 1024 * 1024;
-/** Commands of more bytes wait for room, too, whatever the others hold: while they are executed some five copies are there. */
+/** Commands of more bytes wait for room, too, whatever the others hold: while they are executed some three more copies are made. */
 const LARGE_BYTES = 1024 * 1024;
-const COPIES = 5;
+const COPIES = 3;
 /** These copy their value only once, page by page into the cache. */
 const STORES_STRING = /^(set|setnx|p?setex)$/i;
 /** Of a large value that is read from the database and answered. */

@@ -55,6 +55,8 @@ export class Decoder {
   /** The text of the error reply, once `next` answered `error`. */
   error = "";
   limits: DecoderLimits;
+  /** Whether there is memory to give a large command all its room before it has arrived. */
+  mayReserve = true;
 
   #buf: Buffer = EMPTY;
   /** Bytes of #buf that are filled. */
@@ -84,6 +86,11 @@ export class Decoder {
   /** Bytes of the buffer that the commands lie in, those of the last one included. */
   get heldBytes(): number {
     return this.#end;
+  }
+
+  /** The same with the room that is kept for the rest of a command. */
+  get reservedBytes(): number {
+    return this.#buf.length;
   }
 
   /** Gives the next bytes. The chunk must not change while commands of it are in use. */
@@ -249,8 +256,10 @@ export class Decoder {
     const unknownCount = this.#argumentsLeft - (isInBulk ? 1 : 0);
     const expected = known + Math.ceil((1.25 * unknownCount * readBytes) / Math.max(1, this.argv.count));
     if (expected < LARGE_COMMAND_BYTES) return known >= needed && known < 2 * needed ? known : 2 * needed;
-    if (expected > MAX_RESERVE_FACTOR * needed) return 2 * needed;
-    return Math.max(2 * needed, Math.min(expected, commandLimit.bytes) + SPARE_BYTES);
+    const whole = Math.min(expected, commandLimit.bytes) + SPARE_BYTES;
+    // Less than twice is taken only where the end is known: the copies of wrong guesses would be quadratic.
+    if (whole < 2 * needed && unknownCount === 0 && whole >= needed) return whole;
+    return this.mayReserve && expected <= MAX_RESERVE_FACTOR * needed ? Math.max(2 * needed, whole) : 2 * needed;
   }
 
   /** Moves the unconsumed rest to a new buffer of our own. */

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { ClientMemory, type MemoryHolder } from "../../../node/clients/client-memory.ts";
 import { replyLimit } from "../../../node/resp/limits.ts";
 import { Harness, type HarnessOptions } from "../../support/server-harness.ts";
@@ -147,6 +147,21 @@ describe("over sockets", () => {
       await client.expect(`+OK\r\n+QUEUED\r\n*1\r\n$${2 * MIB}\r\n${value}\r\n:1\r\n`);
       expect(lookCount).toBe(2);
     });
+  });
+
+  it("many large commands that arrive together do not all get their room at once, and all are executed", async () => {
+    const own = await start({ memory: { clientBytes: 4 * MIB, limitBytes: 100 * MIB } });
+    const clients = await Promise.all(Array.from({ length: 8 }, () => own.raw()));
+    const text = command("LPUSHX", "none", "x".repeat(3 * MIB));
+    const allocate = vi.spyOn(Buffer, "allocUnsafeSlow");
+    for (const client of clients) client.send(text.slice(0, 200_000));
+    const inputs = () => [...(own.nodes[0]?.server.clients.all() ?? [])].map(({ bufferUse }) => bufferUse.inputBytes);
+    await waitFor(() => inputs().filter(Boolean).length === 8);
+    const reservedCount = allocate.mock.calls.filter(([sizeBytes]) => sizeBytes > 3 * MIB).length;
+    allocate.mockRestore();
+    expect(reservedCount).toBeLessThanOrEqual(2);
+    for (const client of clients) client.send(text.slice(200_000));
+    for (const client of clients) await client.expect(":0\r\n", 60_000);
   });
 
   it("maxmemory-clients closes who does not read, by a share of the memory too", async () => {
