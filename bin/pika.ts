@@ -118,7 +118,10 @@ async function main(signal: AbortSignal): Promise<void> {
         options: optionsHere(),
         run: async (layers, signal) => {
           const { runNode } = await import("../node/program/run-node.ts");
-          await runNode(readOptions(nodeOptions, layers), { signal, programVersion: version });
+          const { tuneProcess } = await import("../node/program/process-tuning.ts");
+          const options = readOptions(nodeOptions, layers);
+          tuneProcess(new SystemClock(), options.memoryBytes || measurePlace().memoryBytes);
+          await runNode(options, { signal, programVersion: version });
         },
       },
       {

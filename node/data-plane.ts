@@ -68,6 +68,8 @@ export interface DataPlaneDeps {
   readonly clock: Clock;
   readonly store: Store;
   readonly files: FileSystem;
+  /** See ShardNodeDeps. */
+  readonly coreWaitMs?: () => number;
   /** Seeds of random commands. */
   readonly seeds: Prng;
   /** The command registry. */
@@ -288,6 +290,7 @@ export class DataPlane implements Service {
       log,
       clock,
       seeds,
+      coreWaitMs: this.#deps.coreWaitMs,
       resolve,
       level,
       fatal,

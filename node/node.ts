@@ -10,6 +10,7 @@ import { randomBytes } from "node:crypto";
 import { AdminHttp } from "./base/admin-http.ts";
 import { type Clock, delay, SystemClock } from "./base/clock.ts";
 import { SecretFile, type SecretSource } from "./base/cluster-secret.ts";
+import { measureCoreWaitMs } from "./base/core-wait.ts";
 import { OperatingError } from "./base/errors.ts";
 import { InnerTls } from "./base/inner-tls.ts";
 import { type Service, stopAll } from "./base/lifecycle.ts";
@@ -299,6 +300,7 @@ class PikaNode implements RunningNode {
       topology,
       waitFollowers: (question) => this.#waitFollowers(plane, question),
       writeDelayMs: () => plane.writeDelayMs(),
+      coreWaitMs: measureCoreWaitMs,
       seed: randomBytes(4).readUInt32LE(),
       fatal: this.#fatal,
     });
@@ -383,6 +385,7 @@ class PikaNode implements RunningNode {
           maxOpenFiles: openTablesWithin(indexBytes),
         }),
         files: new NodeFileSystem(),
+        coreWaitMs: measureCoreWaitMs,
         seeds: new Prng(randomBytes(4).readUInt32LE()),
         resolve: (argv) => registry.resolve(argv),
         logger: this.#log,

@@ -11,7 +11,7 @@ import type { Argv } from "../base/argv.ts";
 
 export const ENTRY_HEADER_BYTES = 48;
 /** A body of this size is worked on in steps, and lies in memory that is never reused. */
-export const LARGE_ENTRY_BYTES = 1024 * 1024;
+export const LARGE_ENTRY_BYTES = 512 * 1024;
 
 export const KIND_COMMANDS = 1;
 export const KIND_RAFT_STATE = 2;

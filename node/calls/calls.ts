@@ -7,6 +7,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { Prng } from "../base/prng.ts";
+import { Rests } from "../base/rests.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { Executors } from "../shard/executor.ts";
@@ -36,6 +37,8 @@ export interface CallsDeps {
   readonly waitFollowers: WaitFollowers;
   /** By how much the next write is to be put off because the database is behind, ms. */
   readonly writeDelayMs: () => number;
+  /** How long this thread has waited for a core since its start. */
+  readonly coreWaitMs: () => number;
   /** Seed of what need not be unpredictable (RANDOMKEY over slots). */
   readonly seed: number;
   /** The end of a turn has failed: the node must stop. */
@@ -62,7 +65,7 @@ export class Calls implements Service {
     const blocked = new BlockedCalls(clock);
     const routes = new Routes(self, clock);
     const local = new LocalSlots({ self, clock, log, executors, turn, backlog, blocked, writeDelayMs });
-    const longRuns = new LongRuns({ clock, backlog, blocked });
+    const longRuns = new LongRuns({ clock, backlog, blocked, rests: new Rests(clock, deps.coreWaitMs) });
     const asker = new Asker(clock);
     const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, asker, writeDelayMs };
     this.#deps = deps;

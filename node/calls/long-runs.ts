@@ -8,6 +8,7 @@
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
+import type { Rests } from "../base/rests.ts";
 import { replyLimit } from "../resp/limits.ts";
 import { replyTooLong } from "../resp/reply.ts";
 import type { LongRun, SlotExecutor } from "../shard/executor.ts";
@@ -51,6 +52,7 @@ interface Progress {
 interface LongRunsDeps {
   readonly clock: Clock;
   readonly backlog: Backlog;
+  readonly rests: Rests;
   readonly blocked: BlockedCalls;
 }
 
@@ -97,19 +99,23 @@ export class LongRuns {
   }
 
   #queueStep(entry: Entry, progress: Progress): void {
-    this.#deps.backlog.add(() => {
+    const { backlog, rests } = this.#deps;
+    const job = () => {
       if (this.#running.get(entry) !== progress) return;
       if (entry.call.isWrite || hasMemoryFor(progress)) this.#step(entry, progress);
       else this.#awaitMemory(entry, progress);
-    });
+    };
+    rests.after(() => backlog.add(job));
   }
 
   #step(entry: Entry, progress: Progress): void {
     const { run, pieces } = progress;
+    const fromMs = this.#deps.clock.monotonicMs();
     let outcome = "more" as ReturnType<LongRun["step"]>;
     const piece = render(entry.call.protocol, (reply) => {
       outcome = run.step(reply);
     });
+    this.#deps.rests.noteStep(fromMs);
     if (piece.length > 0) pieces.push(piece);
     progress.sizeBytes += piece.length;
     if (outcome === "refused") {

@@ -6,6 +6,7 @@
 import { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Prng } from "../base/prng.ts";
+import { Rests } from "../base/rests.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import { EntryHeader } from "../binlog/entry.ts";
 import type { Command, DataContext } from "../commands/command.ts";
@@ -35,6 +36,8 @@ export interface MutableStamp {
 export interface ShardNodeDeps {
   readonly log: Binlog;
   readonly clock: Clock;
+  /** How long this thread has waited for a core since its start; without it the replay never rests. */
+  readonly coreWaitMs?: (() => number) | undefined;
   /** Seeds of entries that draw random numbers. */
   readonly seeds: Prng;
   /** The command of an argument list, or the error text of its name or number of arguments. */
@@ -52,6 +55,8 @@ export interface ShardNodeDeps {
 export class ShardNode {
   readonly deps: ShardNodeDeps;
   readonly log: Binlog;
+  /** Between the steps of a large entry that a follower replays. */
+  readonly rests: Rests;
   readonly traits = new CommandTraitsTable();
   /** `tx` is set before each use. */
   readonly context: MutableContext = {
@@ -88,6 +93,7 @@ export class ShardNode {
   constructor(deps: ShardNodeDeps) {
     this.deps = deps;
     this.log = deps.log;
+    this.rests = new Rests(deps.clock, deps.coreWaitMs ?? (() => 0));
   }
 
   /** Of a command that has just ended well: one that missed runs again. */

@@ -106,12 +106,16 @@ async function replayLong(node: ShardNode, slot: ReplayedSlot, entry: LongEntry)
   const drafted = new DraftedWrite(entry, data, node.deps.clock);
   try {
     for (let misses = 0; !slot.isClosed; ) {
+      const fromMs = node.deps.clock.monotonicMs();
       const outcome = drafted.step(entry.header.nowMs);
+      node.rests.noteStep(fromMs);
       if (outcome === "ready") {
         slot.touchAll();
         if (commitLongEntry(node, { data, state, mayMiss: misses++ < MAX_MISSES }, { ...entry, drafted })) return;
         await data.loaded();
       } else await (outcome === "miss" ? drafted.loading : nextTurn());
+      if (outcome === "more" && slot.role === "follower")
+        await new Promise<void>((resolve) => node.rests.after(resolve));
     }
   } finally {
     drafted.close();

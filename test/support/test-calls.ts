@@ -21,6 +21,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
     topology: { isConfirmed: false, grantedUntilMs: 0, current: () => undefined, onChange: () => () => {} },
     waitFollowers: () => Promise.resolve(0),
     writeDelayMs: () => 0,
+    coreWaitMs: () => 0,
     seed: 1,
     fatal: (error) => {
       throw error;

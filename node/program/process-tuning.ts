@@ -1,0 +1,46 @@
+/** What a node sets for its whole process, so that work beside the data's thread delays commands less. */
+
+import { readdirSync } from "node:fs";
+import { getPriority, setPriority } from "node:os";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { type Clock, every } from "../base/clock.ts";
+
+const MIB = 1024 * 1024;
+const TUNE_EVERY_MS = 1000;
+/** Where cores are short, a thread that is nicer by this much gets about a sixth of what the data's thread gets. */
+const NICER_BY = 8;
+const NICEST = 19;
+/** What the heap and new buffers together may grow by between two full collections: this share of the memory, at most. */
+const GROWTH_SHARE = 1 / 12;
+const MAX_GROWTH_BYTES = 128 * MIB;
+
+/** Tunes now and from time to time, since threads are made as they are needed and the heap changes. */
+export function tuneProcess(clock: Clock, memoryBytes: number): void {
+  const tune = () => {
+    setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size, memoryBytes)}`);
+    lowerOtherThreads();
+  };
+  tune();
+  every(clock, TUNE_EVERY_MS, tune);
+}
+
+/**
+ * V8 counts new buffers against the growth of the heap, which is small in a node. Left to itself it collects the whole
+ * heap for every ten megabytes that pass through, and that is a third of the CPU of large values. 0 leaves it to V8.
+ */
+function growthPercent(heapBytes: number, memoryBytes: number): number {
+  const percent = Math.floor((100 * Math.min(MAX_GROWTH_BYTES, GROWTH_SHARE * memoryBytes)) / heapBytes);
+  return percent < 100 ? 0 : percent;
+}
+
+/** These are the threads of LevelDB, of file I/O, and of V8's collector and compiler. */
+function lowerOtherThreads(): void {
+  try {
+    const priority = Math.min(NICEST, getPriority() + NICER_BY);
+    for (const thread of readdirSync("/proc/self/task").map(Number)) {
+      if (thread !== process.pid) setPriority(thread, priority);
+    }
+  } catch {
+    // Only Linux has a priority for each thread, and a thread may have ended meanwhile.
+  }
+}
