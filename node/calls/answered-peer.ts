@@ -13,6 +13,7 @@ import type { PeerLink } from "../peers/peer-link.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { Forward } from "../wire/forward.ts";
 import type { ForwardRun } from "../wire/forward-run.ts";
+import { sizeOfPieces } from "../wire/pieces.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import type { Watch as WatchMessage } from "../wire/watch.ts";
 import { MAX_IN_FLIGHT } from "./asked-peer.ts";
@@ -21,7 +22,7 @@ import { laneKey, PeerLanes } from "./peer-lanes.ts";
 import { RunReplies, sendForwardReply } from "./peer-replies.ts";
 import type { PeerRequests, Requested } from "./peer-requests.ts";
 import { errorReply } from "./refusals.ts";
-import { type Reply, render, sizeOf } from "./replies.ts";
+import { type Reply, render } from "./replies.ts";
 import { isBlocking, LARGE_BYTES, LED_SLOTS, watchCall } from "./slot-call.ts";
 import type { Tables, TableView } from "./tables.ts";
 import { Watch, watchedBytesOf } from "./watch.ts";
@@ -159,7 +160,7 @@ export class AnsweredPeer {
       answer: (reply) => {
         send(reply);
         this.#countOpen(-1, weightBytes);
-        this.lanes.noteAnswer(key, sizeOf(reply), reply.length > 1);
+        this.lanes.noteAnswer(key, sizeOfPieces(reply), reply.length > 1);
       },
     });
   }

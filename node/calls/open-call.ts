@@ -16,6 +16,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { replyLimit } from "../resp/limits.ts";
+import { sizeOfPieces } from "../wire/pieces.ts";
 import type { AskedCall } from "./asked-runs.ts";
 import type { Asker } from "./asker.ts";
 import type { Backlog } from "./backlog.ts";
@@ -31,7 +32,7 @@ import {
   outcomeUnknownText,
   UNREACHABLE,
 } from "./refusals.ts";
-import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, sizeOf } from "./replies.ts";
+import { HANDED_BACK, joined, type Reply, type ReplyTaker, render } from "./replies.ts";
 import type { Routes } from "./routes.ts";
 import type { SendWindow } from "./send-window.ts";
 import {
@@ -170,7 +171,7 @@ export class OpenCall implements AskedCall {
     const { turn } = this.#lane.world;
     this.#noteServed();
     this.#become("done");
-    if (reply.length === 1) turn.noteReplyBeside(sizeOf(reply));
+    if (reply.length === 1) turn.noteReplyBeside(sizeOfPieces(reply));
     turn.join({ onTurnEnd: (_, error) => this.#taker?.answer(error === undefined ? reply : [errorReply(error)]) });
   }
 
@@ -198,12 +199,12 @@ export class OpenCall implements AskedCall {
     if (this.state !== "sent") return;
     // A link is always read, so dropping the reply and asking again is the only way to wait for memory.
     if (this.call.kind === "command" && !this.call.isWrite && !replyLimit.hasRoom(LARGE_BYTES) && !this.isOvertaken) {
-      this.#lane.window.noteReply(sizeOf(reply));
+      this.#lane.window.noteReply(sizeOfPieces(reply));
       this.#comeBack();
       this.#awaitRoute(NO_MEMORY);
       return;
     }
-    this.#noteReply(sizeOf(reply));
+    this.#noteReply(sizeOfPieces(reply));
     this.#answer(reply);
   }
 

@@ -10,9 +10,10 @@ import { isNilReply } from "../resp/reply-scan.ts";
 import { forwardReplyPieces } from "../wire/forward-reply.ts";
 import { runReplyPieces } from "../wire/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
+import { sizeOfPieces } from "../wire/pieces.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";
 import { errorReply } from "./refusals.ts";
-import { joined, type Reply, sizeOf } from "./replies.ts";
+import { joined, type Reply } from "./replies.ts";
 import { LARGE_BYTES } from "./slot-call.ts";
 import type { TurnParticipant } from "./turn.ts";
 
@@ -29,7 +30,7 @@ export interface ReplyAddress {
 
 /** Answers a Forward. @param isWatched it is an EXEC under a watch, whose nil has a message of its own. */
 export function sendForwardReply({ link, id, epoch }: ReplyAddress, reply: Reply, isWatched: boolean): void {
-  const sizeBytes = sizeOf(reply);
+  const sizeBytes = sizeOfPieces(reply);
   if (sizeBytes === 0) link.send("forwardReply", id, { kind: "refused", epoch });
   else if (sizeBytes > LARGE_BYTES) link.sendLarge("forwardReply", id, forwardReplyPieces(fitted(reply)));
   else if (isWatched && isNilReply(joined(reply))) link.send("forwardReply", id, { kind: "watchBroken" });
@@ -82,7 +83,7 @@ export class RunReplies implements TurnParticipant {
 
   #sendAlone(first: number, reply: Reply): void {
     const { link, id, epoch } = this.#address;
-    const sizeBytes = sizeOf(reply);
+    const sizeBytes = sizeOfPieces(reply);
     // No message can pass a cut one of the same type and id, so small replies of this run would wait for it.
     const largeName = link.version >= LANES_VERSION ? "forwardRunLargeReply" : "forwardRunReply";
     if (sizeBytes > LARGE_BYTES) link.sendLarge(largeName, id, runReplyPieces(first, epoch, fitted(reply)));
@@ -92,5 +93,5 @@ export class RunReplies implements TurnParticipant {
 }
 
 function fitted(reply: Reply): Reply {
-  return sizeOf(reply) > MAX_REPLY_BYTES ? TOO_LARGE : reply;
+  return sizeOfPieces(reply) > MAX_REPLY_BYTES ? TOO_LARGE : reply;
 }

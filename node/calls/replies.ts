@@ -33,12 +33,6 @@ export function render(protocol: Protocol, write: (reply: ReplyWriter) => void):
   }
 }
 
-export function sizeOf(reply: Reply): number {
-  let sizeBytes = 0;
-  for (const piece of reply) sizeBytes += piece.length;
-  return sizeBytes;
-}
-
 /** The reply in one piece, for who has to look into it. */
 export function joined(reply: Reply): Buffer {
   return reply.length === 1 ? (reply[0] as Buffer) : Buffer.concat(reply);

@@ -16,11 +16,11 @@ import { type Backlog, SLICE_MS } from "../calls/backlog.ts";
 import type { Caller } from "../calls/lane.ts";
 import type { OpenCall } from "../calls/open-call.ts";
 import { errorReply, failureText, NO_MEMORY } from "../calls/refusals.ts";
-import { sizeOf } from "../calls/replies.ts";
 import { LARGE_BYTES, type SlotCall } from "../calls/slot-call.ts";
 import type { Turn, TurnParticipant } from "../calls/turn.ts";
 import { Decoder } from "../resp/decoder.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import { sizeOfPieces } from "../wire/pieces.ts";
 import type { BufferUse, Client, Verdict } from "./client.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
@@ -204,7 +204,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     for (let place = this.queue.takeReady(); place !== undefined; place = this.queue.takeReady()) {
       const { isMuted, reply = [] } = place;
       if (isMuted) continue;
-      if (sizeOf(reply) <= LARGE_BYTES) for (const piece of reply) this.#addReply(piece, 0, piece.length);
+      if (sizeOfPieces(reply) <= LARGE_BYTES) for (const piece of reply) this.#addReply(piece, 0, piece.length);
       else {
         // A reply in many pieces has asked for its memory piece by piece, and the next one will do so, too.
         this.#memory.noteReply(reply[0]?.length ?? 0);

@@ -5,8 +5,9 @@
 
 import type { Socket } from "node:net";
 import { errorReply } from "../calls/refusals.ts";
-import { type Reply, sizeOf } from "../calls/replies.ts";
+import type { Reply } from "../calls/replies.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import { sizeOfPieces } from "../wire/pieces.ts";
 import type { Statistics } from "./statistics.ts";
 
 /** Replies up to this size are handed to the socket as one-byte strings, longer ones as buffers: measured faster. */
@@ -65,7 +66,7 @@ export class Output {
   }
 
   addLong(reply: Reply): void {
-    this.turnBytes += sizeOf(reply);
+    this.turnBytes += sizeOfPieces(reply);
     this.#push(0, 0, LONG);
     if (!this.#isDiscarding) this.#long.push(reply);
   }
@@ -130,7 +131,7 @@ export class Output {
 
   #enqueue(pieces: Reply): void {
     for (const piece of pieces) this.#queued.push(piece);
-    this.#queuedBytes += sizeOf(pieces);
+    this.#queuedBytes += sizeOfPieces(pieces);
     if (!this.#isWritingPart) this.#writePart();
   }
 

@@ -5,7 +5,8 @@
  */
 
 import { errorReply } from "../calls/refusals.ts";
-import { type Reply, type ReplyTaker, sizeOf } from "../calls/replies.ts";
+import type { Reply, ReplyTaker } from "../calls/replies.ts";
+import { sizeOfPieces } from "../wire/pieces.ts";
 
 /** Places of replies that have left are given back once there are so many. */
 const COMPACT_AT = 4096;
@@ -139,7 +140,7 @@ export class ReplyQueue {
   }
 
   onAnswered(place: PendingReply): void {
-    this.#heldBytes += sizeOf(place.reply ?? []);
+    this.#heldBytes += sizeOfPieces(place.reply ?? []);
     if (this.isHead(place)) this.#owner.onHeadReady();
   }
 
@@ -147,7 +148,7 @@ export class ReplyQueue {
   takeReady(): PendingReply | undefined {
     const head = this.#places[this.#first];
     if (head?.reply === undefined) return undefined;
-    this.#heldBytes -= sizeOf(head.reply);
+    this.#heldBytes -= sizeOfPieces(head.reply);
     this.#dropHead();
     return head;
   }

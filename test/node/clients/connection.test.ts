@@ -246,3 +246,19 @@ it("a client that sends no more is forgotten where a later command of it would b
   await client.closed();
   expect(own.nodes[0]?.server.clients.blockedCount).toBe(0);
 });
+
+it("what a client did not ask for goes out by itself, or behind the replies that are due", async () => {
+  const own = await start({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
+  const client = await own.raw(1);
+  await client.send(command("PING")).expect("+PONG\r\n");
+  const [connection] = own.nodes[1]?.server.clients.all() ?? [];
+  const tell = (text: string) => connection?.queue.add().answer([Buffer.from(text)]);
+  tell("+first\r\n");
+  await client.expect("+first\r\n");
+  const release = own.links.hold("answers");
+  client.send(command("INCR", "a"));
+  await waitFor(() => own.links.arrived.length === 1);
+  tell("+second\r\n");
+  release();
+  await client.expect(":1\r\n+second\r\n");
+});
