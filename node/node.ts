@@ -395,7 +395,7 @@ class PikaNode implements RunningNode {
     await this.#wait.until("its data to be recovered", this.#run(plane));
     directory.noteData();
     this.#plane = plane;
-    this.#disk = new DiskUse(directory.path, this.#clock);
+    this.#disk = new DiskUse(directory.path, this.#clock, { openTables: openTablesWithin(indexBytes), log: this.#log });
     await this.#run(this.#disk);
     await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane }));
     return plane;

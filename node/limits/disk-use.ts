@@ -4,10 +4,17 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
 import { RESERVE_NAME } from "../shard/disk-reserve.ts";
 
 /** Ten gigabytes are some five thousand files: a fraction of a second of the thread pool's time, twice a minute. */
 const MEASURE_EVERY_MS = 30_000;
+
+/** How many tables of the database stay open, and who is told when it has more. */
+export interface TableLimit {
+  readonly openTables: number;
+  readonly log: Pick<Logger, "warn">;
+}
 
 export class DiskUse implements Service {
   /** As of the last measure; 0 before the first. */
@@ -15,10 +22,13 @@ export class DiskUse implements Service {
   readonly #directory: string;
   readonly #clock: Clock;
   #timer: RepeatingTimer | undefined;
+  /** Undefined once the warning is given. */
+  #tableLimit: TableLimit | undefined;
   #isStopped = false;
   #firstMeasure: Promise<void> = Promise.resolve();
 
-  constructor(directory: string, clock: Clock) {
+  constructor(directory: string, clock: Clock, tableLimit?: TableLimit) {
+    this.#tableLimit = tableLimit;
     this.#directory = directory;
     this.#clock = clock;
   }
@@ -46,5 +56,19 @@ export class DiskUse implements Service {
       if (entry.isFile()) total += (await stat(join(entry.parentPath, entry.name)).catch(() => undefined))?.size ?? 0;
     }
     this.sizeBytes = total;
+    const database = join(this.#directory, "database");
+    this.#checkTables(
+      entries.filter(({ parentPath, name }) => parentPath === database && name.endsWith(".ldb")).length,
+    );
+  }
+
+  #checkTables(tableCount: number): void {
+    if (this.#tableLimit === undefined || tableCount <= this.#tableLimit.openTables) return;
+    const { openTables, log } = this.#tableLimit;
+    this.#tableLimit = undefined;
+    log.warn(
+      { tableCount, openTables },
+      "the database has more files than this node's memory keeps open, so uncached reads are slow: raise its memory limit",
+    );
   }
 }

@@ -23,3 +23,22 @@ test("sums up the files of a directory and those below it but the reserve, again
   expect(clock.pendingCount).toBe(0);
   rmSync(directory, { recursive: true });
 });
+
+test.each([
+  [2, [{ tableCount: 3, openTables: 2 }]],
+  [3, []],
+])("a database of three tables of which %i stay open warns of %j", async (openTables, wanted) => {
+  const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
+  mkdirSync(join(directory, "database"));
+  for (const name of ["1.ldb", "2.ldb", "3.ldb", "LOG"]) writeFileSync(join(directory, "database", name), "x");
+  const warned: unknown[] = [];
+  const use = new DiskUse(directory, new VirtualClock(), {
+    openTables,
+    log: { warn: (fields) => warned.push(fields) },
+  });
+  await use.start();
+  await waitFor(() => use.sizeBytes > 0);
+  await use.stop();
+  rmSync(directory, { recursive: true });
+  expect(warned).toEqual(wanted);
+});
