@@ -2,7 +2,7 @@
  * `pika node`: puts the data plane, the links to peers and the client port together, and starts and stops them in
  * order.
  * Start: data directory → HTTP → recovery → managers → calls → peers → replicas → clients. A node that belongs to no cluster
- * yet asks the managers first. Stop: the other way round; clients are answered what they have asked, then the log is
+ * yet asks the managers first. Stop: the other way round; slots are handed over, clients are answered what they have asked, then the log is
  * synced and the database closed.
  */
 
@@ -33,6 +33,7 @@ import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
 import { HeldReplicas } from "./member/held-replicas.ts";
 import { hashKeyOf, topologyOf } from "./member/known-topology.ts";
+import { LeadershipCalls } from "./member/leadership-calls.ts";
 import { LiveOptions } from "./member/live-options.ts";
 import { ManagerAgent } from "./member/manager-agent.ts";
 import { describeSelf, nameOf } from "./member/node-description.ts";
@@ -114,6 +115,7 @@ class PikaNode implements RunningNode {
   #server: ClientServer | undefined;
   #http: AdminHttp | undefined;
   #disk: DiskUse | undefined;
+  #hasFailed = false;
   readonly #wait: StartWait;
 
   constructor(options: NodeOptions, deps: NodeDeps) {
@@ -258,14 +260,16 @@ class PikaNode implements RunningNode {
     const { secret, tls } = proof;
     const { host, peerPort } = this.#options;
     const calls = this.#createCalls(plane, agent, self);
+    const manager = new LeadershipCalls(agent, this.#clock, this.#log);
     const peering = new Peering(
-      { identity: { cluster, node: self }, host, port: peerPort, secret, isLeaseEnforced: false },
+      { identity: { cluster, node: self }, host, port: peerPort, secret },
       {
         clock: this.#clock,
         logger: this.#log,
         random: Math.random,
         source: agent,
         host: plane.replicas,
+        manager,
         calls,
         onLostWrites: ({ table, slot }, count, path) =>
           this.#log.warn({ table, slot, count, path }, "writes that the new leader does not have were set aside"),
@@ -287,6 +291,7 @@ class PikaNode implements RunningNode {
     const roles = Promise.race([peering.settled(), delay(this.#clock, ROLES_WAIT_MS)]);
     await this.#wait.until("the replicas to get their roles", roles);
     await this.#run(server);
+    await this.#run({ start: async () => {}, stop: async () => (this.#hasFailed ? undefined : manager.relieve()) });
     const { signal } = this.#deps;
     await this.#wait.until(() => held.missing() ?? "no more", held.back(REPLICAS_WAIT_MS, signal));
   }
@@ -315,7 +320,7 @@ class PikaNode implements RunningNode {
     const { name, host, peerPort, httpPort, announceHost, announcePort, zone } = this.#describe(
       directory.identity.node,
     );
-    return new ManagerAgent(
+    const agent: ManagerAgent = new ManagerAgent(
       {
         managers,
         secret,
@@ -340,6 +345,7 @@ class PikaNode implements RunningNode {
           plane: () => this.#plane,
           peering: () => this.#peering,
           server: () => this.#server,
+          featureLevel: () => agent.current()?.featureLevel ?? 1,
           isReady: () => this.#wait.isDone,
           diskBytes: () => this.#disk?.sizeBytes ?? 0,
         }),
@@ -350,6 +356,7 @@ class PikaNode implements RunningNode {
         onFatal: this.#fatal,
       },
     );
+    return agent;
   }
 
   async #startPlane(
@@ -475,6 +482,7 @@ class PikaNode implements RunningNode {
   }
 
   readonly #fatal = (error: unknown): void => {
+    this.#hasFailed = true;
     this.#log.error({ error }, "the node cannot go on");
     this.#deps.onStop(error);
   };

@@ -1,8 +1,8 @@
 /**
  * A node's tie to the managers: registers this start, sends heartbeats, follows the topology and keeps it in the data
  * directory. It is the node's TopologySource.
- * Invariants: the epoch never goes back; while no manager answers, everything goes on by the topology that is known,
- * only the manager's grant runs out; a topology is used before it is on disk, since a node that restarts without it
+ * Invariants: the epoch never goes back; while no manager answers, everything goes on by the topology that is known;
+ * a topology is used before it is on disk, since a node that restarts without it
  * asks again; managers that do not know the topology which is known here are told it before another one is taken.
  * Refuses: a manager that does not prove the secret, a topology of another cluster, one that does not decode.
  */
@@ -40,6 +40,7 @@ import type { TopologySource } from "../meta/topology-source.ts";
 import { ManagerLink, type ManagerLinkOptions } from "./manager-link.ts";
 import { ManagerTroubles } from "./manager-troubles.ts";
 import { readTopologyFile, writeTopologyFile } from "./topology-file.ts";
+import { TopologyKeeper } from "./topology-keeper.ts";
 
 export interface ManagerAgentOptions extends ManagerLinkOptions, Omit<TopologyNode, "id" | "state"> {
   readonly dataDirectory: string;
@@ -55,6 +56,8 @@ export interface NodeReport {
   positions(): Iterable<ReplicaPosition>;
   load(): NodeLoad;
   peers(): readonly PeerReport[];
+  /** See HeartbeatRequest. */
+  promises(kept: Topology | undefined): [NodeId, number][];
   /** Whether clients are served. */
   isReady(): boolean;
 }
@@ -83,6 +86,7 @@ const NOT_ADMITTED = "NameInUse";
 const FATAL_CODES: readonly string[] = ["WrongCluster", "ProtocolVersion"];
 
 export class ManagerAgent implements Service, TopologySource {
+  readonly keeper: TopologyKeeper;
   readonly #options: ManagerAgentOptions;
   readonly #deps: ManagerAgentDeps;
   readonly #link: ManagerLink;
@@ -98,15 +102,14 @@ export class ManagerAgent implements Service, TopologySource {
   /** Epoch from which on topologies have this start's terms. */
   #confirmedEpoch: number | undefined;
   readonly #admitted = Promise.withResolvers<void>();
-  #grantedUntilMs = Number.NEGATIVE_INFINITY;
+  /** Ends the wait for the next heartbeat. */
+  #hurried = new AbortController();
   readonly #wait = { isTold: false };
   #heartbeatMs = DEFAULT_HEARTBEAT_MS;
   #poll = new AbortController();
   #wasBehind = false;
   #wantsFull = true;
   #registering: Promise<void> | undefined;
-  #unwritten: Topology | undefined;
-  #writing: Promise<void> | undefined;
   /** Tables whose data are kept here and not served. */
   #displaced: readonly string[] = [];
   #isEnded = false;
@@ -116,6 +119,8 @@ export class ManagerAgent implements Service, TopologySource {
     this.#deps = deps;
     this.#clusterId = options.clusterId;
     this.#link = new ManagerLink(options, options.nodeId, deps.clock);
+    const write = (topology: Topology) => writeTopologyFile(options.dataDirectory, topology);
+    this.keeper = new TopologyKeeper({ ...deps, write, signal: this.#stopping.signal });
   }
 
   current(): Topology | undefined {
@@ -134,8 +139,14 @@ export class ManagerAgent implements Service, TopologySource {
     return this.#confirmedEpoch !== undefined && (this.#topology?.epoch ?? -1) >= this.#confirmedEpoch;
   }
 
-  get grantedUntilMs(): number {
-    return this.#grantedUntilMs;
+  /** How this process names itself in its calls. */
+  get caller(): { readonly nodeId: NodeId; readonly startId: string } {
+    return { nodeId: this.#options.nodeId, startId: this.#startId };
+  }
+
+  /** Sends the next heartbeat as soon as the last one is answered. */
+  hurry(): void {
+    this.#hurried.abort();
   }
 
   /** Base URLs of all managers that are known. */
@@ -152,6 +163,7 @@ export class ManagerAgent implements Service, TopologySource {
   async start(): Promise<void> {
     try {
       const kept = await readTopologyFile(this.#options.dataDirectory, this.#clusterId);
+      this.keeper.kept = kept;
       this.#topology = kept && forgetUnheld(kept);
       this.#displaced = kept === undefined ? [] : listDisplaced(kept);
       this.#received = kept && this.#topology === kept && this.#displaced.length === 0 ? kept : undefined;
@@ -168,8 +180,9 @@ export class ManagerAgent implements Service, TopologySource {
 
   async stop(): Promise<void> {
     this.#stopping.abort(new OperatingError("Stopping", "the node stops"));
+    this.hurry();
     await this.#loops;
-    await this.#writing;
+    await this.keeper.idle();
     this.#link.close();
   }
 
@@ -197,6 +210,8 @@ export class ManagerAgent implements Service, TopologySource {
     await this.#registered();
     if (this.#isEnded) return;
     const { clock, report } = this.#deps;
+    const { kept } = this.keeper;
+    this.#hurried = new AbortController();
     const isFull = this.#wantsFull;
     const positions = this.#changedPositions(isFull);
     const request: HeartbeatRequest = {
@@ -208,21 +223,22 @@ export class ManagerAgent implements Service, TopologySource {
       positions,
       load: report.load(),
       peers: [...report.peers()],
+      keptEpoch: kept?.epoch ?? 0,
+      promises: report.promises(kept),
       secretIds: secretsOf(this.#options.secret).map(secretIdOf),
       ...(this.#displaced.length > 0 && { displacedTables: [...this.#displaced] }),
     };
     // Until the answer nobody knows what the manager has: where none comes they are told again, as they are then.
     for (const [replica] of positions) this.#sent.delete(replica);
-    const sentMs = clock.monotonicMs();
-    const reply = await this.#ask("POST", "/v1/nodes/heartbeat", { schema: heartbeatReplySchema, body: request });
+    const reply = await this.ask("POST", "/v1/nodes/heartbeat", { schema: heartbeatReplySchema, body: request });
     for (const position of positions) this.#sent.set(position[0], position);
     this.#wantsFull = reply.wantsFull;
-    if (reply.grantMs > 0) this.#grantedUntilMs = Math.max(this.#grantedUntilMs, sentMs + reply.grantMs);
+    if (reply.wantsFull && !isFull) this.hurry();
     this.#link.learn(reply.managers, reply.leaderUrl);
     if (reply.state === "retired") this.#fail("NodeRetired", this.#retiredText());
     if (reply.mustRegister) this.#registering = undefined;
     this.#watchPoll(reply.epoch);
-    await delay(clock, this.#heartbeatMs, this.#stopping.signal).catch(() => undefined);
+    await delay(clock, this.#heartbeatMs, this.#hurried.signal).catch(() => undefined);
   }
 
   /** Two heartbeats in a row that tell of a newer topology: whoever holds the poll hangs, or leads no more. */
@@ -251,7 +267,7 @@ export class ManagerAgent implements Service, TopologySource {
     this.#poll = poll;
     let reply: TopologyReply;
     try {
-      reply = await this.#ask("GET", `/v1/topology?from=${from}&waitMs=${MAX_POLL_MS}`, {
+      reply = await this.ask("GET", `/v1/topology?from=${from}&waitMs=${MAX_POLL_MS}`, {
         schema: topologyReplySchema,
         timeoutMs: MAX_POLL_MS + CALL_TIMEOUT_MS,
         signal: AbortSignal.any([this.#stopping.signal, poll.signal]),
@@ -266,7 +282,7 @@ export class ManagerAgent implements Service, TopologySource {
     } catch (error) {
       if (reply.kind !== "delta") throw error;
       // A delta that does not fit: the whole brings the node back, whatever it has.
-      this.#take(await this.#ask("GET", "/v1/topology?from=0", { schema: topologyReplySchema }));
+      this.#take(await this.ask("GET", "/v1/topology?from=0", { schema: topologyReplySchema }));
     }
   }
 
@@ -274,7 +290,7 @@ export class ManagerAgent implements Service, TopologySource {
   async #tell(topology: Topology, refusal: unknown): Promise<void> {
     const body: TellTopologyRequest = { topology: encodeTopology(topology) };
     try {
-      const { epoch } = await this.#ask("POST", "/v1/topology", { schema: tellTopologyReplySchema, body });
+      const { epoch } = await this.ask("POST", "/v1/topology", { schema: tellTopologyReplySchema, body });
       this.#deps.logger.info(
         { told: topology.epoch, epoch },
         "the managers did not know this node's topology: told it",
@@ -309,7 +325,7 @@ export class ManagerAgent implements Service, TopologySource {
     this.#received = decoded.value;
     this.#topology = keepDisplaced(known, decoded.value, this.#options.nodeId);
     this.#noteDisplaced(this.#topology);
-    this.#persist(this.#topology);
+    this.keeper.keep({ ...this.#topology, managers: this.#link.managers });
     this.#notify();
   }
 
@@ -327,34 +343,6 @@ export class ManagerAgent implements Service, TopologySource {
     if (this.#confirmedEpoch === undefined || topology.epoch < this.#confirmedEpoch) return false;
     const self = topology.nodes.get(this.#options.nodeId);
     return self === undefined || self.state === "retired";
-  }
-
-  /** Writes the newest topology; while one is being written, only the last of those that come is written next. */
-  #persist(topology: Topology): void {
-    this.#unwritten = { ...topology, managers: this.#link.managers };
-    this.#writing ??= this.#write().finally(() => {
-      this.#writing = undefined;
-    });
-  }
-
-  async #write(): Promise<void> {
-    const { clock, logger } = this.#deps;
-    const { signal } = this.#stopping;
-    let failureCount = 0;
-    while (this.#unwritten !== undefined) {
-      const topology = this.#unwritten;
-      this.#unwritten = undefined;
-      try {
-        await writeTopologyFile(this.#options.dataDirectory, topology);
-        failureCount = 0;
-      } catch (error) {
-        if (failureCount === 0) logger.error({ error }, "the topology could not be written to the data directory");
-        if (signal.aborted) return;
-        // A newer one may have come meanwhile, or come while this waits.
-        this.#unwritten ??= topology;
-        await delay(clock, backoffMs(RETRY, failureCount++, Math.random()), signal).catch(() => undefined);
-      }
-    }
   }
 
   /** Registers this start once; both loops wait for it. */
@@ -389,7 +377,7 @@ export class ManagerAgent implements Service, TopologySource {
       knownTable: Math.max(0, ...(this.#topology?.tables.keys() ?? [])),
       replicas: [...this.#deps.report.positions()],
     };
-    const reply = await this.#ask("POST", "/v1/nodes/register", { schema: registerReplySchema, body: request });
+    const reply = await this.ask("POST", "/v1/nodes/register", { schema: registerReplySchema, body: request });
     if (reply.state === "retired") {
       this.#fail("NodeRetired", this.#retiredText());
       return;
@@ -407,7 +395,8 @@ export class ManagerAgent implements Service, TopologySource {
     if (this.isConfirmed) this.#notify();
   }
 
-  async #ask<T>(
+  /** One call to one manager. @throws OperatingError its refusal, or why there is no reply. */
+  async ask<T>(
     method: string,
     path: string,
     call: {

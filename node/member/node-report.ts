@@ -11,10 +11,17 @@ import {
   REPLICA_CATCHING_UP,
   REPLICA_COPYING,
   REPLICA_IN_SYNC,
+  REPLICA_ORPHANED,
   type ReplicaPosition,
 } from "../meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { FollowingStatus } from "../replication/follower.ts";
 import type { NodeReport } from "./manager-agent.ts";
 import type { Peering } from "./peering.ts";
+
+/** A follower may take over if it was in sync at most so long before its leader was last heard. */
+const ORPHAN_LAG_MS = 2000;
 
 /** The parts of the node, each undefined until it is there. */
 export interface ReportSources {
@@ -22,6 +29,7 @@ export interface ReportSources {
   readonly plane: () => DataPlane | undefined;
   readonly peering: () => Peering | undefined;
   readonly server: () => ClientServer | undefined;
+  readonly featureLevel: () => number;
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
   readonly diskBytes: () => number;
@@ -43,19 +51,31 @@ export class NodeReporter implements NodeReport {
   *positions(): Iterable<ReplicaPosition> {
     const plane = this.#sources.plane();
     if (plane === undefined) return;
-    const states = new Map<number, string>();
-    for (const { replica, state, isInSync } of this.#sources.peering()?.following() ?? []) {
-      states.set(replica, isInSync ? "inSync" : state);
-    }
+    const states = new Map(
+      this.#sources
+        .peering()
+        ?.following()
+        .map((one) => [one.replica, this.#stateOf(one)]),
+    );
     for (const { replica, role, term, last, shard } of plane.replicas.all()) {
-      const state = states.get(replica);
-      const isInSync = role === "leader" || state === "inSync";
-      const shown = isInSync ? REPLICA_IN_SYNC : state === "copying" ? REPLICA_COPYING : REPLICA_CATCHING_UP;
+      const shown = role === "leader" ? REPLICA_IN_SYNC : (states.get(replica) ?? REPLICA_CATCHING_UP);
       // A leader begins its log with an entry without commands (ReplicaLog.begin). While that is all, it reports an empty
       // log, so that the manager knows that a follower which never connected lacks nothing.
       const isUnwritten = last.index === 1 && shard.isServing && shard.recordCount === 0;
       yield [replica, term, isUnwritten ? 0 : last.index, shown];
     }
+  }
+
+  #stateOf({ state, isInSync, leader, wholeMs }: FollowingStatus): number {
+    if (isInSync) return REPLICA_IN_SYNC;
+    if (state === "copying") return REPLICA_COPYING;
+    const heardMs = this.#sources.peering()?.replication.grants.heardMs(leader) ?? Number.POSITIVE_INFINITY;
+    const mayTakeOver = wholeMs >= heardMs - ORPHAN_LAG_MS && this.#sources.featureLevel() >= FAILOVER_LEVEL;
+    return mayTakeOver ? REPLICA_ORPHANED : REPLICA_CATCHING_UP;
+  }
+
+  promises(kept: Topology | undefined): [NodeId, number][] {
+    return this.#sources.peering()?.replication.granter.promises(kept) ?? [];
   }
 
   load(): NodeLoad {
@@ -82,11 +102,21 @@ export class NodeReporter implements NodeReport {
 
   peers(): readonly PeerReport[] {
     const nowMs = this.#sources.clock.monotonicMs();
-    return (this.#sources.peering()?.peers() ?? []).map(({ node, isLinked }) => {
+    const peering = this.#sources.peering();
+    if (peering === undefined) return [];
+    const { grants } = peering.replication;
+    return peering.peers().map(({ node, isLinked }) => {
       if (isLinked) this.#silentSince.delete(node);
       else if (!this.#silentSince.has(node)) this.#silentSince.set(node, nowMs);
       const since = this.#silentSince.get(node);
-      return { node, isReachable: isLinked, silentMs: since === undefined ? 0 : Math.round(nowMs - since) };
+      const heardMs = grants.heardMs(node);
+      return {
+        node,
+        isReachable: isLinked,
+        silentMs: since === undefined ? 0 : Math.round(nowMs - since),
+        heardAgoMs: heardMs === undefined ? undefined : Math.round(nowMs - heardMs),
+        isMissed: grants.isMissed(node),
+      };
     });
   }
 }

@@ -5,31 +5,19 @@
  * Order: `start` listens, dials and follows the topology; the replicas must be recovered and the calls started before it.
  */
 
-import type { Clock } from "../base/clock.ts";
 import type { SecretSource } from "../base/cluster-secret.ts";
 import type { Service } from "../base/lifecycle.ts";
-import type { Logger } from "../base/log.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
 import type { Calls } from "../calls/calls.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
-import type { PeerLinkLimits } from "../peers/peer-link.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { PeerLink, PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
 import { createPeerSecret } from "../peers/peer-secret.ts";
 import { PeerServer } from "../peers/peer-server.ts";
-import { Candidacies } from "../replication/candidacies.ts";
-import { leaseUntilMs } from "../replication/core/lease.ts";
-import type { WantedReplica } from "../replication/core/replica-roles.ts";
-import { type FollowingStatus, ReplicationFollower } from "../replication/follower.ts";
+import type { FollowingStatus } from "../replication/follower.ts";
 import type { FollowerProgressSource } from "../replication/follower-waits.ts";
-import { DEFAULT_GRANT_OPTIONS, GrantAsker, type GrantAskerOptions } from "../replication/grant-asker.ts";
-import { Granter } from "../replication/granter.ts";
-import { type FollowerLag, ReplicationLeader } from "../replication/leader.ts";
-import { PositionAnswerer } from "../replication/position-answerer.ts";
-import { PositionAsker } from "../replication/position-asker.ts";
-import { ReplicaRoles } from "../replication/replica-roles.ts";
-import { ShownReplicas } from "../replication/shown-replicas.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { FollowerLag } from "../replication/leader.ts";
+import { Replication, type ReplicationDeps } from "../replication/replication.ts";
 
 export interface PeeringOptions {
   readonly identity: PeerIdentity;
@@ -38,87 +26,29 @@ export interface PeeringOptions {
   readonly port: number;
   /** The cluster's secret: who does not know it gets no link. */
   readonly secret: string | SecretSource;
-  /**
-   * Whether leaders take writes only while grants last. Without promotions of followers nothing can split, and a lease
-   * would only cost availability: it is switched on with them.
-   */
-  readonly isLeaseEnforced: boolean;
-  readonly grants?: GrantAskerOptions;
   readonly limits?: PeerLinkLimits;
 }
 
-export interface PeeringDeps {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** A number in [0, 1), for jitter. */
-  readonly random: () => number;
-  readonly source: TopologySource;
-  readonly host: ReplicaHost;
+export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles"> {
   readonly calls: Pick<Calls, "asker" | "answerer" | "noteRoles">;
-  /** Entries were set aside because the new leader does not have them; `path` is their file. */
-  readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
 }
 
 export class Peering implements Service {
-  readonly #options: PeeringOptions;
+  readonly replication: Replication;
   readonly #deps: PeeringDeps;
-  readonly #leader: ReplicationLeader;
-  readonly #follower: ReplicationFollower;
-  readonly #roles: ReplicaRoles;
-  readonly #asker: GrantAsker;
-  readonly #granter: Granter;
-  readonly #answerer: PositionAnswerer;
   readonly #pool: PeerPool;
   readonly #server: PeerServer;
-  #led: readonly WantedReplica[] = [];
   #unsubscribe: (() => void) | undefined;
 
   constructor(options: PeeringOptions, deps: PeeringDeps) {
-    const { clock, logger, random, source, host } = deps;
+    const { clock, logger, random, source } = deps;
     const { identity, limits } = options;
-    const epoch = () => source.current()?.epoch ?? 0;
-    this.#options = options;
     this.#deps = deps;
-    const shown = new ShownReplicas(source, host);
-    this.#leader = new ReplicationLeader({ logger, epoch, host: shown });
-    this.#follower = new ReplicationFollower({
-      clock,
-      logger,
-      random,
-      epoch,
-      defer: queueMicrotask,
-      onLost: deps.onLostWrites,
-    });
-    this.#asker = new GrantAsker(options.grants ?? DEFAULT_GRANT_OPTIONS, {
-      clock,
-      epoch,
-      onTick: () => this.#renewLeases(),
-    });
-    this.#granter = new Granter({ host: shown, clock, epoch });
-    const onRolesChange = () => this.#roles.recheck();
-    const asker = new PositionAsker({ epoch, defer: queueMicrotask });
-    this.#answerer = new PositionAnswerer({
-      host: shown,
-      follower: this.#follower,
-      source,
-      logger,
-      onPromised: onRolesChange,
-    });
-    const candidacies = new Candidacies({ clock, logger, asker, follower: this.#follower, onMayLead: onRolesChange });
-    this.#roles = new ReplicaRoles({
-      self: identity.node,
-      source,
-      host,
-      leader: this.#leader,
-      follower: this.#follower,
-      candidacies,
-      clock,
-      logger,
-      random,
-      onCarriedOut: (led) => this.#carriedOut(led),
-    });
+    this.replication = new Replication({ ...deps, self: identity.node, onRoles: () => deps.calls.noteRoles() });
+    const { dialled, accepted } = this.replication;
+    const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {}, onDrain() {} };
     const { answerer } = deps.calls;
     const secret = createPeerSecret(options.secret);
     const shared = { clock, logger, secret, tls: deps.tls };
@@ -128,13 +58,8 @@ export class Peering implements Service {
       random,
       // What sessions forward in this turn goes out together once all sockets of the turn were read.
       atTurnEnd: setImmediate,
-      handlers: {
-        ...deps.calls.asker.handlers,
-        ...this.#follower.handlers,
-        ...this.#asker.handlers,
-        ...asker.handlers,
-      },
-      listeners: [deps.calls.asker, this.#follower, this.#asker, asker],
+      handlers: { ...deps.calls.asker.handlers, ...dialled.handlers },
+      listeners: [deps.calls.asker, ...dialled.listeners],
     });
     this.#server = new PeerServer(
       { ...linkOptions, host: options.host, port: options.port },
@@ -143,13 +68,8 @@ export class Peering implements Service {
         isRetired: (node) => source.current()?.nodes.get(node)?.state === "retired",
         // Answers and entries are given to the links at the end of the turn, all in one go: this is that end.
         atTurnEnd: queueMicrotask,
-        handlers: {
-          ...answerer.handlers,
-          ...this.#leader.handlers,
-          ...this.#granter.handlers,
-          ...this.#answerer.handlers,
-        },
-        listeners: [answerer, this.#leader, this.#granter],
+        handlers: { ...answerer.handlers, ...accepted.handlers },
+        listeners: [answerer, ...accepted.listeners, dialBack],
       },
     );
   }
@@ -166,18 +86,15 @@ export class Peering implements Service {
     await this.#pool.start();
     this.#unsubscribe = source.onChange(() => this.#applyTopology());
     this.#applyTopology();
-    this.#roles.start();
-    this.#asker.start();
+    this.replication.start();
   }
 
   async stop(): Promise<void> {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
     await this.#deps.calls.answerer.stop();
-    this.#asker.stop();
-    await this.#roles.stop();
-    await this.#answerer.stop();
-    await this.#follower.stop();
+    await this.replication.flush();
+    await this.replication.stop();
     await this.#pool.stop();
     await this.#server.stop();
   }
@@ -187,7 +104,7 @@ export class Peering implements Service {
    * from leading for longer than they are asked.
    */
   settled(): Promise<void> {
-    return this.#roles.settled();
+    return this.replication.roles.settled();
   }
 
   /** How each other node is reached. */
@@ -197,17 +114,17 @@ export class Peering implements Service {
 
   /** Every follower of every slot that this node leads. */
   followerLags(): readonly FollowerLag[] {
-    return this.#leader.lags();
+    return this.replication.leader.lags();
   }
 
   /** What followers of the slots led here have acknowledged. */
   get followerProgress(): FollowerProgressSource {
-    return this.#leader;
+    return this.replication.leader;
   }
 
   /** Every replica here that follows. */
   following(): readonly FollowingStatus[] {
-    return this.#follower.statuses();
+    return this.replication.follower.statuses();
   }
 
   /** Forwards sent and not answered. */
@@ -221,27 +138,6 @@ export class Peering implements Service {
     this.#pool.apply(topology);
     for (const node of topology.nodes.values()) {
       if (node.state === "retired") this.#server.disconnect(node.id, "the node is retired");
-    }
-  }
-
-  #carriedOut(led: readonly WantedReplica[]): void {
-    this.#led = led;
-    this.#granter.recheck();
-    this.#asker.lead(led);
-    this.#renewLeases();
-    this.#deps.calls.noteRoles();
-  }
-
-  #renewLeases(): void {
-    if (!this.#options.isLeaseEnforced) return;
-    const { source, host } = this.#deps;
-    for (const { table, slot, others } of this.#led) {
-      const untilMs = leaseUntilMs({
-        replicaCount: others.length + 1,
-        managerUntilMs: source.grantedUntilMs,
-        followersUntilMs: others.map(({ node }) => this.#asker.grantedUntilMs(node, table, slot)),
-      });
-      host.find(table, slot)?.setLease(untilMs);
     }
   }
 }

@@ -3,7 +3,7 @@
  * Grammar, all integers big-endian, varint = LEB128, zigzag maps 0, −1, 1, −2 … to 0, 1, 2, 3 …:
  *
  *   value   = u8 version, u8 flags, varint slots, varint nodes, node id (16 bytes)*, slot*, u32 crc
- *   slot    = u8 (leader + 1) << 4 | replicas, varint term, replica*
+ *   slot    = u8 (leader + 1) << 4 | replicas, varint term, replica*, in version 2 varint marks (slot-marks.ts)
  *   replica = varint node index, varint zigzag(id − id before)
  *
  * Example: one slot, term 1, led by replica 1 on node 00…0a: 01 00 01 01 00×15 0a 11 01 00 02 <crc>.
@@ -17,9 +17,11 @@ import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { type NodeId, type ReplicaId, replicaId } from "./ids.ts";
 import { isSlotCount } from "./slot.ts";
+import { marksOf, withMarks } from "./slot-marks.ts";
 import type { Replica, SlotAssignment } from "./topology.ts";
 
-const VERSION = 1;
+/** A table without marks is written in version 1, so nothing newer is stored before the feature level allows marks. */
+const VERSION = 2;
 const NODE_ID_BYTES = 16;
 /** A slot has at most so many replicas: what a nibble holds. */
 export const MAX_REPLICAS = 15;
@@ -33,7 +35,8 @@ export function encodeAssignment(slots: readonly SlotAssignment[]): Buffer {
     for (const { node } of slot.replicas) if (!nodeIndex.has(node)) nodeIndex.set(node, nodeIndex.size);
   }
   const writer = new ByteWriter(64 + nodeIndex.size * NODE_ID_BYTES + slots.length * 16);
-  writer.u8(VERSION);
+  const hasMarks = slots.some((slot) => marksOf(slot) !== 0);
+  writer.u8(hasMarks ? VERSION : 1);
   writer.u8(0);
   writer.varint(slots.length);
   writer.varint(nodeIndex.size);
@@ -52,6 +55,7 @@ export function encodeAssignment(slots: readonly SlotAssignment[]): Buffer {
       writer.varint(difference >= 0 ? 2 * difference : -2 * difference - 1);
       previousId = replica.id;
     }
+    if (hasMarks) writer.varint(marksOf(slot));
   }
   writer.u32(crc32(writer.buf, 0, writer.length));
   return writer.written();
@@ -86,7 +90,9 @@ export function decodeAssignment(value: Buffer, where: string): readonly SlotAss
         throw reader.fault(`slot ${slot}: replica id ${previousId}`);
       replicas.push({ id: replicaId(previousId) satisfies ReplicaId, node });
     }
-    slots.push({ term, leader, replicas });
+    const marked = withMarks({ term, leader, replicas }, value[0] === 1 ? 0 : reader.varint());
+    if (marked === undefined) throw reader.fault(`slot ${slot}: its marks name a replica that it does not have`);
+    slots.push(marked);
   }
   reader.finish();
   return slots;
@@ -101,7 +107,8 @@ function openValue(value: Buffer, where: string): ByteReader {
   const reader = new ByteReader(fault);
   const crcAt = value.length - 4;
   if (value.length < 8) throw fault(`${value.length} bytes are too few`);
-  if (value[0] !== VERSION) throw fault(`version ${value[0]} is not known, this program knows ${VERSION}`);
+  if (value[0] !== 1 && value[0] !== VERSION)
+    throw fault(`version ${value[0]} is not known, this program knows 1 and ${VERSION}`);
   if (crc32(value, 0, crcAt) !== value.readUInt32BE(crcAt)) throw fault("wrong checksum");
   if (value[1] !== 0) throw fault(`flags ${value[1]} are not known`);
   reader.reset(value, 2, crcAt);

@@ -12,6 +12,7 @@ import {
   countSchema,
   MAX_NODES,
   MAX_TABLES,
+  minInSyncSchema,
   nodeConfigSchema,
   nodeIdSchema,
   nodeNameSchema,
@@ -34,9 +35,11 @@ export const REPLICA_IN_SYNC = 0;
 export const REPLICA_COPYING = 1;
 /** Recovering after a start, or behind the leader and catching up from the log. */
 export const REPLICA_CATCHING_UP = 2;
+/** It is not in sync, but was a moment before its leader was last heard: it may take over. From feature level 2 on. */
+export const REPLICA_ORPHANED = 3;
 
 /** `[replica id, highest term, last index, state]`. */
-const replicaPositionSchema = z.tuple([replicaIdSchema, countSchema, countSchema, z.int().min(0).max(2)]);
+const replicaPositionSchema = z.tuple([replicaIdSchema, countSchema, countSchema, z.int().min(0).max(3)]);
 export type ReplicaPosition = z.infer<typeof replicaPositionSchema>;
 
 /** A node holds at most every slot of its tables; the limit bounds the body. */
@@ -90,8 +93,12 @@ export type NodeLoad = z.infer<typeof nodeLoadSchema>;
 const peerReportSchema = z.object({
   node: nodeIdSchema,
   isReachable: z.boolean(),
-  /** Since something was last heard from it. */
+  /** For how long there has been no link to it. */
   silentMs: countSchema,
+  /** Since it last answered a heartbeat; absent if it never did. */
+  heardAgoMs: countSchema.optional(),
+  /** It has not answered for the time of detection. */
+  isMissed: z.boolean().optional(),
 });
 export type PeerReport = z.infer<typeof peerReportSchema>;
 
@@ -112,6 +119,13 @@ export const heartbeatRequestSchema = z.object({
   secretIds: secretIdsSchema.optional(),
   /** Tables that it holds something of under ids that other tables have, by the names that they had. */
   displacedTables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
+  /** The epoch of the topology on its disk. */
+  keptEpoch: countSchema.optional(),
+  /** `[node, ms]` for each node that this topology bars or retires: what it granted that node runs out in so many ms. */
+  promises: z
+    .array(z.tuple([nodeIdSchema, countSchema]))
+    .max(MAX_NODES)
+    .optional(),
 });
 export type HeartbeatRequest = z.infer<typeof heartbeatRequestSchema>;
 
@@ -122,7 +136,7 @@ export const heartbeatReplySchema = z.object({
   mustRegister: z.boolean(),
   /** Send all positions next time. */
   wantsFull: z.boolean(),
-  /** For so long from the sending of the request the manager helps nobody to replace this node; 0: no promise. */
+  /** For so long from the sending of the request the manager helps nobody to replace this node. 0 from feature level 2 on. */
   grantMs: countSchema,
   ...managerListSchema,
 });
@@ -161,6 +175,8 @@ export const clusterSpecSchema = z.object({
   nodeConfig: nodeConfigSchema.optional(),
   /** The feature level does not rise above it; absent: it rises once every process knows a higher one. */
   featureLevel: z.int().min(1).optional(),
+  /** Absent: Automatic, after two seconds. */
+  failover: z.object({ mode: z.enum(["Automatic", "Manual"]), detectionSeconds: z.int().min(1).max(300) }).optional(),
 });
 export type ClusterSpec = z.infer<typeof clusterSpecSchema>;
 
@@ -183,6 +199,8 @@ export const tableSpecSchema = z.object({
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
   passwordHashes: passwordHashesSchema,
+  /** Absent: 0. More needs feature level 2. */
+  minInSyncReplicas: minInSyncSchema.optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
 
@@ -335,9 +353,6 @@ export const acceptLossRequestSchema = z.object(stepSchema);
 export type AcceptLossRequest = z.infer<typeof acceptLossRequestSchema>;
 
 export const moveSlotRequestSchema = z.object({ ...stepSchema, from: nodeIdSchema, to: nodeIdSchema });
-
-/** `to` absent: the follower that has most. */
-export const failoverRequestSchema = z.object({ ...stepSchema, to: nodeIdSchema.optional() });
 
 /** A member of the metadata store says that its volume is empty. `volumeId`: 32 hex digits, made with the volume. */
 export const replaceMemberRequestSchema = z.object({ peerUrl: urlSchema, volumeId: startIdSchema });

@@ -4,4 +4,7 @@
  * The highest feature level that this program knows: forms of log entries, metadata and messages. The one place that says it.
  * The cluster's own level rises to it once every process knows it (operator/manager/level-raiser.ts).
  */
-export const MAX_FEATURE_LEVEL = 1;
+export const MAX_FEATURE_LEVEL = 2;
+
+/** The level that brought leases, failover, hand-overs, `minInSyncReplicas` and version 2 of the assignment. */
+export const FAILOVER_LEVEL = 2;

@@ -48,6 +48,10 @@ export const tableNameSchema = z
   .refine((name) => name !== "admin", "'admin' is reserved for the administrator");
 export const slotCountSchema = z.int().refine(isSlotCount, "must be a power of two from 1 to 16384");
 export const replicaCountSchema = z.int().min(1).max(MAX_REPLICAS);
+export const minInSyncSchema = z
+  .int()
+  .min(0)
+  .max(MAX_REPLICAS - 1);
 /** SHA-256 of each accepted password: one, or two during a rotation; the limit leaves room for an overlap. */
 export const passwordHashesSchema = z
   .array(z.string().regex(/^[0-9a-f]{64}$/, "must be 64 lower-case hex digits"))

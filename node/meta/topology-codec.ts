@@ -9,6 +9,7 @@ import { type Decoded, decodeWith } from "../base/decode.ts";
 import { OperatingError } from "../base/errors.ts";
 import { decodeAssignment, encodeAssignment } from "./assignment-codec.ts";
 import { type NodeId, type TableId, tableId } from "./ids.ts";
+import { leaseRulesSchema } from "./lease-rules.ts";
 import {
   clientRoutingSchema,
   clusterIdSchema,
@@ -19,6 +20,7 @@ import {
   MAX_MANAGERS,
   MAX_NODES,
   MAX_TABLES,
+  minInSyncSchema,
   nodeConfigSchema,
   nodeIdSchema,
   nodeNameSchema,
@@ -55,6 +57,7 @@ export const topologyTableSchema = z.object({
   clientRouting: clientRoutingSchema,
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/, "must be 16 lower-case hex digits"),
   passwordHashes: passwordHashesSchema,
+  minInSyncReplicas: minInSyncSchema.optional(),
 }) satisfies z.ZodType<TopologyTable>;
 
 /** 16,384 slots × 15 replicas of the longest form, in base64. */
@@ -76,6 +79,7 @@ export const topologyDocumentSchema = z.object({
   tables: z.array(topologyTableSchema).max(MAX_TABLES),
   assignments: z.record(z.string().regex(/^[1-9][0-9]{0,9}$/), assignmentTextSchema),
   history: topologyHistorySchema.optional(),
+  leases: leaseRulesSchema.optional(),
 });
 
 export type TopologyDocument = z.infer<typeof topologyDocumentSchema>;
@@ -97,6 +101,7 @@ export function encodeTopology(topology: Topology): TopologyDocument {
     tables: sortById([...topology.tables.values()]).map(copyTable),
     assignments,
     ...(topology.history && { history: copyHistory(topology.history) }),
+    ...(topology.leases && { leases: topology.leases }),
   };
 }
 
@@ -137,6 +142,7 @@ export function decodeTopology(data: unknown): Decoded<Topology> {
     featureLevel: document.featureLevel,
     managers: document.managers,
     history: document.history,
+    leases: document.leases,
   };
   return checkTopology(topology);
 }

@@ -10,6 +10,7 @@ import { type Decoded, decodeWith } from "../base/decode.ts";
 import { isSameData } from "../base/plain-data.ts";
 import { encodeAssignment, MAX_REPLICAS } from "./assignment-codec.ts";
 import type { NodeId, TableId } from "./ids.ts";
+import { leaseRulesSchema } from "./lease-rules.ts";
 import {
   clusterIdSchema,
   countSchema,
@@ -21,6 +22,7 @@ import {
   replicaIdSchema,
   tableIdSchema,
 } from "./schemas.ts";
+import { marksOf, withMarks } from "./slot-marks.ts";
 import type { SlotAssignment, Topology } from "./topology.ts";
 import {
   assignmentTextSchema,
@@ -43,6 +45,7 @@ const slotChangeSchema = z.tuple([
     .min(-1)
     .max(MAX_REPLICAS - 1),
   z.array(z.tuple([replicaIdSchema, nodeIdSchema])).max(MAX_REPLICAS),
+  countSchema.optional(),
 ]);
 
 export const topologyDeltaSchema = z.object({
@@ -68,6 +71,7 @@ export const topologyDeltaSchema = z.object({
     .optional(),
   /** All of it, where any of it changed. */
   history: topologyHistorySchema.optional(),
+  leases: leaseRulesSchema.optional(),
 });
 
 export type TopologyDelta = z.infer<typeof topologyDeltaSchema>;
@@ -102,6 +106,7 @@ export function diffTopology(from: Topology, to: Topology): TopologyDelta {
   const assignments = diffAssignments(from, to);
   if (Object.keys(assignments).length > 0) delta.assignments = assignments;
   if (to.history !== undefined && !isSameData(from.history, to.history)) delta.history = copyHistory(to.history);
+  if (to.leases !== undefined && !isSameData(from.leases, to.leases)) delta.leases = to.leases;
   return delta;
 }
 
@@ -118,7 +123,9 @@ function diffAssignments(from: Topology, to: Topology): Record<string, Assignmen
     for (const [slot, assignment] of slots.entries()) {
       if (isSameSlot(before[slot], assignment)) continue;
       const replicas = assignment.replicas.map(({ id, node }): [typeof id, NodeId] => [id, node]);
-      changed.push([slot, assignment.term, assignment.leader, replicas]);
+      const { term, leader } = assignment;
+      const marks = marksOf(assignment);
+      changed.push(marks === 0 ? [slot, term, leader, replicas] : [slot, term, leader, replicas, marks]);
     }
     if (changed.length > Math.max(1, slots.length * WHOLE_ABOVE_SHARE)) {
       changes[table] = { whole: encodeAssignment(slots).toString("base64") };
@@ -171,6 +178,7 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
     featureLevel: delta.featureLevel ?? from.featureLevel,
     managers: delta.managers ?? from.managers,
     history: delta.history ?? from.history,
+    leases: delta.leases ?? from.leases,
   };
   // A large cluster changes in a few slots at a time; what was right before stays so unless nodes went.
   if (delta.removedNodes !== undefined) return checkTopology(topology);
@@ -186,9 +194,11 @@ function applyChange(
   if ("whole" in change) return decodeSlots(change.whole, path);
   if (before === undefined) return { ok: false, path, message: "changes slots of a table that has no assignment" };
   const slots = [...before];
-  for (const [slot, term, leader, replicas] of change.slots) {
+  for (const [slot, term, leader, replicas, marks = 0] of change.slots) {
     if (slot >= slots.length) return { ok: false, path, message: `slot ${slot} of ${slots.length}` };
-    slots[slot] = { term, leader, replicas: replicas.map(([id, node]) => ({ id, node })) };
+    const marked = withMarks({ term, leader, replicas: replicas.map(([id, node]) => ({ id, node })) }, marks);
+    if (marked === undefined) return { ok: false, path, message: `slot ${slot}: marks ${marks} do not fit it` };
+    slots[slot] = marked;
   }
   return { ok: true, value: slots };
 }
@@ -200,6 +210,6 @@ function changedValues<K, V>(from: ReadonlyMap<K, V>, to: ReadonlyMap<K, V>): V[
 function isSameSlot(a: SlotAssignment | undefined, b: SlotAssignment): boolean {
   if (a === b) return true;
   if (a === undefined || a.term !== b.term || a.leader !== b.leader) return false;
-  if (a.replicas.length !== b.replicas.length) return false;
+  if (a.replicas.length !== b.replicas.length || marksOf(a) !== marksOf(b)) return false;
   return a.replicas.every((replica, i) => replica.id === b.replicas[i]?.id && replica.node === b.replicas[i]?.node);
 }

@@ -13,8 +13,6 @@ export interface TopologySource {
    * of the topology: after every start a replica leads only in a new term.
    */
   readonly isConfirmed: boolean;
-  /** Until when (monotonic ms) the manager promised not to help replace this node as a leader; −Infinity without one. */
-  readonly grantedUntilMs: number;
   /** Calls `changed` after each change of `current` or `isConfirmed`. Returns how to stop that. */
   onChange(changed: () => void): () => void;
 }

@@ -5,6 +5,7 @@
 
 import type { Gaps } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
+import type { LeaseRules } from "./lease-rules.ts";
 
 export type NodeState = "active" | "draining" | "retired";
 
@@ -40,11 +41,15 @@ export interface TopologyTable {
   readonly hashSeed: string;
   /** SHA-256 (hex) of each accepted password; empty: no password wanted. Two during a rotation. */
   readonly passwordHashes: readonly string[];
+  /** The reply to a write waits until so many followers have its entry. Absent: 0. */
+  readonly minInSyncReplicas?: number | undefined;
 }
 
 export interface Replica {
   readonly id: ReplicaId;
   readonly node: NodeId;
+  /** It was added to a slot that had data, and the manager has not seen it in sync yet. */
+  readonly isLearner?: true;
 }
 
 /** One slot's replication group. */
@@ -54,6 +59,10 @@ export interface SlotAssignment {
   /** Index into `replicas`, or -1 while no replica leads. */
   readonly leader: number;
   readonly replicas: readonly Replica[];
+  /** The replica that the leader is to hand the slot over to. The mark goes only with a new term. */
+  readonly successor?: ReplicaId;
+  /** A person chose the leader, so it leads even if it cannot hear the replicas that `minInSyncReplicas` asks for. */
+  readonly acceptsLoss?: true;
 }
 
 /** What tells a topology's history from others of the same cluster: a copy of the metadata may have been put back. */
@@ -80,4 +89,6 @@ export interface Topology {
   readonly managers: readonly string[];
   /** Absent from managers of 0.1.0 and older. */
   readonly history?: TopologyHistory | undefined;
+  /** Absent at feature level 1, where leaders need no lease. */
+  readonly leases?: LeaseRules | undefined;
 }

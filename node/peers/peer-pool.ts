@@ -127,6 +127,15 @@ export class PeerPool implements Service {
     }
   }
 
+  /** The node is known to be back: if it is waited for with backoff, it is dialled now. */
+  hurry(node: NodeId): void {
+    const peer = this.#peers.get(node);
+    if (!this.#isRunning || peer === undefined || peer.link !== undefined || peer.socket !== undefined) return;
+    peer.timer?.cancel();
+    peer.attempts = 0;
+    this.#dial(peer);
+  }
+
   /** The open link to a node, if there is one. */
   link(node: NodeId): PeerLink | undefined {
     const link = this.#peers.get(node)?.link;

@@ -26,6 +26,8 @@ export interface CandidaciesDeps {
   readonly logger: Logger;
   readonly asker: PositionAsker;
   readonly follower: ReplicationFollower;
+  /** Whether a node is known to have gone away, and so is not waited for. */
+  readonly hasLeft: (node: NodeId) => boolean;
   /** Some replicas may lead now: `termOf` says which. */
   readonly onMayLead: () => void;
 }
@@ -43,7 +45,7 @@ const WAIT_MS = 3000;
 /** How long after the start a manager is waited for before terms are raised without one. */
 const MANAGER_WAIT_MS = 1000;
 /** How often is asked again where an answer decided nothing. */
-const ASK_AGAIN_MS = 500;
+const ASK_AGAIN_MS = 100;
 /** How often is looked at what a candidate waits for: sooner while one fetches, rarely where only a link can help. */
 const LOOK_MS = 100;
 const LOOK_AT_FETCHES_MS = 20;
@@ -51,6 +53,7 @@ const LOOK_AT_IDLE_MS = 1000;
 
 interface Other {
   readonly node: NodeId;
+  readonly isLearner: boolean;
   standing: Standing | undefined;
   /** What was asked last, and when, monotonic ms; −Infinity: nothing, on the present link. */
   askedTerm: number;
@@ -159,8 +162,9 @@ export class Candidacies {
     return {
       ...wish,
       term: needsAll ? Math.max(log.term, wanted.term) + 1 : wanted.term,
-      others: wanted.others.map(({ node }) => ({
+      others: wanted.others.map(({ node, isLearner = false }) => ({
         node,
+        isLearner,
         standing: undefined,
         askedTerm: 0,
         askedMs: Number.NEGATIVE_INFINITY,
@@ -217,11 +221,15 @@ export class Candidacies {
       needsAll,
       seenTerm: log.term,
       last: log.last,
+      minInSync: candidate.wanted.minInSync,
       others: candidate.others.map((other) => ({
         node: other.node,
         standing: other.standing,
         isGivenUp: other.isGivenUp,
-        isAwaited: nowMs < (asker.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),
+        isLearner: other.isLearner,
+        isAwaited:
+          !this.#deps.hasLeft(other.node) &&
+          nowMs < (asker.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),
       })),
     });
     switch (step.kind) {
@@ -295,7 +303,9 @@ export class Candidacies {
         { table, slot, node: fetch.other.node },
         "what another replica has more could not be fetched",
       );
-      fetch.other.isGivenUp = !needsAll;
+      fetch.other.isGivenUp = !needsAll && candidate.wanted.minInSync === 0;
+      // It counts as unheard until it answers again.
+      if (candidate.wanted.minInSync > 0) Object.assign(fetch.other, { standing: undefined, askedTerm: 0 });
     } else fetch.other.standing = { kind: "standing", term: fetch.other.standing?.term ?? 0, last: log.last };
     this.#occupy(candidate, async () => {
       await this.#deps.follower.unfollow(log.table, log.slot);
@@ -389,6 +399,7 @@ export class Candidacies {
 
 function isSameWish(a: CandidateWish, b: CandidateWish): boolean {
   if (a.log !== b.log || a.needsAll !== b.needsAll || a.wanted.replica !== b.wanted.replica) return false;
+  if (a.wanted.minInSync !== b.wanted.minInSync) return false;
   // A term of its own making goes on growing whatever the topology says.
   if (!a.needsAll && a.wanted.term !== b.wanted.term) return false;
   const others = new Set(a.wanted.others.map(({ id }) => id));

@@ -43,6 +43,8 @@ export interface FollowerStreamHost {
   readonly epoch: () => number;
   /** Entries were set aside because the leader does not have them. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
+  /** The replica has all that its leader is known to have, and that is about to change. */
+  noteWhole(log: ReplicaLog): void;
   /** Gives the stream an id on the channel and takes its messages there. */
   register(stream: FollowerStream, channel: Channel): number;
   unregister(stream: FollowerStream, channel: Channel): void;
@@ -136,6 +138,7 @@ export class FollowerStream {
     // A large entry fills the window, so a leader sends nothing behind it. If one does, the order holds all the same.
     if (this.#preparing !== undefined) this.#append(this.#preparing);
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
+    if (this.isInSync) this.#host.noteWhole(this.log);
     this.#state = "streaming";
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
@@ -285,6 +288,7 @@ export class FollowerStream {
   }
 
   #leaveStream(): void {
+    if (this.isInSync) this.#host.noteWhole(this.log);
     this.#preparing = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;

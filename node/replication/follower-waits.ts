@@ -37,25 +37,34 @@ export async function waitForFollowers(
   options: WaitOptions,
   deps: { readonly source: FollowerProgressSource; readonly clock: Clock },
 ): Promise<number> {
-  const { source, clock } = deps;
+  const { source } = deps;
   const counts = () => targets.map((target) => source.countFollowersAt(target));
   const isOver = () => {
     const now = counts();
     return now.includes(undefined) || smallest(now) >= options.count;
   };
-  if (options.signal.aborted || isOver()) return smallest(counts());
+  await waitForProgress(isOver, options, deps);
+  return smallest(counts());
+}
+
+/** Resolves when `isOver` holds after a follower's progress, at the timeout (0: none), or when the signal aborts. */
+export async function waitForProgress(
+  isOver: () => boolean,
+  options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
+  { source, clock }: { readonly source: FollowerProgressSource; readonly clock: Clock },
+): Promise<void> {
+  if (options.signal?.aborted || isOver()) return;
   const { promise, resolve } = Promise.withResolvers<void>();
   const end = () => resolve();
   const forget = source.onProgress(() => {
     if (isOver()) end();
   });
   const timer = options.timeoutMs > 0 ? clock.after(options.timeoutMs, end) : undefined;
-  options.signal.addEventListener("abort", end, { once: true });
+  options.signal?.addEventListener("abort", end, { once: true });
   await promise;
   forget();
   timer?.cancel();
-  options.signal.removeEventListener("abort", end);
-  return smallest(counts());
+  options.signal?.removeEventListener("abort", end);
 }
 
 function smallest(counts: readonly (number | undefined)[]): number {

@@ -38,6 +38,8 @@ export interface FollowingStatus {
   readonly isInSync: boolean;
   /** Entries that the leader is known to have and this replica has not applied. */
   readonly lagEntries: number;
+  /** For one that is not in sync: when it last was, with any leader, monotonic ms; −Infinity: not since the start. */
+  readonly wholeMs: number;
 }
 
 /** Where a replica follows. */
@@ -74,12 +76,14 @@ export class ReplicationFollower {
   readonly #peers = new Map<NodeId, Peer>();
   readonly #leaderOf = new Map<number, Peer>();
   readonly #channels = new Map<Channel, ChannelStreams>();
+  readonly #wholeMs = new WeakMap<ReplicaLog, number>();
   #timer: Timer | undefined;
 
   constructor(deps: ReplicationFollowerDeps) {
     this.#deps = deps;
     this.#host = {
       ...deps,
+      noteWhole: (log) => this.noteWhole(log),
       register: (stream, channel) => this.#register(stream, channel),
       unregister: (stream, channel) => this.#unregister(stream, channel),
       acknowledge: (stream, channel) => this.#acknowledge(stream, channel),
@@ -157,7 +161,7 @@ export class ReplicationFollower {
   }
 
   /** How far the replica of a slot is in what it follows or fetches; undefined where it does neither. */
-  streamOf(table: TableId, slot: number): Pick<FollowerStream, "state" | "isInSync"> | undefined {
+  streamOf(table: TableId, slot: number): Pick<FollowerStream, "state" | "isInSync" | "log"> | undefined {
     const key = slotKey(table, slot);
     return this.#leaderOf.get(key)?.followed.get(key);
   }
@@ -167,6 +171,11 @@ export class ReplicationFollower {
     return this.streamOf(table, slot)?.state === "copying";
   }
 
+  /** The replica lacks nothing at this moment. */
+  noteWhole(log: ReplicaLog): void {
+    this.#wholeMs.set(log, this.#deps.clock.monotonicMs());
+  }
+
   /** Every replica that follows. */
   statuses(): FollowingStatus[] {
     const statuses: FollowingStatus[] = [];
@@ -174,7 +183,8 @@ export class ReplicationFollower {
       for (const stream of followed.values()) {
         const { table, slot, replica } = stream.log;
         const { state, isInSync, lagEntries } = stream;
-        statuses.push({ table, slot, replica, leader: node, state, isInSync, lagEntries });
+        const wholeMs = this.#wholeMs.get(stream.log) ?? Number.NEGATIVE_INFINITY;
+        statuses.push({ table, slot, replica, leader: node, state, isInSync, lagEntries, wholeMs });
       }
     }
     return statuses;

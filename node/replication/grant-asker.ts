@@ -1,64 +1,56 @@
 /**
- * The leading side of grants: asks the nodes that hold followers of what this node leads, one heartbeat for all slots
- * of a pair of nodes, and keeps what they promised (docs/formats/peer-wire.md, Heartbeat).
+ * Keeps this node's lease: asks every other node for grants, and the manager while those are too few. The same heartbeats show
+ * which nodes are missed (docs/formats/peer-wire.md, Heartbeat).
  *
  * Invariants
- * 1. A grant counts from the sending of its heartbeat, on this node's monotonic clock; an answer to a heartbeat that is
- *    not remembered, or for another set of slots than the present one, counts for nothing.
- * 2. A channel that closed takes its grants with it only when they run out: the promise was made.
+ * 1. A grant counts from the sending of its request, and outlives its link.
+ * 2. A request names the epoch that the replicas here have carried out, not the newest one that is known.
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
-import type { NodeId, TableId } from "../meta/ids.ts";
-import type { GrantedSlot, HeartbeatReply } from "../wire/heartbeat.ts";
-import { type Channel, slotKey } from "./channel.ts";
-import type { WantedReplica } from "./core/replica-roles.ts";
+import type { NodeId } from "../meta/ids.ts";
+import { GRANT_MS, mayHoldLease, RENEW_MS } from "../meta/lease-rules.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { TopologySource } from "../meta/topology-source.ts";
+import type { Lease } from "../shard/lease.ts";
+import type { HeartbeatReply } from "../wire/heartbeat.ts";
+import type { Channel } from "./channel.ts";
+import { grantedByPeersUntilMs } from "./core/lease.ts";
+import type { ManagerPort } from "./manager-port.ts";
 
-export interface GrantAskerOptions {
-  /** How often is asked, ms. */
-  readonly heartbeatMs: number;
-  /** For how long is asked, ms: several heartbeats, so that a lost one does no harm. */
-  readonly grantMs: number;
+export interface GrantAskerDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly source: TopologySource;
+  readonly lease: Lease;
+  readonly manager: Pick<ManagerPort, "askGrant" | "hurry">;
 }
 
-export const DEFAULT_GRANT_OPTIONS: GrantAskerOptions = { heartbeatMs: 500, grantMs: 2000 };
+/** Heartbeats whose sending is remembered. The grant of an older one has run out anyway. */
+const MAX_REMEMBERED = GRANT_MS / RENEW_MS + 4;
 
-/** Heartbeats whose sending is remembered: as many as fit a grant, and some. */
-const MAX_REMEMBERED = 16;
-/** Slots of one GrantSet message: 22 bytes each, so that it stays within a frame. */
-const MAX_SLOTS_PER_MESSAGE = 40_000;
-
-interface Granter {
+interface Peer {
   channel: Channel | undefined;
-  /** What this node leads and that node follows. */
-  slots: Map<number, GrantedSlot>;
-  grantSet: number;
-  isSetTold: boolean;
   sequence: number;
-  sentAtMs: Map<number, number>;
+  /** By sequence. This and `untilMs` are in the lease's time. */
+  readonly sentMs: Map<number, number>;
   untilMs: number;
-  refused: ReadonlySet<number>;
-  /** Until when slots that were in an earlier set with the same replica and term were granted. */
-  carriedMs: ReadonlyMap<number, number>;
+  /** When it last answered, monotonic ms. */
+  heardMs: number | undefined;
+  /** Silence is counted in rounds, so that a node which stood still itself does not blame the others. */
+  silentRounds: number;
 }
 
 export class GrantAsker {
-  readonly #options: GrantAskerOptions;
-  readonly #clock: Clock;
-  readonly #epoch: () => number;
-  readonly #onTick: () => void;
-  readonly #granters = new Map<NodeId, Granter>();
+  readonly #deps: GrantAskerDeps;
+  readonly #peers = new Map<NodeId, Peer>();
+  #carriedEpoch = 0;
+  #managerUntilMs = Number.NEGATIVE_INFINITY;
+  #isAskingManager = false;
   #timer: Timer | undefined;
 
-  /** @param deps.onTick is called after each round of heartbeats was sent. */
-  constructor(
-    options: GrantAskerOptions,
-    deps: { readonly clock: Clock; readonly epoch: () => number; readonly onTick: () => void },
-  ) {
-    this.#options = options;
-    this.#clock = deps.clock;
-    this.#epoch = deps.epoch;
-    this.#onTick = deps.onTick;
+  constructor(deps: GrantAskerDeps) {
+    this.#deps = deps;
   }
 
   /** What the links that this node dialled hear about grants. */
@@ -67,10 +59,7 @@ export class GrantAsker {
   };
 
   start(): void {
-    this.#timer ??= every(this.#clock, this.#options.heartbeatMs, () => {
-      for (const granter of this.#granters.values()) this.#ask(granter);
-      this.#onTick();
-    });
+    this.#timer ??= every(this.#deps.clock, RENEW_MS, () => this.#round());
   }
 
   stop(): void {
@@ -79,125 +68,114 @@ export class GrantAsker {
   }
 
   onOpen(channel: Channel): void {
-    const granter = this.#granter(channel.peer as NodeId);
-    granter.channel = channel;
-    granter.isSetTold = false;
-    this.#ask(granter);
+    const peer = this.#peer(channel.peer as NodeId);
+    peer.channel = channel;
+    this.#ask(peer);
   }
 
   onClose(channel: Channel): void {
-    const granter = this.#granter(channel.peer as NodeId);
-    if (granter.channel === channel) granter.channel = undefined;
+    const peer = this.#peers.get(channel.peer as NodeId);
+    if (peer?.channel !== channel) return;
+    peer.channel = undefined;
+    if (this.#timer !== undefined) this.#deps.manager.hurry();
   }
 
   onDrain(): void {}
 
-  /** What this node leads now, with the followers of each slot. */
-  lead(led: readonly WantedReplica[]): void {
-    const byNode = new Map<NodeId, Map<number, GrantedSlot>>();
-    for (const { table, slot, replica, term, others } of led) {
-      for (const { node } of others) {
-        let slots = byNode.get(node);
-        if (slots === undefined) {
-          slots = new Map();
-          byNode.set(node, slots);
-        }
-        slots.set(slotKey(table, slot), { table, slot, replica, term });
-      }
+  /** To be called at once with each topology: the lease goes by its granters and bars from now on. */
+  apply({ nodes }: Topology): void {
+    for (const node of this.#peers.keys()) if (!nodes.has(node)) this.#peers.delete(node);
+    for (const node of nodes.keys()) if (node !== this.#deps.self) this.#peer(node);
+    this.#renew();
+  }
+
+  /** No replica here leads any more that the topology of this epoch has replaced. */
+  noteCarriedOut(epoch: number): void {
+    this.#carriedEpoch = epoch;
+    this.#renew();
+  }
+
+  /** When the node last answered, monotonic ms; undefined if it never did. */
+  heardMs(node: NodeId): number | undefined {
+    return this.#peers.get(node)?.heardMs;
+  }
+
+  /** Whether the node has not answered for the time of detection. */
+  isMissed(node: NodeId): boolean {
+    const detectionMs = this.#deps.source.current()?.leases?.detectionMs ?? Number.POSITIVE_INFINITY;
+    return (this.#peers.get(node)?.silentRounds ?? 0) * RENEW_MS >= detectionMs;
+  }
+
+  /** Whether the node was there since this one started, and is missed now or has no link. */
+  hasLeft(node: NodeId): boolean {
+    const peer = this.#peers.get(node);
+    return peer?.heardMs !== undefined && (peer.channel === undefined || this.isMissed(node));
+  }
+
+  /** Whether the leading manager has granted just now. */
+  async askManager(): Promise<boolean> {
+    const sentMs = this.#deps.lease.nowMs();
+    const grantMs = Math.min(await this.#deps.manager.askGrant(this.#carriedEpoch), GRANT_MS);
+    this.#managerUntilMs = Math.max(this.#managerUntilMs, sentMs + grantMs);
+    this.#renew();
+    return grantMs > 0;
+  }
+
+  #round(): void {
+    const { lease, manager } = this.#deps;
+    for (const [node, peer] of this.#peers) {
+      const wasMissed = this.isMissed(node);
+      peer.silentRounds++;
+      if (!wasMissed && this.isMissed(node)) manager.hurry();
+      this.#ask(peer);
     }
-    for (const node of new Set([...byNode.keys(), ...this.#granters.keys()])) {
-      const granter = this.#granter(node);
-      const slots = byNode.get(node) ?? new Map();
-      if (isSameSet(granter.slots, slots)) continue;
-      granter.carriedMs = carryOver(granter, slots);
-      granter.slots = slots;
-      granter.refused = new Set();
-      granter.grantSet++;
-      granter.isSetTold = false;
-      granter.untilMs = Number.NEGATIVE_INFINITY;
-      this.#ask(granter);
+    if (this.#isAskingManager || this.#peersUntilMs() > lease.nowMs() + 2 * RENEW_MS) return;
+    this.#isAskingManager = true;
+    void this.askManager().finally(() => {
+      this.#isAskingManager = false;
+    });
+  }
+
+  #peer(node: NodeId): Peer {
+    let peer = this.#peers.get(node);
+    if (peer === undefined) {
+      const untilMs = Number.NEGATIVE_INFINITY;
+      peer = { channel: undefined, sequence: 0, sentMs: new Map(), untilMs, heardMs: undefined, silentRounds: 0 };
+      this.#peers.set(node, peer);
     }
+    return peer;
   }
 
-  /** Until when a follower's node has granted a slot, monotonic ms; −Infinity: it has not. */
-  grantedUntilMs(node: NodeId, table: TableId, slot: number): number {
-    const granter = this.#granters.get(node);
-    const key = slotKey(table, slot);
-    return granter === undefined ? Number.NEGATIVE_INFINITY : grantOf(granter, key);
+  #ask(peer: Peer): void {
+    if (peer.channel === undefined) return;
+    const sequence = ++peer.sequence;
+    peer.sentMs.set(sequence, this.#deps.lease.nowMs());
+    peer.sentMs.delete(sequence - MAX_REMEMBERED);
+    peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS, grantSet: 0 });
   }
 
-  #granter(node: NodeId): Granter {
-    let granter = this.#granters.get(node);
-    if (granter === undefined) {
-      granter = {
-        channel: undefined,
-        slots: new Map(),
-        grantSet: 0,
-        isSetTold: false,
-        sequence: 0,
-        sentAtMs: new Map(),
-        untilMs: Number.NEGATIVE_INFINITY,
-        refused: new Set(),
-        carriedMs: new Map(),
-      };
-      this.#granters.set(node, granter);
-    }
-    return granter;
+  #granted(channel: Channel, { sequence, grantMs }: HeartbeatReply): void {
+    const node = channel.peer as NodeId;
+    const peer = this.#peers.get(node);
+    if (peer?.channel !== channel) return;
+    if (this.isMissed(node)) this.#deps.manager.hurry();
+    peer.silentRounds = 0;
+    peer.heardMs = this.#deps.clock.monotonicMs();
+    const sentMs = peer.sentMs.get(sequence);
+    if (sentMs === undefined || grantMs === 0) return;
+    peer.untilMs = Math.max(peer.untilMs, sentMs + Math.min(grantMs, GRANT_MS));
+    this.#renew();
   }
 
-  #ask(granter: Granter): void {
-    const { channel, grantSet, sentAtMs } = granter;
-    if (channel === undefined || granter.slots.size === 0) return;
-    if (!granter.isSetTold) this.#tellSet(granter, channel);
-    const sequence = ++granter.sequence;
-    sentAtMs.set(sequence, this.#clock.monotonicMs());
-    sentAtMs.delete(sequence - MAX_REMEMBERED);
-    channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#epoch(), grantMs: this.#options.grantMs, grantSet });
+  #peersUntilMs(): number {
+    const { source, self } = this.#deps;
+    const others = (source.current()?.leases?.granters ?? []).filter((node) => node !== self);
+    return grantedByPeersUntilMs(others.map((node) => this.#peers.get(node)?.untilMs ?? Number.NEGATIVE_INFINITY));
   }
 
-  #tellSet(granter: Granter, channel: Channel): void {
-    granter.isSetTold = true;
-    const slots = [...granter.slots.values()];
-    for (let at = 0; at < slots.length; at += MAX_SLOTS_PER_MESSAGE) {
-      channel.sendUrgent("grantSet", 0, {
-        grantSet: granter.grantSet,
-        isBeginning: at === 0,
-        slots: slots.slice(at, at + MAX_SLOTS_PER_MESSAGE),
-      });
-    }
+  #renew(): void {
+    const { lease, source, self } = this.#deps;
+    const mayHold = mayHoldLease(source.current()?.leases, self, this.#carriedEpoch);
+    lease.set(mayHold ? Math.max(this.#managerUntilMs, this.#peersUntilMs()) : Number.NEGATIVE_INFINITY);
   }
-
-  #granted(channel: Channel, reply: HeartbeatReply): void {
-    const granter = this.#granter(channel.peer as NodeId);
-    const sentAtMs = granter.sentAtMs.get(reply.sequence);
-    if (granter.channel !== channel || sentAtMs === undefined || reply.grantSet !== granter.grantSet) return;
-    granter.sentAtMs.delete(reply.sequence);
-    granter.refused = new Set(reply.refused.map(({ table, slot }) => slotKey(table, slot)));
-    const grantMs = Math.min(reply.grantMs, this.#options.grantMs);
-    if (grantMs > 0) granter.untilMs = Math.max(granter.untilMs, sentAtMs + grantMs);
-  }
-}
-
-function grantOf(granter: Granter, key: number): number {
-  if (!granter.slots.has(key) || granter.refused.has(key)) return Number.NEGATIVE_INFINITY;
-  return Math.max(granter.untilMs, granter.carriedMs.get(key) ?? Number.NEGATIVE_INFINITY);
-}
-
-/** What was promised stays promised for the slots that are led on in the same term: another set takes nothing from it. */
-function carryOver(granter: Granter, slots: ReadonlyMap<number, GrantedSlot>): ReadonlyMap<number, number> {
-  const carriedMs = new Map<number, number>();
-  for (const [key, { term, replica }] of slots) {
-    const before = granter.slots.get(key);
-    if (before?.term === term && before.replica === replica) carriedMs.set(key, grantOf(granter, key));
-  }
-  return carriedMs;
-}
-
-function isSameSet(a: ReadonlyMap<number, GrantedSlot>, b: ReadonlyMap<number, GrantedSlot>): boolean {
-  if (a.size !== b.size) return false;
-  for (const [key, slot] of a) {
-    const other = b.get(key);
-    if (other?.term !== slot.term || other.replica !== slot.replica) return false;
-  }
-  return true;
 }

@@ -167,12 +167,13 @@ export class ReplicationLeader implements FollowerProgressSource {
     return lags;
   }
 
-  /** See FollowerProgressSource. */
-  countFollowersAt(target: WaitTarget): number | undefined {
+  /** See FollowerProgressSource. @param only no other replica is counted. */
+  countFollowersAt(target: WaitTarget, only?: ReplicaId): number | undefined {
     const slot = this.#slots.get(slotKey(target.table, target.slot));
     if (slot === undefined) return undefined;
     let count = 0;
-    for (const { track } of slot.followers.values()) {
+    for (const { track, replica } of slot.followers.values()) {
+      if (only !== undefined && replica !== only) continue;
       if (track.mode === "streaming" && track.appendedIndex >= target.index) count++;
     }
     return count;

@@ -11,7 +11,8 @@
 import { nextTurn } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { type ReplicaId, tableId } from "../meta/ids.ts";
+import { type NodeId, type ReplicaId, tableId } from "../meta/ids.ts";
+import { isBarred } from "../meta/lease-rules.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../wire/positions.ts";
@@ -57,9 +58,11 @@ export class PositionAnswerer {
 
   async #promiseAndAnswer(channel: Channel, id: number, message: PositionsAsk): Promise<void> {
     const refused = new Set<AskedSlot>();
+    // The manager is about to give the next term of a barred node's slots to another replica.
+    const mayPromise = !isBarred(this.#deps.source.current()?.leases, channel.peer as NodeId);
     await Promise.all(
       message.slots.map(async (asked) => {
-        if (!(await this.#promise(asked, message.epoch))) refused.add(asked);
+        if (!(mayPromise && (await this.#promise(asked, message.epoch)))) refused.add(asked);
       }),
     );
     await this.#answer(channel, id, { slots: message.slots, refused });

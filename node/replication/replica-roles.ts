@@ -41,7 +41,7 @@ export interface ReplicaRolesDeps {
   readonly logger: Logger;
   readonly random: () => number;
   /** A topology was carried out: what this node leads now. */
-  readonly onCarriedOut: (led: readonly WantedReplica[]) => void;
+  readonly onCarriedOut: (led: readonly WantedReplica[], epoch: number) => void;
 }
 
 const RETRY: BackoffOptions = { initialMs: 100, maxMs: 5000 };
@@ -128,6 +128,11 @@ export class ReplicaRoles {
     });
     const { leadNow, wishes } = this.#splitLeaders(plan);
     await candidacies.retain(wishes);
+    for (const { log } of wishes) {
+      if (log.role !== "leader") continue;
+      this.#deps.leader.unlead(log.table, log.slot);
+      log.becomeFollower(log.term);
+    }
     await this.#drop(plan);
     if (plan.create.length > 0) await host.create(plan.create);
     await this.#follow(plan.follow);
@@ -142,7 +147,7 @@ export class ReplicaRoles {
       this.#deps.leader.lead(replica, log);
       led.push(replica);
     }
-    this.#deps.onCarriedOut(led);
+    this.#deps.onCarriedOut(led, topology.epoch);
     if (source.isConfirmed) await this.#dropUnknown(topology);
   }
 
@@ -162,8 +167,9 @@ export class ReplicaRoles {
     for (const wanted of plan.lead) {
       const log = host.find(wanted.table, wanted.slot);
       const isAsked = candidacies.termOf(wanted.replica) === wanted.term;
+      // A leader that has missed a term may have been replaced in it, so it asks the others, too.
       const isAlone = wanted.others.length === 0 || made.has(wanted.replica);
-      if (isAlone || isAsked || log?.role === "leader") leadNow.push(wanted);
+      if (isAlone || isAsked || (log?.role === "leader" && wanted.term <= log.term + 1)) leadNow.push(wanted);
       // What is still to be made becomes a candidate once it is.
       else if (log !== undefined) wishes.push({ wanted, log, needsAll: false });
     }
@@ -213,7 +219,6 @@ export class ReplicaRoles {
       if (log === undefined) continue;
       leader.unlead(replica.table, replica.slot);
       await follower.unfollow(replica.table, replica.slot);
-      log.setLease(Number.POSITIVE_INFINITY);
       // It serves once its log is applied; no other slot and no later topology waits for that.
       const leads = log.becomeLeader(replica.term).then(() => {
         if (replica.others.length > 0) log.begin();

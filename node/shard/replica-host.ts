@@ -4,6 +4,7 @@
  */
 
 import type { ReplicaId, TableId } from "../meta/ids.ts";
+import type { Lease } from "./lease.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 
 /** Where a replica belongs and which one it is. */
@@ -14,6 +15,7 @@ export interface ReplicaPlacement {
 }
 
 export interface ReplicaHost {
+  readonly lease: Lease;
   find(table: TableId, slot: number): ReplicaLog | undefined;
   /** Opens replicas whose table was not known when the node started, and is now: before a role is given to any. */
   openKnown(): void;

@@ -126,8 +126,8 @@ export interface ReplicaLog {
   promise(term: number, vote: ReplicaId): Promise<void>;
   /** Refuses clients while ownership moves (`true`), or takes them again. */
   setFenced(isFenced: boolean): void;
-  /** A leader serves until then by the monotonic clock; Infinity where it needs no grant. */
-  setLease(untilMonotonicMs: number): void;
+  /** Resolves when every entry of the log is executed. */
+  applyAll(): Promise<void>;
   setFollowerProgress(progress: FollowerProgress): void;
 
   /**

@@ -15,6 +15,7 @@ import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { CommandTraitsTable } from "./command-traits.ts";
+import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
 import { SteadyTime } from "./steady-time.ts";
 
@@ -57,6 +58,7 @@ export class ShardNode {
   readonly log: Binlog;
   /** Between the steps of a large entry that a follower replays. */
   readonly rests: Rests;
+  readonly lease: Lease;
   readonly traits = new CommandTraitsTable();
   /** `tx` is set before each use. */
   readonly context: MutableContext = {
@@ -85,7 +87,8 @@ export class ShardNode {
   #wallMs = 0;
   #monotonicMs = 0;
   #isTurnTimed = false;
-  #turnLeaseMs = Number.POSITIVE_INFINITY;
+  #leaseNowMs = 0;
+  #isLeaseUsed = false;
   readonly #forgetTime = () => {
     this.#isTurnTimed = false;
   };
@@ -93,6 +96,7 @@ export class ShardNode {
   constructor(deps: ShardNodeDeps) {
     this.deps = deps;
     this.log = deps.log;
+    this.lease = new Lease(deps.clock);
     this.rests = new Rests(deps.clock, deps.coreWaitMs ?? (() => 0));
   }
 
@@ -113,9 +117,17 @@ export class ShardNode {
     return this.#monotonicMs;
   }
 
-  /** Something was executed under a lease that ends then. */
-  noteLease(untilMonotonicMs: number): void {
-    if (untilMonotonicMs < this.#turnLeaseMs) this.#turnLeaseMs = untilMonotonicMs;
+  /** Whether the lease was held when this turn began. */
+  get isLeased(): boolean {
+    const { untilMs } = this.lease;
+    if (untilMs === Number.POSITIVE_INFINITY) return true;
+    if (!this.#isTurnTimed) this.#time();
+    return this.#leaseNowMs < untilMs;
+  }
+
+  /** Something is executed under the lease. */
+  noteLease(): void {
+    this.#isLeaseUsed = true;
   }
 
   /**
@@ -124,15 +136,16 @@ export class ShardNode {
    */
   endTurnTime(): boolean {
     this.#isTurnTimed = false;
-    const leaseMs = this.#turnLeaseMs;
-    if (leaseMs === Number.POSITIVE_INFINITY) return false;
-    this.#turnLeaseMs = Number.POSITIVE_INFINITY;
-    return this.deps.clock.monotonicMs() >= leaseMs;
+    const wasUsed = this.#isLeaseUsed;
+    this.#isLeaseUsed = false;
+    return wasUsed && !this.lease.isHeld;
   }
 
   #time(): void {
+    const wallMs = this.deps.clock.wallMs();
     this.#monotonicMs = this.deps.clock.monotonicMs();
-    this.#wallMs = this.#steadyTime.advance(this.deps.clock.wallMs(), this.#monotonicMs);
+    this.#wallMs = this.#steadyTime.advance(wallMs, this.#monotonicMs);
+    this.#leaseNowMs = this.lease.nowMs(wallMs, this.#monotonicMs);
     this.#isTurnTimed = true;
     // Also where nobody ends the turn (a question of a timer): time must not stand still until the next one.
     setImmediate(this.#forgetTime);

@@ -14,6 +14,7 @@ import type { RetentionSlot } from "../binlog/retention.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { EngineSlotData } from "./engine-slot-data.ts";
+import type { Lease } from "./lease.ts";
 import type { ReplicaHost, ReplicaPlacement } from "./replica-host.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
@@ -39,6 +40,10 @@ export class SlotHost implements ReplicaHost {
 
   constructor(deps: SlotHostDeps) {
     this.#deps = deps;
+  }
+
+  get lease(): Lease {
+    return this.#deps.node.lease;
   }
 
   find(table: TableId, slot: number): SlotReplica | undefined {

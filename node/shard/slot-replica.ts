@@ -133,8 +133,7 @@ export class SlotReplica implements ReplicaLog {
     this.#ownTerm = 0;
     this.#term = term;
     this.shard.setRole("leader");
-    await this.#settle();
-    await this.shard.replayRest();
+    await this.applyAll();
     if (this.#term !== term || this.shard.role !== "leader") return;
     this.shard.log.leadTerm = term;
     this.shard.becomeReady();
@@ -170,8 +169,9 @@ export class SlotReplica implements ReplicaLog {
     this.shard.setFenced(isFenced);
   }
 
-  setLease(untilMonotonicMs: number): void {
-    this.shard.setLease(untilMonotonicMs);
+  async applyAll(): Promise<void> {
+    await this.#settle();
+    await this.shard.replayRest();
   }
 
   setFollowerProgress(progress: FollowerProgress): void {

@@ -62,7 +62,6 @@ export class SlotShard implements SlotExecutor, RunHost {
   #role: ReplicaRole = "recovering";
   #isFenced = false;
   #isReady = false;
-  #leaseUntilMs = Number.POSITIVE_INFINITY;
   #missCount = 0;
   /** Made when a random command misses for the first time. */
   #keptSeeds: KeptSeeds | undefined;
@@ -91,10 +90,7 @@ export class SlotShard implements SlotExecutor, RunHost {
   }
 
   get isServing(): boolean {
-    return (
-      this.#isReady &&
-      (this.#leaseUntilMs === Number.POSITIVE_INFINITY || this.#node.turnMonotonicMs() < this.#leaseUntilMs)
-    );
+    return this.#isReady && this.#node.isLeased;
   }
 
   get recordCount(): number {
@@ -104,7 +100,7 @@ export class SlotShard implements SlotExecutor, RunHost {
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
-    if (this.#leaseUntilMs !== Number.POSITIVE_INFINITY) node.noteLease(this.#leaseUntilMs);
+    node.noteLease();
     const traits = node.traits.of(command);
     if (traits.isLimited && this.#isLimited()) return "refused";
     if (traits.isWrite && (argv.count > LONG_WRITE_ARGUMENTS || argv.buf.length > LONG_WRITE_BYTES)) {
@@ -146,7 +142,7 @@ export class SlotShard implements SlotExecutor, RunHost {
   executeAll(batch: readonly { readonly command: DataCommand; readonly argv: Argv }[], reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
-    if (this.#leaseUntilMs !== Number.POSITIVE_INFINITY) node.noteLease(this.#leaseUntilMs);
+    node.noteLease();
     if (batch.some(({ command }) => node.traits.of(command).isLimited) && this.#isLimited()) return "refused";
     const mark = reply.begin();
     const { context } = node;
@@ -217,7 +213,7 @@ export class SlotShard implements SlotExecutor, RunHost {
       this.#refuse();
       return false;
     }
-    this.#node.noteLease(this.#leaseUntilMs);
+    this.#node.noteLease();
     return !(this.#node.traits.of(command).isLimited && this.#isLimited());
   }
 
@@ -247,7 +243,7 @@ export class SlotShard implements SlotExecutor, RunHost {
   advanceTime(): boolean {
     const node = this.#node;
     if (!this.isServing || node.deps.refuseForRoom() !== undefined) return false;
-    if (this.#leaseUntilMs !== Number.POSITIVE_INFINITY) node.noteLease(this.#leaseUntilMs);
+    node.noteLease();
     this.#begin(0);
     node.log.writer.appendNoop(this.log, node.stamp);
     this.#commit();
@@ -288,10 +284,6 @@ export class SlotShard implements SlotExecutor, RunHost {
     this.#isFenced = isFenced;
     if (isFenced) this.#isReady = false;
     else if (this.#role === "leader" && this.state.index === this.log.index) this.becomeReady();
-  }
-
-  setLease(untilMonotonicMs: number): void {
-    this.#leaseUntilMs = untilMonotonicMs;
   }
 
   touchAll(): void {

@@ -41,7 +41,6 @@ export function startsProtected(
 /** A topology whose table `default` has the passwords of a file, one a line. */
 export class PasswordedTopology implements TopologySource, Service {
   readonly isConfirmed = true;
-  readonly grantedUntilMs = Number.POSITIVE_INFINITY;
   readonly #inner: TopologySource;
   readonly #hashes: FollowedFile<readonly string[]>;
   readonly #listeners = new Set<() => void>();

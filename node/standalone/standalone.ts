@@ -23,7 +23,6 @@ export function makeClusterId(): ClusterId {
 
 export class StandaloneTopology implements TopologySource {
   readonly isConfirmed = true;
-  readonly grantedUntilMs = Number.POSITIVE_INFINITY;
   readonly #topology: Topology;
 
   /** @param slots of the table `default`; @throws OperatingError `InvalidOption` where it is no power of two. */
@@ -112,7 +111,6 @@ export function wholeSetAside({ path }: DataDirectory, topology: Topology | unde
 /** What a node on its own serves of data that were set aside. @param topology the last that the retired node knew. */
 export class SetAsideTopology implements TopologySource {
   readonly isConfirmed = true;
-  readonly grantedUntilMs = Number.POSITIVE_INFINITY;
   #topology: Topology;
 
   /** Nothing is led until `lead`, so recovery replays all. */

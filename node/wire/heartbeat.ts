@@ -1,6 +1,6 @@
 /**
- * Heartbeat, HeartbeatReply, GrantSet: a leader asks the holders of its followers for grants.
- * The slots are told once, as a numbered set; heartbeats repeat only the number, so idle slots cost nothing.
+ * Heartbeat, HeartbeatReply: a node asks another for a grant. Nodes of protocol 3 also send GrantSet, which names slots;
+ * from protocol 4 on a grant is for the whole node, the set is 0 and no slot is refused.
  *
  * Example: heartbeat 5 at epoch 9 that asks for 1,000 ms for set 2 =
  * `00 00 00 05  00 00 00 00 00 00 00 09  00 00 03 e8  00 00 00 02`.

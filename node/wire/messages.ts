@@ -1,9 +1,10 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x30–0x3f planned switches, 0x40–0x4f Raft, 0x50–0x5f migration, 0x60–0x6f topology.
+ * Numbers are never reused. Reserved: 0x32–0x3f hand-overs, 0x40–0x4f Raft, 0x50–0x5f migration, 0x60–0x6f topology.
  */
 
+import { applyAskCodec } from "./apply.ts";
 import {
   binlogSyncAckCodec,
   binlogSyncCodec,
@@ -69,6 +70,8 @@ export const MESSAGES = {
   snapshotAck: { type: 0x2c, sentBy: "dialer", codec: snapshotAckCodec },
   positionsAsk: { type: 0x2d, sentBy: "dialer", codec: positionsAskCodec },
   positionsAnswer: { type: 0x2e, sentBy: "acceptor", codec: positionsAnswerCodec },
+  applyAsk: { type: 0x30, sentBy: "dialer", codec: applyAskCodec },
+  applied: { type: 0x31, sentBy: "acceptor", codec: emptyCodec },
 } as const;
 
 type Table = typeof MESSAGES;

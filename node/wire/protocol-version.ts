@@ -11,7 +11,11 @@ const HISTORY = [
       "PositionsAsk, PositionsAnswer, and BinlogSyncOpen to fetch from a replica that does not lead; never released",
   },
   { version: 3, change: "ForwardRun, ForwardRunReply; SnapshotBegin has the number of keys with an expiry" },
-  { version: 4, change: "Forward and ForwardRun name the lane of each command; ForwardRunLargeReply; Mark, MarkRead" },
+  {
+    version: 4,
+    change:
+      "Forward and ForwardRun name the lane of each command; ForwardRunLargeReply; Mark, MarkRead; a grant is for a node; ApplyAsk, Applied",
+  },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */

@@ -7,18 +7,16 @@ import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import {
   type HeartbeatRequest,
   type NodeLoad,
-  type PeerReport,
   REPLICA_IN_SYNC,
   type ReplicaPosition,
 } from "../../node/meta/manager-api.ts";
 import type { ObservedPosition } from "./core/cluster-state.ts";
+import type { NodeReport } from "./core/leases.ts";
 
-export interface NodeObservation {
-  readonly lastHeardMs: number;
+export interface NodeObservation extends NodeReport {
   readonly knownEpoch: number;
   readonly isReady: boolean;
   readonly load: NodeLoad | undefined;
-  readonly peers: readonly PeerReport[];
   readonly secretIds: readonly string[] | undefined;
   /** See HeartbeatRequest. */
   readonly displacedTables: readonly string[];
@@ -38,6 +36,8 @@ interface Entry extends NodeObservation {
 
 /** What a clock may drift while a grant runs: the granter waits longer by this share. */
 const DRIFT_BOUND = 0.01;
+/** A node that was silent for so long was not ready meanwhile. */
+const BREAK_MS = 2000;
 
 export class HeartbeatBook {
   readonly #entries = new Map<NodeId, Entry>();
@@ -58,6 +58,9 @@ export class HeartbeatBook {
       isReady: false,
       load: undefined,
       peers: [],
+      readySinceMs: Number.POSITIVE_INFINITY,
+      keptEpoch: 0,
+      promises: new Map(),
       secretIds: undefined,
       displacedTables: [],
       lastSyncMs: Number.NEGATIVE_INFINITY,
@@ -77,6 +80,7 @@ export class HeartbeatBook {
     const synced = isSameStart ? before.synced : new Set<ReplicaId>();
     const caughtUp = request.positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && !synced.has(id));
     for (const [id] of caughtUp) synced.add(id);
+    const isUnbroken = isSameStart && nowMs - before.lastHeardMs < BREAK_MS;
     const entry: Entry = {
       startId: request.startId,
       lastHeardMs: nowMs,
@@ -84,6 +88,11 @@ export class HeartbeatBook {
       isReady: request.isReady,
       load: request.load,
       peers: request.peers,
+      readySinceMs: request.isReady
+        ? Math.min(nowMs, isUnbroken ? before.readySinceMs : nowMs)
+        : Number.POSITIVE_INFINITY,
+      keptEpoch: request.keptEpoch ?? 0,
+      promises: new Map(request.promises?.map(([node, ms]) => [node, nowMs + ms * (1 + DRIFT_BOUND)])),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
       // A full report tells of long ago, too.
@@ -99,7 +108,7 @@ export class HeartbeatBook {
 
   /** Remembers a promise made at `nowMs` for `grantMs`, as long as the node may count on it. */
   grant(node: NodeId, grantMs: number, nowMs: number): void {
-    this.#grantedUntilMs.set(node, nowMs + grantMs * (1 + DRIFT_BOUND) + 1);
+    this.#grantedUntilMs.set(node, Math.max(this.grantedUntilMs(node), nowMs + grantMs * (1 + DRIFT_BOUND) + 1));
   }
 
   /** When what was granted to a node has run out; −Infinity where nothing was granted. */

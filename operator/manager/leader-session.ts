@@ -21,7 +21,7 @@ import type {
   TellTopologyRequest,
 } from "../../node/meta/manager-api.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
-import { type ClusterState, type Observations, toTopology } from "./core/cluster-state.ts";
+import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
 import { acceptLoss } from "./core/lost-slots.ts";
 import type { StepFault, StepResult } from "./core/node-steps.ts";
@@ -29,12 +29,15 @@ import { beginNumbers } from "./core/numbers.ts";
 import { planState } from "./core/plan.ts";
 import { judgeRegistration, type RegistrationVerdict, raiseTerms, recordStart } from "./core/registration.ts";
 import { isWhole, judgeLeading, type TableLoad } from "./core/status.ts";
+import { isTroubled } from "./core/witnesses.ts";
 import { Executor } from "./executor.ts";
 import { FoundTopologies } from "./found-topologies.ts";
 import { HeartbeatBook } from "./heartbeats.ts";
 import { LeadPauses } from "./lead-pauses.ts";
+import { type Failover, Leadership } from "./leadership.ts";
 import { LevelRaiser } from "./level-raiser.ts";
 import { MemberReplacer } from "./member-replacer.ts";
+import type { TakePulse } from "./node-pulse.ts";
 import { Setbacks } from "./setbacks.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
@@ -72,6 +75,8 @@ export interface SessionDeps {
   readonly managerLevels: () => readonly number[];
   /** What a node led is served again after its restart. */
   readonly onPause?: (pause: LeadPause) => void;
+  readonly takePulse: TakePulse;
+  readonly onFailover?: (failover: Failover) => void;
   /** The session cannot go on. */
   readonly onFailed: (reason: string) => void;
 }
@@ -94,10 +99,11 @@ export class LeaderSession {
   readonly setbacks = new Setbacks();
   readonly members: MemberReplacer;
   readonly found: FoundTopologies;
+  readonly leadership: Leadership;
+  readonly clock: Clock;
   readonly #deps: SessionDeps;
   readonly #executor: Executor;
   readonly #level: LevelRaiser;
-  readonly #electedMs: number;
   /** Since when nodes are answered. */
   #hearsSinceMs = Number.POSITIVE_INFINITY;
   #tick: Timer | undefined;
@@ -109,7 +115,7 @@ export class LeaderSession {
     this.options = options;
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
-    this.#electedMs = deps.clock.monotonicMs();
+    this.clock = deps.clock;
     const { store, keys, members, logger } = deps;
     this.members = new MemberReplacer({ store, keys, members, logger, token: options.token });
     this.#executor = new Executor({
@@ -130,6 +136,14 @@ export class LeaderSession {
       heartbeats: this.heartbeats,
       patienceMs: this.#longestSilenceMs,
       isSettling: () => this.unheard.length > 0,
+    });
+    this.leadership = new Leadership({
+      ...deps,
+      executor: this.#executor,
+      heartbeats: this.heartbeats,
+      observed: this.observed,
+      isOutdated: (state) => this.found.isAwaited(state),
+      onFailover: (failover) => deps.onFailover?.(failover),
     });
   }
 
@@ -152,6 +166,7 @@ export class LeaderSession {
   close(): void {
     this.#isClosed = true;
     this.#tick?.cancel();
+    this.leadership.close();
     this.#executor.close();
     this.feed.close();
   }
@@ -209,6 +224,7 @@ export class LeaderSession {
     let verdict: RegistrationVerdict = judgeRegistration(this.#loaded, request, (node) => this.mayBeAlive(node));
     if (verdict.kind === "refused") return fault(verdict.code, verdict.message);
     if (verdict.kind === "accepted") {
+      const isNewStart = this.#loaded.nodes.get(request.nodeId)?.startId !== request.startId;
       await this.found.heed(request);
       await this.#executor.mutate((state) => raiseTerms(state, request));
       await this.#executor.mutate((state) => {
@@ -223,6 +239,7 @@ export class LeaderSession {
       this.#compare(request, nowMs);
       this.pauses.registered(request.nodeId, { startId, slots });
       this.heartbeats.register(request.nodeId, { startId, positions: replicas, knownEpoch, nowMs });
+      if (isNewStart) await this.leadership.noteStart(request);
       await this.plan();
     }
     const state = this.#loaded;
@@ -253,7 +270,9 @@ export class LeaderSession {
     const isMember = isCurrent && record.node.state !== "retired";
     const isComplete = isMember && this.heartbeats.heartbeat(request, nowMs);
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
-    const grantMs = isMember && this.#deps.isLeading() ? this.options.grantMs : 0;
+    if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) this.leadership.lookSoon();
+    const grantMs =
+      isMember && state.settings.leases === undefined && this.#deps.isLeading() ? this.options.grantMs : 0;
     if (grantMs > 0) this.heartbeats.grant(request.nodeId, grantMs, nowMs);
     const reply: HeartbeatReply = {
       epoch: state.epoch,
@@ -297,7 +316,10 @@ export class LeaderSession {
 
   async acceptLoss(name: string, { expectedEpoch }: AcceptLossRequest): Promise<ApiReply> {
     const { settlingReason, observed } = this;
-    if (settlingReason !== undefined || !this.#mayReplaceLeaders(this.#loaded)) {
+    const slots = this.#loaded.assignments.get(findTable(this.#loaded, name)?.table.id as TableId) ?? [];
+    const holders = [...new Set(slots.flatMap(({ replicas }) => replicas.map(({ node }) => node)))];
+    const retired = holders.filter((node) => isRetired(this.#loaded, node));
+    if (settlingReason !== undefined || !retired.every(this.leadership.fencesOf(this.#loaded))) {
       return fault(
         "ManagerSettling",
         settlingReason ?? "a former leader may still hold a grant: try again in a moment",
@@ -329,10 +351,10 @@ export class LeaderSession {
     try {
       const nowMs = this.#deps.clock.monotonicMs();
       await this.#executor.mutate((state) =>
-        planState(this.#level.raise(state, nowMs), {
+        planState(this.leadership.plan(this.#level.raise(state, nowMs), this.settlingReason === undefined), {
           ...this.observed,
           nowMs: this.#deps.clock.wallMs(),
-          mayReplaceLeaders: this.#mayReplaceLeaders(state),
+          isFenced: this.leadership.fencesOf(state),
           mayPlace: this.settlingReason === undefined,
         }),
       );
@@ -409,16 +431,6 @@ export class LeaderSession {
   /** Of a node that lives. */
   get #longestSilenceMs(): number {
     return SLOWEST_RETRY_MS + this.options.aliveMs;
-  }
-
-  /** The rule of grants: one full grant after the election, and after whatever retired nodes were granted. */
-  #mayReplaceLeaders(state: ClusterState): boolean {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (!this.#deps.isLeading() || nowMs - this.#electedMs < this.options.grantMs * 1.01 + 1) return false;
-    for (const [id, { node }] of state.nodes) {
-      if (node.state === "retired" && this.heartbeats.grantedUntilMs(id) > nowMs) return false;
-    }
-    return true;
   }
 
   /** What nodes said of the tables that they lead slots of. */

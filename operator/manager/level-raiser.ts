@@ -1,9 +1,11 @@
 /**
  * Raises the cluster's feature level once every process knows a higher one and the cluster has been healthy for a while:
  * an upgrade that goes wrong can be taken back until then. In memory only: a new leader waits anew.
+ * A new cluster has nothing to take back, and begins at the highest level.
  */
 
 import type { ClusterState } from "./core/cluster-state.ts";
+import { memberIds } from "./core/cluster-state.ts";
 import { reachableLevel, withLevel } from "./core/feature-level.ts";
 
 /** How long the cluster must have been healthy, without a break, before there is no way back. */
@@ -27,6 +29,7 @@ export class LevelRaiser {
   /** The state with the level that it has now. @param nowMs on the monotonic clock. */
   raise(state: ClusterState, nowMs: number): ClusterState {
     const level = reachableLevel(state, this.#deps.managerLevels());
+    if (level > state.settings.featureLevel && isNew(state)) return withLevel(state, level);
     if (level === state.settings.featureLevel || !this.#deps.isHealthy(state)) {
       this.#healthySinceMs = undefined;
       return state;
@@ -34,4 +37,10 @@ export class LevelRaiser {
     this.#healthySinceMs ??= nowMs;
     return nowMs - this.#healthySinceMs < HEALTHY_BEFORE_RAISE_MS ? state : withLevel(state, level);
   }
+}
+
+/** Whether it holds no data yet, and all nodes that it is to have said what they know. */
+function isNew(state: ClusterState): boolean {
+  const { desired } = state.settings;
+  return state.assignments.size === 0 && desired !== undefined && memberIds(state).length >= desired.spec.nodes;
 }

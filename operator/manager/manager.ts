@@ -9,6 +9,7 @@ import { hostname } from "node:os";
 import { type Clock, delay, type Timer } from "../../node/base/clock.ts";
 import { secretIdOf } from "../../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { HttpClient } from "../../node/base/http-client.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
 import { randomHex } from "../../node/base/mac.ts";
@@ -22,6 +23,7 @@ import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
 import { LeaderSession } from "./leader-session.ts";
+import { takePulse } from "./node-pulse.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
 import { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
@@ -85,6 +87,8 @@ export class Manager implements Service {
   readonly #keys: MetadataKeys;
   readonly #server: ApiServer;
   readonly #caller: ProvenCaller;
+  /** The HTTP ports of nodes have no TLS. */
+  readonly #pulses: HttpClient;
   #url = "";
   #pauseSeconds: ReturnType<Metrics["histogram"]> | undefined;
   #election: Election | undefined;
@@ -118,6 +122,7 @@ export class Manager implements Service {
     }
     const caller = { secret: options, caller: `manager-${this.#id}` };
     this.#caller = new ProvenCaller(caller, deps.clock, deps.tls);
+    this.#pulses = new HttpClient(deps.clock);
     this.#server = new ApiServer(options, {
       clock: deps.clock,
       logger: deps.logger,
@@ -183,6 +188,7 @@ export class Manager implements Service {
     await this.#election?.stop();
     this.#endSession();
     this.#caller.close();
+    this.#pulses.close();
   }
 
   get #storeFault(): string | undefined {
@@ -267,6 +273,7 @@ export class Manager implements Service {
         clock,
         logger,
         randomHex,
+        takePulse: (node) => takePulse(this.#pulses, node),
         isLeading: () => this.#election?.isLeading === true && this.#session === session,
         managerUrls: () => (this.#election?.managers ?? []).map(({ url }) => url),
         managerLevels: () => (this.#election?.managers ?? []).map(({ maxFeatureLevel }) => maxFeatureLevel),

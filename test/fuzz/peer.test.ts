@@ -22,6 +22,7 @@ import { writeRunCommand, writeRunLane } from "../../node/wire/forward-run.ts";
 import { FRAME_HEADER_BYTES, FrameReader, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
 import { HANDSHAKE_MESSAGES, MESSAGES, type MessageName, type MessageOf } from "../../node/wire/messages.ts";
+import { ABSENT_MANAGER } from "../support/absent-manager.ts";
 import { LiveNode } from "../support/live-node.ts";
 import { PeerNode } from "../support/peer-node.ts";
 import { budget } from "../support/random-budget.ts";
@@ -71,7 +72,6 @@ beforeAll(async () => {
       host: "127.0.0.1",
       port: 0,
       secret: SECRET,
-      isLeaseEnforced: false,
       limits: LIMITS,
     },
     {
@@ -81,6 +81,7 @@ beforeAll(async () => {
       source: new StandaloneTopology(LOG_IDENTITY.cluster, self, SLOTS),
       host: live.plane.replicas,
       calls: live.calls,
+      manager: ABSENT_MANAGER,
       onLostWrites: (lost) => void failures.push(lost),
     },
   );

@@ -69,7 +69,7 @@ export function planContext(
 ): PlanContext {
   return {
     nowMs: 0,
-    mayReplaceLeaders: true,
+    isFenced: () => true,
     mayPlace: true,
     isAlive: (node) => !over.dead?.includes(node),
     positionOf: () => over.position ?? { term: 1, index: 1, state: 0 },

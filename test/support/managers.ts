@@ -169,6 +169,8 @@ export class Playground {
           positions: () => over.positions?.() ?? positionsOf(agent.current(), nodeId),
           load: () => ({ ...IDLE, ...over.load?.() }),
           peers: () => [],
+          promises: (kept) =>
+            [...(kept?.nodes.values() ?? [])].filter(({ state }) => state === "retired").map(({ id }) => [id, 0]),
           isReady: () => agent.isConfirmed,
         },
         onJoined: async (clusterId) => {

@@ -26,6 +26,7 @@ const ignore = (): void => {};
 export const IGNORED_BY_DIALER = {
   heartbeatReply: ignore,
   positionsAnswer: ignore,
+  applied: ignore,
   binlogSync: ignore,
   binlogSyncRefused: ignore,
   binlogSyncProbe: ignore,
@@ -39,6 +40,7 @@ export const IGNORED_BY_ACCEPTOR = {
   heartbeat: ignore,
   grantSet: ignore,
   positionsAsk: ignore,
+  applyAsk: ignore,
   binlogSyncOpen: ignore,
   binlogSyncAck: ignore,
   binlogSyncClose: ignore,

@@ -13,8 +13,6 @@ export class ReplicaWatch {
   readonly violations: string[] = [];
   /** The slot of each snapshot that was installed. */
   readonly copiedSlots: number[] = [];
-  /** The end of the lease that each slot was given last. */
-  readonly leases = new Map<number, number>();
   /** Called after each entry that a leader makes. */
   onMade: (replica: SlotReplica) => void = () => undefined;
   /** Called when a replica is about to lead. */
@@ -49,10 +47,6 @@ export class ReplicaWatch {
     };
     replica.becomeFollower = (term) => this.#record(() => real.becomeFollower.call(replica, term));
     replica.promise = (term, vote) => this.#record(() => real.promise.call(replica, term, vote));
-    replica.setLease = (untilMs) => {
-      this.leases.set(replica.slot, untilMs);
-      real.setLease.call(replica, untilMs);
-    };
   }
 
   #watchLog(replica: SlotReplica): void {

@@ -71,7 +71,6 @@ class Process {
       get isConfirmed() {
         return self.isConfirmed;
       },
-      grantedUntilMs: Number.NEGATIVE_INFINITY,
       onChange: (changed: () => void) => {
         this.changed = changed;
         return () => undefined;
@@ -84,7 +83,14 @@ class Process {
     const onChange = () => this.roles.recheck();
     this.#asker = new PositionAsker({ epoch, defer });
     this.#answerer = new PositionAnswerer({ host, follower, source, logger, onPromised: onChange });
-    const candidacies = new Candidacies({ clock, logger, asker: this.#asker, follower, onMayLead: onChange });
+    const candidacies = new Candidacies({
+      clock,
+      logger,
+      asker: this.#asker,
+      follower,
+      hasLeft: () => false,
+      onMayLead: onChange,
+    });
     const onCarriedOut = () => {};
     const parts = { leader, follower, candidacies };
     this.roles = new ReplicaRoles({ self: this.id, source, host, ...parts, clock, logger, random, onCarriedOut });

@@ -80,6 +80,7 @@ export class RestoredHistory {
         randomHex: (sizeBytes) => this.hex(sizeBytes),
         isLeading: () => true,
         managerUrls: () => [URL],
+        takePulse: async () => "silent",
         managerLevels: () => [1],
         onFailed: (reason) => {
           throw new Error(reason);

@@ -44,7 +44,6 @@ const nodeIdOf = (index: number) => String(index + 1).padStart(32, "0") as NodeI
 /** A topology that tests replace as a whole. */
 class FakeTopology implements TopologySource {
   readonly isConfirmed = true;
-  readonly grantedUntilMs = Number.POSITIVE_INFINITY;
   value: Topology;
   readonly #listeners = new Set<() => void>();
 

@@ -18,7 +18,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
     clock: new SystemClock(),
     log: silentLogger,
     executors: { find: () => undefined, leading: () => [], endTurn: () => undefined },
-    topology: { isConfirmed: false, grantedUntilMs: 0, current: () => undefined, onChange: () => () => {} },
+    topology: { isConfirmed: false, current: () => undefined, onChange: () => () => {} },
     waitFollowers: () => Promise.resolve(0),
     writeDelayMs: () => 0,
     coreWaitMs: () => 0,

@@ -6,6 +6,7 @@
  *    copy never count as more.
  * 2. Nobody leads in a term that an entry of a known log has already, or that its own log has passed.
  * 3. A term of a replica's own making is led only when every other replica has promised it.
+ * 4. Where replies wait for w followers, w + 1 replicas have each acknowledged write, so at most w may be left unheard.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -21,6 +22,8 @@ export interface OtherReplica {
   readonly isAwaited: boolean;
   /** It could not be fetched from. */
   readonly isGivenUp: boolean;
+  /** It may stand in for a lost replica whose entries it does not have yet. */
+  readonly isLearner: boolean;
 }
 
 export interface CandidateView {
@@ -33,6 +36,8 @@ export interface CandidateView {
   /** The own last entry. */
   readonly last: LogPosition;
   readonly others: readonly OtherReplica[];
+  /** See WantedReplica. */
+  readonly minInSync: number;
 }
 
 export type CandidateStep =
@@ -58,10 +63,16 @@ export function decideCandidacy(view: CandidateView): CandidateStep {
     }
     if (!others.every(({ standing }) => standing?.kind === "standing" || standing?.kind === "copying")) return WAIT;
   } else if (others.some(({ standing, isAwaited }) => isAwaited && !isFinal(standing))) return WAIT;
+  if (!hasHeardEnough(view)) return WAIT;
   const best = findMore(view);
   if (best !== undefined && best.last.term >= term) return { kind: "yield" };
   if (best !== undefined) return { kind: "fetch", node: best.node };
   return seenTerm >= term ? { kind: "yield" } : { kind: "lead" };
+}
+
+function hasHeardEnough({ others, minInSync }: CandidateView): boolean {
+  if (minInSync === 0 || others.every(({ standing }) => isFinal(standing))) return true;
+  return others.filter(({ standing, isLearner }) => isLearner || standing?.kind !== "standing").length <= minInSync;
 }
 
 /** Whether `a` is the log that wins over `b`. */

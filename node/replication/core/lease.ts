@@ -1,23 +1,9 @@
-/**
- * Until when a leader may take writes: the rule of grants. Pure.
- * Of n replicas a promotion needs P = floor(n / 2) of the others. A leader therefore holds its lease by a grant of the
- * manager, or by grants of n − P followers: each set of P promoters has one of these in it. A single replica needs none.
- */
+/** Until when the grants of other nodes let a node serve (meta/lease-rules.ts). Pure. */
 
-export interface Grants {
-  /** All replicas of the slot, the leader among them. */
-  readonly replicaCount: number;
-  /** Until when the manager promised to promote nobody else, monotonic ms. */
-  readonly managerUntilMs: number;
-  /** Until when each follower promised not to help, monotonic ms; −Infinity for none. */
-  readonly followersUntilMs: readonly number[];
-}
+import { countNeededGrants } from "../../meta/lease-rules.ts";
 
-/** The end of the lease, monotonic ms; −Infinity: there is none. */
-export function leaseUntilMs(grants: Grants): number {
-  const { replicaCount, managerUntilMs, followersUntilMs } = grants;
-  if (replicaCount <= 1) return Number.POSITIVE_INFINITY;
-  const needed = replicaCount - Math.floor(replicaCount / 2);
-  const byFollowers = followersUntilMs.toSorted((a, b) => b - a)[needed - 1] ?? Number.NEGATIVE_INFINITY;
-  return Math.max(managerUntilMs, byFollowers);
+/** @param grantsUntilMs for each granter but the node itself; −Infinity where it has granted nothing. */
+export function grantedByPeersUntilMs(grantsUntilMs: readonly number[]): number {
+  const needed = countNeededGrants(grantsUntilMs.length);
+  return grantsUntilMs.toSorted((a, b) => b - a)[needed - 1] ?? Number.POSITIVE_INFINITY;
 }

@@ -22,6 +22,10 @@ export interface WantedReplica {
   readonly leader: Replica | undefined;
   /** The other replicas of the slot. */
   readonly others: readonly Replica[];
+  /** The other replica that the slot is to be handed over to. */
+  readonly successor: Replica | undefined;
+  /** So many followers have each acknowledged write; 0 where a person has accepted a loss. */
+  readonly minInSync: number;
 }
 
 /** A promise that the replica here has made: see ReplicaLog. */
@@ -69,6 +73,8 @@ export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[
         term: assignment.term,
         leader: assignment.replicas[assignment.leader],
         others: assignment.replicas.filter((other) => other !== own),
+        successor: assignment.replicas.find((other) => other !== own && other.id === assignment.successor),
+        minInSync: assignment.acceptsLoss ? 0 : (topology.tables.get(table)?.minInSyncReplicas ?? 0),
       });
     }
   }
@@ -126,7 +132,8 @@ export function planRoles(
     else if (own?.role === "leader" && own.term >= replica.term) continue;
     else if (own !== undefined && isRaised(own, replica, present.raisedTerm))
       leadRaised.push({ ...replica, term: own.term });
-    else if (!present.isConfirmed) raise.push(replica);
+    // An earlier process may have told the manager that it stepped down.
+    else if (!present.isConfirmed) (replica.successor === undefined ? raise : follow).push(replica);
     else if (replica.term > (own?.term ?? 0)) lead.push(replica);
     else follow.push(replica);
   }

@@ -183,7 +183,11 @@ export function answerStatus(question: Question): ApiReply {
   ] as const) {
     if (names.length > 0) notes.unshift(`${names.slice(0, 3).join(", ")}: not all ${what} are taken over yet`);
   }
-  notes.unshift(...session.found.notes(state), ...session.setbacks.notes(state, question.nowMs));
+  notes.unshift(
+    ...session.leadership.notes(state),
+    ...session.found.notes(state),
+    ...session.setbacks.notes(state, question.nowMs),
+  );
   if (session.storeFault !== undefined) notes.unshift(session.storeFault);
   if (nodes.registered < desired)
     notes.unshift(`${desired - nodes.registered} of ${desired} nodes have not registered`);

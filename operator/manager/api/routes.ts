@@ -6,11 +6,20 @@
 import { z } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import {
+  changedReplySchema,
+  failoverReplySchema,
+  failoverRequestSchema,
+  grantReplySchema,
+  grantRequestSchema,
+  handOverReplySchema,
+  handOverRequestSchema,
+  steppedDownRequestSchema,
+} from "../../../node/meta/leadership-api.ts";
+import {
   acceptLossRequestSchema,
   clusterReplySchema,
   deleteTableRequestSchema,
   drainRequestSchema,
-  failoverRequestSchema,
   heartbeatReplySchema,
   heartbeatRequestSchema,
   MAX_POLL_MS,
@@ -31,7 +40,7 @@ import {
   tellTopologyRequestSchema,
   topologyReplySchema,
 } from "../../../node/meta/manager-api.ts";
-import { clusterIdSchema, countSchema, tableNameSchema } from "../../../node/meta/schemas.ts";
+import { tableNameSchema } from "../../../node/meta/schemas.ts";
 import {
   answerCluster,
   answerNode,
@@ -43,6 +52,7 @@ import {
   type Question,
 } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { answerHandOver, answerNodeFailover, answerSlotFailover } from "./leadership-steps.ts";
 import { answerDrain, answerRetire } from "./node-steps.ts";
 
 /** One call, checked: the path's parameters and the decoded query and body. */
@@ -95,8 +105,6 @@ function route<Q = undefined, B = undefined>(spec: RouteSpec<Q, B>): Route {
   };
 }
 
-const changedReply = z.object({ clusterId: clusterIdSchema, epoch: countSchema });
-
 /** A step whose shape is settled and which is not built. */
 function notBuilt(path: string, what: string, body: z.ZodType): Route {
   const reason = `${what} is not built yet; it comes with a later release`;
@@ -106,7 +114,7 @@ function notBuilt(path: string, what: string, body: z.ZodType): Route {
     summary: `Not built yet: ${what}.`,
     query: undefined,
     body,
-    reply: changedReply,
+    reply: changedReplySchema,
     run: () => fault("NotBuilt", reason),
   };
 }
@@ -128,7 +136,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/nodes/heartbeat",
-    summary: "A node says how it is, and gets a grant.",
+    summary: "A node says how it is, whom it misses, and what it has promised.",
     body: heartbeatRequestSchema,
     reply: heartbeatReplySchema,
     run: ({ session }, _query, body) => session.heartbeat(body),
@@ -168,7 +176,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/cluster",
     summary: "States what the cluster shall be.",
     body: putClusterRequestSchema,
-    reply: changedReply,
+    reply: changedReplySchema,
     run: ({ session }, _query, body) => session.putCluster(body),
   }),
   route({
@@ -211,7 +219,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}",
     summary: "Makes a table, or changes what of it may change.",
     body: putTableRequestSchema,
-    reply: changedReply,
+    reply: changedReplySchema,
     run: ({ session, params }, _query, body) => session.putTable(params.name ?? "", body),
   }),
   route({
@@ -219,7 +227,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}",
     summary: "Takes a table and its data away.",
     body: deleteTableRequestSchema,
-    reply: changedReply,
+    reply: changedReplySchema,
     run: ({ session, params }, _query, body) => session.deleteTable(params.name ?? "", body),
   }),
   route({
@@ -227,7 +235,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}/accept-loss",
     summary: "The slots of a table whose data no member has start again empty.",
     body: acceptLossRequestSchema,
-    reply: changedReply,
+    reply: changedReplySchema,
     run: ({ session, params }, _query, body) => session.acceptLoss(params.name ?? "", body),
   }),
   route({
@@ -254,8 +262,51 @@ export const ROUTES: readonly Route[] = [
     reply: replaceMemberReplySchema,
     run: ({ session, params }, _query, body) => session.members.replace({ name: params.member ?? "", ...body }),
   }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/grant",
+    summary: "A node that has too few grants of its peers asks for a lease.",
+    body: grantRequestSchema,
+    reply: grantReplySchema,
+    run: ({ session, state }, _query, body) =>
+      answer({ grantMs: session.leadership.grant(session.state ?? state, body) }),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/stepped-down",
+    summary: "A node has stopped leading slots whose successors have every entry.",
+    body: steppedDownRequestSchema,
+    reply: changedReplySchema,
+    run: async ({ session }, _query, body) => {
+      const { clusterId, epoch } = await session.leadership.noteSteppedDown(body);
+      return answer({ clusterId, epoch });
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/hand-over",
+    summary: "A node hands over what it leads, and is handed nothing until its next start.",
+    body: handOverRequestSchema,
+    reply: handOverReplySchema,
+    run: (call, _query, body) => answerHandOver(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/failover",
+    summary: "Followers take over the slots that a node leads.",
+    body: failoverRequestSchema,
+    reply: failoverReplySchema,
+    run: (call, _query, body) => answerNodeFailover(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/tables/{name}/slots/{slot}/failover",
+    summary: "A follower takes over one slot.",
+    body: failoverRequestSchema,
+    reply: failoverReplySchema,
+    run: (call, _query, body) => answerSlotFailover(call, call.params, body),
+  }),
   notBuilt("/v1/tables/{name}/slots/{slot}/move", "moving a slot", moveSlotRequestSchema),
-  notBuilt("/v1/tables/{name}/slots/{slot}/failover", "handing a slot's leadership over", failoverRequestSchema),
 ];
 
 async function answerTopology(call: Call, query: z.infer<typeof topologyQuery>): Promise<ApiReply> {

@@ -170,8 +170,8 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
 }
 
 function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionInput): TableRecord {
-  const { slots, replicas, consistency, clientRouting, passwordHashes } = table;
-  const spec = { slots, replicas, consistency, clientRouting, passwordHashes: [...passwordHashes] };
+  const { slots, replicas, consistency, clientRouting, passwordHashes, minInSyncReplicas } = table;
+  const spec = { minInSyncReplicas, slots, replicas, consistency, clientRouting, passwordHashes: [...passwordHashes] };
   return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, table };
 }
 
@@ -207,18 +207,19 @@ function renewTable(
 
 /** As the newest topology has the table; its owner states it again where that is not what they want. */
 function withWish(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
-  const { clientRouting, passwordHashes, replicas } = table;
+  const { clientRouting, passwordHashes, replicas, minInSyncReplicas } = table;
   const isSameReplicas = own.spec.replicas === null || own.table.replicas === replicas;
   return {
     ...own,
     credentialsEpoch: found.epoch,
     spec: {
       ...own.spec,
+      minInSyncReplicas,
       clientRouting,
       passwordHashes: [...passwordHashes],
       replicas: isSameReplicas ? own.spec.replicas : replicas,
     },
-    table: { ...own.table, clientRouting, passwordHashes, replicas },
+    table: { ...own.table, clientRouting, passwordHashes, replicas, minInSyncReplicas },
   };
 }
 
@@ -262,7 +263,7 @@ function newestReplica({ replicas }: SlotAssignment): number {
 }
 
 function adoptSettings(state: ClusterState, found: Topology, { wasWished }: AdoptionInput): ClusterState {
-  const { settings } = state;
+  const settings = { ...state.settings, leases: found.leases ?? state.settings.leases };
   const { adminPasswordHashes, nodeConfig, epoch } = found;
   const featureLevel = Math.max(settings.featureLevel, found.featureLevel);
   if (wasWished(undefined)) return { ...state, settings: { ...settings, featureLevel } };

@@ -6,6 +6,7 @@
 
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
+import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import type { ClusterSpec, TableSpec } from "../../../node/meta/manager-api.ts";
 import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
 
@@ -17,6 +18,8 @@ export interface NodeRecord {
   readonly maxFeatureLevel: number;
   /** Who asked for the draining; undefined where nobody did. */
   readonly drainedBy?: string | undefined;
+  /** It hands over what it leads, and is handed nothing, until its next start. */
+  readonly isRelieved?: true | undefined;
 }
 
 /** Who wants something, and in which version of its wish. */
@@ -41,6 +44,8 @@ export interface Settings {
   /** The first epochs whose topologies have the present options of nodes, and the present admin passwords. */
   readonly configEpoch?: number | undefined;
   readonly credentialsEpoch?: number | undefined;
+  /** From feature level 2 on. */
+  readonly leases?: LeaseRules | undefined;
 }
 
 export interface Counters {
@@ -72,7 +77,7 @@ export interface Observations {
 export interface ObservedPosition {
   readonly term: number;
   readonly index: number;
-  /** REPLICA_IN_SYNC, REPLICA_COPYING or REPLICA_CATCHING_UP of node/meta/manager-api.ts. */
+  /** One of the REPLICA_ constants of node/meta/manager-api.ts. */
   readonly state: number;
 }
 
@@ -109,6 +114,7 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
     featureLevel: state.settings.featureLevel,
     managers,
     history: { ...state.gaps, nextTable: state.counters.nextTableId },
+    leases: state.settings.leases,
   };
 }
 
@@ -132,6 +138,11 @@ export function findNode(state: ClusterState, idOrName: string): NodeRecord | un
 
 export function isRetired(state: ClusterState, node: NodeId): boolean {
   return state.nodes.get(node)?.node.state === "retired";
+}
+
+/** The nodes that are not retired. */
+export function memberIds(state: ClusterState): NodeId[] {
+  return [...state.nodes.keys()].filter((node) => !isRetired(state, node));
 }
 
 export function findTable(state: ClusterState, name: string): TableRecord | undefined {

@@ -12,6 +12,7 @@ import {
   type PutClusterRequest,
   type PutTableRequest,
 } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import {
   type ClusterState,
@@ -70,7 +71,7 @@ export function putCluster(state: ClusterState, request: PutClusterRequest): Des
   const isConfigKept = isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
   const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
   const isKept =
-    isConfigKept && isAdminKept && before?.nodes === spec.nodes && before.featureLevel === spec.featureLevel;
+    isConfigKept && isSameData<unknown>({ ...before, nodeConfig: undefined }, { ...spec, nodeConfig: undefined });
   if (isKept && owner === current?.owner && generation === current.generation) return { ok: true, state };
   const next = {
     ...settings,
@@ -118,6 +119,11 @@ export function putTable(state: ClusterState, input: PutTableInput): DesiredResu
   if (spec.consistency !== "Asynchronous") {
     return refuse("NotSupported", "consistent tables are not built yet; use Asynchronous", "spec.consistency");
   }
+  const minInSyncReplicas = spec.minInSyncReplicas || undefined;
+  if (minInSyncReplicas !== undefined && state.settings.featureLevel < FAILOVER_LEVEL && state.assignments.size > 0) {
+    const text = `minInSyncReplicas needs feature level ${FAILOVER_LEVEL}: wait until all processes are upgraded and the level has risen`;
+    return refuse("NotSupported", text, "spec.minInSyncReplicas");
+  }
   const current = findTable(state, name);
   if (current === undefined) return createTable(state, input);
   const fault = intentFault(state, `table ${name}`, { current, wish: request });
@@ -128,10 +134,13 @@ export function putTable(state: ClusterState, input: PutTableInput): DesiredResu
   }
   const isAsBefore = isSameData(spec.passwordHashes, current.table.passwordHashes);
   // An equal one stays the same object: nodes need not hear of it.
-  const isSeenAlike = isAsBefore && spec.clientRouting === current.table.clientRouting;
+  const isSeenAlike =
+    isAsBefore &&
+    spec.clientRouting === current.table.clientRouting &&
+    minInSyncReplicas === current.table.minInSyncReplicas;
   const table = isSeenAlike
     ? current.table
-    : { ...current.table, clientRouting: spec.clientRouting, passwordHashes: spec.passwordHashes };
+    : { ...current.table, clientRouting: spec.clientRouting, passwordHashes: spec.passwordHashes, minInSyncReplicas };
   const isSameWish = owner === current.owner && generation === current.generation;
   // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
   if (isSameWish && isSeenAlike && spec.replicas === current.spec.replicas) return { ok: true, state };
@@ -161,6 +170,7 @@ function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: Pu
       clientRouting: spec.clientRouting,
       hashSeed,
       passwordHashes: spec.passwordHashes,
+      minInSyncReplicas: spec.minInSyncReplicas || undefined,
     },
   };
   const full = roomFault(state, record);

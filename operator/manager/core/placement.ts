@@ -164,6 +164,8 @@ export interface RepairInput extends PlacementInput {
   readonly reportedTerm: (slot: SlotAssignment) => number;
   /** Whether it is alive and has all that its leader has; leaders do. */
   readonly isInSync: (replica: Replica) => boolean;
+  /** Whether the feature level allows new replicas to be marked as learners. */
+  readonly marksLearners?: boolean;
 }
 
 /**
@@ -206,6 +208,8 @@ class RepairContext {
 
 function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignment {
   const { input } = context;
+  // A hand-over keeps its replicas until it is finished or given up.
+  if (slot.successor !== undefined) return slot;
   const hasGone = slot.replicas.some(({ node }) => !input.isMember(node));
   if (slot.replicas.length > 0 && slot.replicas.every(({ node }) => !input.isMember(node))) {
     return slot.leader === -1 ? slot : { ...slot, leader: -1 };
@@ -242,7 +246,7 @@ function addMissing(slot: SlotAssignment, wanted: number, context: RepairContext
     const chosen = chooseNode(group, { nodes: input.nodes, loads: input.loads, table, rotation: slotIndex });
     if (chosen === undefined) break;
     group.push(chosen);
-    replicas.push({ id: input.ids.take(), node: chosen });
+    replicas.push({ id: input.ids.take(), node: chosen, ...(input.marksLearners && { isLearner: true }) });
     table.addReplica(chosen, false);
     input.loads.addReplica(chosen, false);
   }

@@ -7,6 +7,7 @@
 import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import {
   type ClusterState,
@@ -21,11 +22,8 @@ import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement
 export interface PlanContext extends Observations {
   /** Milliseconds since 1970. */
   readonly nowMs: number;
-  /**
-   * Whether leaders may be replaced: this manager leads for at least one grant, and what it granted to the retired
-   * nodes has run out (the rule of grants).
-   */
-  readonly mayReplaceLeaders: boolean;
+  /** Whether a retired node can hold no lease any more (leases.ts). */
+  readonly isFenced: (node: NodeId) => boolean;
   /**
    * Whether replicas may be placed: all members were heard since the election, and none is about to tell what these metadata
    * do not know since they were put back from an older copy (tables that are wished anew may be there).
@@ -81,6 +79,9 @@ export function placementObstacle(state: ClusterState, record: TableRecord, nowM
   const draining = [...state.nodes.values()].filter(({ node }) => node.state === "draining").length;
   const others = draining > 0 ? `; ${draining} are draining and take nothing` : "";
   if (count === 0) return `waits for nodes: none of ${expected} has registered${others}`;
+  if (record.table.minInSyncReplicas && state.settings.featureLevel < FAILOVER_LEVEL) {
+    return `waits for feature level ${FAILOVER_LEVEL}, which minInSyncReplicas needs; ${count} of ${expected} nodes have registered`;
+  }
   if (count >= expected || nowMs - record.createdMs >= PLACEMENT_WAIT_MS) return undefined;
   return `waits for nodes: ${count} of ${expected} have registered${others}`;
 }
@@ -107,7 +108,9 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
   const ids = new ReplicaIdSource(state.counters.nextReplicaId);
   const isMember = (node: NodeId) => state.nodes.has(node) && !isRetired(state, node);
   const chooseLeader = (slot: SlotAssignment) =>
-    context.mayReplaceLeaders ? chooseSuccessor(slot, isMember, context) : -1;
+    slot.replicas.every(({ node }) => isMember(node) || context.isFenced(node))
+      ? chooseSuccessor(slot, isMember, context)
+      : -1;
   const reportedTerm = (slot: SlotAssignment) => highestTerm(slot, context);
   const isInSync = (replica: Replica) => isReplicaInSync(replica, context);
   let assignments: Map<TableId, readonly SlotAssignment[]> | undefined;
@@ -126,6 +129,7 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       chooseLeader,
       reportedTerm,
       isInSync,
+      marksLearners: state.settings.featureLevel >= FAILOVER_LEVEL,
     });
     if (repaired === slots) continue;
     assignments ??= new Map(state.assignments);

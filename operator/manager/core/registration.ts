@@ -130,6 +130,7 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
     programVersion: request.programVersion,
     maxFeatureLevel: request.maxFeatureLevel,
     drainedBy: drained?.drainedBy,
+    isRelieved: known?.startId === request.startId ? known.isRelieved : undefined,
   };
   let nodes = state.nodes;
   if (namesake && replaced) {

@@ -28,7 +28,7 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
   return counts;
 }
 
-function isLed(slot: SlotAssignment, observed: Observations): boolean {
+export function isLed(slot: SlotAssignment, observed: Observations): boolean {
   const leader = slot.replicas[slot.leader];
   if (leader === undefined || !isReplicaInSync(leader, observed)) return false;
   return (observed.positionOf(leader.id)?.term ?? 0) >= slot.term;

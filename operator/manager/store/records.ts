@@ -9,6 +9,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { decodeAssignment } from "../../../node/meta/assignment-codec.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
+import { leaseRulesSchema } from "../../../node/meta/lease-rules.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { clusterIdSchema, countSchema, gapsSchema, startIdSchema, urlSchema } from "../../../node/meta/schemas.ts";
@@ -31,6 +32,7 @@ const RECORDS = {
     desired: z.object({ owner: z.string(), generation: countSchema, spec: clusterSpecSchema }).nullable(),
     configEpoch: countSchema.optional(),
     credentialsEpoch: countSchema.optional(),
+    leases: leaseRulesSchema.optional(),
   }),
   node: z.object({
     node: topologyNodeSchema,
@@ -38,6 +40,7 @@ const RECORDS = {
     programVersion: z.string(),
     maxFeatureLevel: z.int().min(1),
     drainedBy: z.string().optional(),
+    isRelieved: z.literal(true).optional(),
   }),
   table: z.object({
     owner: z.string(),

@@ -151,7 +151,7 @@ function* tableChanges(current: ClusterState, next: ClusterState, keys: Metadata
 function visibleSettings({ settings }: ClusterState): string {
   const { adminPasswordHashes = [], nodeConfig = {} } = settings.desired?.spec ?? {};
   const config = Object.entries(nodeConfig).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  return JSON.stringify([settings.featureLevel, adminPasswordHashes, config]);
+  return JSON.stringify([settings.featureLevel, adminPasswordHashes, config, settings.leases]);
 }
 
 function put(key: string, value: Buffer): MetadataWrite {

@@ -9,7 +9,6 @@ import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../..
 import { TestAuthority } from "../../support/certificates.ts";
 import { freePort } from "../../support/free-port.ts";
 import {
-  GRANT_MS,
   Playground,
   putClusterRequest,
   putTableRequest,
@@ -275,16 +274,6 @@ describe("the manager's agent", () => {
     state = REPLICA_COPYING;
     await waitFor(() => state === REPLICA_IN_SYNC, { what: "an answer to be lost" });
     await waitFor(isReady, { what: "the manager to know that the replica is in sync" });
-  });
-
-  test("a grant is counted from before the request was sent, and is renewed", async () => {
-    const { manager } = await startCluster();
-    const node = await play.node([manager.url]);
-    const first = await waitFor(() => (node.agent.grantedUntilMs > 0 ? node.agent.grantedUntilMs : undefined));
-    expect(first).toBeLessThan(performance.now() + GRANT_MS);
-    await waitFor(() => node.agent.grantedUntilMs > first);
-    await manager.stop();
-    await waitFor(() => performance.now() > node.agent.grantedUntilMs, { what: "the grant to run out" });
   });
 
   test("a store that lost the node makes it register again", async () => {

@@ -5,6 +5,7 @@ import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId, tableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology, TopologyNode } from "../../../node/meta/topology.ts";
 import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
+import { ABSENT_MANAGER } from "../../support/absent-manager.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { createCalls } from "../../support/test-calls.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
@@ -21,11 +22,6 @@ class TestCluster {
   #topology: Topology | undefined;
   #epoch = 0;
   #term = 0;
-  readonly #options: { readonly isLeaseEnforced: boolean };
-
-  constructor(options = { isLeaseEnforced: false }) {
-    this.#options = options;
-  }
 
   /** Starts a node at a port of its own; the topology has to tell it to the others. */
   async start(number: number): Promise<Peering> {
@@ -34,7 +30,6 @@ class TestCluster {
     const source = {
       current: () => this.#topology,
       isConfirmed: true,
-      grantedUntilMs: Number.NEGATIVE_INFINITY,
       onChange: (changed: () => void) => {
         this.#listeners.add(changed);
         return () => this.#listeners.delete(changed);
@@ -46,8 +41,6 @@ class TestCluster {
         host: "127.0.0.1",
         port: 0,
         secret: "secret",
-        isLeaseEnforced: this.#options.isLeaseEnforced,
-        grants: { heartbeatMs: 10, grantMs: 60_000 },
         limits: DEFAULT_LINK_LIMITS,
       },
       {
@@ -57,6 +50,7 @@ class TestCluster {
         source,
         host,
         calls: createCalls(),
+        manager: ABSENT_MANAGER,
         onLostWrites: () => {},
       },
     );
@@ -126,8 +120,8 @@ afterEach(async () => {
   for (const cluster of clusters.splice(0)) for (const number of [...cluster.nodes.keys()]) await cluster.stop(number);
 });
 
-async function started(numbers: readonly number[], options = { isLeaseEnforced: false }): Promise<TestCluster> {
-  const cluster = new TestCluster(options);
+async function started(numbers: readonly number[]): Promise<TestCluster> {
+  const cluster = new TestCluster();
   clusters.push(cluster);
   for (const number of numbers) await cluster.start(number);
   return cluster;
@@ -211,40 +205,5 @@ describe("nodes over real links", () => {
     cluster.publish([1], [1, 2]);
     await waitFor(() => [...cluster.machine(3).host.all()].length === 0);
     await waitFor(() => cluster.nodes.get(1)?.followerLags().length === SLOTS);
-  });
-
-  it("let leaders hold their lease by the followers' grants", async () => {
-    const cluster = await started([1, 2, 3], { isLeaseEnforced: true });
-    const before = clock.monotonicMs();
-    cluster.publish([1]);
-    const led = await cluster.leads(1, 0);
-    await waitFor(() => Number.isFinite(led.watch.leases.get(0)) && Number(led.watch.leases.get(0)) > before);
-    expect(led.watch.leases.get(0)).toBeLessThanOrEqual(clock.monotonicMs() + 60_000);
-    await cluster.stop(2);
-    await waitFor(() =>
-      cluster.nodes
-        .get(1)
-        ?.peers()
-        .some(({ isLinked }) => !isLinked),
-    );
-  });
-
-  it("keep one lease less than the followers that it takes", async () => {
-    const cluster = await started([1, 2], { isLeaseEnforced: true });
-    cluster.publish([1]);
-    const led = await cluster.leads(1, 0);
-    await waitFor(() =>
-      cluster.nodes
-        .get(1)
-        ?.peers()
-        .some(({ isLinked }) => isLinked),
-    );
-    await waitFor(() =>
-      cluster.nodes
-        .get(1)
-        ?.followerLags()
-        .some(({ isInSync }) => isInSync),
-    );
-    expect(led.watch.leases.get(0)).toBe(Number.NEGATIVE_INFINITY);
   });
 });

@@ -6,6 +6,7 @@ import { silentLogger } from "../../../node/base/log.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
+import { ABSENT_MANAGER } from "../../support/absent-manager.ts";
 import { createCalls } from "../../support/test-calls.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 import { TABLE } from "../../support/test-log.ts";
@@ -44,7 +45,6 @@ class TestCluster {
         host: "127.0.0.1",
         port: 0,
         secret: "secret",
-        isLeaseEnforced: false,
       },
       {
         clock,
@@ -53,7 +53,6 @@ class TestCluster {
         source: {
           current: () => this.#topology,
           isConfirmed: true,
-          grantedUntilMs: Number.NEGATIVE_INFINITY,
           onChange: (changed) => {
             this.#listeners.add(changed);
             return () => this.#listeners.delete(changed);
@@ -61,6 +60,7 @@ class TestCluster {
         },
         host: plane.plane.replicas,
         calls: createCalls(),
+        manager: ABSENT_MANAGER,
         onLostWrites: () => {},
       },
     );

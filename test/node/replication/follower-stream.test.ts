@@ -55,6 +55,7 @@ beforeEach(async () => {
       logger: silentLogger,
       random: () => 0.5,
       epoch: () => 1,
+      noteWhole: () => {},
       onLost: () => {},
       register: () => ++streamCount,
       unregister: () => {},

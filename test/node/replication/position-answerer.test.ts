@@ -54,7 +54,6 @@ beforeEach(async () => {
     source: {
       current: () => topology,
       isConfirmed: true,
-      grantedUntilMs: Number.NEGATIVE_INFINITY,
       onChange: () => () => {},
     },
     logger,

@@ -80,7 +80,7 @@ test("only a leader that has applied its log serves", async () => {
 
 test("a leader serves while its lease lasts", async () => {
   const node = await new TestShards().leadAll();
-  node.shard(0).setLease(node.machine.clock.monotonicMs() + 100);
+  node.node.lease.set(node.machine.clock.monotonicMs() + 100);
   expect(node.run(0, "GET", "a").outcome).toBe("done");
   node.machine.clock.advance(100);
   node.shards.endTurn();
@@ -90,7 +90,7 @@ test("a leader serves while its lease lasts", async () => {
 
 test("replies of a turn do not go out when the lease ran out before its end", async () => {
   const node = await new TestShards().leadAll();
-  node.shard(0).setLease(node.machine.clock.monotonicMs() + 100);
+  node.node.lease.set(node.machine.clock.monotonicMs() + 100);
   node.run(0, "SET", "a", 1);
   node.machine.clock.advance(99);
   expect(await node.endTurn()).toBeUndefined();
@@ -102,7 +102,7 @@ test("replies of a turn do not go out when the lease ran out before its end", as
 
 test("time does not stand still when nobody ends the turn", async () => {
   const node = await new TestShards().leadAll();
-  node.shard(0).setLease(node.machine.clock.monotonicMs() + 100);
+  node.node.lease.set(node.machine.clock.monotonicMs() + 100);
   expect(node.shard(0).isServing).toBe(true);
   await new Promise((resolve) => setImmediate(resolve));
   node.machine.clock.advance(100);

@@ -153,7 +153,6 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     expect(again.agent.current()?.epoch).toBe(known?.epoch);
     expect(again.agent.current()?.assignments).toEqual(known?.assignments);
     expect(again.agent.isConfirmed).toBe(false);
-    expect(again.agent.grantedUntilMs).toBe(Number.NEGATIVE_INFINITY);
     // It learned where the managers were from what it persisted.
     expect(again.agent.managers).toEqual(expect.arrayContaining(urlsOf(members)));
   });

@@ -46,6 +46,7 @@ function setUp() {
         randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
         isLeading: () => true,
         managerUrls: () => [url],
+        takePulse: async () => "silent",
         managerLevels: () => managerLevels,
         onFailed: (reason) => {
           throw new Error(reason);

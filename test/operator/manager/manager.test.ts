@@ -37,7 +37,6 @@ describe("one manager on the embedded store", () => {
       expect(topology?.clusterId).toBe(clusterId);
       expect([...(topology?.tables.values() ?? [])].find(({ name }) => name === "default")?.replicas).toBe(2);
       expect(topology?.nodes.get(nodeId)?.name).toMatch(/^demo-nodes-/);
-      expect(agent.grantedUntilMs).toBeGreaterThan(0);
       expect(agent.isConfirmed).toBe(true);
     }
     expect(await client.restartSafety("demo-nodes-0")).toMatchObject({ isSafe: true });

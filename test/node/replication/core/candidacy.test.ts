@@ -15,12 +15,12 @@ function standing(term: number, index: number, more: Partial<Standing> = {}): St
 }
 
 function other(said: Standing | undefined, more: Partial<OtherReplica> = {}): OtherReplica {
-  return { node: A, standing: said, isAwaited: said === undefined, isGivenUp: false, ...more };
+  return { node: A, standing: said, isAwaited: said === undefined, isGivenUp: false, isLearner: false, ...more };
 }
 
 /** A candidate for term 5 whose log ends at {4, 10}. */
 function decide(others: readonly OtherReplica[], view: Partial<CandidateView> = {}) {
-  return decideCandidacy({ term: 5, needsAll: false, seenTerm: 4, last: at(4, 10), others, ...view });
+  return decideCandidacy({ term: 5, needsAll: false, seenTerm: 4, last: at(4, 10), others, minInSync: 0, ...view });
 }
 
 describe("a candidate for a manager's term", () => {
@@ -109,9 +109,11 @@ it("never leads with less than an answer that counts, nor in a term that an answ
     standing: fc.option(anyStanding, { nil: undefined }),
     isAwaited: fc.boolean(),
     isGivenUp: fc.constant(false),
+    isLearner: fc.constant(false),
   });
   const anyView = fc.record({
     term: fc.nat(8),
+    minInSync: fc.nat(2),
     needsAll: fc.boolean(),
     seenTerm: fc.nat(8),
     last: anyPosition,

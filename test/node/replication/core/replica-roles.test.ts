@@ -20,7 +20,16 @@ function wanted(term: number, leader: "self" | "other" | "none", replica = 7): W
   const own = { id: replicaId(replica), node: SELF };
   const other = { id: replicaId(99), node: OTHER };
   const leaders = { self: own, other, none: undefined };
-  return { table: TABLE, slot: 0, replica: own.id, term, leader: leaders[leader], others: [other] };
+  return {
+    table: TABLE,
+    slot: 0,
+    replica: own.id,
+    term,
+    leader: leaders[leader],
+    successor: undefined,
+    minInSync: 0,
+    others: [other],
+  };
 }
 
 function present(term: number, role: PresentReplica["role"], replica = 7): PresentReplica {

@@ -104,7 +104,7 @@ describe("planning", () => {
           const before = new Set(slotsOf(state).flatMap(({ replicas }) => replicas.map(({ id }) => id)));
           for (const id of before) used.add(id);
           state = replaceNode(state, replace % nodeCount, nextNode++);
-          state = planState(state, planContext({ mayReplaceLeaders: position }));
+          state = planState(state, planContext({ isFenced: () => position }));
           for (const { replicas } of slotsOf(state)) {
             for (const { id } of replicas) expect(before.has(id) || !used.has(id)).toBe(true);
           }
@@ -121,7 +121,7 @@ describe("planning", () => {
     const lost = replaceNode(state, 0, 10);
     const led = slotsOf(state).filter(({ replicas, leader }) => replicas[leader]?.node === nodeIdOf(0));
     const leaderless = (plan: ClusterState) => slotsOf(plan).filter(({ leader }) => leader === -1).length;
-    expect(leaderless(planState(lost, planContext({ mayReplaceLeaders: false })))).toBe(led.length);
+    expect(leaderless(planState(lost, planContext({ isFenced: () => false })))).toBe(led.length);
     expect(leaderless(planState(lost, planContext({ positionOf: () => undefined })))).toBe(led.length);
     expect(leaderless(planState(lost, planContext({ dead: [nodeIdOf(2)] })))).toBe(led.length);
     expect(leaderless(planState(lost, planContext({ position: { term: 1, index: 1, state: 1 } })))).toBe(led.length);

@@ -1,0 +1,95 @@
+/** A node's calls to the managers about what it leads (meta/leadership-api.ts). */
+
+import { type Clock, delay } from "../base/clock.ts";
+import { codeOf, messageOf } from "../base/errors.ts";
+import type { Logger } from "../base/log.ts";
+import {
+  changedReplySchema,
+  grantReplySchema,
+  type HandedSlot,
+  type HandOverReply,
+  handOverReplySchema,
+} from "../meta/leadership-api.ts";
+import { GRANT_MS } from "../meta/lease-rules.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { ManagerPort } from "../replication/manager-port.ts";
+import type { ManagerAgent } from "./manager-agent.ts";
+
+/** A pod is killed 60 s after it was told to end, and the rest of the stop needs time, too. */
+const RELIEF_LIMIT_MS = 15_000;
+/** How long a node that stops waits for managers that are electing a leader. */
+const ELECTION_WAIT_MS = 5000;
+const ASK_AGAIN_MS = 25;
+const CALL_TIMEOUT_MS = 1500;
+
+export class LeadershipCalls implements ManagerPort {
+  readonly #agent: ManagerAgent;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+
+  constructor(agent: ManagerAgent, clock: Clock, logger: Logger) {
+    this.#agent = agent;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  get kept(): Topology | undefined {
+    return this.#agent.keeper.kept;
+  }
+
+  onKept(changed: () => void): () => void {
+    return this.#agent.keeper.onKept(changed);
+  }
+
+  hurry(): void {
+    this.#agent.hurry();
+  }
+
+  async askGrant(epoch: number): Promise<number> {
+    const call = { schema: grantReplySchema, body: { ...this.#agent.caller, epoch }, timeoutMs: GRANT_MS };
+    const reply = await this.#agent.ask("POST", "/v1/nodes/grant", call).catch(() => undefined);
+    return reply?.grantMs ?? 0;
+  }
+
+  async tellSteppedDown(slots: readonly HandedSlot[]): Promise<boolean> {
+    const call = { schema: changedReplySchema, body: { ...this.#agent.caller, slots }, timeoutMs: CALL_TIMEOUT_MS };
+    return (await this.#agent.ask("POST", "/v1/nodes/stepped-down", call).catch(() => undefined)) !== undefined;
+  }
+
+  /** The node is about to stop. Resolves when it has handed over all that others can take, or has waited long enough. */
+  async relieve(): Promise<void> {
+    const agent = this.#agent;
+    if (!agent.isConfirmed || agent.current()?.leases === undefined) return;
+    const untilMs = this.#clock.monotonicMs() + RELIEF_LIMIT_MS;
+    try {
+      let reply = await this.#askRelief();
+      while (
+        (reply.pending > 0 || (agent.current()?.epoch ?? 0) < reply.epoch) &&
+        this.#clock.monotonicMs() < untilMs
+      ) {
+        await delay(this.#clock, ASK_AGAIN_MS);
+        reply = await this.#askRelief();
+      }
+      const slots = reply.pending + reply.kept;
+      if (slots > 0)
+        this.#logger.info({ slots }, "no other node can take some slots: they pause until this one is back");
+    } catch (error) {
+      this.#logger.warn({ reason: messageOf(error) }, "the node stops without handing its slots over");
+    }
+  }
+
+  /** Gives up once no manager can be reached, or none has come to lead in time. */
+  async #askRelief(): Promise<HandOverReply> {
+    const { nodeId, startId } = this.#agent.caller;
+    const call = { schema: handOverReplySchema, body: { startId }, timeoutMs: CALL_TIMEOUT_MS };
+    const untilMs = this.#clock.monotonicMs() + ELECTION_WAIT_MS;
+    for (let unreached = 0; ; await delay(this.#clock, ASK_AGAIN_MS)) {
+      try {
+        return await this.#agent.ask("POST", `/v1/nodes/${nodeId}/hand-over`, call);
+      } catch (error) {
+        unreached = ["NoLeader", "StoreUnavailable", "Busy"].includes(codeOf(error) ?? "") ? 0 : unreached + 1;
+        if (unreached > this.#agent.managers.length || this.#clock.monotonicMs() > untilMs) throw error;
+      }
+    }
+  }
+}

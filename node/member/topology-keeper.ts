@@ -1,0 +1,69 @@
+/**
+ * Writes the newest topology to the data directory, again and again until that succeeds, and says which one is there.
+ * Of those that come while one is being written, only the last is written next.
+ */
+
+import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
+import { type Clock, delay } from "../base/clock.ts";
+import type { Logger } from "../base/log.ts";
+import type { Topology } from "../meta/topology.ts";
+
+export interface TopologyKeeperDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Durable when it resolves. */
+  readonly write: (topology: Topology) => Promise<void>;
+  /** Once it aborts, a write that fails is given up. */
+  readonly signal: AbortSignal;
+}
+
+const RETRY: BackoffOptions = { initialMs: 100, maxMs: 2000 };
+
+export class TopologyKeeper {
+  /** What the next start would find. */
+  kept: Topology | undefined;
+  readonly #deps: TopologyKeeperDeps;
+  readonly #listeners = new Set<() => void>();
+  #unwritten: Topology | undefined;
+  #writing: Promise<void> | undefined;
+
+  constructor(deps: TopologyKeeperDeps) {
+    this.#deps = deps;
+  }
+
+  onKept(changed: () => void): () => void {
+    this.#listeners.add(changed);
+    return () => this.#listeners.delete(changed);
+  }
+
+  keep(topology: Topology): void {
+    this.#unwritten = topology;
+    this.#writing ??= this.#write();
+  }
+
+  async idle(): Promise<void> {
+    await this.#writing;
+  }
+
+  async #write(): Promise<void> {
+    const { clock, logger, signal, write } = this.#deps;
+    let failureCount = 0;
+    while (this.#unwritten !== undefined) {
+      const topology = this.#unwritten;
+      this.#unwritten = undefined;
+      try {
+        await write(topology);
+      } catch (error) {
+        if (failureCount === 0) logger.error({ error }, "the topology could not be written to the data directory");
+        if (signal.aborted) break;
+        this.#unwritten ??= topology;
+        await delay(clock, backoffMs(RETRY, failureCount++, 1), signal).catch(() => undefined);
+        continue;
+      }
+      failureCount = 0;
+      this.kept = topology;
+      for (const listener of [...this.#listeners]) listener();
+    }
+    this.#writing = undefined;
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * Replication on one node, put together above the links: streams, roles, candidacies, the lease and hand-overs.
+ * Whoever has links gives them `dialled` and `accepted`.
+ */
+
+import type { Clock, Timer } from "../base/clock.ts";
+import type { Logger } from "../base/log.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { TopologySource } from "../meta/topology-source.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
+import type { ReplicaLog } from "../shard/replica-log.ts";
+import { ApplyCalls } from "./apply-calls.ts";
+import { Candidacies } from "./candidacies.ts";
+import type { WantedReplica } from "./core/replica-roles.ts";
+import { ReplicationFollower } from "./follower.ts";
+import { waitForProgress } from "./follower-waits.ts";
+import { GrantAsker } from "./grant-asker.ts";
+import { Granter } from "./granter.ts";
+import { HandOvers } from "./hand-overs.ts";
+import { ReplicationLeader } from "./leader.ts";
+import type { ManagerPort } from "./manager-port.ts";
+import { PositionAnswerer } from "./position-answerer.ts";
+import { PositionAsker } from "./position-asker.ts";
+import { ReplicaRoles } from "./replica-roles.ts";
+import { ShownReplicas } from "./shown-replicas.ts";
+
+export interface ReplicationDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** A number in [0, 1), for jitter. */
+  readonly random: () => number;
+  readonly source: TopologySource;
+  readonly host: ReplicaHost;
+  readonly manager: ManagerPort;
+  /** Entries were set aside because the new leader does not have them; `path` is their file. */
+  readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
+  /** Replicas here may have other roles than before. */
+  readonly onRoles: () => void;
+}
+
+/** New roles are reported after this time, by which their streams are open. */
+const REPORT_ROLES_MS = 60;
+/** How long a node that stops waits for its followers to acknowledge its last entries. */
+const LAST_ENTRIES_MS = 1000;
+
+export class Replication {
+  readonly leader: ReplicationLeader;
+  readonly follower: ReplicationFollower;
+  readonly roles: ReplicaRoles;
+  readonly grants: GrantAsker;
+  readonly granter: Granter;
+  readonly #deps: ReplicationDeps;
+  readonly #asker: PositionAsker;
+  readonly #answerer: PositionAnswerer;
+  readonly #applies: ApplyCalls;
+  readonly #handOvers: HandOvers;
+  #led: readonly WantedReplica[] = [];
+  #subscriptions: (() => void)[] = [];
+  #report: Timer | undefined;
+
+  constructor(deps: ReplicationDeps) {
+    const { clock, logger, random, source, host } = deps;
+    const epoch = () => source.current()?.epoch ?? 0;
+    const recheck = () => this.roles.recheck();
+    const shown = new ShownReplicas(source, host);
+    const defer = queueMicrotask;
+    const leader = new ReplicationLeader({ logger, epoch, host: shown });
+    const follower = new ReplicationFollower({ clock, logger, random, epoch, defer, onLost: deps.onLostWrites });
+    const grants = new GrantAsker({ ...deps, lease: host.lease });
+    const asker = new PositionAsker({ epoch, defer });
+    const hasLeft = (node: NodeId) => grants.hasLeft(node);
+    const candidacies = new Candidacies({ clock, logger, asker, follower, hasLeft, onMayLead: recheck });
+    this.#deps = deps;
+    this.leader = leader;
+    this.follower = follower;
+    this.grants = grants;
+    this.granter = new Granter(source, clock);
+    this.#asker = asker;
+    this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, onPromised: recheck });
+    this.#applies = new ApplyCalls(clock, follower);
+    this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
+    this.roles = new ReplicaRoles({ ...deps, leader, follower, candidacies, onCarriedOut: this.#carriedOut });
+  }
+
+  /** For the links that this node dials. */
+  get dialled() {
+    const { follower, grants } = this;
+    return {
+      handlers: { ...follower.handlers, ...grants.handlers, ...this.#asker.handlers, ...this.#applies.askerHandlers },
+      listeners: [follower, grants, this.#asker, this.#applies],
+    };
+  }
+
+  /** For the links that this node accepts. */
+  get accepted() {
+    const { leader, granter } = this;
+    return {
+      handlers: {
+        ...leader.handlers,
+        ...granter.handlers,
+        ...this.#answerer.handlers,
+        ...this.#applies.answererHandlers,
+      },
+      listeners: [leader],
+    };
+  }
+
+  start(): void {
+    const { source, manager, host } = this.#deps;
+    const apply = () => {
+      const topology = source.current();
+      if (topology !== undefined) this.grants.apply(topology);
+    };
+    this.#subscriptions = [
+      source.onChange(apply),
+      manager.onKept(() => this.#noteKept()),
+      host.lease.onRegained(() => this.#beginLogs()),
+    ];
+    apply();
+    this.roles.start();
+    this.grants.start();
+  }
+
+  /** Waits a while for followers to have all that was written, since one of them may take over when this node is gone. */
+  async flush(): Promise<void> {
+    const isOver = () => this.leader.lags().every(({ isInSync, lagEntries }) => !isInSync || lagEntries === 0);
+    await waitForProgress(isOver, { timeoutMs: LAST_ENTRIES_MS }, { source: this.leader, clock: this.#deps.clock });
+  }
+
+  async stop(): Promise<void> {
+    for (const forget of this.#subscriptions.splice(0)) forget();
+    this.#handOvers.stop();
+    this.grants.stop();
+    await this.roles.stop();
+    this.#report?.cancel();
+    await this.#answerer.stop();
+    await this.follower.stop();
+  }
+
+  readonly #carriedOut = (led: readonly WantedReplica[], epoch: number): void => {
+    const { clock, manager, onRoles } = this.#deps;
+    this.#led = led;
+    this.grants.noteCarriedOut(epoch);
+    this.#handOvers.look(led);
+    onRoles();
+    this.#report?.cancel();
+    this.#report = clock.after(REPORT_ROLES_MS, () => manager.hurry());
+  };
+
+  #noteKept(): void {
+    const { manager } = this.#deps;
+    if (this.granter.promises(manager.kept).length > 0) manager.hurry();
+    this.#handOvers.look();
+  }
+
+  /** A replica that began to lead without a lease could not make its first entry. */
+  #beginLogs(): void {
+    for (const { table, slot, others } of this.#led) if (others.length > 0) this.#deps.host.find(table, slot)?.begin();
+  }
+}

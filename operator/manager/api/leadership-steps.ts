@@ -1,0 +1,153 @@
+/** The steps by which people and stopping nodes change who leads: hand-over and failover. */
+
+import { present } from "../../../node/base/assert.ts";
+import { delay } from "../../../node/base/clock.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type {
+  FailoverReply,
+  FailoverRequest,
+  HandOverReply,
+  HandOverRequest,
+} from "../../../node/meta/leadership-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { type ClusterState, findNode, findTable } from "../core/cluster-state.ts";
+import {
+  explainObstacle,
+  type FailoverView,
+  formerLeaderOf,
+  type Replacement,
+  slotsToReplace,
+} from "../core/failover.ts";
+import { countRelief, nameSuccessors, relieveNode } from "../core/hand-overs.ts";
+import { epochFault } from "../core/node-steps.ts";
+import { changeSlots, ledBy } from "../core/slot-changes.ts";
+import { isLed } from "../core/status.ts";
+import type { LeaderSession } from "../leader-session.ts";
+import type { Question } from "./answers.ts";
+import { type ApiReply, answer, fault } from "./api-reply.ts";
+
+/** How long a caller waits for a failover. It is below the time for which clients wait for a reply. */
+const FAILOVER_WAIT_MS = 3000;
+const LOOK_MS = 25;
+/** For so long the even spread leaves a slot where a person has put it. */
+const CHOSEN_MS = 10 * 60 * 1000;
+
+function levelFault({ settings }: ClusterState): ApiReply | undefined {
+  if (settings.leases !== undefined) return undefined;
+  const text = `leaders change from feature level ${FAILOVER_LEVEL} on, and the cluster is at ${settings.featureLevel}`;
+  return fault("NotSupported", `${text}: upgrade all processes and let it rise (docs/operations/upgrade.md)`);
+}
+
+export async function answerHandOver(
+  { session, state }: Question,
+  name: string,
+  request: HandOverRequest,
+): Promise<ApiReply> {
+  const node = findNode(state, name)?.node.id;
+  if (node === undefined) return fault("NotFound", `there is no node ${name}`);
+  const refusal = levelFault(state);
+  if (refusal !== undefined) return refusal;
+  await session.step((current) => ({ ok: true, state: relieveNode(current, node, request) }));
+  const now = session.state ?? state;
+  const view = session.leadership.viewOf(now);
+  // A manager that was just elected has not heard the followers yet.
+  const { unheard } = session;
+  const isAlive = (one: NodeId) => view.isAlive(one) || unheard.includes(one);
+  const reply: HandOverReply = {
+    clusterId: now.clusterId,
+    epoch: now.epoch,
+    ...countRelief(now, node, { ...view, isAlive }),
+  };
+  return answer(reply);
+}
+
+export async function answerNodeFailover(
+  question: Question,
+  name: string,
+  request: FailoverRequest,
+): Promise<ApiReply> {
+  const node = findNode(question.state, name)?.node.id;
+  return node === undefined
+    ? fault("NotFound", `there is no node ${name}`)
+    : await failOver(question, { node }, request);
+}
+
+export async function answerSlotFailover(
+  question: Question,
+  { name = "", slot = "" }: Readonly<Record<string, string>>,
+  request: FailoverRequest,
+): Promise<ApiReply> {
+  const { state } = question;
+  const table = findTable(state, name)?.table;
+  if (table === undefined) return fault("NotFound", `there is no table ${name}`);
+  const index = /^\d+$/.test(slot) ? Number(slot) : -1;
+  const assignment = state.assignments.get(table.id)?.[index];
+  const node = assignment && formerLeaderOf(state, assignment);
+  if (node === undefined)
+    return fault("NotFound", `table ${name} has no placed slot ${slot}: its slots are 0 to ${table.slots - 1}`);
+  return await failOver(question, { node, only: { table: table.id, index } }, request);
+}
+
+/** A leader that can be reached hands over, and loses nothing. Any other is replaced. */
+async function failOver(
+  { session, state }: Question,
+  target: Replacement,
+  request: FailoverRequest,
+): Promise<ApiReply> {
+  const { leadership, settlingReason } = session;
+  const refusal =
+    levelFault(state) ?? (settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason));
+  if (refusal !== undefined) return refusal;
+  const wish: Replacement = { ...target, to: request.to, acceptsLoss: request.acceptsDataLoss };
+  const view = leadership.viewOf(state);
+  const isThere = view.isAlive(wish.node) && !view.isAbsent(wish.node);
+  const stale = await session.step(
+    (current) =>
+      epochFault(current, request.expectedEpoch) ?? {
+        ok: true,
+        state: isThere ? askLeader(current, wish, view) : current,
+      },
+  );
+  if (stale !== undefined) return fault(stale.code, stale.message);
+  const slots = slotsToReplace(state, wish);
+  if (isThere) for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
+  else leadership.wishes.add(wish);
+  const now = await waitForChange(session, wish).finally(() => leadership.wishes.delete(wish));
+  const left = slotsToReplace(now, wish).filter(({ slot }) => !(isThere && slot.acceptsLoss));
+  const isUnderWay = left.every(({ slot }) => slot.successor !== undefined);
+  const ofLeader = isUnderWay
+    ? "their followers are catching up, and take them then"
+    : `no follower${wish.to ? " on that node" : ""} is in sync and ready to lead`;
+  const reason = isThere
+    ? ofLeader
+    : (explainObstacle(now, wish, leadership.viewOf(now)) ?? "the other nodes did not answer in time: try again");
+  const { clusterId, epoch } = now;
+  const moved = Math.max(0, slots.length - left.length);
+  const reply: FailoverReply = { clusterId, epoch, moved, left: left.length, ...(left.length > 0 && { reason }) };
+  return answer(reply);
+}
+
+/** Where a loss is accepted, a leader that waits to hear enough replicas begins without them. */
+function askLeader(state: ClusterState, wish: Replacement, view: FailoverView): ClusterState {
+  const slots = slotsToReplace(state, wish);
+  const waiting = slots.filter(({ slot }) => wish.acceptsLoss && !isLed(slot, view));
+  return changeSlots(nameSuccessors(state, { slots, to: wish.to }, view), waiting, ({ slot }) => ({
+    ...ledBy(slot, slot.replicas[slot.leader]?.id, view),
+    acceptsLoss: true,
+  }));
+}
+
+async function waitForChange(session: LeaderSession, wish: Replacement): Promise<ClusterState> {
+  const { leadership, clock } = session;
+  const untilMs = clock.monotonicMs() + FAILOVER_WAIT_MS;
+  for (;;) {
+    const state = present(session.state, "the state of a session that answers");
+    const slots = slotsToReplace(state, wish);
+    const isOpen = leadership.wishes.has(wish)
+      ? slots.length > 0
+      : slots.some(({ slot }) => slot.successor !== undefined);
+    if (!isOpen || clock.monotonicMs() >= untilMs) return state;
+    leadership.lookSoon();
+    await delay(clock, LOOK_MS);
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * Takes slots from a leader without its help: bar it → wait until it is fenced → promote followers → lift the bar. Pure.
+ * Each call takes one step from what is stored, so the next manager goes on where this one stopped.
+ * Invariants: only a fenced node is replaced; a node is barred only if some slot gains a leader by it; a replica in the middle
+ * of a copy never leads.
+ */
+
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import { isBarred } from "../../../node/meta/lease-rules.ts";
+import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { type ClusterState, isRetired, memberIds } from "./cluster-state.ts";
+import { canBeFenced, isFenced, type NodeReports, promiseOf, withBar } from "./leases.ts";
+import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot } from "./slot-changes.ts";
+import { heardByMs } from "./witnesses.ts";
+
+/** A node that is to be replaced. */
+export interface Replacement {
+  readonly node: NodeId;
+  /** A person accepts a successor that may lack acknowledged writes, and vouches that silent nodes have ended. */
+  readonly acceptsLoss?: boolean;
+  /** Absent: any follower's node. */
+  readonly to?: NodeId | undefined;
+  /** Absent: all that it leads. */
+  readonly only?: { readonly table: TableId; readonly index: number } | undefined;
+}
+
+export interface FailoverView extends NodeReports {
+  /** Whether most nodes have lost it. */
+  isAbsent(node: NodeId): boolean;
+}
+
+/** Beyond the time of detection, a follower may have lost its leader so much earlier than the others did. */
+const CUT_OFF_SLACK_MS = 5000;
+/** By this share two clocks may part over a long silence. */
+const CLOCK_SLACK = 0.02;
+
+/** The next step for each node that is barred or is to be replaced. */
+export function planFailover(
+  before: ClusterState,
+  replacements: readonly Replacement[],
+  view: FailoverView,
+): ClusterState {
+  let state = before;
+  for (const node of before.nodes.keys()) {
+    const replacement = replacements.find((one) => one.node === node);
+    const isHeld = isBarred(before.settings.leases, node);
+    const step = replacement && replace(state, replacement, view);
+    state = step ?? (isHeld ? withBar(state, node, true) : state);
+  }
+  return state;
+}
+
+/** Undefined where nothing can be gained. */
+function replace(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState | undefined {
+  const { node, acceptsLoss = false } = replacement;
+  const fencing = { node, isVouched: acceptsLoss || isRetired(state, node) };
+  const choice = new SuccessorChoice(state, replacement, view);
+  const slots = slotsToReplace(state, replacement).filter((placed) => choice.eligible(placed).length > 0);
+  if (slots.length === 0 || !canBeFenced(state, fencing, view)) return undefined;
+  if (!isRetired(state, node) && !isBarred(state.settings.leases, node)) return withBar(state, node, false);
+  if (!isFenced(state, fencing, view)) return state;
+  return changeSlots(state, slots, (placed) => {
+    const chosen = choice.choose(placed);
+    return chosen && { ...ledBy(placed.slot, chosen.id, view), ...(acceptsLoss && { acceptsLoss }) };
+  });
+}
+
+/** The slots of a retired node have no leader, and still name its replica. */
+export function slotsToReplace(state: ClusterState, { node, only }: Replacement): PlacedSlot[] {
+  const isIts = (slot: SlotAssignment) => formerLeaderOf(state, slot) === node;
+  return findSlots(state, isIts).filter(
+    ({ table, index }) => only === undefined || (only.table === table && only.index === index),
+  );
+}
+
+export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeId | undefined {
+  return leaderNodeOf(slot) ?? slot.replicas.find(({ node }) => isRetired(state, node))?.node;
+}
+
+/** Why some slots of the node get no successor, for people; undefined if nothing is in the way. */
+export function explainObstacle(state: ClusterState, replacement: Replacement, view: FailoverView): string | undefined {
+  const { node, acceptsLoss = false } = replacement;
+  const choice = new SuccessorChoice(state, replacement, view);
+  const slots = slotsToReplace(state, replacement);
+  const stuck = slots.filter((placed) => choice.eligible(placed).length === 0);
+  const name = state.nodes.get(node)?.node.name;
+  const force = `\`pika failover ${isRetired(state, node) ? node : name} --accept-data-loss\``;
+  if (stuck.length < slots.length && !canBeFenced(state, { node, isVouched: acceptsLoss }, view)) {
+    return `too few nodes are left to make sure that ${name} has stopped: bring nodes back, or, if the silent ones have ended, run ${force}`;
+  }
+  if (stuck.length === 0) return undefined;
+  const forced = new SuccessorChoice(state, { ...replacement, acceptsLoss: true }, view);
+  return stuck.some((placed) => forced.eligible(placed).length > 0)
+    ? `${stuck.length} slots have no follower that is known to have their last writes: bring ${name} back, or run ${force}`
+    : `${stuck.length} slots have no other replica that could lead: bring ${name} back`;
+}
+
+class SuccessorChoice {
+  readonly #state: ClusterState;
+  readonly #replacement: Replacement;
+  readonly #view: FailoverView;
+  /** Members that are alive and that the others reach. */
+  readonly #present: ReadonlySet<NodeId>;
+  /** Those of them that heard the leader about as long as anybody did. */
+  readonly #near: ReadonlySet<NodeId>;
+  readonly #chosenCounts = new Map<NodeId, number>();
+
+  constructor(state: ClusterState, replacement: Replacement, view: FailoverView) {
+    const { node } = replacement;
+    const { leases } = state.settings;
+    const others = memberIds(state).filter((other) => other !== node && view.isAlive(other));
+    const nodes = others.filter((other) => !view.isAbsent(other) && !isBarred(leases, other));
+    const heardMs = (other: NodeId) => heardByMs(node, other, view);
+    const lastMs = Math.max(view.reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY, ...others.map(heardMs));
+    const slackMs = (leases?.detectionMs ?? 0) + CUT_OFF_SLACK_MS + CLOCK_SLACK * (view.nowMs - lastMs);
+    this.#state = state;
+    this.#replacement = replacement;
+    this.#view = view;
+    this.#present = new Set(nodes);
+    this.#near = new Set(nodes.filter((other) => heardMs(other) >= lastMs - slackMs));
+  }
+
+  eligible({ table, slot }: PlacedSlot): Replica[] {
+    const { to, acceptsLoss } = this.#replacement;
+    const isHeard = ({ id, node }: Replica) =>
+      this.#present.has(node) && (this.#view.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
+    const heard = slot.replicas.filter(isHeard);
+    const wanted = heard.filter(({ node }) => to === undefined || node === to);
+    if (acceptsLoss) return wanted;
+    // The leader and minInSync followers have each acknowledged write, and one of them must be heard.
+    const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
+    if (minInSync > 0 && slot.replicas.length - heard.filter(({ isLearner }) => !isLearner).length > minInSync)
+      return [];
+    return wanted.filter((replica) => this.#isReady(slot, replica));
+  }
+
+  /** The one that has most, among those that have reported since the bar. It fetches what another has more before it leads. */
+  choose(placed: PlacedSlot): Replica | undefined {
+    const view = this.#view;
+    const hasPromised = ({ node }: Replica) =>
+      Number.isFinite(promiseOf(this.#state, { node: this.#replacement.node, by: node }, view));
+    const isRelieved = ({ node }: Replica) => Number(this.#state.nodes.get(node)?.isRelieved === true);
+    const indexOf = ({ id }: Replica) => view.positionOf(id)?.index ?? 0;
+    const countOf = ({ node }: Replica) => this.#chosenCounts.get(node) ?? 0;
+    const [chosen] = this.eligible(placed)
+      .filter(hasPromised)
+      .toSorted((a, b) => indexOf(b) - indexOf(a) || isRelieved(a) - isRelieved(b) || countOf(a) - countOf(b));
+    if (chosen !== undefined) this.#chosenCounts.set(chosen.node, countOf(chosen) + 1);
+    return chosen;
+  }
+
+  #isReady(slot: SlotAssignment, { id, node }: Replica): boolean {
+    const position = this.#view.positionOf(id);
+    if (!this.#near.has(node) || (position?.state !== REPLICA_IN_SYNC && position?.state !== REPLICA_ORPHANED))
+      return false;
+    // A leader that has started again keeps a slot of which it has more: nothing is lost by waiting for it.
+    const leader = slot.replicas[slot.leader];
+    const own = leader && this.#view.isAlive(leader.node) ? this.#view.positionOf(leader.id) : undefined;
+    return own === undefined || own.state === REPLICA_IN_SYNC || own.index <= position.index;
+  }
+}

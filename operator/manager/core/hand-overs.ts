@@ -1,0 +1,148 @@
+/**
+ * The manager's side of hand-overs: it names a successor, and gives it the slot once the leader has stepped down
+ * (node/replication/hand-overs.ts). Pure.
+ * Invariant: a successor's mark is never changed or removed within a term, because the leader may have stepped down for it.
+ */
+
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../node/meta/leadership-api.ts";
+import { isBarred } from "../../../node/meta/lease-rules.ts";
+import { REPLICA_COPYING } from "../../../node/meta/manager-api.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { type ClusterState, isRetired, memberIds, type Observations, withEntry } from "./cluster-state.ts";
+import type { FailoverView } from "./failover.ts";
+import type { NodeReports } from "./leases.ts";
+import { isReplicaInSync, loadsOf } from "./plan.ts";
+import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
+import { isLed } from "./status.ts";
+import { isTroubled } from "./witnesses.ts";
+
+/** Which nodes and replicas may be handed a slot now. */
+export class Takers {
+  readonly nodes: ReadonlySet<NodeId>;
+  readonly #view: NodeReports;
+
+  constructor(state: ClusterState, view: FailoverView) {
+    const alive = memberIds(state).filter((node) => view.isAlive(node) && !view.isAbsent(node));
+    // The clients of a node that has no link to the successor would lose the slot.
+    const unreached = new Set(
+      alive.flatMap((node) => view.reportOf(node)?.peers.filter(isTroubled) ?? []).map(({ node }) => node),
+    );
+    const isReady = (node: NodeId) => Number.isFinite(view.reportOf(node)?.readySinceMs);
+    this.nodes = new Set(alive.filter((node) => mayTake(state, node, view) && isReady(node) && !unreached.has(node)));
+    this.#view = view;
+  }
+
+  /** The followers that are in sync with the slot's leader. None while it does not lead, or is handing the slot over. */
+  of(slot: SlotAssignment): Replica[] {
+    if (slot.successor !== undefined || !isLed(slot, this.#view)) return [];
+    return slot.replicas.filter(
+      (replica, i) => i !== slot.leader && this.nodes.has(replica.node) && isInSyncNow(slot, replica, this.#view),
+    );
+  }
+}
+
+function mayTake(state: ClusterState, node: NodeId, view: FailoverView): boolean {
+  const isWilling =
+    !state.nodes.get(node)?.isRelieved && !isRetired(state, node) && !isBarred(state.settings.leases, node);
+  return isWilling && view.isAlive(node) && !view.isAbsent(node);
+}
+
+function isInSyncNow(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
+  return isReplicaInSync(replica, observed) && observed.positionOf(replica.id)?.term === slot.term;
+}
+
+/** Names a successor for each of the slots that can have one: on the node `to`, or on the one that leads fewest. */
+export function nameSuccessors(
+  state: ClusterState,
+  wish: { readonly slots: readonly PlacedSlot[]; readonly to?: NodeId | undefined },
+  view: FailoverView,
+): ClusterState {
+  if (wish.slots.length === 0) return state;
+  const takers = new Takers(state, view);
+  const loads = loadsOf(state);
+  const isDraining = ({ node }: Replica) => Number(state.nodes.get(node)?.node.state === "draining");
+  return changeSlots(state, wish.slots, ({ slot }) => {
+    const [chosen] = takers
+      .of(slot)
+      .filter(({ node }) => wish.to === undefined || node === wish.to)
+      .toSorted((a, b) => isDraining(a) - isDraining(b) || loads.leaders(a.node) - loads.leaders(b.node));
+    if (chosen !== undefined) loads.addReplica(chosen.node, true);
+    return chosen && { ...slot, successor: chosen.id };
+  });
+}
+
+export function planRelief(state: ClusterState, view: FailoverView): ClusterState {
+  const relieved = memberIds(state).filter((node) => state.nodes.get(node)?.isRelieved);
+  return nameSuccessors(state, { slots: relieved.flatMap((node) => slotsLedBy(state, node)) }, view);
+}
+
+export function relieveNode(state: ClusterState, node: NodeId, { isRelieved, startId }: HandOverRequest): ClusterState {
+  const record = state.nodes.get(node);
+  if (record === undefined || (startId ?? record.startId) !== record.startId || isRelieved === !!record.isRelieved)
+    return state;
+  return { ...state, nodes: withEntry(state.nodes, node, { ...record, isRelieved: isRelieved || undefined }) };
+}
+
+/** Of the slots that the node leads, how many may still be handed over, and how many not. */
+export function countRelief(
+  state: ClusterState,
+  node: NodeId,
+  view: FailoverView,
+): Pick<HandOverReply, "pending" | "kept"> {
+  const slots = slotsLedBy(state, node);
+  const mayBeTaken = (slot: SlotAssignment) =>
+    slot.replicas.some(
+      (replica) => mayTake(state, replica.node, view) && view.positionOf(replica.id)?.state !== REPLICA_COPYING,
+    );
+  const isGiving = state.nodes.get(node)?.isRelieved === true && view.isAlive(node);
+  const pending = isGiving ? slots.filter(({ slot }) => slot.successor !== undefined || mayBeTaken(slot)).length : 0;
+  return { pending, kept: slots.length - pending };
+}
+
+/** The leader has stepped down: each slot goes to its successor, or back to the leader if the successor has gone away. */
+export function finishHandOvers(state: ClusterState, request: SteppedDownRequest, view: FailoverView): ClusterState {
+  if (state.nodes.get(request.nodeId)?.startId !== request.startId) return state;
+  const slots = request.slots.flatMap(([table, index, term]) => {
+    const slot = state.assignments.get(table)?.[index];
+    return slot?.term === term && leaderNodeOf(slot) === request.nodeId ? [{ table, index, slot }] : [];
+  });
+  return changeSlots(state, slots, ({ slot }) =>
+    ledBy(slot, hasSuccessor(state, slot, view) ? slot.successor : slot.replicas[slot.leader]?.id, view),
+  );
+}
+
+/** Gives up the hand-overs whose successors have gone away, and those that take too long. */
+export function cancelHandOvers(
+  state: ClusterState,
+  isOverdue: (slot: SlotAssignment) => boolean,
+  view: FailoverView,
+): ClusterState {
+  const failed = findSlots(
+    state,
+    (slot) => slot.successor !== undefined && (isOverdue(slot) || !hasSuccessor(state, slot, view)),
+  );
+  return changeSlots(state, failed, ({ slot }) => ledBy(slot, slot.replicas[slot.leader]?.id, view));
+}
+
+function hasSuccessor(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
+  return slot.replicas.some(
+    ({ id, node }, i) => id === slot.successor && i !== slot.leader && mayTake(state, node, view),
+  );
+}
+
+/** Learners that are in sync are learners no more, and a loss that was accepted is forgotten once the slot is led. */
+export function settleMarks(state: ClusterState, observed: Observations): ClusterState {
+  const isGrown = (slot: SlotAssignment, replica: Replica) =>
+    replica.isLearner === true && isInSyncNow(slot, replica, observed);
+  const isDue = (slot: SlotAssignment) =>
+    slot.acceptsLoss === true || slot.replicas.some((replica) => isGrown(slot, replica));
+  const due = findSlots(state, (slot) => isDue(slot) && isLed(slot, observed));
+  return changeSlots(state, due, ({ slot }) => {
+    const { acceptsLoss: _, ...kept } = slot;
+    return {
+      ...kept,
+      replicas: slot.replicas.map((one) => (isGrown(slot, one) ? { id: one.id, node: one.node } : one)),
+    };
+  });
+}

@@ -1,0 +1,73 @@
+/**
+ * Spreads leaders evenly by hand-overs: within each table first, then over all tables. Pure.
+ * Invariant: each hand-over makes a table more even, or leaves it as even and makes the whole more so. So the spreading ends,
+ * and a cluster that is even is left alone.
+ */
+
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { ClusterState } from "./cluster-state.ts";
+import type { FailoverView } from "./failover.ts";
+import { Takers } from "./hand-overs.ts";
+import { changeSlots, leaderNodeOf, type PlacedSlot } from "./slot-changes.ts";
+
+/** A node is handed its share once it has been ready for so long, so that one which keeps failing takes no slots with it. */
+export const STEADY_MS = 10_000;
+
+type Counts = Map<NodeId | undefined, number>;
+
+/** @param isLeftAlone says of a replica that it neither gives its slot nor takes it. */
+export function spreadLeaders(
+  state: ClusterState,
+  isLeftAlone: (replica: ReplicaId) => boolean,
+  view: FailoverView,
+): ClusterState {
+  const takers = new Takers(state, view);
+  const isSteady = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= STEADY_MS;
+  const nodes = [...takers.nodes].filter((node) => state.nodes.get(node)?.node.state === "active" && isSteady(node));
+  const tables = [...state.assignments].map(([table, slots]) => ({ table, slots, counts: countLeaders(slots) }));
+  const totals: Counts = new Map(
+    nodes.map((node) => [node, tables.reduce((sum, { counts }) => sum + (counts.get(node) ?? 0), 0)]),
+  );
+  const chosen: PlacedSlot[] = [];
+  for (const { table, slots, counts } of tables) {
+    if (spanOf(counts, nodes) < 2 && spanOf(totals, nodes) < 2) continue;
+    const taken = new Set<number>();
+    // A slot's first replica led it when it was placed. Going back to those keeps the ranges of CLUSTER SLOTS whole.
+    for (const isFirstOnly of [true, false]) {
+      for (const [index, slot] of slots.entries()) {
+        const from = slot.replicas[slot.leader];
+        if (from === undefined || !totals.has(from.node) || taken.has(index) || isLeftAlone(from.id)) continue;
+        const isWanted = (to: Replica) =>
+          totals.has(to.node) && !isLeftAlone(to.id) && (!isFirstOnly || to === slot.replicas[0]);
+        const gain = (within: Counts, to: Replica) => (within.get(from.node) ?? 0) - (within.get(to.node) ?? 0);
+        const [to] = takers
+          .of(slot)
+          .filter(isWanted)
+          .toSorted((a, b) => gain(counts, b) - gain(counts, a) || gain(totals, b) - gain(totals, a));
+        if (to === undefined || gain(counts, to) < (gain(totals, to) >= 2 ? 1 : 2)) continue;
+        for (const within of [counts, totals]) add(add(within, from.node, -1), to.node, 1);
+        taken.add(index);
+        chosen.push({ table, index, slot: { ...slot, successor: to.id } });
+      }
+    }
+  }
+  return changeSlots(state, chosen, ({ slot }) => ({ ...slot }));
+}
+
+/** A slot that is being handed over counts for its successor. */
+function countLeaders(slots: readonly SlotAssignment[]): Counts {
+  const counts: Counts = new Map();
+  for (const slot of slots)
+    add(counts, slot.replicas.find(({ id }) => id === slot.successor)?.node ?? leaderNodeOf(slot), 1);
+  return counts;
+}
+
+function add(counts: Counts, node: NodeId | undefined, change: number): Counts {
+  return counts.set(node, (counts.get(node) ?? 0) + change);
+}
+
+function spanOf(counts: Counts, nodes: readonly NodeId[]): number {
+  const all = nodes.map((node) => counts.get(node) ?? 0);
+  return Math.max(...all) - Math.min(...all);
+}

@@ -1,0 +1,28 @@
+/** Asks a node's HTTP port whether its process runs. The answer can hasten or put off a failover, but never allows one. */
+
+import { decodeJson } from "../../node/base/decode.ts";
+import { codeOf } from "../../node/base/errors.ts";
+import type { HttpClient } from "../../node/base/http-client.ts";
+import { pulseSchema } from "../../node/meta/leadership-api.ts";
+import type { TopologyNode } from "../../node/meta/topology.ts";
+
+/** `gone`: nothing listens there, or not this node. `silent`: no answer in time. `busy`: it is in a long turn. */
+export type Pulse = "gone" | "silent" | "busy" | "running";
+export type TakePulse = (node: TopologyNode) => Promise<Pulse>;
+
+const TIMEOUT_MS = 400;
+/** A turn of this length explains missed heartbeats. One above the limit counts as a node that hangs. */
+const BUSY_FROM_MS = 300;
+const BUSY_LIMIT_MS = 30_000;
+
+export async function takePulse(http: HttpClient, { id, host, httpPort }: TopologyNode): Promise<Pulse> {
+  const url = `http://${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${httpPort}/pulse`;
+  try {
+    const { body } = await http.send({ method: "GET", url, timeoutMs: TIMEOUT_MS });
+    const pulse = decodeJson(pulseSchema, body.toString("utf8"));
+    if (!pulse.ok || pulse.value.node !== id) return "gone";
+    return pulse.value.busyMs >= BUSY_FROM_MS && pulse.value.busyMs < BUSY_LIMIT_MS ? "busy" : "running";
+  } catch (error) {
+    return codeOf((error as Error).cause) === undefined ? "silent" : "gone";
+  }
+}
