@@ -41,11 +41,13 @@ export function spreadLeaders(
         const isWanted = (to: Replica) =>
           totals.has(to.node) && !isLeftAlone(to.id) && (!isFirstOnly || to === slot.replicas[0]);
         const gain = (within: Counts, to: Replica) => (within.get(from.node) ?? 0) - (within.get(to.node) ?? 0);
+        const isGain = (to: Replica) => gain(counts, to) >= (gain(totals, to) >= 2 ? 1 : 2);
+        if (!slot.replicas.some((to) => isWanted(to) && isGain(to))) continue;
         const [to] = takers
           .of(slot)
           .filter(isWanted)
           .toSorted((a, b) => gain(counts, b) - gain(counts, a) || gain(totals, b) - gain(totals, a));
-        if (to === undefined || gain(counts, to) < (gain(totals, to) >= 2 ? 1 : 2)) continue;
+        if (to === undefined || !isGain(to)) continue;
         for (const within of [counts, totals]) add(add(within, from.node, -1), to.node, 1);
         taken.add(index);
         chosen.push({ table, index, slot: { ...slot, successor: to.id } });

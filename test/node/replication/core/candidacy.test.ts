@@ -137,3 +137,16 @@ it("never leads with less than an answer that counts, nor in a term that an answ
     }),
   );
 });
+
+it("where replies wait for one follower, it leads without one replica at most, and a learner's word does not count", () => {
+  const silent = { node: A, standing: undefined, isAwaited: false, isGivenUp: false, isLearner: false };
+  const heard = { ...silent, node: B, standing: { kind: "standing", term: 4, last: at(4, 10) } } as const;
+  const learner = { ...heard, isLearner: true };
+  const cases = [
+    [silent, heard],
+    [silent, silent],
+    [silent, learner],
+    [learner, learner],
+  ];
+  expect(cases.map((others) => decide(others, { minInSync: 1 }).kind)).toEqual(["lead", "wait", "wait", "lead"]);
+});

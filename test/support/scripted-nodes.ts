@@ -1,0 +1,219 @@
+/** A leading manager on a virtual clock, and nodes that report what a test says of them. */
+
+import { present } from "../../node/base/assert.ts";
+import { nextTurn } from "../../node/base/clock.ts";
+import { silentLogger } from "../../node/base/log.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
+import { BOUND_MS, isBarred } from "../../node/meta/lease-rules.ts";
+import {
+  type ClusterSpec,
+  REPLICA_CATCHING_UP,
+  REPLICA_IN_SYNC,
+  REPLICA_ORPHANED,
+  type ReplicaPosition,
+  type TableSpec,
+} from "../../node/meta/manager-api.ts";
+import { matchRoute } from "../../operator/manager/api/routes.ts";
+import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
+import { findSlots, leaderNodeOf, slotsLedBy } from "../../operator/manager/core/slot-changes.ts";
+import { LeaderSession } from "../../operator/manager/leader-session.ts";
+import type { Pulse } from "../../operator/manager/node-pulse.ts";
+import { MetadataKeys } from "../../operator/manager/store/keys.ts";
+import { registerRequest, tableSpec } from "./cluster-states.ts";
+import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
+import { CLUSTER, nodeIdOf } from "./topology-arbitrary.ts";
+import { VirtualClock } from "./virtual-clock.ts";
+
+const keys = new MetadataKeys("/p");
+const STEP_MS = 50;
+
+class ScriptedNode {
+  readonly nodeId: NodeId;
+  startId = "5".repeat(32);
+  /** It says nothing unless this is `running`. */
+  pulse: Pulse = "running";
+  reachesManager = true;
+  writesTopology = true;
+  stepsDown = true;
+  /** It has registered, and has given no replica a role. */
+  isStarting = false;
+  /** Of all its logs. */
+  index = 10;
+  /** What its followers report; absent: that they keep up. */
+  followerState: number | undefined;
+  kept: ClusterState | undefined;
+  readonly cutFrom = new Set<ScriptedNode>();
+  readonly heardMs = new Map<NodeId | undefined, number>();
+  readonly grantedMs = new Map<NodeId, number>();
+
+  constructor(number: number) {
+    this.nodeId = nodeIdOf(number);
+  }
+}
+
+export class ScriptedNodes {
+  readonly clock = new VirtualClock();
+  readonly #store = new MemoryMetadataStore(new MemoryMetadata(this.clock));
+  readonly #nodes: ScriptedNode[] = [];
+  #session: LeaderSession | undefined;
+
+  /** With one table `t` of 16 slots, all in sync. */
+  static async start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
+    const play = new ScriptedNodes();
+    await play.elect();
+    await play.session.putCluster({
+      owner: "o",
+      generation: 1,
+      spec: { nodes: count, adminPasswordHashes: [], ...cluster },
+    });
+    await play.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec({ slots: 16, ...table }) });
+    for (let number = 0; number < count; number++) await play.join();
+    await play.pass(4000);
+    return play;
+  }
+
+  get session(): LeaderSession {
+    return present(this.#session, "a session");
+  }
+
+  get state(): ClusterState {
+    return present(this.session.state, "a state");
+  }
+
+  get leads(): number[] {
+    return this.#nodes.map(({ nodeId }) => slotsLedBy(this.state, nodeId).length);
+  }
+
+  get slots() {
+    return findSlots(this.state, () => true).map(({ slot }) => slot);
+  }
+
+  node(number: number): ScriptedNode {
+    return present(this.#nodes[number], "a node");
+  }
+
+  isBarred(number: number): boolean {
+    return isBarred(this.state.settings.leases, nodeIdOf(number));
+  }
+
+  cut(a: number, b: number): void {
+    this.node(a).cutFrom.add(this.node(b));
+    this.node(b).cutFrom.add(this.node(a));
+  }
+
+  /** The next manager leads, and knows the store alone. */
+  async elect(): Promise<void> {
+    this.#session?.close();
+    const store = this.#store;
+    await store.commit({ compares: [], writes: [{ kind: "delete", key: keys.leader }] });
+    await store.commit({ compares: [], writes: [{ kind: "put", key: keys.leader, value: Buffer.from("x") }] });
+    const token = (await store.get(keys.leader))?.createdRevision ?? 0;
+    const self = { token, selfId: "a".repeat(32), selfUrl: "http://127.0.0.1:9230", secretIds: () => [] };
+    this.#session = new LeaderSession(
+      { ...self, heartbeatMs: 500, grantMs: 2000, aliveMs: 2000 },
+      {
+        store,
+        keys,
+        clock: this.clock,
+        logger: silentLogger,
+        randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
+        isLeading: () => true,
+        managerUrls: () => [self.selfUrl],
+        managerLevels: () => [2],
+        takePulse: async ({ id }) => this.#nodes.find(({ nodeId }) => nodeId === id)?.pulse ?? "gone",
+        onFailed: (reason) => {
+          throw new Error(reason);
+        },
+      },
+    );
+    await this.#session.load(CLUSTER);
+  }
+
+  /** A new node. Under a name that is known it stands for a node that lost its disk. */
+  async join(name = `demo-nodes-${this.#nodes.length}`): Promise<void> {
+    const number = this.#nodes.length;
+    this.#nodes.push(new ScriptedNode(number));
+    await this.session.register(registerRequest(number, { name, maxFeatureLevel: 2 }));
+  }
+
+  async restart(number: number): Promise<void> {
+    const node = Object.assign(this.node(number), { startId: "6".repeat(32), isStarting: true });
+    await this.session.register(
+      registerRequest(number, { maxFeatureLevel: 2, startId: node.startId, replicas: this.#positions(node) }),
+    );
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    for (let ms = 0; ms < durationMs; ms += STEP_MS) {
+      this.clock.advance(STEP_MS);
+      await nextTurn();
+      for (const node of this.#nodes) if (node.pulse === "running") await this.#live(node);
+    }
+  }
+
+  /** The body of the reply. Time passes until it is there. */
+  async post(path: string, body: object = {}): Promise<object> {
+    const match = matchRoute("POST", path);
+    if (match.kind !== "found") throw new Error(`no route ${path}`);
+    const { session, state, clock } = this;
+    const call = {
+      session,
+      state,
+      nowMs: clock.monotonicMs(),
+      wallMs: clock.wallMs(),
+      params: match.params,
+      signal: new AbortController().signal,
+    };
+    const reply = Promise.resolve(match.route.run(call, { query: {}, body: { expectedEpoch: state.epoch, ...body } }));
+    while ((await Promise.race([reply, nextTurn()])) === undefined) await this.pass(STEP_MS);
+    return (await reply).body;
+  }
+
+  async #live(node: ScriptedNode): Promise<void> {
+    const nowMs = this.clock.monotonicMs();
+    const { state } = this;
+    const others = this.#nodes.filter((other) => other !== node);
+    for (const { nodeId } of others.filter((other) => other.pulse === "running" && !node.cutFrom.has(other))) {
+      node.heardMs.set(nodeId, nowMs);
+      if (!isBarred(node.kept?.settings.leases, nodeId)) node.grantedMs.set(nodeId, nowMs);
+    }
+    if (!node.reachesManager) return;
+    if (node.writesTopology) node.kept = state;
+    const { nodeId, startId, kept } = node;
+    const isRefused = (id: NodeId) =>
+      isBarred(kept?.settings.leases, id) || kept?.nodes.get(id)?.node.state === "retired";
+    this.session.heartbeat({
+      ...{ nodeId, startId, knownEpoch: state.epoch, keptEpoch: kept?.epoch, isReady: !node.isStarting, isFull: true },
+      positions: this.#positions(node),
+      load: { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] },
+      peers: others.map((other) => {
+        const heardAgoMs = nowMs - (node.heardMs.get(other.nodeId) ?? 0);
+        const isMissed = heardAgoMs >= (state.settings.leases?.detectionMs ?? 2000);
+        return { node: other.nodeId, isReachable: other.pulse !== "gone", silentMs: 0, heardAgoMs, isMissed };
+      }),
+      promises: others
+        .map((other) => other.nodeId)
+        .filter(isRefused)
+        .map((id) => [id, Math.max(0, (node.grantedMs.get(id) ?? 0) + BOUND_MS - nowMs)]),
+    });
+    const marked = slotsLedBy(state, nodeId).filter(({ slot }) => node.stepsDown && slot.successor !== undefined);
+    if (marked.length === 0) return;
+    await this.session.leadership.noteSteppedDown({
+      nodeId,
+      startId,
+      slots: marked.map(({ table, index, slot }) => [table, index, slot.term]),
+    });
+  }
+
+  #positions(node: ScriptedNode): ReplicaPosition[] {
+    return this.slots.flatMap((slot) => {
+      const leader = leaderNodeOf(slot);
+      const following = node.heardMs.get(leader) === this.clock.monotonicMs() ? REPLICA_IN_SYNC : REPLICA_ORPHANED;
+      const state = leader === node.nodeId ? REPLICA_IN_SYNC : (node.followerState ?? following);
+      const own = slot.replicas.filter((replica) => replica.node === node.nodeId);
+      return own.map(
+        ({ id }): ReplicaPosition => [id, slot.term, node.index, node.isStarting ? REPLICA_CATCHING_UP : state],
+      );
+    });
+  }
+}
