@@ -4,9 +4,7 @@
  * nodes have promised to grant it nothing that the rest are too few.
  */
 
-import { z } from "zod";
 import type { NodeId } from "./ids.ts";
-import { countSchema, MAX_NODES, nodeIdSchema, startIdSchema } from "./schemas.ts";
 
 export const GRANT_MS = 600;
 /** Grants are asked for so often that two requests in a row may be lost. */
@@ -19,24 +17,23 @@ export const DEFAULT_DETECTION_MS = 2000;
  * From `epoch` on the node gets no grant. Once the bar is lifted, the node gets grants again if it has carried out the
  * topology of `epoch`, which tells it what it has lost.
  */
-const barSchema = z.object({ epoch: countSchema, isLifted: z.boolean() });
-export type Bar = z.infer<typeof barSchema>;
+export interface Bar {
+  readonly epoch: number;
+  readonly isLifted: boolean;
+}
 
-const grantersSchema = z.array(nodeIdSchema).max(MAX_NODES);
-
-export const leaseRulesSchema = z.object({
+export interface LeaseRules {
   /** The nodes whose grants count. */
-  granters: grantersSchema,
+  readonly granters: NodeId[];
   /** The first epoch that has these granters. */
-  sinceEpoch: countSchema,
+  readonly sinceEpoch: number;
   /** The granters before that, while a leader may still go by them. Empty: before that no leader needed a grant. */
-  formerGranters: grantersSchema.optional(),
+  readonly formerGranters?: NodeId[] | undefined;
   /** By node id. */
-  bars: z.record(startIdSchema, barSchema),
+  readonly bars: Record<string, Bar>;
   /** A node that has not answered for so long is missed. */
-  detectionMs: countSchema,
-});
-export type LeaseRules = z.infer<typeof leaseRulesSchema>;
+  readonly detectionMs: number;
+}
 
 /** How many of the other granters a leader needs without the manager: floor(N / 2) of N nodes. */
 export function countNeededGrants(otherCount: number): number {

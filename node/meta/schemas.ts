@@ -7,6 +7,7 @@ import { z } from "zod";
 import { MAX_REPLICAS, REPLICA_ID_LIMIT } from "./assignment-codec.ts";
 import { type Gap, MAX_GAPS } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
+import type { LeaseRules } from "./lease-rules.ts";
 import { isSlotCount } from "./slot.ts";
 
 export const startIdSchema = z.string().regex(/^[0-9a-f]{32}$/, "must be 32 lower-case hex digits");
@@ -72,3 +73,11 @@ export const nodeStateSchema = z.enum(["active", "draining", "retired"]);
 export const MAX_NODES = 1024;
 export const MAX_TABLES = 4096;
 export const MAX_MANAGERS = 16;
+
+export const leaseRulesSchema = z.object({
+  granters: z.array(nodeIdSchema).max(MAX_NODES),
+  sinceEpoch: countSchema,
+  formerGranters: z.array(nodeIdSchema).max(MAX_NODES).optional(),
+  bars: z.record(startIdSchema, z.object({ epoch: countSchema, isLifted: z.boolean() })),
+  detectionMs: countSchema,
+}) satisfies z.ZodType<LeaseRules>;

@@ -9,7 +9,6 @@ import { type Decoded, decodeWith } from "../base/decode.ts";
 import { OperatingError } from "../base/errors.ts";
 import { decodeAssignment, encodeAssignment } from "./assignment-codec.ts";
 import { type NodeId, type TableId, tableId } from "./ids.ts";
-import { leaseRulesSchema } from "./lease-rules.ts";
 import {
   clientRoutingSchema,
   clusterIdSchema,
@@ -17,6 +16,7 @@ import {
   countSchema,
   gapsSchema,
   hostSchema,
+  leaseRulesSchema,
   MAX_MANAGERS,
   MAX_NODES,
   MAX_TABLES,

@@ -10,10 +10,10 @@ import { type Decoded, decodeWith } from "../base/decode.ts";
 import { isSameData } from "../base/plain-data.ts";
 import { encodeAssignment, MAX_REPLICAS } from "./assignment-codec.ts";
 import type { NodeId, TableId } from "./ids.ts";
-import { leaseRulesSchema } from "./lease-rules.ts";
 import {
   clusterIdSchema,
   countSchema,
+  leaseRulesSchema,
   MAX_NODES,
   MAX_TABLES,
   nodeConfigSchema,

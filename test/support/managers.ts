@@ -23,7 +23,7 @@ import { tableSpec } from "./cluster-states.ts";
 import { waitFor } from "./wait-for.ts";
 
 /** A node that says nothing for so long is not alive. */
-export const GRANT_MS = 1000;
+const GRANT_MS = 1000;
 export const SECRET = "the cluster's secret";
 const clock = new SystemClock();
 

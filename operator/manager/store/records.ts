@@ -9,10 +9,16 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { decodeAssignment } from "../../../node/meta/assignment-codec.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
-import { leaseRulesSchema } from "../../../node/meta/lease-rules.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { clusterIdSchema, countSchema, gapsSchema, startIdSchema, urlSchema } from "../../../node/meta/schemas.ts";
+import {
+  clusterIdSchema,
+  countSchema,
+  gapsSchema,
+  leaseRulesSchema,
+  startIdSchema,
+  urlSchema,
+} from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology.ts";
 import { topologyNodeSchema, topologyTableSchema } from "../../../node/meta/topology-codec.ts";
 import type { ClusterState, Settings } from "../core/cluster-state.ts";
