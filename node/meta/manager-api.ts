@@ -276,6 +276,10 @@ export const nodeReplySchema = z.object({
   secretIds: secretIdsSchema.optional(),
   /** What it says of its peers. */
   unreachablePeers: z.array(nodeIdSchema),
+  /** It hands over what it leads, and is handed nothing until its next start. */
+  isRelieved: z.boolean().optional(),
+  /** It gets no lease, because followers are about to take over from it. */
+  isBarred: z.boolean().optional(),
   /** Who had it drained; null where nobody did. Absent from managers of 0.1.0 and older. */
   drainedBy: z.string().nullable().default(null),
   /** Of its last restart that this manager saw; null where it led nothing, or none was seen. */
@@ -292,6 +296,8 @@ export const statusReplySchema = z.object({
   clusterId: clusterIdSchema,
   epoch: countSchema,
   featureLevel: countSchema,
+  /** The highest level that the leading manager knows; absent from 0.1.0, which knows 1. */
+  maxFeatureLevel: countSchema.optional(),
   leader: z.object({ id: startIdSchema, url: urlSchema }),
   /** Of the cluster's secrets that the leader accepts, the one in use first. */
   secretIds: secretIdsSchema.optional(),

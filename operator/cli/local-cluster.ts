@@ -15,6 +15,7 @@ import type {
   StatusReply,
   TableReply,
 } from "../../node/meta/manager-api.ts";
+import { minInSyncOf } from "../api/v1alpha1/failover.ts";
 import type { LocalPlan, LocalTable } from "./local-plan.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
 
@@ -163,6 +164,7 @@ export class LocalCluster {
           adminPasswordHashes: this.#hashesOf(plan.adminPassword),
           nodeConfig: plan.liveConfig,
           ...plan.heldLevel,
+          ...plan.failover,
         },
       }),
     );
@@ -200,9 +202,10 @@ export class LocalCluster {
     patience.begin();
   }
 
-  #specOf({ slots, replicas, clientRouting, password }: LocalTable): PutTableRequest["spec"] {
+  #specOf(table: LocalTable): PutTableRequest["spec"] {
+    const { slots, replicas, clientRouting, password } = table;
     const passwordHashes = this.#hashesOf(password);
-    return { slots, replicas, consistency: "Asynchronous", clientRouting, passwordHashes };
+    return { slots, replicas, consistency: "Asynchronous", clientRouting, passwordHashes, ...minInSyncOf(table) };
   }
 
   #hashesOf(password: string): string[] {

@@ -8,13 +8,14 @@
 
 import type { OptionTable } from "../../node/base/options.ts";
 import { findPasswordDoubt } from "../../node/base/password-doubt.ts";
+import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { heldLevelOf } from "../api/v1alpha1/held-level.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../api/v1alpha1/node-config.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
 import { findPasswordFault, secretValue } from "../api/v1alpha1/secret.ts";
-import { findUnbuiltOfCluster, findUnbuiltOfTable } from "../api/v1alpha1/unbuilt.ts";
+import { findUnbuiltOfCluster, findUnbuiltOfTable, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
 
 export interface LocalNode {
   readonly index: number;
@@ -30,6 +31,7 @@ export interface LocalTable {
   readonly name: string;
   readonly slots: number;
   readonly replicas: number;
+  readonly minInSyncReplicas?: number | undefined;
   readonly clientRouting: "Forward" | "Redirect";
   /** "" for none. */
   readonly password: string;
@@ -44,6 +46,7 @@ export interface LocalPlan {
   readonly liveConfig: Readonly<Record<string, string>>;
   /** Above which the feature level does not rise. */
   readonly heldLevel: ReturnType<typeof heldLevelOf>;
+  readonly failover: ReturnType<typeof failoverOf>;
   readonly tables: readonly LocalTable[];
   /** "" for none: as in a Redis without a password, the default table's connections are administrators. */
   readonly adminPassword: string;
@@ -135,6 +138,7 @@ function assemble(
     startFlags: startFlagsOf(spec.nodes.config, options.nodeOptions),
     liveConfig: liveConfigOf(spec.nodes.config, options.nodeOptions),
     heldLevel: heldLevelOf(spec),
+    failover: failoverOf(spec),
     tables,
     adminPassword: options.adminPassword,
     notices,
@@ -223,6 +227,15 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       `is ${replicas}; the cluster has ${cluster.spec.nodes.replicas} nodes, one replica each at most`,
     );
   }
+  const { minInSyncReplicas = 0 } = spec;
+  if (minInSyncReplicas >= replicas) {
+    report(
+      ["minInSyncReplicas"],
+      `is ${minInSyncReplicas}; it counts followers, so it must be below replicas, which is ${replicas}`,
+    );
+  } else if (minInSyncReplicas > 0 && cluster.spec.featureLevel === "1") {
+    report(["minInSyncReplicas"], `not supported: ${LEVEL_IS_HELD}`);
+  }
   let password = "";
   if (spec.passwordSecretRef) {
     const found = findSecret(manifest, spec.passwordSecretRef);
@@ -232,7 +245,10 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   }
   if (problems.length > 0) return { ok: false, problems };
   const { slots, clientRouting } = spec;
-  return { ok: true, table: { name: nameOfTable(located.object), slots, replicas, clientRouting, password } };
+  return {
+    ok: true,
+    table: { name: nameOfTable(located.object), slots, replicas, clientRouting, password, ...minInSyncOf(spec) },
+  };
 }
 
 interface SecretRef {

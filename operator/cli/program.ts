@@ -12,6 +12,7 @@ import { runApply } from "./apply.ts";
 import { crdDocuments } from "./crds.ts";
 import { startDetached } from "./detach.ts";
 import { runDown } from "./down.ts";
+import { type LeaderStepSource, runFailover, runHandOver } from "./leader-steps.ts";
 import { localNotes } from "./local-notes.ts";
 import { HIGHEST_BASE } from "./local-ports.ts";
 import { type NodeStepSource, runDrain, runRetire } from "./node-steps.ts";
@@ -36,7 +37,7 @@ export interface ProgramDeps extends UpDeps {
   readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly processes: readonly ProcessVerb[];
-  readonly connectManagers: (access: ManagerAccess) => StatusSource & NodeStepSource & LossSource;
+  readonly connectManagers: (access: ManagerAccess) => StatusSource & NodeStepSource & LossSource & LeaderStepSource;
   /** Tells the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
   readonly reportLostWrites: (
     paths: readonly string[],
@@ -59,6 +60,8 @@ export function createProgram(deps: ProgramDeps): Command {
   addApply(program, deps);
   addDown(program, deps);
   addStatus(program, deps);
+  addFailover(program, deps);
+  addHandOver(program, deps);
   addDrain(program, deps);
   addRetire(program, deps);
   addAcceptLoss(program, deps);
@@ -193,6 +196,57 @@ function addStatus(program: Command, deps: ProgramDeps): void {
         flags.manager.length > 0 ? [] : localNotes(new StateDirectory(dataDir, cluster ?? onlyCluster(dataDir)));
       return runStatus(source, { isJson: flags.output === "json", localNotes: notes }, deps.output);
     });
+}
+
+interface FailoverFlags extends ClusterFlags {
+  readonly cluster?: string;
+  readonly to?: string;
+  readonly acceptDataLoss?: boolean;
+}
+
+function parseTarget(text: string) {
+  if (/^[^/]+$/.test(text)) return { node: text };
+  const [, table, slot] = /^([^/]+)\/(\d{1,5})$/.exec(text) ?? [];
+  if (table === undefined) throw new InvalidArgumentError("a node, or a slot such as orders/3, is allowed.");
+  return { table, slot: Number(slot) };
+}
+
+function addFailover(program: Command, deps: ProgramDeps): void {
+  addClusterOptions(
+    program
+      .command("failover")
+      .description("let followers take over a slot, or all that a node leads; a leader that can be reached hands over")
+      .argument("<target>", "TABLE/SLOT, or the name or id of a node", parseTarget)
+      .option("--cluster <name>", "a local cluster; needed where several run")
+      .option("--to <node>", "only followers on this node take over")
+      .option(
+        "--accept-data-loss",
+        "a follower that lacks acknowledged writes may lead; you vouch that silent nodes have ended",
+      ),
+  ).action((target: ReturnType<typeof parseTarget>, flags: FailoverFlags) =>
+    runFailover(
+      deps.connectManagers(findManagers(flags.cluster, flags)),
+      { target, to: flags.to, acceptsDataLoss: flags.acceptDataLoss ?? false },
+      deps,
+    ),
+  );
+}
+
+function addHandOver(program: Command, deps: ProgramDeps): void {
+  addClusterOptions(
+    program
+      .command("handover")
+      .description("let a node hand over what it leads, without loss; it is handed nothing until its next start")
+      .argument("<node>", "name or id")
+      .option("--cluster <name>", "a local cluster; needed where several run")
+      .option("--undo", "let it lead its share again"),
+  ).action((node: string, flags: ClusterFlags & { readonly cluster?: string; readonly undo?: boolean }) =>
+    runHandOver(
+      deps.connectManagers(findManagers(flags.cluster, flags)),
+      { node, isUndone: flags.undo ?? false },
+      deps,
+    ),
+  );
 }
 
 interface DrainFlags extends ClusterFlags {

@@ -54,7 +54,7 @@ function nodeRow(node: NodeReply): string[] {
     node.name,
     `${node.announceHost}:${node.announcePort}`,
     node.zone === "" ? "-" : node.zone,
-    stateOf(node),
+    `${stateOf(node)}${node.isRelieved ? ",relieved" : ""}${node.isBarred ? ",barred" : ""}`,
     `${node.leads}`,
     `${node.replicas}`,
     node.load ? `${Math.round(node.load.opsPerSecond)}` : "-",

@@ -155,7 +155,7 @@ export class TableReconciler implements Reconciler {
     if (!port) return away;
     try {
       const { cluster: said, tables, nodes } = await this.#deps.looks.look(port, asker);
-      return { kind: "Leads", clusterId: said.clusterId, tables, nodes };
+      return { kind: "Leads", clusterId: said.clusterId, isUntold: said.spec === null, tables, nodes };
     } catch (error) {
       const code = codeOf(error);
       const isBrief = this.#deps.looks.isBrief(asker.cluster, error);

@@ -34,7 +34,11 @@ export const clusterStatus = z
       .describe(
         "What that version was resolved to, for what the spec names no image of; it stays until the version changes.",
       ),
-    featureLevel: z.string().max(16).optional().describe("Feature level of the cluster."),
+    featureLevel: z
+      .string()
+      .max(16)
+      .optional()
+      .describe("Feature level of the cluster. It never goes down; from 2 on, version 0.1.0 cannot run the cluster."),
     clusterID: z.string().max(64).optional().describe("Identity of the cluster, also on its volumes and in etcd."),
     selector: z.string().max(1024).optional().describe("Label selector of the node pods, for autoscalers."),
     managerLeader: z.string().max(253).optional().describe("The manager that leads."),

@@ -171,16 +171,18 @@ const failover = z
       .enum(["Automatic", "Manual"])
       .default("Automatic")
       .describe(
-        "Whether a follower is promoted by itself when a leader is lost. In this release it is, and only when the leader's volume is gone.",
+        "Whether followers take over by themselves from a node that is lost, or wait for `pika failover`. A node that stops hands over in both modes.",
       ),
     detectionSeconds: z
       .int()
       .min(1)
       .max(300)
       .default(2)
-      .describe("Seconds without a sign of life after which a node counts as lost. Not in this release."),
+      .describe(
+        "Seconds without a sign of life after which a node that hangs or is cut off counts as lost. A process that has died is noticed at once.",
+      ),
   })
-  .describe("What happens when a leader is lost.");
+  .describe("What happens when a leader is lost. Needs feature level 2.");
 
 const update = z
   .strictObject({
@@ -188,7 +190,9 @@ const update = z
     allowInterruption: z
       .boolean()
       .default(true)
-      .describe("Whether slots that no other replica can keep up may be interrupted by an update."),
+      .describe(
+        "Whether an update may interrupt slots that have one replica, or no follower to spare for minInSyncReplicas.",
+      ),
   })
   .describe("Rolling updates.");
 
@@ -232,7 +236,9 @@ export const clusterSpec = z
       .string()
       .max(16)
       .default("")
-      .describe("Feature level to hold; empty: raised by itself when every process runs the version."),
+      .describe(
+        "Feature level to hold; empty: raised by itself ten minutes after every process runs the version. It never goes down.",
+      ),
     nodes,
     manager: manager.prefault({}),
     etcd: etcd.optional(),

@@ -43,6 +43,15 @@ export const tableSpec = z
       .max(7)
       .optional()
       .describe("Replicas of each slot, the leader included; absent: two, or one where there is one node."),
+    // A default would appear in every stored table, and an operator that is rolled back to 0.1.0 would refuse them all.
+    minInSyncReplicas: z
+      .int()
+      .min(0)
+      .max(6)
+      .optional()
+      .describe(
+        "Followers that must have a write before it is answered; with fewer in sync, writes are refused. Below replicas; absent: 0. Needs feature level 2.",
+      ),
     consistency: z
       .enum(["Asynchronous", "Consistent"])
       .default("Asynchronous")

@@ -40,7 +40,9 @@ export const podTemplate = z
       .min(0)
       .max(86_400)
       .optional()
-      .describe("Seconds between the request to stop and the kill."),
+      .describe(
+        "Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.",
+      ),
     env: namedList.optional().describe("Environment variables added to the main container."),
     volumes: namedList.optional().describe("Volumes added to the pods, for sidecars."),
     sidecars: namedList.optional().describe("Containers that run beside the main one."),

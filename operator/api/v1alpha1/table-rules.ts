@@ -31,6 +31,11 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
     message:
       "spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator",
   },
+  {
+    rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : 2)",
+    message:
+      "spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which is 2 where it is absent",
+  },
 ];
 
 export const TABLE_ROOT_RULES: readonly ValidationRule[] = [

@@ -1,7 +1,8 @@
 /** What a spec can ask for that this release does not do: said before anything is made. Pure. */
 
 import type { z } from "zod";
-import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { failoverOf } from "./failover.ts";
 import { isKnownLevel } from "./held-level.ts";
 import type { clusterSpec } from "./pika-cluster.ts";
 import type { tableSpec } from "./pika-table.ts";
@@ -17,7 +18,7 @@ export interface Unbuilt {
 type Row = readonly [field: string, isAsked: boolean, reason: string];
 
 export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt[] {
-  const { tls, featureLevel, service, failover, placement } = spec;
+  const { tls, featureLevel, service, placement } = spec;
   return asked([
     ["tls.mode", tls.mode !== "Disabled", "this release has no TLS for clients; use Disabled"],
     ["tls.secretRef", tls.secretRef !== undefined, NO_TLS],
@@ -35,8 +36,7 @@ export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt
     ["placement.rebalance", placement.rebalance !== "Automatic", NO_MOVES],
     ["placement.maxConcurrentMoves", placement.maxConcurrentMoves !== 2, NO_MOVES],
     ["placement.bandwidthMiBps", placement.bandwidthMiBps !== 50, NO_MOVES],
-    ["failover.mode", failover.mode !== "Automatic", NO_FAILOVER],
-    ["failover.detectionSeconds", failover.detectionSeconds !== 2, NO_FAILOVER],
+    ["failover", featureLevel === "1" && failoverOf(spec).failover !== undefined, LEVEL_IS_HELD],
   ]);
 }
 
@@ -51,7 +51,7 @@ export function findUnbuiltOfTable(spec: z.infer<typeof tableSpec>): Unbuilt[] {
 
 const NO_TLS = "this release has no TLS for clients; leave it out";
 const NO_MOVES = "this release moves no slots; leave it out";
-const NO_FAILOVER = "this release promotes followers only where a leader's volume is gone; leave it out";
+export const LEVEL_IS_HELD = `it needs feature level ${FAILOVER_LEVEL}, and spec.featureLevel holds the cluster at 1; leave one of them out`;
 
 function asked(rows: readonly Row[]): Unbuilt[] {
   return rows.filter(([, isAsked]) => isAsked).map(([field, , reason]) => ({ path: field.split("."), reason }));

@@ -5,6 +5,8 @@
 
 import { isSameData } from "../../../node/base/plain-data.ts";
 import type { PutClusterRequest } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { failoverOf } from "../../api/v1alpha1/failover.ts";
 import { HELD_LEVEL_SINCE, heldLevelOf } from "../../api/v1alpha1/held-level.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../api/v1alpha1/node-config.ts";
 import { etcdReplicas } from "../../resources/addresses.ts";
@@ -37,6 +39,7 @@ import {
   type TaskResult,
   type Unfinished,
   waitFor,
+  waitForLevel,
 } from "./task.ts";
 import { validateCluster } from "./validate-cluster.ts";
 
@@ -249,11 +252,14 @@ function planDesired(
   const owner = live.metadata.uid ?? "";
   const generation = live.metadata.generation ?? 0;
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
+  // A manager that drops the field would be told again and again.
+  const failover = (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? failoverOf(spec) : {};
   const wanted = {
     nodes: spec.nodes.replicas,
     adminPasswordHashes: [hashPassword(password)],
     nodeConfig: liveConfigOf(spec.nodes.config, settings.nodeOptions),
     ...level,
+    ...failover,
   };
   const known = manager.cluster;
   if (known.clusterId !== clusterId) return undefined;
@@ -262,6 +268,7 @@ function planDesired(
     known.generation === generation &&
     known.spec?.nodes === wanted.nodes &&
     known.spec.featureLevel === level.featureLevel &&
+    isSameData(known.spec.failover, wanted.failover) &&
     known.spec.adminPasswordHashes.length === 1 &&
     known.spec.adminPasswordHashes[0] === wanted.adminPasswordHashes[0] &&
     isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
@@ -298,6 +305,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
     ["storage", judgeClaims(observation, blueprint.clusterId, judged.spread.spread)],
     ["scale in", judgeScaleIn(judged)],
     ["slots", judgeSlots(observation)],
+    ["feature level", judgeLevel(observation)],
   ];
   return results.map(([task, result]) => ({ task, result }));
 }
@@ -357,4 +365,9 @@ function judgeSlots({ manager, spec }: ClusterObservation): TaskResult {
   if (status.tables.ready < status.tables.total)
     return retry("TablesNotReady", `${status.tables.ready} of ${status.tables.total} tables are ready${notes}`);
   return COMPLETE;
+}
+
+function judgeLevel({ manager, spec }: ClusterObservation): TaskResult {
+  const isTooLow = manager.kind === "Leads" && manager.status.featureLevel < FAILOVER_LEVEL;
+  return isTooLow && failoverOf(spec).failover ? waitForLevel("spec.failover", FAILOVER_LEVEL) : COMPLETE;
 }

@@ -1,6 +1,8 @@
 /** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
 
 import type { PutTableRequest, TableReply } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
 import { findUnbuiltOfTable } from "../../api/v1alpha1/unbuilt.ts";
@@ -8,7 +10,7 @@ import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { SUSPENDED } from "./conditions.ts";
 import { type LiveTable, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
-import { fail, POLL_MS, retry, type Unfinished, waitFor } from "./task.ts";
+import { fail, POLL_MS, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
 
 /** Held while there is something to delete in the cluster when the PikaTable goes. */
 export const TABLE_FINALIZER = "pika.io/table";
@@ -34,6 +36,17 @@ export function planTable(observation: TableObservation, hashPassword: (password
   if (manager.clusterId !== observation.cluster?.status?.clusterID) {
     const unfinished = waitFor("ManagerUnavailable", "the metadata are of another cluster; the PikaCluster says more");
     return { unfinished, desired: undefined, known };
+  }
+  // The first table would be placed before all nodes have come, and the new cluster would begin at feature level 1.
+  if (manager.isUntold && manager.tables.length === 0) {
+    return {
+      unfinished: retry("Applying", "the managers are being told of the cluster first"),
+      desired: undefined,
+      known,
+    };
+  }
+  if (observation.spec.minInSyncReplicas && Number(observation.cluster.status.featureLevel ?? 1) < FAILOVER_LEVEL) {
+    return { unfinished: waitForLevel("spec.minInSyncReplicas", FAILOVER_LEVEL), desired: undefined, known };
   }
   const request = requestOf(observation, hashPassword);
   if (known && isSaid(known, request)) return { unfinished: judge(known), desired: undefined, known };
@@ -100,6 +113,10 @@ function findBar(observation: TableObservation): Unfinished | undefined {
     const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;
     return waitFor("InsufficientCapacity", message);
   }
+  if (nodes !== undefined && (spec.minInSyncReplicas ?? 0) >= nodes) {
+    const message = `spec.minInSyncReplicas is ${spec.minInSyncReplicas}; the cluster has ${nodes} nodes, too few for a leader and these followers`;
+    return waitFor("InsufficientCapacity", message);
+  }
   return undefined;
 }
 
@@ -128,6 +145,7 @@ function requestOf(observation: TableObservation, hashPassword: (password: strin
       consistency: spec.consistency,
       clientRouting: spec.clientRouting,
       passwordHashes: text === undefined ? [] : [hashPassword(text)],
+      ...minInSyncOf(spec),
     },
   };
 }

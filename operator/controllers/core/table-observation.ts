@@ -33,6 +33,8 @@ export type TablesView =
   | {
       readonly kind: "Leads";
       readonly clusterId: string;
+      /** The managers have not been told yet what the cluster shall be. */
+      readonly isUntold?: boolean;
       readonly tables: readonly TableReply[];
       readonly nodes: readonly NodeReply[];
     };

@@ -14,7 +14,8 @@ export type TaskName =
   | "storage"
   | "update"
   | "scale in"
-  | "slots";
+  | "slots"
+  | "feature level";
 
 export type TaskResult =
   | { readonly kind: "Complete" }
@@ -43,6 +44,16 @@ export function waitFor(reason: string, message: string): Unfinished {
 
 export function retry(reason: string, message: string, afterMs: number = POLL_MS): Unfinished {
   return { kind: "Retry", reason, message, afterMs };
+}
+
+/** The level rises ten minutes after an upgrade, which is as long as the default deadline. So this wait has no deadline. */
+export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
+
+/** The look at the managers that is taken at rest finds the new level. */
+export function waitForLevel(field: string, level: number): Unfinished {
+  const remedy =
+    "it rises once the PikaCluster has run a spec.version that knows it for ten healthy minutes, unless spec.featureLevel holds it";
+  return waitFor(WAITING_FOR_LEVEL, `${field} needs feature level ${level}: ${remedy}`);
 }
 
 /** Reasons of what the spec makes impossible as things are. Another object may change that. */

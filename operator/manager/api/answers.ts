@@ -1,7 +1,9 @@
 /** The questions that the API answers, from a leader's session: status, nodes, tables, restart safety. */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
+import { isBarred } from "../../../node/meta/lease-rules.ts";
 import type { ClusterReply, NodeReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findNode, findTable, type NodeRecord, type TableRecord } from "../core/cluster-state.ts";
 import { holdingsOf } from "../core/holdings.ts";
 import {
@@ -106,6 +108,8 @@ function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | und
     leads: holdings?.leads ?? 0,
     replicas: holdings?.replicas ?? 0,
     load: observation?.load ?? null,
+    ...(record.isRelieved && { isRelieved: true }),
+    ...(isBarred(question.state.settings.leases, node.id) && { isBarred: true }),
     drainedBy: record.drainedBy ?? null,
     lastPause: question.session.pauses.lastOf(node.id) ?? null,
     ...(observation?.secretIds === undefined ? {} : { secretIds: [...observation.secretIds] }),
@@ -188,6 +192,8 @@ export function answerStatus(question: Question): ApiReply {
     ...session.found.notes(state),
     ...session.setbacks.notes(state, question.nowMs),
   );
+  if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL)
+    notes.push(`spec.failover takes effect at feature level ${FAILOVER_LEVEL} (docs/operations/upgrade.md)`);
   if (session.storeFault !== undefined) notes.unshift(session.storeFault);
   if (nodes.registered < desired)
     notes.unshift(`${desired - nodes.registered} of ${desired} nodes have not registered`);
@@ -198,6 +204,7 @@ export function answerStatus(question: Question): ApiReply {
     clusterId: state.clusterId,
     epoch: state.epoch,
     featureLevel: state.settings.featureLevel,
+    maxFeatureLevel: MAX_FEATURE_LEVEL,
     leader: { id: session.options.selfId, url: session.options.selfUrl },
     secretIds: [...session.options.secretIds()],
     managers: [...(session.feed.current?.managers ?? [])],

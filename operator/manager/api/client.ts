@@ -11,6 +11,14 @@ import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
 import { fixedTls, type TlsMaterial } from "../../../node/base/tls-credentials.ts";
 import {
+  type FailoverReply,
+  type FailoverRequest,
+  failoverReplySchema,
+  type HandOverReply,
+  type HandOverRequest,
+  handOverReplySchema,
+} from "../../../node/meta/leadership-api.ts";
+import {
   type AcceptLossRequest,
   type ClusterReply,
   clusterReplySchema,
@@ -42,7 +50,7 @@ export interface ManagerClientOptions extends CallerOptions {
   readonly tls?: TlsMaterial;
 }
 
-/** A manager that hangs must not keep a person waiting: another one is asked after this. The longest answer takes about a second. */
+/** A manager that hangs must not keep a person waiting: another one is asked after this. A failover is answered within three. */
 const DEFAULT_TIMEOUT_MS = 4_000;
 const changedSchema = z.object({ clusterId: z.string(), epoch: z.number() });
 const nodePath = (node: string) => `/v1/nodes/${encodeURIComponent(node)}`;
@@ -94,6 +102,20 @@ export class ManagerClient {
   /** @param node id or name. */
   restartSafety(node: string): Promise<RestartSafetyReply> {
     return this.#ask({ method: "GET", path: `${nodePath(node)}/restart-safety` }, restartSafetyReplySchema);
+  }
+
+  /** @param node id or name. */
+  handOver(node: string, body: HandOverRequest): Promise<HandOverReply> {
+    return this.#ask({ method: "POST", path: `${nodePath(node)}/hand-over`, body }, handOverReplySchema);
+  }
+
+  /** Gives all that a node leads, or one slot, to followers. */
+  failOver(
+    target: { readonly node: string } | { readonly table: string; readonly slot: number },
+    body: FailoverRequest,
+  ): Promise<FailoverReply> {
+    const path = "node" in target ? nodePath(target.node) : `${tablePath(target.table)}/slots/${target.slot}`;
+    return this.#ask({ method: "POST", path: `${path}/failover`, body }, failoverReplySchema);
   }
 
   async tables(): Promise<readonly TableReply[]> {

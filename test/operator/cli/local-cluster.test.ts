@@ -12,6 +12,7 @@ const plan: LocalPlan = {
   managerPorts: [9200],
   startFlags: {},
   heldLevel: {},
+  failover: {},
   liveConfig: { maxClients: "5" },
   tables: [{ name: "orders", slots: 4, replicas: 1, clientRouting: "Forward", password: "pw" }],
   adminPassword: "",

@@ -131,7 +131,7 @@ spec:
                   default: ""
                 featureLevel:
                   type: string
-                  description: "Feature level to hold; empty: raised by itself when every process runs the version."
+                  description: "Feature level to hold; empty: raised by itself ten minutes after every process runs the version. It never goes down."
                   maxLength: 16
                   default: ""
                 nodes:
@@ -269,7 +269,7 @@ spec:
                           maxLength: 253
                         terminationGracePeriodSeconds:
                           type: integer
-                          description: Seconds between the request to stop and the kill.
+                          description: Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.
                           minimum: 0
                           maximum: 86400
                         env:
@@ -429,7 +429,7 @@ spec:
                           maxLength: 253
                         terminationGracePeriodSeconds:
                           type: integer
-                          description: Seconds between the request to stop and the kill.
+                          description: Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.
                           minimum: 0
                           maximum: 86400
                         env:
@@ -608,7 +608,7 @@ spec:
                               maxLength: 253
                             terminationGracePeriodSeconds:
                               type: integer
-                              description: Seconds between the request to stop and the kill.
+                              description: Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.
                               minimum: 0
                               maximum: 86400
                             env:
@@ -837,18 +837,18 @@ spec:
                       default: 50
                 failover:
                   type: object
-                  description: What happens when a leader is lost.
+                  description: What happens when a leader is lost. Needs feature level 2.
                   properties:
                     mode:
                       type: string
-                      description: Whether a follower is promoted by itself when a leader is lost. In this release it is, and only when the leader's volume is gone.
+                      description: Whether followers take over by themselves from a node that is lost, or wait for `pika failover`. A node that stops hands over in both modes.
                       enum:
                         - Automatic
                         - Manual
                       default: Automatic
                     detectionSeconds:
                       type: integer
-                      description: Seconds without a sign of life after which a node counts as lost. Not in this release.
+                      description: Seconds without a sign of life after which a node that hangs or is cut off counts as lost. A process that has died is noticed at once.
                       minimum: 1
                       maximum: 300
                       default: 2
@@ -862,7 +862,7 @@ spec:
                       default: false
                     allowInterruption:
                       type: boolean
-                      description: Whether slots that no other replica can keep up may be interrupted by an update.
+                      description: Whether an update may interrupt slots that have one replica, or no follower to spare for minInSyncReplicas.
                       default: true
                 networkPolicy:
                   type: object
@@ -940,7 +940,7 @@ spec:
                       maxLength: 512
                 featureLevel:
                   type: string
-                  description: Feature level of the cluster.
+                  description: Feature level of the cluster. It never goes down; from 2 on, version 0.1.0 cannot run the cluster.
                   maxLength: 16
                 clusterID:
                   type: string

@@ -97,6 +97,8 @@ spec:
                   message: "spec.distribution cannot be changed: make a new table and copy"
                 - rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))"
                   message: spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator
+                - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : 2)"
+                  message: spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which is 2 where it is absent
               properties:
                 clusterRef:
                   type: object
@@ -141,6 +143,11 @@ spec:
                   description: "Replicas of each slot, the leader included; absent: two, or one where there is one node."
                   minimum: 1
                   maximum: 7
+                minInSyncReplicas:
+                  type: integer
+                  description: "Followers that must have a write before it is answered; with fewer in sync, writes are refused. Below replicas; absent: 0. Needs feature level 2."
+                  minimum: 0
+                  maximum: 6
                 consistency:
                   type: string
                   description: Whether a write is answered before or after a majority of replicas has it.

@@ -26,8 +26,8 @@ test.each([
   [{ placement: { rebalance: "Manual" } }, "placement.rebalance"],
   [{ placement: { maxConcurrentMoves: 3 } }, "placement.maxConcurrentMoves"],
   [{ placement: { bandwidthMiBps: 100 } }, "placement.bandwidthMiBps"],
-  [{ failover: { mode: "Manual" } }, "failover.mode"],
-  [{ failover: { detectionSeconds: 30 } }, "failover.detectionSeconds"],
+  [{ featureLevel: "1", failover: { mode: "Manual" } }, "failover"],
+  [{ featureLevel: "1", failover: { detectionSeconds: 30 } }, "failover"],
 ])("a cluster that asks for what is not built is told the field: %j", (spec, field) => {
   expect(ofCluster(spec)).toEqual([field]);
 });

@@ -1,0 +1,17 @@
+/** `spec.failover` and `minInSyncReplicas` as managers take them. Defaults are left out, since 0.1.0 drops both fields. Pure. */
+
+import { DEFAULT_DETECTION_MS } from "../../../node/meta/lease-rules.ts";
+import type { ClusterSpec, TableSpec } from "../../../node/meta/manager-api.ts";
+
+type Failover = NonNullable<ClusterSpec["failover"]>;
+
+export function failoverOf({ failover }: { readonly failover: Failover }): Pick<ClusterSpec, "failover"> {
+  const isDefault = failover.mode === "Automatic" && failover.detectionSeconds * 1000 === DEFAULT_DETECTION_MS;
+  return isDefault ? {} : { failover };
+}
+
+type MinInSync = Pick<TableSpec, "minInSyncReplicas">;
+
+export function minInSyncOf({ minInSyncReplicas }: MinInSync): MinInSync {
+  return minInSyncReplicas ? { minInSyncReplicas } : {};
+}

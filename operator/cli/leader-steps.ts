@@ -1,0 +1,84 @@
+/** `pika failover` and `pika handover`: a person changes who leads. Both fail if a slot stays where it was. */
+
+import { type Clock, delay } from "../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import type { ManagerClient } from "../manager/api/client.ts";
+import type { Output } from "./output.ts";
+
+export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver" | "handOver">;
+
+interface StepDeps {
+  readonly output: Output;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+interface FailoverOptions {
+  readonly target: Parameters<ManagerClient["failOver"]>[0];
+  /** The name or id of a node. */
+  readonly to?: string | undefined;
+  readonly acceptsDataLoss: boolean;
+}
+
+/** This covers an election and the new manager's wait for a dead node, or a hand-over that is given up. */
+const PATIENCE_MS = 20_000;
+const POLL_MS = 100;
+const PASSING: ReadonlySet<string | undefined> = new Set(["EpochChanged", "ManagerSettling", "NoLeader"]);
+
+/** @throws OperatingError `SlotsLeft` with the manager's reason, or the client's error. */
+export async function runFailover(source: LeaderStepSource, options: FailoverOptions, deps: StepDeps): Promise<void> {
+  const { target, acceptsDataLoss } = options;
+  const { moved, left, reason } = await untilAnswered(deps, async () => {
+    const to = options.to === undefined ? undefined : (await source.node(options.to)).id;
+    const { epoch } = await source.status();
+    return await source.failOver(target, { expectedEpoch: epoch, to, acceptsDataLoss });
+  });
+  const what = (count: number) =>
+    "node" in target ? `${slots(count)} of ${target.node}` : `slot ${target.table}/${target.slot}`;
+  if (moved > 0) deps.output.line(`${what(moved)} got a new leader`);
+  if (left > 0) throw new OperatingError("SlotsLeft", `${what(left)} got no new leader: ${reason}`);
+  if (moved === 0) deps.output.line("the node leads no slot: nothing was changed");
+}
+
+/** @throws OperatingError `SlotsLeft` if the node still leads slots, or the client's error. */
+export async function runHandOver(
+  source: LeaderStepSource,
+  { node, isUndone }: { readonly node: string; readonly isUndone: boolean },
+  deps: StepDeps,
+): Promise<void> {
+  const { output, clock, signal } = deps;
+  const ask = () => untilAnswered(deps, () => source.handOver(node, { isRelieved: !isUndone }));
+  let reply = await ask();
+  if (isUndone) return output.line(`${node} is handed its share of leaders again`);
+  for (let untilMs = clock.monotonicMs() + PATIENCE_MS; reply.pending > 0 && clock.monotonicMs() < untilMs; ) {
+    const { pending } = reply;
+    await delay(clock, POLL_MS, signal);
+    reply = await ask();
+    if (reply.pending < pending) untilMs = clock.monotonicMs() + PATIENCE_MS;
+  }
+  output.line(`${node} is relieved until its next start, or until \`pika handover ${node} --undo\``);
+  const { pending, kept } = reply;
+  if (pending + kept === 0) return output.line("it leads no slot");
+  const reasons = [
+    ...(pending > 0 ? [`${pending} will go once a follower has caught up`] : []),
+    ...(kept > 0 ? [`no other node can take ${kept}, which will pause if it stops`] : []),
+  ];
+  const { isAlive } = await source.node(node);
+  const why = isAlive ? reasons.join("; ") : `it is silent, so use \`pika failover ${node}\``;
+  throw new OperatingError("SlotsLeft", `${node} still leads ${slots(pending + kept)}: ${why}`);
+}
+
+function slots(count: number): string {
+  return count === 1 ? "1 slot" : `${count} slots`;
+}
+
+/** Epochs change and managers are elected just when people need these steps, so such refusals are tried again. */
+async function untilAnswered<T>({ clock, signal }: StepDeps, ask: () => Promise<T>): Promise<T> {
+  for (const untilMs = clock.monotonicMs() + PATIENCE_MS; ; await delay(clock, POLL_MS, signal)) {
+    try {
+      return await ask();
+    } catch (error) {
+      if (!PASSING.has(codeOf(error)) || clock.monotonicMs() >= untilMs) throw error;
+    }
+  }
+}
