@@ -74,8 +74,8 @@ spec:
                   labelSelector:
                     matchLabels: {pika.io/cluster: main, app.kubernetes.io/component: etcd}
   update:
-    # An update waits, and says so, where no other replica keeps up the slots of the node that is next. What a node leads
-    # pauses for some seconds while it is renewed in any case: this release hands no leadership over.
+    # An update waits, and says so, where no other replica keeps up the slots of the node that is next. Otherwise the
+    # node hands over what it leads before it stops.
     allowInterruption: false
   networkPolicy:
     clients:
@@ -85,7 +85,7 @@ spec:
   deletionPolicy: Retain
 ---
 # What a connection without AUTH uses. Three replicas: the data are still there when one is lost while another is updated.
-# Slots whose leader is away wait until it is back: this release promotes nobody.
+# A follower takes over from a leader that fails, and may lack its last writes.
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:
@@ -107,6 +107,8 @@ spec:
     name: main
   slots: 256
   replicas: 3
+  # A write is answered once a follower has it, too, so a failover loses none.
+  minInSyncReplicas: 1
   # kubectl create secret generic orders-password -n production --from-literal=password=…
   passwordSecretRef:
     name: orders-password

@@ -1,5 +1,5 @@
 # Nodes in three zones: a slot's replicas are spread over them, so that its data survive the loss of a zone. Slots that were
-# led there wait until it is back: this release promotes nobody. Each zone has a StatefulSet of its own; new nodes go to the
+# led there are taken over by followers in the other zones. Each zone has a StatefulSet of its own; new nodes go to the
 # zone with the fewest.   kubectl apply -f examples/three-zones.yaml
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster

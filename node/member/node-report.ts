@@ -23,6 +23,9 @@ import type { Peering } from "./peering.ts";
 /** A follower may take over if it was in sync at most so long before its leader was last heard. */
 const ORPHAN_LAG_MS = 2000;
 
+/** A returning leader sets writes aside slot by slot. They are reported as one once the count has stood for so long. */
+const LOST_SETTLE_MS = 2000;
+
 /** The parts of the node, each undefined until it is there. */
 export interface ReportSources {
   readonly clock: Clock;
@@ -39,6 +42,8 @@ export class NodeReporter implements NodeReport {
   readonly #sources: ReportSources;
   /** Since when each peer has no link. */
   readonly #silentSince = new Map<NodeId, number>();
+  #lostSeen = { entries: 0, sinceMs: 0 };
+  #lostTold: NodeLoad["lostWrites"];
 
   constructor(sources: ReportSources) {
     this.#sources = sources;
@@ -97,7 +102,18 @@ export class NodeReporter implements NodeReport {
       memoryBytes: measureMemory().rss,
       diskBytes: this.#sources.diskBytes(),
       tables: [...tables].map(([table, { keys, bytes }]) => [table, keys, bytes]),
+      lostWrites: this.#lostWrites(data?.lostEntryCount ?? 0),
     };
+  }
+
+  #lostWrites(entries: number): NodeLoad["lostWrites"] {
+    const { clock } = this.#sources;
+    if (entries !== this.#lostSeen.entries) this.#lostSeen = { entries, sinceMs: clock.monotonicMs() };
+    const ageMs = clock.monotonicMs() - this.#lostSeen.sinceMs;
+    if (entries > (this.#lostTold?.entries ?? 0) && ageMs >= LOST_SETTLE_MS) {
+      this.#lostTold = { entries, atMs: Math.round(clock.wallMs() - ageMs) };
+    }
+    return this.#lostTold;
   }
 
   peers(): readonly PeerReport[] {

@@ -45,6 +45,7 @@ export type ReplicaPosition = z.infer<typeof replicaPositionSchema>;
 /** A node holds at most every slot of its tables; the limit bounds the body. */
 export const MAX_POSITIONS = 200_000;
 const MAX_HEARTBEAT_TABLES = 4096;
+const LAST_DATE_MS = 8.64e15;
 
 export const registerRequestSchema = z.object({
   nodeId: nodeIdSchema,
@@ -87,6 +88,8 @@ const nodeLoadSchema = z.object({
   diskBytes: countSchema,
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
+  /** Log entries that it has set aside since its start, and when it last did, ms since 1970. */
+  lostWrites: z.object({ entries: countSchema, atMs: countSchema.max(LAST_DATE_MS) }).optional(),
 });
 export type NodeLoad = z.infer<typeof nodeLoadSchema>;
 
@@ -223,6 +226,8 @@ const slotCountsSchema = z.object({
   underReplicated: countSchema,
   /** Slots whose data were only on nodes that are gone: no replica is left, or only empty ones. */
   lost: countSchema,
+  /** Slots that are led and have fewer followers in sync than `minInSyncReplicas`; absent: none. */
+  refusingWrites: countSchema.optional(),
 });
 export type SlotCounts = z.infer<typeof slotCountsSchema>;
 
@@ -292,6 +297,10 @@ export const nodeReplySchema = z.object({
 });
 export type NodeReply = z.infer<typeof nodeReplySchema>;
 
+/** `kind` is `Failover` or `LostWrites`, and later versions may add others. `text` is one line and begins with the time. */
+const incidentSchema = z.object({ kind: z.string(), atMs: countSchema, text: z.string() });
+export type Incident = z.infer<typeof incidentSchema>;
+
 export const statusReplySchema = z.object({
   clusterId: clusterIdSchema,
   epoch: countSchema,
@@ -309,6 +318,10 @@ export const statusReplySchema = z.object({
   behind: z
     .object({ config: z.array(nodeNameSchema).max(MAX_NODES), credentials: z.array(nodeNameSchema).max(MAX_NODES) })
     .optional(),
+  /** For each failed node that still leads slots, what a person must do. These are among the notes, too. */
+  failoverObstacles: z.array(z.string()).optional(),
+  /** The latest of the last hour. */
+  incidents: z.array(incidentSchema).optional(),
   /** Why the metadata store takes no writes; absent while it does. */
   storeFault: z.string().optional(),
   /** All expected nodes are ready and have taken over what is wanted of them, and every table is ready. */
@@ -320,7 +333,7 @@ export type StatusReply = z.infer<typeof statusReplySchema>;
 
 export const restartSafetyReplySchema = z.object({
   isSafe: z.boolean(),
-  /** Slots that would have no leader, with the reason, at most 100 of them. */
+  /** Slots that would take no writes, with the reason, at most 100 of them. */
   blockers: z.array(z.object({ table: tableNameSchema, slot: countSchema, reason: z.string() })),
   blockerCount: countSchema,
 });

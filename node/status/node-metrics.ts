@@ -18,6 +18,9 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   const observe = (name: string, help: string, read: () => number) =>
     metrics.observe({ name: `pika_node_${name}`, help }, read);
   observe("ready", "1 when clients are served", () => (node.isReady() ? 1 : 0));
+  observe("lease_held", "1 while the node may serve the slots that it leads", () =>
+    plane.replicas.lease.isHeld ? 1 : 0,
+  );
   observe("clients", "connected clients", () => clients.count);
   observe("clients_blocked", "clients that wait in a blocking command", () => clients.blockedCount);
   observe("connections_total", "connections accepted or rejected", () => statistics.connectionCount);

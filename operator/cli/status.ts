@@ -1,6 +1,8 @@
 /** `pika status`: nodes, tables and slots of a cluster, as its manager sees them; text for people, or JSON. */
 
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
+import { findFragility } from "../api/v1alpha1/failover.ts";
 import { formatBytes, type Output } from "./output.ts";
 
 export interface StatusSource {
@@ -31,6 +33,8 @@ export async function runStatus(
   output.line(
     `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
   );
+  const effect = status.featureLevel < FAILOVER_LEVEL ? "no failover yet" : "with failover; no way back to 0.1.0";
+  output.line(`features  level ${status.featureLevel}: ${effect}`);
   output.line();
   output.table(
     ["NODE", "CLIENTS", "ZONE", "STATE", "LEADS", "REPLICAS", "OPS/S", "MEMORY", "DISK"],
@@ -40,6 +44,10 @@ export async function runStatus(
   output.table(["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE"], tables.map(tableRow));
   // Those of the tables are among them.
   for (const note of [...status.notes, ...(options.localNotes ?? [])]) output.line(`note: ${note}`);
+  for (const [cost, its] of Map.groupBy(tables, (table) => findFragility(table)?.message)) {
+    if (cost !== undefined) output.line(`risk: ${its.map(({ name }) => name).join(", ")}: ${cost}`);
+  }
+  for (const { text } of status.incidents ?? []) output.line(`event: ${text}`);
 }
 
 function stateOf({ state, isAlive, isReady, isSettling }: NodeReply): string {

@@ -100,7 +100,7 @@ async function judgeRestart(
   if (spec.update.allowInterruption) return { interrupted: blockerCount };
   const [first] = blockers;
   const why = first ? ` (${first.table} slot ${first.slot}: ${first.reason})` : "";
-  const hold = retry("RestartUnsafe", `${name}: ${blockerCount} slots would have no leader${why}`);
+  const hold = retry("RestartUnsafe", `${name}: ${blockerCount} slots would take no writes${why}`);
   return { hold, interrupted: blockerCount };
 }
 

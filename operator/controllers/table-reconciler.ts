@@ -154,8 +154,16 @@ export class TableReconciler implements Reconciler {
     const port = await this.#connect(cluster, signal);
     if (!port) return away;
     try {
-      const { cluster: said, tables, nodes } = await this.#deps.looks.look(port, asker);
-      return { kind: "Leads", clusterId: said.clusterId, isUntold: said.spec === null, tables, nodes };
+      const { cluster: said, tables, nodes, status } = await this.#deps.looks.look(port, asker);
+      const { failoverObstacles } = status;
+      return {
+        kind: "Leads",
+        clusterId: said.clusterId,
+        isUntold: said.spec === null,
+        tables,
+        nodes,
+        failoverObstacles,
+      };
     } catch (error) {
       const code = codeOf(error);
       const isBrief = this.#deps.looks.isBrief(asker.cluster, error);

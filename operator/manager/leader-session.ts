@@ -32,7 +32,9 @@ import { isWhole, judgeLeading, type TableLoad } from "./core/status.ts";
 import { isTroubled } from "./core/witnesses.ts";
 import { Executor } from "./executor.ts";
 import { FoundTopologies } from "./found-topologies.ts";
+import { HandOverGrace } from "./hand-over-grace.ts";
 import { HeartbeatBook } from "./heartbeats.ts";
+import { Incidents } from "./incidents.ts";
 import { LeadPauses } from "./lead-pauses.ts";
 import { type Failover, Leadership } from "./leadership.ts";
 import { LevelRaiser } from "./level-raiser.ts";
@@ -100,6 +102,9 @@ export class LeaderSession {
   readonly members: MemberReplacer;
   readonly found: FoundTopologies;
   readonly leadership: Leadership;
+  readonly incidents: Incidents;
+  /** What is observed, as the status shows it. */
+  readonly shown: HandOverGrace;
   readonly clock: Clock;
   readonly #deps: SessionDeps;
   readonly #executor: Executor;
@@ -116,6 +121,8 @@ export class LeaderSession {
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
     this.clock = deps.clock;
+    this.incidents = new Incidents(deps.clock);
+    this.shown = new HandOverGrace(this.observed, deps.clock);
     const { store, keys, members, logger } = deps;
     this.members = new MemberReplacer({ store, keys, members, logger, token: options.token });
     this.#executor = new Executor({
@@ -143,7 +150,10 @@ export class LeaderSession {
       heartbeats: this.heartbeats,
       observed: this.observed,
       isOutdated: (state) => this.found.isAwaited(state),
-      onFailover: (failover) => deps.onFailover?.(failover),
+      onFailover: (failover) => {
+        this.incidents.noteFailover(failover);
+        deps.onFailover?.(failover);
+      },
     });
   }
 
@@ -237,6 +247,7 @@ export class LeaderSession {
       const { startId, replicas, knownEpoch } = request;
       const { slots } = judgeLeading(this.#loaded, request.nodeId, this.observed);
       this.#compare(request, nowMs);
+      this.shown.forget(request.nodeId);
       this.pauses.registered(request.nodeId, { startId, slots });
       this.heartbeats.register(request.nodeId, { startId, positions: replicas, knownEpoch, nowMs });
       if (isNewStart) await this.leadership.noteStart(request);
@@ -269,6 +280,7 @@ export class LeaderSession {
     const isCurrent = record !== undefined && record.startId === request.startId;
     const isMember = isCurrent && record.node.state !== "retired";
     const isComplete = isMember && this.heartbeats.heartbeat(request, nowMs);
+    if (isMember) this.incidents.noteHeartbeat(record.node.name, request);
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) this.leadership.lookSoon();
     const grantMs =
@@ -364,7 +376,7 @@ export class LeaderSession {
   }
 
   #isWhole(state: ClusterState): boolean {
-    return isWhole(state, this.observed, (node) => this.heartbeats.of(node)?.isReady === true);
+    return isWhole(state, this.shown, (node) => this.heartbeats.of(node)?.isReady === true);
   }
 
   /** Passes an error of the store on, and ends the session where another manager leads. */
@@ -392,6 +404,7 @@ export class LeaderSession {
   }
 
   #publish(state: ClusterState): void {
+    this.shown.follow(state);
     this.feed.publish(toTopology(state, this.#deps.managerUrls()));
   }
 

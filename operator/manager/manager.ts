@@ -22,6 +22,7 @@ import { countAllNodes, countAllSlots } from "./api/answers.ts";
 import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
+import { observeFailovers } from "./failover-metrics.ts";
 import { LeaderSession } from "./leader-session.ts";
 import { takePulse } from "./node-pulse.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
@@ -348,6 +349,7 @@ export class Manager implements Service {
       () => this.#session?.state?.epoch ?? 0,
     );
     this.#observeCounts();
+    observeFailovers(metrics, () => this.#session);
   }
 
   /** What only the manager that leads can count; 0 of the others. */

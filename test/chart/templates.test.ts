@@ -221,7 +221,7 @@ describe.runIf(hasHelm())("the chart", () => {
     const shown = panels.panels.flatMap(({ targets }) => targets ?? []).map(({ expr }) => expr);
     for (const expr of [...alerts, ...shown].filter((text) => text.includes("pika_manager_"))) {
       const parts = expr.split("pika_manager_").slice(0, -1);
-      for (const part of parts) expect(part).toMatch(/(max|sum) by \(namespace, pika_io_cluster\) \($/);
+      for (const part of parts) expect(part).toMatch(/(max|sum) by \(namespace, pika_io_cluster\) \((increase\()?$/);
     }
     const ofClusters = shown.filter((text) => /pika_(node|manager)_/.test(text));
     expect(ofClusters.length).toBeGreaterThan(15);

@@ -62,6 +62,15 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect(ready.status).toMatchObject({ replicas: 2, slots: { summary: "4/4" } });
   }, 90_000);
 
+  test("of a new cluster begin at level 2, with its failover and their minInSyncReplicas", async () => {
+    const spec = { nodes: { replicas: 2 }, failover: { mode: "Manual" } };
+    await place.apply([table("plain"), table("careful", { minInSyncReplicas: 1 }), { ...cluster, spec }]);
+    expect(conditionOf(await place.ready("pikatables", "careful"), "AvailabilityAtRisk")?.reason).toBe(
+      "NoSpareFollower",
+    );
+    expect(conditionOf(await place.ready("pikaclusters", "demo"), "FailoverEnabled")?.reason).toBe("Manual");
+  }, 90_000);
+
   test("say that they are begun before a manager is told of them", async () => {
     await operator.stop();
     const said: (string | undefined)[] = [];

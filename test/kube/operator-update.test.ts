@@ -128,7 +128,7 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
       reason: "RestartUnsafe",
     });
     expect(conditionOf(unsafe, "Reconciling")?.message).toMatch(
-      /^shop-nodes-0: 4 slots would have no leader \(orders /,
+      /^shop-nodes-0: 4 slots would take no writes \(orders /,
     );
     await looked();
     expect(await uidsOf()).toEqual(before);

@@ -42,7 +42,7 @@ export const clusterStatus = z
     clusterID: z.string().max(64).optional().describe("Identity of the cluster, also on its volumes and in etcd."),
     selector: z.string().max(1024).optional().describe("Label selector of the node pods, for autoscalers."),
     managerLeader: z.string().max(253).optional().describe("The manager that leads."),
-    epoch: z.int().min(0).optional().describe("Version of the assignment of slots."),
+    epoch: z.int().min(0).optional().describe("Version of the assignment of slots when this status was written."),
     nodes: nodeCounts.optional(),
     tables: z
       .strictObject({

@@ -1,11 +1,13 @@
 /** The status of a PikaCluster, from what was observed and what the tasks say. Nothing else writes its conditions. Pure. */
 
 import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
-import type { Condition } from "../../kube/core/status-change.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { type Condition, isSameStatus, withTransitionTimes } from "../../kube/core/status-change.ts";
 import { selectorOf } from "../../resources/child-names.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
+import { failoverConditions, judgeAvailable } from "./failover-conditions.ts";
 import { judgeMemory } from "./judge-memory.ts";
 import { isReady, podsOf } from "./node-sets.ts";
 import { doubtOfCluster } from "./password-doubts.ts";
@@ -29,7 +31,16 @@ export interface StatusInput {
   readonly unfinished: Unfinished | undefined;
 }
 
+/** Every hand-over takes two epochs, so a new epoch is written only together with other news. */
 export function clusterStatusOf(input: StatusInput): ClusterStatus {
+  const { live, nowMs } = input.observation;
+  const status = describeCluster(input);
+  if (live.status?.epoch === undefined) return status;
+  const quiet = { ...status, epoch: live.status.epoch };
+  return isSameStatus(live.status, withTransitionTimes(live.status, quiet, nowMs)) ? quiet : status;
+}
+
+function describeCluster(input: StatusInput): ClusterStatus {
   const { observation, plan } = input;
   const { live, manager } = observation;
   const name = live.metadata.name ?? "";
@@ -48,7 +59,11 @@ export function clusterStatusOf(input: StatusInput): ClusterStatus {
     ...about,
     ...usageOf(observation),
     ...tlsPart(plan, previous),
-    conditions: progressConditions(progressOf(input), [...aspects(input), ...doubtOfCluster(observation)]),
+    conditions: progressConditions(progressOf(input), [
+      ...aspects(input),
+      ...failoverConditions(observation),
+      ...doubtOfCluster(observation),
+    ]),
   };
 }
 
@@ -179,9 +194,7 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
     add("Suspended", true, { reason: SUSPENDED, message: "spec.suspend is true: no pods run; the data stay" });
   if (manager.kind === "Leads") {
     const { slots, nodes } = manager.status;
-    const isAvailable = nodes.ready > 0 && slots.withLeader === slots.total;
-    const led = `${slots.withLeader} of ${slots.total} slots have a leader`;
-    add("Available", isAvailable, { reason: isAvailable ? "AllSlotsLed" : "SlotsWithoutLeader", message: led });
+    conditions.push(judgeAvailable(slots, manager.status.failoverObstacles, nodes.ready > 0));
     const isHealthy = slots.underReplicated === 0;
     const behind = `${slots.underReplicated} slots have fewer replicas in sync than wanted`;
     add("ReplicationHealthy", isHealthy, { reason: isHealthy ? "InSync" : "ReplicasBehind", message: behind });
@@ -189,7 +202,7 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
     add(
       "Balanced",
       skew === undefined,
-      skew ?? { reason: "Balanced", message: "every node holds and leads its share" },
+      skew ?? { reason: "Balanced", message: "every node holds replicas, and leads its share or is handed it" },
     );
   } else if (!spec.suspend) {
     add("Available", "Unknown", { reason: "ManagerUnavailable", message: manager.message });
@@ -225,12 +238,21 @@ function findSkew({
     const message = `${idle} nodes hold nothing; this release places new tables there and moves no data`;
     return { reason: "MovesNotSupported", message };
   }
+  // From this level on the managers even the leaders out, as far as the replicas allow.
+  if (status.featureLevel >= FAILOVER_LEVEL) {
+    const relieved = active.find(({ isRelieved }) => isRelieved)?.name;
+    if (relieved === undefined) return undefined;
+    return {
+      reason: "LeadersUneven",
+      message: `${relieved} is relieved until its next start, or until \`pika handover ${relieved} --undo\``,
+    };
+  }
   const [least, ...others] = active.toSorted((a, b) => a.leads - b.leads);
   const most = others.at(-1);
   // Of a table that is spread evenly one node leads at most one slot more than another.
   if (!least || !most || most.leads - least.leads <= status.tables.total) return undefined;
   const counts = `${least.name} leads ${least.leads} slots, ${most.name} ${most.leads}`;
-  return { reason: "LeadersUneven", message: `${counts}; this release hands no leadership over` };
+  return { reason: "LeadersUneven", message: `${counts}; leaders are spread from feature level ${FAILOVER_LEVEL} on` };
 }
 
 /** While nobody can say that the data are back, what was told stays, word for word. */

@@ -4,6 +4,7 @@
  */
 
 import type { Condition } from "../../kube/core/status-change.ts";
+import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
 
 export interface News {
   readonly type: "Normal" | "Warning";
@@ -17,6 +18,8 @@ interface Told {
 }
 
 interface ToldCluster extends Told {
+  readonly featureLevel?: string | undefined;
+  readonly slots?: { readonly withLeader?: number | undefined } | undefined;
   readonly clusterID?: string | undefined;
   readonly nodes?: { readonly current?: number | undefined } | undefined;
 }
@@ -67,6 +70,14 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
   news.push(...newsOfBegins(before, after));
+  for (const type of Object.values(INCIDENT_CONDITIONS)) {
+    const [told, lines = []] = [before, after].map((status) => find(status, type)?.message.split("\n"));
+    for (const line of lines) if (!told?.includes(line)) add(type, line, "Warning");
+  }
+  const level = find(after, "FailoverEnabled");
+  // A new cluster passes through level 1, too, before it leads any slot.
+  if (level?.status === "True" && before?.featureLevel === "1" && before.slots?.withLeader)
+    add("FeatureLevelRaised", level.message);
   const updated = find(before, "Updating");
   if (updated && find(after, "Updating") === undefined) {
     if (updated.reason === "ApplyingOptions") add("OptionsApplied", "all nodes have the present options");

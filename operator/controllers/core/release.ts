@@ -7,6 +7,7 @@
  * on, as after a rollback of the operator.
  */
 
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { ClusterObservation, LiveCluster } from "./cluster-observation.ts";
 import type { OperatorSettings } from "./settings.ts";
 
@@ -15,6 +16,9 @@ export interface Release {
   /** What they are where the spec names none. */
   readonly images: { readonly pika: string; readonly etcd: string };
 }
+
+/** The first version that knows the feature level of failover. */
+const FAILOVER_SINCE = "0.2.0";
 
 type Observed = Pick<ClusterObservation, "live" | "spec">;
 
@@ -46,7 +50,11 @@ function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSetti
 /** Why the version that the spec names is not gone to, if it is not. */
 export function findVersionFault({ live, spec }: Observed, { programVersion }: OperatorSettings): string | undefined {
   const { version } = spec;
-  if (version === "" || version === live.status?.version || !isNewer(version, programVersion)) return undefined;
+  if (version === "" || version === live.status?.version) return undefined;
+  if (Number(live.status?.featureLevel) >= FAILOVER_LEVEL && isNewer(FAILOVER_SINCE, version)) {
+    return `spec.version: ${version} cannot run a cluster at feature level ${live.status?.featureLevel}, and the level never goes down: take this out`;
+  }
+  if (!isNewer(version, programVersion)) return undefined;
   return (
     `spec.version: ${version} is newer than this operator, which is ${programVersion} and cannot know what that needs: ` +
     `upgrade the operator first, or take this out, or name a version up to ${programVersion}`

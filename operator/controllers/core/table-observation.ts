@@ -35,6 +35,7 @@ export type TablesView =
       readonly clusterId: string;
       /** The managers have not been told yet what the cluster shall be. */
       readonly isUntold?: boolean;
+      readonly failoverObstacles?: readonly string[] | undefined;
       readonly tables: readonly TableReply[];
       readonly nodes: readonly NodeReply[];
     };

@@ -1,11 +1,13 @@
 /** The status of a PikaTable. Pure. */
 
 import type { TableReply } from "../../../node/meta/manager-api.ts";
+import { findFragility } from "../../api/v1alpha1/failover.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { PORTS } from "../../resources/child-names.ts";
 import { type LiveCluster, lastSyncMs } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
+import { judgeAvailable } from "./failover-conditions.ts";
 import { doubtOfTable } from "./password-doubts.ts";
 import type { TablePlan } from "./plan-table.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
@@ -37,7 +39,7 @@ export function tableStatusOf(observation: TableObservation, plan: TablePlan): T
     ...(usage ? { ...usage.values, usageTime: usage.time } : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     conditions: progressConditions(tableProgressOf(observation, plan), [
-      ...aspects(plan),
+      ...aspects(plan, manager),
       ...doubtOfTable(observation),
     ]),
   };
@@ -81,21 +83,19 @@ export function tableProgressOf(observation: TableObservation, { unfinished }: T
   };
 }
 
-function aspects({ known }: TablePlan): Condition[] {
+function aspects({ known }: TablePlan, manager: TablesView): Condition[] {
   if (!known) return [];
   const { withLeader, total, underReplicated } = known.slots;
-  const isAvailable = withLeader === total;
+  const obstacles = manager.kind === "Leads" && withLeader < total ? manager.failoverObstacles : [];
   const isHealthy = underReplicated === 0;
-  const led = `${withLeader} of ${total} slots have a leader`;
+  const fragility = findFragility(known);
   const behind = `${underReplicated} slots have fewer replicas in sync than wanted`;
   return [
-    makeCondition("Available", isAvailable, {
-      reason: isAvailable ? "AllSlotsLed" : "SlotsWithoutLeader",
-      message: led,
-    }),
+    judgeAvailable(known.slots, obstacles),
     makeCondition("ReplicationHealthy", isHealthy, {
       reason: isHealthy ? "InSync" : "ReplicasBehind",
       message: behind,
     }),
+    ...(fragility ? [makeCondition("AvailabilityAtRisk", true, fragility)] : []),
   ];
 }

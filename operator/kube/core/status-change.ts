@@ -25,6 +25,9 @@ export interface ConditionedStatus {
  */
 const OF_ONE_GENERATION: ReadonlySet<string> = new Set(["Reconciling"]);
 
+/** These waits have no deadline, so their time does not count against what is awaited next. */
+const UNTIMED_REASONS: ReadonlySet<string> = new Set(["WaitingForFeatureLevel"]);
+
 /** `next` with its conditions in the order of their types, each with the time since which it has its status. */
 export function withTransitionTimes<S extends ConditionedStatus>(
   previous: ConditionedStatus | undefined,
@@ -43,8 +46,9 @@ export function withTransitionTimes<S extends ConditionedStatus>(
   return { ...next, conditions };
 }
 
-function isStill(before: Condition, { type, status, observedGeneration }: Condition): boolean {
-  const isOfAnother = OF_ONE_GENERATION.has(type) && before.observedGeneration !== observedGeneration;
+function isStill(before: Condition, { type, status, reason, observedGeneration }: Condition): boolean {
+  const isTimedAnew = UNTIMED_REASONS.has(before.reason) && before.reason !== reason;
+  const isOfAnother = OF_ONE_GENERATION.has(type) && (before.observedGeneration !== observedGeneration || isTimedAnew);
   return before.status === status && !isOfAnother;
 }
 

@@ -47,7 +47,7 @@ function tableOf(question: Question, record: TableRecord, loads = question.sessi
   const { session, state, wallMs } = question;
   const load = loads.get(record.table.id) ?? NO_LOAD;
   const knownEpochOf = knownEpochs(session);
-  const described = describeTable(state, record, { observed: session.observed, knownEpochOf, load, nowMs: wallMs });
+  const described = describeTable(state, record, { observed: session.shown, knownEpochOf, load, nowMs: wallMs });
   return { ...described, ...settling(session.settlingReason !== undefined) };
 }
 
@@ -148,7 +148,7 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   const record = findNode(question.state, idOrName);
   if (record === undefined) return fault("NotFound", `there is no node ${idOrName}`);
   const { session, state } = question;
-  const verdict = judgeRestart(state, record.node.id, session.observed);
+  const verdict = judgeRestart(state, record.node.id, session.shown);
   const { settlingReason } = session;
   // What keeps its slots up may only not have been heard yet; who allows interruptions must not be told of some.
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
@@ -187,11 +187,8 @@ export function answerStatus(question: Question): ApiReply {
   ] as const) {
     if (names.length > 0) notes.unshift(`${names.slice(0, 3).join(", ")}: not all ${what} are taken over yet`);
   }
-  notes.unshift(
-    ...session.leadership.notes(state),
-    ...session.found.notes(state),
-    ...session.setbacks.notes(state, question.nowMs),
-  );
+  const failoverObstacles = session.leadership.notes(state);
+  notes.unshift(...failoverObstacles, ...session.found.notes(state), ...session.setbacks.notes(state, question.nowMs));
   if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL)
     notes.push(`spec.failover takes effect at feature level ${FAILOVER_LEVEL} (docs/operations/upgrade.md)`);
   if (session.storeFault !== undefined) notes.unshift(session.storeFault);
@@ -212,6 +209,8 @@ export function answerStatus(question: Question): ApiReply {
     tables: { total: tables.length, ready: readyTables },
     slots: sumSlots(tables.map((table) => table.slots)),
     behind,
+    failoverObstacles,
+    incidents: session.incidents.recent,
     ...(session.storeFault === undefined ? {} : { storeFault: session.storeFault }),
     isReady:
       session.storeFault === undefined &&
@@ -230,7 +229,7 @@ export function answerStatus(question: Question): ApiReply {
 export function countAllSlots(session: LeaderSession): SlotCounts {
   const { state } = session;
   if (state === undefined || session.settlingReason !== undefined) return sumSlots([]);
-  return sumSlots([...state.tables.values()].map((record) => countSlots(state, record, session.observed)));
+  return sumSlots([...state.tables.values()].map((record) => countSlots(state, record, session.shown)));
 }
 
 /** How many nodes are wanted and alive, for the metrics; none while that is not known yet. */
@@ -241,12 +240,13 @@ export function countAllNodes(session: LeaderSession): ReturnType<typeof countNo
 }
 
 function sumSlots(counts: readonly SlotCounts[]): SlotCounts {
-  const sum = { total: 0, withLeader: 0, underReplicated: 0, lost: 0 };
+  const sum: SlotCounts = { total: 0, withLeader: 0, underReplicated: 0, lost: 0 };
   for (const count of counts) {
     sum.total += count.total;
     sum.withLeader += count.withLeader;
     sum.underReplicated += count.underReplicated;
     sum.lost += count.lost;
+    if (count.refusingWrites) sum.refusingWrites = (sum.refusingWrites ?? 0) + count.refusingWrites;
   }
   return sum;
 }

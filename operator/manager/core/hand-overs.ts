@@ -72,7 +72,23 @@ export function nameSuccessors(
   });
 }
 
-export function planRelief(state: ClusterState, view: FailoverView): ClusterState {
+/** A draining node gives back the slots that it was not placed to lead. They would keep it from going (plan.ts, `defaultReplicas`). */
+function handBack(state: ClusterState, view: FailoverView): ClusterState {
+  const draining = memberIds(state).filter((node) => state.nodes.get(node)?.node.state === "draining");
+  if (draining.length === 0) return state;
+  const takers = new Takers(state, view);
+  return changeSlots(
+    state,
+    draining.flatMap((node) => slotsLedBy(state, node)),
+    ({ slot }) => {
+      const first = takers.of(slot).find((replica) => replica === slot.replicas[0] && !draining.includes(replica.node));
+      return first && { ...slot, successor: first.id };
+    },
+  );
+}
+
+export function planRelief(before: ClusterState, view: FailoverView): ClusterState {
+  const state = handBack(before, view);
   const relieved = memberIds(state).filter((node) => state.nodes.get(node)?.isRelieved);
   return nameSuccessors(state, { slots: relieved.flatMap((node) => slotsLedBy(state, node)) }, view);
 }

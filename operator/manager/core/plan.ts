@@ -48,6 +48,7 @@ export function wantedReplicas({ spec }: TableRecord, byDefault: number): number
 /**
  * Replicas of a table that does not say how many: two where there are two nodes. One that is to go and leads slots counts:
  * nothing takes them from it, so it may stay for long, and the second replicas would be gone for nothing.
+ * So does one that was placed as a leader, or a restart of it would decide whether a scale-in goes on.
  */
 export function defaultReplicas(state: ClusterState): number {
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
@@ -57,7 +58,9 @@ export function defaultReplicas(state: ClusterState): number {
 }
 
 function listLeaders({ assignments }: ClusterState): ReadonlySet<NodeId | undefined> {
-  return new Set([...assignments.values()].flat().map(({ replicas, leader }) => replicas[leader]?.node));
+  return new Set(
+    [...assignments.values()].flat().flatMap(({ replicas, leader }) => [replicas[leader]?.node, replicas[0]?.node]),
+  );
 }
 
 function resolveReplicas(state: ClusterState): ClusterState {

@@ -17,13 +17,15 @@ const MAX_BLOCKERS = 100;
 /** How the slots of a table are. A leader counts once its node said that it leads in its term, a follower while in sync. */
 export function countSlots(state: ClusterState, record: TableRecord, observed: Observations): SlotCounts {
   const slots = state.assignments.get(record.table.id);
-  const counts = { total: record.table.slots, withLeader: 0, underReplicated: 0, lost: 0 };
+  const counts: SlotCounts = { total: record.table.slots, withLeader: 0, underReplicated: 0, lost: 0 };
   if (slots === undefined) return { ...counts, underReplicated: record.table.slots };
   for (const slot of slots) {
     if (isLed(slot, observed)) counts.withLeader++;
     if (isLost(state, slot, observed)) counts.lost++;
     const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isReplicaInSync(replica, observed));
     if (inSync.length < record.table.replicas) counts.underReplicated++;
+    if (inSync.length <= (record.table.minInSyncReplicas ?? 0) && isLed(slot, observed))
+      counts.refusingWrites = (counts.refusingWrites ?? 0) + 1;
   }
   return counts;
 }
@@ -168,14 +170,15 @@ function nodesWithout(state: ClusterState, slots: readonly SlotAssignment[]): nu
   return nodes.filter(({ id }) => !holding.has(id)).length;
 }
 
-/** Whether a node may be restarted: every slot that it leads would still have a follower in sync on a live node. */
+/** Whether a node may be restarted: every slot that it holds would still take writes. */
 export function judgeRestart(state: ClusterState, node: NodeId, observed: Observations): RestartSafetyReply {
   const blockers: RestartSafetyReply["blockers"] = [];
   let blockerCount = 0;
   for (const [id, slots] of state.assignments) {
     const table = state.tables.get(id)?.table.name ?? String(id);
+    const minInSync = state.tables.get(id)?.table.minInSyncReplicas ?? 0;
     for (const [slot, assignment] of slots.entries()) {
-      const reason = restartBlocker(assignment, node, observed);
+      const reason = restartBlocker(assignment, { node, minInSync }, observed);
       if (reason === undefined) continue;
       blockerCount++;
       if (blockers.length < MAX_BLOCKERS) blockers.push({ table, slot, reason });
@@ -184,13 +187,18 @@ export function judgeRestart(state: ClusterState, node: NodeId, observed: Observ
   return { isSafe: blockerCount === 0, blockers, blockerCount };
 }
 
-function restartBlocker(slot: SlotAssignment, node: NodeId, observed: Observations): string | undefined {
+function restartBlocker(
+  slot: SlotAssignment,
+  { node, minInSync }: { readonly node: NodeId; readonly minInSync: number },
+  observed: Observations,
+): string | undefined {
   if (!slot.replicas.some((replica) => replica.node === node)) return undefined;
   const others = slot.replicas.filter((replica) => replica.node !== node);
   if (others.length === 0) return "its only replica is on this node";
+  const inSync = others.filter((replica) => isReplicaInSync(replica, observed)).length;
+  if (minInSync > 0 && inSync <= minInSync) return "fewer followers than minInSyncReplicas would be left";
   const leader = slot.replicas[slot.leader];
   // One that is alive and still takes over what this node has would go on without it.
   if (leader?.node !== node && isLed(slot, observed)) return undefined;
-  const hasFollower = others.some((replica) => isReplicaInSync(replica, observed));
-  return hasFollower ? undefined : "no other replica is alive and in sync";
+  return inSync > 0 ? undefined : "no other replica is alive and in sync";
 }

@@ -586,7 +586,34 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are not served: nobody leads them."
-            description: A node that leads them is away, or their table has no place yet. The condition Ready of the PikaCluster says which.
+            description: A node that leads them is away, or their table has no place yet. The conditions Ready and Available of the PikaCluster say which, and whether a person must decide.
+        - alert: PikaFailoverBlocked
+          expr: max by (namespace, pika_io_cluster) (pika_manager_failovers_blocked_count) > 0
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: A node of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} has failed, and no follower takes over by itself.
+            description: The condition Available of the PikaCluster says what a person must do.
+        - alert: PikaWritesRefused
+          expr: max by (namespace, pika_io_cluster) (pika_manager_slots_refusing_writes_count) > 0
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: Slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have fewer followers in sync than minInSyncReplicas.
+            description: Bring the missing node back, or lower minInSyncReplicas of the PikaTable.
+        - alert: PikaNodeWithoutLease
+          expr: pika_node_lease_held == 0 and pika_node_replicas_leading > 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} may not serve the slots that it leads.
+            description: It reaches neither a manager nor half of the other nodes.
+        - alert: PikaFailoversRepeat
+          expr: sum by (namespace, pika_io_cluster) (increase(pika_manager_failovers_total[1h])) > 3
+          labels: {severity: warning}
+          annotations:
+            summary: Nodes of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} fail again and again.
+            description: The condition FailedOver of the PikaCluster names them.
         - alert: PikaSlotsLost
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_lost_count) > 0
           for: 1m

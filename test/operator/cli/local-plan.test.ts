@@ -134,3 +134,15 @@ describe("planLocalCluster", () => {
     ]);
   });
 });
+
+test("failover and minInSyncReplicas are planned, or refused where they cannot be had", () => {
+  const careful = table("{clusterRef: {name: demo}, minInSyncReplicas: 1}");
+  expect(plan(cluster("{nodes: {}, failover: {mode: Manual}}") + careful)).toMatchObject({
+    failover: { failover: { mode: "Manual", detectionSeconds: 2 } },
+    tables: [{ minInSyncReplicas: 1 }],
+  });
+  expect(problemsOf(cluster("{nodes: {replicas: 1}}") + careful).join()).toContain(
+    "must be below replicas, which is 1",
+  );
+  expect(problemsOf(cluster("{nodes: {}, featureLevel: '1'}") + careful).join()).toContain("needs feature level 2");
+});

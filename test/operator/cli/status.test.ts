@@ -38,3 +38,13 @@ test("does not tell what a manager that was just elected does not know", async (
   expect(lines.find(([name]) => name === "t")).toContain("?");
   expect(lines.flat()).toContain("note: just elected");
 });
+
+test("tells of relieved and barred nodes, of what a restart costs, and of failovers", async () => {
+  const incidents = [{ kind: "Failover", atMs: 1, text: "followers took over" }];
+  const text = (
+    await print({ featureLevel: 2, incidents }, { isAlive: false, isRelieved: true, isBarred: true }, {})
+  ).join("\n");
+  expect(text).toMatch(
+    /no way back.*silent,relieved,barred.*risk: t: each slot has one replica.*event: followers took over/s,
+  );
+});

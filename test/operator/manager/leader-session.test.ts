@@ -289,5 +289,7 @@ test("the feature level rises once all know a higher one and were healthy for te
   const settings = JSON.parse(String((await store.get(keys.settings))?.value));
   expect(settings).toMatchObject({ version: 2, featureLevel: 2 });
   session.close();
-  await expect(elect()).rejects.toThrow(/settings, version: the cluster is at a feature level above 1/);
+  const value = Buffer.from(JSON.stringify({ ...settings, version: 3, featureLevel: 3 }));
+  await store.commit({ compares: [], writes: [{ kind: "put", key: keys.settings, value }] });
+  await expect(elect()).rejects.toThrow(/settings, version: the cluster is at a feature level above 2/);
 });

@@ -956,7 +956,7 @@ spec:
                   maxLength: 253
                 epoch:
                   type: integer
-                  description: Version of the assignment of slots.
+                  description: Version of the assignment of slots when this status was written.
                   minimum: 0
                   maximum: 9007199254740991
                 nodes:

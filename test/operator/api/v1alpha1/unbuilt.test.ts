@@ -21,7 +21,7 @@ test.each([
   [{ tls: { secretRef: { name: "s" } } }, "tls.secretRef"],
   [{ tls: { certManager: { issuerRef: { name: "i" } } } }, "tls.certManager"],
   [{ featureLevel: "0.1" }, "featureLevel"],
-  [{ featureLevel: "2" }, "featureLevel"],
+  [{ featureLevel: "3" }, "featureLevel"],
   [{ service: { announce: {} } }, "service.announce"],
   [{ placement: { rebalance: "Manual" } }, "placement.rebalance"],
   [{ placement: { maxConcurrentMoves: 3 } }, "placement.maxConcurrentMoves"],

@@ -7,6 +7,7 @@ import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-s
 import { newsOfCluster } from "../../../../operator/controllers/core/news.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
+import { withTransitionTimes } from "../../../../operator/kube/core/status-change.ts";
 import { nodeSetName } from "../../../../operator/resources/child-names.ts";
 import {
   base64,
@@ -336,4 +337,56 @@ test("an administrator's password that may not be what its writer meant is named
   );
   expect(newsOfCluster(status, status)).toEqual([]);
   expect(look(observe({}, {})).condition("PasswordDoubtful")).toBeUndefined();
+});
+
+describe("failover", () => {
+  const at = (over: Partial<StatusReply>, spec: object = {}) =>
+    observe(spec, { manager: leads(3, { featureLevel: 2, ...over }) });
+  /** The look at `next` once the status of `first` is written. */
+  function lookAgain(first: ClusterObservation, next: ClusterObservation) {
+    const status = withTransitionTimes(undefined, look(first).status, first.nowMs);
+    const seen = look({ ...next, live: { ...next.live, status } });
+    return { ...seen, news: newsOfCluster(status, seen.status).map(({ reason, message }) => `${reason}: ${message}`) };
+  }
+
+  test("is told only to managers that keep it, and waits for its level", () => {
+    const failover = { mode: "Manual", detectionSeconds: 2 };
+    const old = look(at({ featureLevel: 1 }, { failover }));
+    expect(old.plan.desired).toBeUndefined();
+    expect(old.plan.outcomes.at(-1)?.result).toMatchObject({ kind: "Wait", reason: "WaitingForFeatureLevel" });
+    expect(look(at({ featureLevel: 1, maxFeatureLevel: 2 }, { failover })).plan.desired?.spec.failover).toEqual(
+      failover,
+    );
+    expect(look(at({ maxFeatureLevel: 2 })).plan.desired).toBeUndefined();
+  });
+
+  test("has no way back", () => {
+    const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
+    expect(lookAgain(at({ featureLevel: 1, slots }), at({ slots })).news.join()).toMatch(
+      /^FeatureLevelRaised: .*no way back/,
+    );
+    const back = at({}, { version: "0.1.0" });
+    const live = { ...back.live, status: { ...back.live.status, version: "0.2.0", featureLevel: "2" } };
+    expect(look({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*never goes down/);
+  });
+
+  test("says why slots take no writes", () => {
+    expect(look(at({ failoverObstacles: ["run it"] })).condition("Available")).toBe(
+      "False NoFailoverCandidate: run it",
+    );
+    const slots = { total: 8, withLeader: 8, underReplicated: 3, lost: 0, refusingWrites: 3 };
+    expect(look(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: 3 slots/);
+  });
+
+  test("tells each incident once, and keeps it while no manager leads", () => {
+    const incidents = ["Failover", "Failover", "LostWrites"].map((kind, atMs) => ({ kind, atMs, text: `no. ${atMs}` }));
+    const first = at({ incidents: incidents.slice(0, 1) });
+    expect(lookAgain(first, at({ incidents })).news).toEqual(["FailedOver: no. 1", "WritesSetAside: no. 2"]);
+    expect(lookAgain(first, observe()).condition("FailedOver")).toBe("True FailedOver: no. 0");
+  });
+
+  test("writes a new epoch only with other news", () => {
+    expect(lookAgain(at({ epoch: 5 }), at({ epoch: 7 })).status.epoch).toBe(5);
+    expect(lookAgain(at({ epoch: 5 }), at({ epoch: 7, failoverObstacles: ["x"] })).status.epoch).toBe(7);
+  });
 });

@@ -4,6 +4,7 @@ import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { planTable } from "../../../../operator/controllers/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../operator/controllers/core/table-observation.ts";
 import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
+import { withTransitionTimes } from "../../../../operator/kube/core/status-change.ts";
 import {
   base64,
   CLUSTER_ID,
@@ -62,6 +63,21 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "SecretInvalid",
   ],
   ["more replicas than nodes", { replicas: 4 }, {}, "Wait", "InsufficientCapacity"],
+  [
+    "no node for a follower",
+    { minInSyncReplicas: 1 },
+    { cluster: observe({ nodes: { replicas: 1 } }).live },
+    "Wait",
+    "InsufficientCapacity",
+  ],
+  ["level 1", { minInSyncReplicas: 1 }, {}, "Wait", "WaitingForFeatureLevel"],
+  [
+    "the cluster's desired state",
+    {},
+    { manager: { kind: "Leads", clusterId: CLUSTER_ID, isUntold: true, tables: [], nodes: [] } },
+    "Retry",
+    "Applying",
+  ],
   ["no manager", {}, { manager: { kind: "Away", message: "m" } }, "Retry", "ManagerUnavailable"],
   [
     "an older one",
@@ -202,4 +218,19 @@ test("a password that begins with a byte-order mark or ends with a blank is take
   });
   expect(look("p ")).toEqual({ hashes: [hashPassword("p ")], message: expect.stringMatching(/ends with a blank/) });
   expect(look("p")).toEqual({ hashes: [hashPassword("p")], message: undefined });
+});
+
+test("minInSyncReplicas waits for level 2 for any time, and is not stalled then or afterwards", () => {
+  let observation = observeTable({ minInSyncReplicas: 1 });
+  const after = (ms: number, featureLevel: string) => {
+    const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel } };
+    const now = { ...observation, cluster, nowMs: NOW_MS + ms };
+    const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
+    observation = { ...now, live: { ...now.live, status } };
+    return status.conditions?.find(({ type }) => type === "Reconciling")?.reason;
+  };
+  expect([after(0, "1"), after(3_600_000, "1")]).toEqual(["WaitingForFeatureLevel", "WaitingForFeatureLevel"]);
+  expect([after(3_601_000, "2"), after(3_602_000, "2")]).toEqual(["Applying", "Applying"]);
+  expect(plan(observation).desired?.spec.minInSyncReplicas).toBe(1);
+  expect(plan(observeTable({ minInSyncReplicas: 0 })).desired?.spec).not.toHaveProperty("minInSyncReplicas");
 });

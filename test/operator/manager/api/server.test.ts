@@ -139,7 +139,7 @@ describe("bodies that break the schema", () => {
     ["POST", "/v1/nodes/x/retire", { expectedEpoch: -1 }, 400],
     ["POST", "/v1/nodes/x/retire", { expectedEpoch: 0 }, 404],
     ["POST", "/v1/tables/t/slots/1/move", {}, 501],
-    ["POST", "/v1/tables/t/slots/1/failover", {}, 501],
+    ["POST", "/v1/tables/t/slots/1/failover", {}, 400],
   ])("%s %s is answered by its status", async (method, path, body, status) => {
     const answer = await call(method, path, body);
     expect([answer.status, typeof answer.body.error?.message]).toEqual([status, "string"]);

@@ -1,0 +1,46 @@
+/** The conditions that say whether slots are served, whether leaders can change, and what failovers have happened. Pure. */
+
+import type { SlotCounts, StatusReply } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { Condition } from "../../kube/core/status-change.ts";
+import type { ClusterObservation } from "./cluster-observation.ts";
+import { makeCondition } from "./conditions.ts";
+
+/** By the kind of incident. Each line of their messages is one incident, so the status records which were told as events. */
+export const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAside" } as const;
+
+/** @param obstacles the manager's words on failed nodes that still lead some of these slots. */
+export function judgeAvailable(slots: SlotCounts, obstacles: readonly string[] = [], hasNodes = true): Condition {
+  const { total, withLeader, refusingWrites = 0 } = slots;
+  const led = `${withLeader} of ${total} slots have a leader`;
+  const no = (reason: string, message: string) => makeCondition("Available", false, { reason, message });
+  if (obstacles.length > 0) return no("NoFailoverCandidate", obstacles.join("\n"));
+  if (withLeader < total || !hasNodes) return no("SlotsWithoutLeader", led);
+  if (refusingWrites > 0) {
+    return no(
+      "TooFewInSync",
+      `${refusingWrites} slots refuse writes: fewer followers are in sync than minInSyncReplicas`,
+    );
+  }
+  return makeCondition("Available", true, { reason: "AllSlotsLed", message: led });
+}
+
+/** While no manager leads, they stay as they were. */
+export function failoverConditions({ live, manager }: ClusterObservation): Condition[] {
+  const types: string[] = ["FailoverEnabled", ...Object.values(INCIDENT_CONDITIONS)];
+  if (manager.kind === "Away") return live.status?.conditions?.filter(({ type }) => types.includes(type)) ?? [];
+  const incidents = Object.entries(INCIDENT_CONDITIONS).flatMap(([kind, type]) => {
+    const lines = manager.status.incidents?.filter((one) => one.kind === kind).map(({ text }) => text) ?? [];
+    return lines.length === 0 ? [] : [makeCondition(type, true, { reason: type, message: lines.join("\n") })];
+  });
+  return [judgeLevel(manager.status, manager.cluster.spec?.failover?.mode), ...incidents];
+}
+
+function judgeLevel({ featureLevel }: StatusReply, mode = "Automatic"): Condition {
+  const isEnabled = featureLevel >= FAILOVER_LEVEL;
+  const effect = isEnabled
+    ? "followers can take over; there is no way back to level 1 or to version 0.1.0"
+    : `slots wait while their leader is away; level ${FAILOVER_LEVEL} brings failover, and there is no way back from it`;
+  const message = `at feature level ${featureLevel} ${effect}`;
+  return makeCondition("FailoverEnabled", isEnabled, { reason: isEnabled ? mode : "FeatureLevelTooLow", message });
+}

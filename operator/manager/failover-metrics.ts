@@ -1,0 +1,34 @@
+/** The metrics of failovers and hand-overs. Only the manager that leads counts, from its election on. */
+
+import type { Metrics } from "../../node/base/metrics.ts";
+import { countAllSlots } from "./api/answers.ts";
+import type { LeaderSession } from "./leader-session.ts";
+
+export function observeFailovers(metrics: Metrics, current: () => LeaderSession | undefined): void {
+  const observe = (name: string, help: string, read: (session: LeaderSession) => number): void =>
+    metrics.observe({ name: `pika_manager_${name}`, help: `${help}, while leading.` }, () => {
+      const session = current();
+      return session === undefined ? 0 : read(session);
+    });
+  observe(
+    "failovers_total",
+    "Times that followers took over slots of a failed node",
+    ({ incidents }) => incidents.failoverCount,
+  );
+  observe(
+    "failover_missing_entries_total",
+    "Log entries that failed nodes had reported and their successors lacked",
+    ({ incidents }) => incidents.missingEntryCount,
+  );
+  observe("hand_overs_total", "Slots that were handed over", ({ shown }) => shown.handedCount);
+  observe(
+    "failovers_blocked_count",
+    "Failed nodes whose slots wait for them or for a person",
+    ({ state, leadership }) => (state === undefined ? 0 : leadership.notes(state).length),
+  );
+  observe(
+    "slots_refusing_writes_count",
+    "Slots with fewer followers in sync than minInSyncReplicas",
+    (session) => countAllSlots(session).refusingWrites ?? 0,
+  );
+}

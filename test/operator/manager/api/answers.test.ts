@@ -1,0 +1,115 @@
+/** What the manager answers while leaders change. */
+
+import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { NodeReporter, type ReportSources } from "../../../../node/member/node-report.ts";
+import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/manager-api.ts";
+import { findFragility } from "../../../../operator/api/v1alpha1/failover.ts";
+import { answerRestartSafety, answerStatus, answerTable } from "../../../../operator/manager/api/answers.ts";
+import { STEADY_MS } from "../../../../operator/manager/core/leader-spread.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+
+const ask = ({ session, state, clock }: ScriptedNodes) => ({
+  session,
+  state,
+  nowMs: clock.monotonicMs(),
+  wallMs: clock.wallMs(),
+});
+const statusOf = (play: ScriptedNodes) => statusReplySchema.parse(answerStatus(ask(play)).body);
+
+test("a hand-over leaves the cluster ready, unless a follower stays behind", async () => {
+  const play = await ScriptedNodes.start(3, { slots: 1 });
+  await play.post("/v1/nodes/demo-nodes-0/hand-over");
+  play.node(0).followerState = REPLICA_CATCHING_UP;
+  for (let ms = 0; ms < 2000; ms += 50) {
+    await play.pass(50);
+    expect(statusOf(play).isReady).toBe(true);
+  }
+  await play.pass(4000);
+  expect(statusOf(play)).toMatchObject({ slots: { withLeader: 1, underReplicated: 1 }, incidents: [] });
+  expect(play.session.shown.handedCount).toBe(1);
+});
+
+test("a node that restarts after its hand-over is behind at once", async () => {
+  const play = await ScriptedNodes.start(3, { slots: 1 });
+  await play.post("/v1/nodes/demo-nodes-0/hand-over");
+  await play.pass(100);
+  await play.restart(0);
+  expect(statusOf(play).slots.underReplicated).toBe(1);
+});
+
+test("a failover is told with what its successors lack, for an hour", async () => {
+  const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Manual", detectionSeconds: 2 } });
+  play.node(0).index += 2;
+  await play.pass(50);
+  play.node(0).pulse = "gone";
+  await play.pass(3000);
+  expect(statusOf(play).failoverObstacles?.join()).toContain("pika failover demo-nodes-0");
+  await play.post("/v1/nodes/demo-nodes-0/failover");
+  expect(statusOf(play)).toMatchObject({
+    failoverObstacles: [],
+    incidents: [{ text: expect.stringContaining("6 slots of demo-nodes-0; they lack at least 12 log entries") }],
+  });
+  play.clock.advance(3_601_000);
+  expect(statusOf(play).incidents).toEqual([]);
+});
+
+test("writes that a node sets aside slot by slot are one incident, and the same for the next manager", async () => {
+  const play = await ScriptedNodes.start(3);
+  const plane = { lostEntryCount: 0, replicas: { all: () => [] } };
+  const sources = { clock: play.clock, plane: () => plane, server: () => undefined, diskBytes: () => 0 };
+  const reporter = new NodeReporter(sources as unknown as ReportSources);
+  const report = async (...counts: number[]) => {
+    for (const count of counts) {
+      plane.lostEntryCount = count;
+      play.session.heartbeat({
+        ...play.node(0),
+        knownEpoch: 0,
+        isReady: true,
+        isFull: false,
+        positions: [],
+        peers: [],
+        load: reporter.load(),
+      });
+      await play.pass(1000);
+    }
+    return present(statusOf(play).incidents, "incidents").map(({ text }) => text);
+  };
+  const told = await report(0, 0, 0, 2, 5, 5, 5, 5);
+  expect(told).toEqual([expect.stringMatching(/demo-nodes-0 has set aside 5 log entries.*pika lost-writes/)]);
+  await play.elect();
+  expect(await report(5)).toEqual(told);
+});
+
+test.each([
+  [2, "NoSpareFollower", 1],
+  [3, undefined, undefined],
+])("minInSyncReplicas 1 of %i says beforehand what a death costs", async (replicas, reason, refusing) => {
+  const play = await ScriptedNodes.start(replicas, { slots: 1, replicas, minInSyncReplicas: 1 });
+  expect(findFragility(answerTable(ask(play), "t").body as TableReply)?.reason).toBe(reason);
+  expect(answerRestartSafety(ask(play), "demo-nodes-1").body).toMatchObject({ blockerCount: refusing ?? 0 });
+  play.node(1).pulse = "gone";
+  await play.pass(3000);
+  expect(statusOf(play).slots.refusingWrites).toBe(refusing);
+});
+
+async function scaleToOne(play: ScriptedNodes): Promise<number[]> {
+  await play.session.putCluster({ owner: "o", generation: 2, spec: { nodes: 1, adminPasswordHashes: [] } });
+  await play.post("/v1/nodes/demo-nodes-1/drain", { owner: "o" });
+  await play.pass(2000);
+  return [...new Set(play.slots.map(({ replicas }) => replicas.length))];
+}
+
+test("a second node that came later can go again, though it was handed its share", async () => {
+  const play = await ScriptedNodes.start(1, { replicas: null });
+  await play.join();
+  await play.pass(STEADY_MS + 2000);
+  expect(play.leads).toEqual([8, 8]);
+  expect(await scaleToOne(play)).toEqual([1]);
+});
+
+test("a blocked scale-in drops no replicas because its node has handed over", async () => {
+  const play = await ScriptedNodes.start(2, { replicas: null });
+  await play.post("/v1/nodes/demo-nodes-1/hand-over");
+  expect([await scaleToOne(play), play.leads]).toEqual([[2], [16, 0]]);
+});
