@@ -71,11 +71,14 @@ export class NodeReporter implements NodeReport {
     }
   }
 
-  #stateOf({ state, isInSync, leader, wholeMs }: FollowingStatus): number {
+  #stateOf({ state, isInSync, leader, wholeMs, unledSinceMs }: FollowingStatus): number {
     if (isInSync) return REPLICA_IN_SYNC;
     if (state === "copying") return REPLICA_COPYING;
     const heardMs = this.#sources.peering()?.replication.grants.heardMs(leader) ?? Number.POSITIVE_INFINITY;
-    const mayTakeOver = wholeMs >= heardMs - ORPHAN_LAG_MS && this.#sources.featureLevel() >= FAILOVER_LEVEL;
+    // A node that answers and does not lead makes no entries that this replica could lack.
+    const mayTakeOver =
+      wholeMs >= Math.min(heardMs, unledSinceMs ?? heardMs) - ORPHAN_LAG_MS &&
+      this.#sources.featureLevel() >= FAILOVER_LEVEL;
     return mayTakeOver ? REPLICA_ORPHANED : REPLICA_CATCHING_UP;
   }
 

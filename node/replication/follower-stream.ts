@@ -58,6 +58,8 @@ export class FollowerStream {
   /** The other side does not lead: this replica is about to, and fetches what that one has more. */
   readonly isFetch: boolean;
   readonly #stopListening: () => void;
+  /** Since when the other side has only said that it does not lead, monotonic ms. */
+  unledSinceMs: number | undefined;
   /** 0: none. */
   id = 0;
   /** Where the leader's log ended when it last said something; -1: it has said nothing on this stream. */
@@ -139,6 +141,7 @@ export class FollowerStream {
     if (this.#preparing !== undefined) this.#append(this.#preparing);
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
     if (this.isInSync) this.#host.noteWhole(this.log);
+    this.unledSinceMs = undefined;
     this.#state = "streaming";
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
@@ -176,6 +179,7 @@ export class FollowerStream {
 
   onProbe(message: BinlogSyncProbe): void {
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "probing")) return;
+    this.unledSinceMs = undefined;
     this.#state = "probing";
     const step = resolveProbe(viewLog(this.log), this.#bounds, message.positions);
     if (step.kind === "ask") {
@@ -191,6 +195,8 @@ export class FollowerStream {
 
   onRefused(message: BinlogSyncRefused): void {
     if (this.#state === "away" || this.#state === "waiting") return;
+    this.unledSinceMs =
+      message.code === "notLeader" ? (this.unledSinceMs ?? this.#host.clock.monotonicMs()) : undefined;
     this.#host.logger.debug({ table: this.log.table, slot: this.log.slot, ...message }, "the leader refused a stream");
     this.#leaveStream();
     this.#retryLater();
@@ -200,6 +206,7 @@ export class FollowerStream {
     if (message.term !== this.#term || this.#state === "copying" || this.#state === "cutting") return;
     const { table, slot } = this.log;
     this.#host.logger.info({ table, slot, cause: message.cause, index: message.position.index }, "taking a snapshot");
+    this.unledSinceMs = undefined;
     this.#state = "copying";
     const stream = this.id;
     const receiver = new SnapshotReceiver(this.log, message, {

@@ -40,6 +40,8 @@ export interface FollowingStatus {
   readonly lagEntries: number;
   /** For one that is not in sync: when it last was, with any leader, monotonic ms; −Infinity: not since the start. */
   readonly wholeMs: number;
+  /** See FollowerStream. */
+  readonly unledSinceMs: number | undefined;
 }
 
 /** Where a replica follows. */
@@ -182,9 +184,9 @@ export class ReplicationFollower {
     for (const { node, followed } of this.#peers.values()) {
       for (const stream of followed.values()) {
         const { table, slot, replica } = stream.log;
-        const { state, isInSync, lagEntries } = stream;
+        const { state, isInSync, lagEntries, unledSinceMs } = stream;
         const wholeMs = this.#wholeMs.get(stream.log) ?? Number.NEGATIVE_INFINITY;
-        statuses.push({ table, slot, replica, leader: node, state, isInSync, lagEntries, wholeMs });
+        statuses.push({ table, slot, replica, leader: node, state, isInSync, lagEntries, wholeMs, unledSinceMs });
       }
     }
     return statuses;

@@ -14,7 +14,14 @@ import { REPLICA_IN_SYNC, type RegisterRequest } from "../../node/meta/manager-a
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { SlotAssignment, TopologyNode } from "../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./core/cluster-state.ts";
-import { explainObstacle, type FailoverView, formerLeaderOf, planFailover, type Replacement } from "./core/failover.ts";
+import {
+  explainObstacle,
+  type FailoverView,
+  formerLeaderOf,
+  isStranding,
+  planFailover,
+  type Replacement,
+} from "./core/failover.ts";
 import { cancelHandOvers, finishHandOvers, planRelief, settleMarks } from "./core/hand-overs.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
 import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
@@ -69,6 +76,7 @@ export class Leadership {
   #failed: readonly NodeId[] = [];
   #timer: Timer | undefined;
   #nextLookMs = 0;
+  #isSettled = false;
   #isClosed = false;
 
   constructor(deps: LeadershipDeps) {
@@ -98,7 +106,7 @@ export class Leadership {
   fencesOf(state: ClusterState): (node: NodeId) => boolean {
     const known = new Map<NodeId, boolean>();
     return (node) => {
-      if (!known.has(node)) known.set(node, isFenced(state, { node, isVouched: true }, this.viewOf(state)));
+      if (!known.has(node)) known.set(node, isFenced(state, { node, isVouched: false }, this.viewOf(state)));
       return known.get(node) === true;
     };
   }
@@ -107,6 +115,7 @@ export class Leadership {
   grant(state: ClusterState, { nodeId, startId, epoch }: GrantRequest): number {
     const { heartbeats, clock, isLeading } = this.#deps;
     const isMember = state.nodes.get(nodeId)?.startId === startId && !isRetired(state, nodeId);
+    if (this.#deps.isOutdated(state)) return 0;
     if (!isMember || !isLeading() || !mayHoldLease(state.settings.leases, nodeId, epoch)) return 0;
     heartbeats.grant(nodeId, GRANT_MS, clock.monotonicMs());
     return GRANT_MS;
@@ -125,6 +134,7 @@ export class Leadership {
   /** The steps that can wait for the session's next plan. @param isSettled all nodes that live have been heard. */
   plan(before: ClusterState, isSettled: boolean): ClusterState {
     if (before.settings.featureLevel < FAILOVER_LEVEL || this.#deps.isOutdated(before)) return before;
+    this.#isSettled = isSettled;
     this.lookSoon();
     const view = this.viewOf(before);
     const state = settleMarks(planLeases(before, view), view);
@@ -176,7 +186,9 @@ export class Leadership {
       before = state;
       if (state.settings.leases === undefined || !isLeading() || isOutdated(state)) return state;
       const view = this.viewOf(state);
-      this.#failed = this.#detector.findFailed(state, view.absences);
+      const reached = memberIds(state).filter((node) => !view.absences.has(node) && this.#isSettled);
+      const stranding = reached.filter((node) => isStranding(state, node, view));
+      this.#failed = [...this.#detector.findFailed(state, view.absences), ...stranding];
       const next = planFailover(state, this.#replacements(state, view.nowMs), view);
       this.#nextLookMs = view.nowMs + LOOK_SHARE * (clock.monotonicMs() - view.nowMs);
       return next;
@@ -191,7 +203,11 @@ export class Leadership {
 
   #replacements(state: ClusterState, nowMs: number): Replacement[] {
     const restarted = [...this.#restartedMs].filter(([, ms]) => nowMs < ms + RESTART_MS).map(([node]) => node);
-    return [...this.wishes, ...(isAutomatic(state) ? [...this.#failed, ...restarted] : []).map((node) => ({ node }))];
+    const found = [
+      ...restarted.map((node) => ({ node, isRestarted: true })),
+      ...this.#failed.map((node) => ({ node })),
+    ];
+    return [...this.wishes, ...(isAutomatic(state) ? found : [])];
   }
 
   #tell(before: ClusterState, after: ClusterState): void {

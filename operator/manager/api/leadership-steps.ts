@@ -47,7 +47,9 @@ export async function answerHandOver(
   if (node === undefined) return fault("NotFound", `there is no node ${name}`);
   const refusal = levelFault(state);
   if (refusal !== undefined) return refusal;
-  await session.step((current) => ({ ok: true, state: relieveNode(current, node, request) }));
+  // Callers ask again and again, and each step plans over all slots.
+  if (relieveNode(state, node, request) !== state)
+    await session.step((current) => ({ ok: true, state: relieveNode(current, node, request) }));
   const now = session.state ?? state;
   const view = session.leadership.viewOf(now);
   // A manager that was just elected has not heard the followers yet.

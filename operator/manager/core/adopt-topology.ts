@@ -16,6 +16,7 @@
 import { listFormerTables } from "../../../node/meta/displaced-tables.ts";
 import { commonGaps, type Gap, isInGap } from "../../../node/meta/gaps.ts";
 import { type NodeId, type TableId, tableId } from "../../../node/meta/ids.ts";
+import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
 import {
@@ -30,6 +31,7 @@ import {
 } from "./cluster-state.ts";
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
 import { isAhead } from "./plan.ts";
+import { leaderNodeOf } from "./slot-changes.ts";
 
 export interface AdoptionInput {
   readonly nowMs: number;
@@ -201,7 +203,14 @@ function renewTable(
   if (theirs === undefined) return { ...state, tables };
   const ours = state.assignments.get(table.id);
   const isMember = (node: NodeId) => state.nodes.has(node) && !isRetired(state, node);
-  const slots = theirs.map((slot, i) => newerSlot(ours?.[i], slot, { positionOf: input.positionOf, isMember }));
+  const wasReplaced = (slot: SlotAssignment) =>
+    (state.settings.leases?.bars[leaderNodeOf(slot) ?? ""]?.epoch ?? 0) > found.epoch;
+  const slots = theirs.map((slot, i) => {
+    const own = ours?.[i];
+    // A failover since the restore stands.
+    if (own !== undefined && own.term > slot.term && wasReplaced(slot)) return own;
+    return newerSlot(own, slot, { positionOf: input.positionOf, isMember });
+  });
   return { ...state, tables, assignments: withEntry(state.assignments, table.id, slots) };
 }
 
@@ -263,7 +272,7 @@ function newestReplica({ replicas }: SlotAssignment): number {
 }
 
 function adoptSettings(state: ClusterState, found: Topology, { wasWished }: AdoptionInput): ClusterState {
-  const settings = { ...state.settings, leases: found.leases ?? state.settings.leases };
+  const settings = { ...state.settings, leases: joinLeases(state.settings.leases, found.leases) };
   const { adminPasswordHashes, nodeConfig, epoch } = found;
   const featureLevel = Math.max(settings.featureLevel, found.featureLevel);
   if (wasWished(undefined)) return { ...state, settings: { ...settings, featureLevel } };
@@ -277,6 +286,15 @@ function adoptSettings(state: ClusterState, found: Topology, { wasWished }: Adop
     ...(isConfigNewer ? {} : { nodeConfig: { ...nodeConfig } }),
   };
   return { ...state, settings: { ...settings, featureLevel, desired: { ...before, spec } } };
+}
+
+/** The later granters, and the later bar of each node. */
+function joinLeases(ours: LeaseRules | undefined, theirs: LeaseRules | undefined): LeaseRules | undefined {
+  if (ours === undefined || theirs === undefined) return ours ?? theirs;
+  const bars = [...Object.entries(ours.bars), ...Object.entries(theirs.bars)].toSorted(
+    ([, a], [, b]) => a.epoch - b.epoch,
+  );
+  return { ...(ours.sinceEpoch > theirs.sinceEpoch ? ours : theirs), bars: Object.fromEntries(bars) };
 }
 
 /** What that topology's history knows is known now. */

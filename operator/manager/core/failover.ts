@@ -11,7 +11,8 @@ import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../nod
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds } from "./cluster-state.ts";
 import { canBeFenced, isFenced, type NodeReports, promiseOf, withBar } from "./leases.ts";
-import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot } from "./slot-changes.ts";
+import { isReplicaInSync } from "./plan.ts";
+import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
 import { heardByMs } from "./witnesses.ts";
 
 /** A node that is to be replaced. */
@@ -19,6 +20,8 @@ export interface Replacement {
   readonly node: NodeId;
   /** A person accepts a successor that may lack acknowledged writes, and vouches that silent nodes have ended. */
   readonly acceptsLoss?: boolean;
+  /** Nothing is wrong with the node but that it has just started. */
+  readonly isRestarted?: boolean;
   /** Absent: any follower's node. */
   readonly to?: NodeId | undefined;
   /** Absent: all that it leads. */
@@ -54,7 +57,7 @@ export function planFailover(
 /** Undefined where nothing can be gained. */
 function replace(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState | undefined {
   const { node, acceptsLoss = false } = replacement;
-  const fencing = { node, isVouched: acceptsLoss || isRetired(state, node) };
+  const fencing = { node, isVouched: acceptsLoss };
   const choice = new SuccessorChoice(state, replacement, view);
   const slots = slotsToReplace(state, replacement).filter((placed) => choice.eligible(placed).length > 0);
   if (slots.length === 0 || !canBeFenced(state, fencing, view)) return undefined;
@@ -89,11 +92,35 @@ export function explainObstacle(state: ClusterState, replacement: Replacement, v
   if (stuck.length < slots.length && !canBeFenced(state, { node, isVouched: acceptsLoss }, view)) {
     return `too few nodes are left to make sure that ${name} has stopped: bring nodes back, or, if the silent ones have ended, run ${force}`;
   }
-  if (stuck.length === 0) return undefined;
+  if (stuck.length === 0) return explainBar(state, node, view);
   const forced = new SuccessorChoice(state, { ...replacement, acceptsLoss: true }, view);
   return stuck.some((placed) => forced.eligible(placed).length > 0)
     ? `${stuck.length} slots have no follower that is known to have their last writes: bring ${name} back, or run ${force}`
     : `${stuck.length} slots have no other replica that could lead: bring ${name} back`;
+}
+
+function explainBar(state: ClusterState, node: NodeId, view: FailoverView): string | undefined {
+  if (!isBarred(state.settings.leases, node)) return undefined;
+  const isLate = (by: NodeId) =>
+    by !== node && view.isAlive(by) && !Number.isFinite(promiseOf(state, { node, by }, view));
+  const names = memberIds(state)
+    .filter(isLate)
+    .map((late) => state.nodes.get(late)?.node.name);
+  if (names.length === 0) return undefined;
+  return `the failover waits for ${names.slice(0, 3).join(", ")} to write the topology: if this lasts, make room on the disk or mend it`;
+}
+
+/** Whether a node that does not reach the manager has a slot that nobody leads: it never heard of it, or has stepped down. */
+export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
+  if (view.isAlive(node)) return false;
+  return slotsLedBy(state, node).some(({ slot }) =>
+    slot.replicas.every((replica) => {
+      const position = view.positionOf(replica.id);
+      return replica.node === node
+        ? (position?.term ?? 0) < slot.term || slot.successor !== undefined
+        : !isReplicaInSync(replica, view);
+    }),
+  );
 }
 
 class SuccessorChoice {
@@ -112,7 +139,9 @@ class SuccessorChoice {
     const others = memberIds(state).filter((other) => other !== node && view.isAlive(other));
     const nodes = others.filter((other) => !view.isAbsent(other) && !isBarred(leases, other));
     const heardMs = (other: NodeId) => heardByMs(node, other, view);
-    const lastMs = Math.max(view.reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY, ...others.map(heardMs));
+    const hearings = [view.reportOf(node)?.lastHeardMs ?? Number.NaN, ...others.map(heardMs)].filter(Number.isFinite);
+    // If only one remembers the node, that one may have been cut off while the node went on until now.
+    const lastMs = hearings.length > 1 ? Math.max(...hearings) : view.nowMs;
     const slackMs = (leases?.detectionMs ?? 0) + CUT_OFF_SLACK_MS + CLOCK_SLACK * (view.nowMs - lastMs);
     this.#state = state;
     this.#replacement = replacement;
@@ -157,6 +186,7 @@ class SuccessorChoice {
     // A leader that has started again keeps a slot of which it has more: nothing is lost by waiting for it.
     const leader = slot.replicas[slot.leader];
     const own = leader && this.#view.isAlive(leader.node) ? this.#view.positionOf(leader.id) : undefined;
-    return own === undefined || own.state === REPLICA_IN_SYNC || own.index <= position.index;
+    const isCutOff = own?.state === REPLICA_IN_SYNC && !this.#replacement.isRestarted;
+    return own === undefined || isCutOff || own.index <= position.index;
   }
 }

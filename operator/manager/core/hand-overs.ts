@@ -134,9 +134,14 @@ export function cancelHandOvers(
   isOverdue: (slot: SlotAssignment) => boolean,
   view: FailoverView,
 ): ClusterState {
+  // A leader that the manager does not reach would go on in the old term without its followers.
+  const isCutOff = (node: NodeId | undefined) => node !== undefined && !view.isAlive(node) && !isRetired(state, node);
   const failed = findSlots(
     state,
-    (slot) => slot.successor !== undefined && (isOverdue(slot) || !hasSuccessor(state, slot, view)),
+    (slot) =>
+      slot.successor !== undefined &&
+      !isCutOff(leaderNodeOf(slot)) &&
+      (isOverdue(slot) || !hasSuccessor(state, slot, view)),
   );
   return changeSlots(state, failed, ({ slot }) => ledBy(slot, slot.replicas[slot.leader]?.id, view));
 }

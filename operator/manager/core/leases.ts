@@ -16,7 +16,7 @@ import {
 import type { PeerReport } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./cluster-state.ts";
-import { slotsLedBy } from "./slot-changes.ts";
+import { findSlots, leaderNodeOf, slotsLedBy } from "./slot-changes.ts";
 
 /** What the manager knows of nodes, beside their replicas. Times are monotonic ms. */
 export interface NodeReports extends Observations {
@@ -53,9 +53,17 @@ export function planLeases(state: ClusterState, reports: NodeReports): ClusterSt
 function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRules, "bars" | "detectionMs"> {
   const { granters = [], sinceEpoch = 0, formerGranters } = state.settings.leases ?? {};
   const members = memberIds(state).toSorted();
+  // A retired node may still run, and go by the former granters, until its replicas are replaced.
+  const hasUnled = () =>
+    findSlots(
+      state,
+      (slot) =>
+        !members.includes(leaderNodeOf(slot) as NodeId) && slot.replicas.some(({ node }) => members.includes(node)),
+    ).length > 0;
   const isBehind = (node: NodeId) =>
     (reports.reportOf(node)?.keptEpoch ?? 0) < sinceEpoch && slotsLedBy(state, node).length > 0;
-  if (formerGranters !== undefined && members.some(isBehind)) return { granters, sinceEpoch, formerGranters };
+  if (formerGranters !== undefined && (members.some(isBehind) || hasUnled()))
+    return { granters, sinceEpoch, formerGranters };
   if (isSameData(granters, members)) return { granters, sinceEpoch };
   return {
     granters: members,
@@ -80,7 +88,7 @@ export function withBar(state: ClusterState, node: NodeId, isLifted: boolean): C
 
 export interface Fencing {
   readonly node: NodeId;
-  /** A person or a new registration says that the node has ended. Nodes that are silent then count as having promised. */
+  /** A person says that the nodes which are silent have ended. They then count as having promised. */
   readonly isVouched: boolean;
 }
 
@@ -116,13 +124,15 @@ function hasQuorum(
   reports: NodeReports,
 ): boolean {
   const { leases } = state.settings;
-  if (leases === undefined) return isVouched;
+  // A node that needs no grant cannot be fenced, so it must be known to have ended.
+  const isGone = isVouched || isRetired(state, node);
+  if (leases === undefined) return isGone;
   const knowsGranters = (reports.reportOf(node)?.keptEpoch ?? 0) >= leases.sinceEpoch;
   const sets =
     knowsGranters || leases.formerGranters === undefined ? [leases.granters] : [leases.granters, leases.formerGranters];
   return sets.every((granters) => {
     const others = granters.filter((other) => other !== node);
-    if (others.length === 0) return isVouched;
+    if (others.length === 0) return isGone;
     const hasEnded = (other: NodeId) => isRetired(state, other) || (isVouched && !reports.isAlive(other));
     return others.filter((other) => hasEnded(other) || promises(other)).length >= countNeededPromises(others.length);
   });

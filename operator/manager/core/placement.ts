@@ -164,6 +164,8 @@ export interface RepairInput extends PlacementInput {
   readonly reportedTerm: (slot: SlotAssignment) => number;
   /** Whether it is alive and has all that its leader has; leaders do. */
   readonly isInSync: (replica: Replica) => boolean;
+  /** A leader that the manager does not hear keeps its term, since its followers would leave it for the new one. */
+  readonly isAlive?: (node: NodeId) => boolean;
   /** Whether the feature level allows new replicas to be marked as learners. */
   readonly marksLearners?: boolean;
 }
@@ -221,7 +223,7 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
     // Until a leader may be chosen the group stays as it is: a lost replica is replaced together with its leadership.
     if (chosen === -1) return slot.leader === -1 ? slot : { ...slot, leader: -1 };
     led = { ...slot, leader: chosen, term: Math.max(slot.term, input.reportedTerm(slot)) + 1 };
-  } else if (input.reportedTerm(slot) > slot.term) {
+  } else if (input.reportedTerm(slot) > slot.term && input.isAlive?.(leader.node) !== false) {
     // A replica has seen a later term (metadata of an old copy): it would follow nobody in this one.
     led = { ...slot, term: input.reportedTerm(slot) + 1 };
   }

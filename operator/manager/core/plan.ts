@@ -132,6 +132,7 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       chooseLeader,
       reportedTerm,
       isInSync,
+      isAlive: context.isAlive,
       marksLearners: state.settings.featureLevel >= FAILOVER_LEVEL,
     });
     if (repaired === slots) continue;

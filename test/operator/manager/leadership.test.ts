@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { REPLICA_CATCHING_UP, REPLICA_COPYING } from "../../../node/meta/manager-api.ts";
+import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
 import { STEADY_MS } from "../../../operator/manager/core/leader-spread.ts";
 import { ScriptedNodes } from "../../support/scripted-nodes.ts";
 
@@ -226,5 +226,54 @@ describe("hand-overs", () => {
     play.node(3).followerState = undefined;
     await play.pass(3000);
     expect([play.leads.toSorted(), countLearners()]).toEqual([[0, 5, 5, 6], 0]);
+  });
+});
+
+describe("two faults at once", () => {
+  test("a retired node is not replaced while a silent one may grant to it", async () => {
+    const play = await ScriptedNodes.start(3);
+    for (const number of [0, 1]) play.node(number).pulse = "silent";
+    await play.pass(8000);
+    await play.join("demo-nodes-0");
+    await play.pass(5000);
+    expect(play.slots.filter(({ leader }) => leader < 0).length).toBe(6);
+    play.node(1).pulse = "running";
+    await play.pass(2000);
+    expect(play.slots.filter(({ leader }) => leader < 0).length).toBe(0);
+  });
+
+  test("a follower that was cut off does not take over because nobody else remembers its leader", async () => {
+    const play = await ScriptedNodes.start(2);
+    play.cut(0, 1);
+    await play.pass(20_000);
+    play.node(0).pulse = "gone";
+    await play.elect();
+    await play.pass(10_000);
+    expect(play.leads).toEqual([8, 8]);
+  });
+
+  test("a successor that loses the manager before it hears of its slot is replaced", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 3 });
+    play.node(1).reachesManager = false;
+    expect(await play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId })).toMatchObject({ moved: 1 });
+    for (const number of [0, 2]) play.node(number).followerState = REPLICA_ORPHANED;
+    await play.pass(4000);
+    expect(play.leads[1]).toBe(0);
+  });
+
+  test("a leader that loses the manager in a hand-over keeps its term", async () => {
+    const play = await ScriptedNodes.start(3);
+    play.node(0).reachesManager = false;
+    await play.post("/v1/tables/t/slots/0/failover");
+    await play.pass(20_000);
+    expect(play.slots[0]).toMatchObject({ term: 1, leader: 0, successor: expect.any(Number) });
+  });
+
+  test("a node whose disk holds a failover up is named", async () => {
+    const play = await ScriptedNodes.start(3);
+    play.node(2).writesTopology = false;
+    play.node(0).pulse = "gone";
+    await play.pass(2000);
+    expect(notesOf(play)).toContain("waits for demo-nodes-2 to write the topology");
   });
 });
