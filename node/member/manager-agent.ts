@@ -15,7 +15,7 @@ import { codeOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { randomHex } from "../base/mac.ts";
-import { readRefusal, readReply } from "../base/proven-caller.ts";
+import { ProvenCaller, readRefusal, readReply } from "../base/proven-caller.ts";
 import { forgetUnheld, keepDisplaced, listDisplaced } from "../meta/displaced-tables.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../meta/ids.ts";
 import {
@@ -37,7 +37,7 @@ import type { Topology, TopologyNode } from "../meta/topology.ts";
 import { decodeTopology, encodeTopology } from "../meta/topology-codec.ts";
 import { applyDelta } from "../meta/topology-delta.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
-import { ManagerLink, type ManagerLinkOptions } from "./manager-link.ts";
+import { type ManagerCaller, ManagerLink, type ManagerLinkOptions } from "./manager-link.ts";
 import { ManagerTroubles } from "./manager-troubles.ts";
 import { readTopologyFile, writeTopologyFile } from "./topology-file.ts";
 import { TopologyKeeper } from "./topology-keeper.ts";
@@ -62,10 +62,19 @@ export interface NodeReport {
   isReady(): boolean;
 }
 
+interface TopologyFile {
+  readonly read: () => Promise<Topology | undefined>;
+  readonly write: (topology: Topology) => Promise<void>;
+}
+
 export interface ManagerAgentDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly report: NodeReport;
+  /** Absent: proven calls over HTTP. */
+  readonly caller?: ManagerCaller;
+  /** Absent: the one in the data directory. */
+  readonly file?: TopologyFile;
   /** The first registration: the data directory belongs to this cluster from now on. Resolves once that is on disk. */
   readonly onJoined: (clusterId: ClusterId) => Promise<void>;
   /**
@@ -90,6 +99,7 @@ export class ManagerAgent implements Service, TopologySource {
   readonly #options: ManagerAgentOptions;
   readonly #deps: ManagerAgentDeps;
   readonly #link: ManagerLink;
+  readonly #file: TopologyFile;
   readonly #startId = randomHex(16);
   readonly #stopping = new AbortController();
   readonly #listeners = new Set<() => void>();
@@ -118,9 +128,13 @@ export class ManagerAgent implements Service, TopologySource {
     this.#options = options;
     this.#deps = deps;
     this.#clusterId = options.clusterId;
-    this.#link = new ManagerLink(options, options.nodeId, deps.clock);
-    const write = (topology: Topology) => writeTopologyFile(options.dataDirectory, topology);
-    this.keeper = new TopologyKeeper({ ...deps, write, signal: this.#stopping.signal });
+    const { secret, nodeId, tls, dataDirectory } = options;
+    this.#link = new ManagerLink(options, deps.caller ?? new ProvenCaller({ secret, caller: nodeId }, deps.clock, tls));
+    this.#file = deps.file ?? {
+      read: () => readTopologyFile(dataDirectory, options.clusterId),
+      write: (topology) => writeTopologyFile(dataDirectory, topology),
+    };
+    this.keeper = new TopologyKeeper({ ...deps, write: this.#file.write, signal: this.#stopping.signal });
   }
 
   current(): Topology | undefined {
@@ -162,7 +176,7 @@ export class ManagerAgent implements Service, TopologySource {
   /** Reads the persisted topology and begins to look for managers; waits for none. */
   async start(): Promise<void> {
     try {
-      const kept = await readTopologyFile(this.#options.dataDirectory, this.#clusterId);
+      const kept = await this.#file.read();
       this.keeper.kept = kept;
       this.#topology = kept && forgetUnheld(kept);
       this.#displaced = kept === undefined ? [] : listDisplaced(kept);

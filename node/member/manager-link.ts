@@ -4,10 +4,9 @@
  * starts from the configuration and grows by what managers say; it is never empty.
  */
 
-import type { Clock } from "../base/clock.ts";
 import type { SecretSource } from "../base/cluster-secret.ts";
 import type { HttpReply } from "../base/http-client.ts";
-import { ProvenCaller } from "../base/proven-caller.ts";
+import type { ProvenCaller } from "../base/proven-caller.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
 
 export interface ManagerLinkOptions {
@@ -28,16 +27,17 @@ export interface ManagerCall {
   readonly signal: AbortSignal;
 }
 
+export type ManagerCaller = Pick<ProvenCaller, "call" | "close">;
+
 export class ManagerLink {
-  readonly #caller: ProvenCaller;
+  readonly #caller: ManagerCaller;
   readonly #configured: readonly string[];
   #managers: readonly string[];
   #next = 0;
   #leaderUrl: string | undefined;
 
-  /** @param caller the node's id. */
-  constructor(options: ManagerLinkOptions, caller: string, clock: Clock) {
-    this.#caller = new ProvenCaller({ secret: options.secret, caller }, clock, options.tls);
+  constructor(options: Pick<ManagerLinkOptions, "managers">, caller: ManagerCaller) {
+    this.#caller = caller;
     this.#configured = options.managers.map((url) => url.replace(/\/+$/, ""));
     this.#managers = this.#configured;
   }

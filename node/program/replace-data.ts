@@ -10,7 +10,7 @@ import { SecretFile } from "../base/cluster-secret.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
 import { InnerTls } from "../base/inner-tls.ts";
 import type { Logger } from "../base/log.ts";
-import { readRefusal, readReply } from "../base/proven-caller.ts";
+import { ProvenCaller, readRefusal, readReply } from "../base/proven-caller.ts";
 import { identityOf } from "../engine/data-directory.ts";
 import { type ManagerCall, ManagerLink } from "../member/manager-link.ts";
 import { statusReplySchema } from "../meta/manager-api.ts";
@@ -60,7 +60,7 @@ export async function askToBeReplaced(options: NodeOptions, deps: ReplaceDeps): 
   const tls = options.innerTlsDir === "" ? undefined : new InnerTls(options.innerTlsDir, deps);
   await tls?.start();
   const secret = new SecretFile(options.secretFile, deps);
-  const link = new ManagerLink({ managers: options.managers, secret, tls }, identity.node, clock);
+  const link = new ManagerLink(options, new ProvenCaller({ secret, caller: identity.node }, clock, tls));
   const call = { cluster: identity.cluster, timeoutMs: CALL_TIMEOUT_MS, signal, damage };
   try {
     for (;;) {
