@@ -3,7 +3,7 @@
  *
  * Invariants
  * 1. A request is answered once, in any order. What this node does not lead, or of a table that it does not know, is
- *    refused: nothing was executed.
+ *    refused: nothing was changed. What it is about to serve waits in its lane (routes.ts).
  * 2. A watch can be used only on the link that made it, and by one EXEC.
  */
 
@@ -17,12 +17,12 @@ import { sizeOfPieces } from "../wire/pieces.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import type { Watch as WatchMessage } from "../wire/watch.ts";
 import { MAX_IN_FLIGHT } from "./asked-peer.ts";
+import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { laneKey, PeerLanes } from "./peer-lanes.ts";
 import { RunReplies, sendForwardReply } from "./peer-replies.ts";
 import type { PeerRequests, Requested } from "./peer-requests.ts";
-import { errorReply } from "./refusals.ts";
-import { type Reply, render } from "./replies.ts";
+import { type Reply, render, settledForPeer } from "./replies.ts";
 import { isBlocking, LARGE_BYTES, LED_SLOTS, watchCall } from "./slot-call.ts";
 import type { Tables, TableView } from "./tables.ts";
 import { Watch, watchedBytesOf } from "./watch.ts";
@@ -70,15 +70,19 @@ export class AnsweredPeer {
     const table = this.#tableOf(run.table);
     const replies = new RunReplies({ link: this.#link, id, epoch: world.routes.epoch });
     reply.protocol = protocol;
+    this.lanes.askedEpoch = run.epoch;
     // A command may end the wait of a blocked client, whose replies must not get between these.
     world.turn.isWriting = true;
     for (let i = 0; i < run.count; i++) {
       const slot = run.slots[i] as number;
       const key = laneKey(run.lanes?.[i], run.table, slot);
       const start = reply.length;
-      const open = this.#call(key, table && requests.ofRun({ table, slot, protocol }, run.commands[i] as Argv), reply);
-      if (open === undefined) replies.add(i, start, reply.length);
-      else this.#await(key, open, replies.senderOf(i));
+      const requested = table && requests.ofRun({ table, slot, protocol }, run.commands[i] as Argv);
+      const open = this.#call(key, requested, reply);
+      if (open === undefined) {
+        replies.add(i, start, reply.length);
+        if (typeof requested === "object") world.turn.claims.add(start, reply.length, claimOf(requested));
+      } else this.#await(key, open, replies.senderOf(i));
     }
     world.turn.isWriting = false;
     world.turn.join(replies);
@@ -98,9 +102,11 @@ export class AnsweredPeer {
       this.#alone.delete(id);
       sendForwardReply({ link: this.#link, id, epoch: world.routes.epoch }, reply, watch !== undefined);
     };
+    const requested = table && requests.ofForward({ table, slot, protocol }, forward, watch);
+    this.lanes.askedEpoch = forward.epoch;
     let open: OpenCall | undefined;
     const bytes = render(protocol, (reply) => {
-      open = this.#call(key, table && requests.ofForward({ table, slot, protocol }, forward, watch), reply);
+      open = this.#call(key, requested, reply);
     });
     if (open !== undefined) {
       this.#alone.set(id, open);
@@ -108,7 +114,8 @@ export class AnsweredPeer {
       return;
     }
     world.turn.noteReplyBeside(bytes.length);
-    world.turn.join({ onTurnEnd: (_, error) => send([error && bytes.length > 0 ? errorReply(error) : bytes]) });
+    const claim = typeof requested === "object" && bytes.length > 0 ? claimOf(requested) : NO_CLAIM;
+    world.turn.whenSafe(claim, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error) : []));
   }
 
   onCancel(id: number): void {
@@ -154,21 +161,26 @@ export class AnsweredPeer {
     const { call } = open;
     // A peer with lanes bounds its large calls itself. What may wait for ever must not keep the link from being read.
     const isCounted = call.kind !== "task" && !isBlocking(call) && (key < 0 || call.weightBytes <= LARGE_BYTES);
-    const weightBytes = isCounted ? call.weightBytes : 0;
+    let weightBytes = isCounted ? call.weightBytes : 0;
     this.#countOpen(1, weightBytes);
     open.begin({
+      // The acknowledgements that its reply may wait for come over this link, too.
+      onExecuted: () => {
+        this.#countOpen(0, -weightBytes);
+        weightBytes = 0;
+      },
       answer: (reply) => {
         send(reply);
-        this.#countOpen(-1, weightBytes);
+        this.#countOpen(-1, -weightBytes);
         this.lanes.noteAnswer(key, sizeOfPieces(reply), reply.length > 1);
       },
     });
   }
 
-  #countOpen(change: number, weightBytes: number): void {
+  #countOpen(change: number, changeBytes: number): void {
     const wasFull = this.#openBytes > MAX_OPEN_BYTES;
     this.#openCount += change;
-    this.#openBytes += change * weightBytes;
+    this.#openBytes += changeBytes;
     if (this.#openBytes > MAX_OPEN_BYTES) this.#link.hold();
     // The link hands over its next messages within `release`, and this one may not be through yet.
     else if (wasFull) queueMicrotask(() => this.#link.release());

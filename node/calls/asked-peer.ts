@@ -21,11 +21,17 @@ import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "./slot-call.t
 export const MAX_IN_FLIGHT = 65_536;
 /** Large calls lie in the peer's memory until they are executed. Beyond this weight the next one waits here. */
 const MAX_LARGE_BYTES = 16 * 1024 * 1024;
+/** A peer that has left so many heartbeats unanswered may hang. A write that it were sent would have an unknown outcome. */
+const MAX_SILENT_ROUNDS = 3;
 const MAX_ID = 0xffffffff;
 const OK = Buffer.from("+OK\r\n");
 
 export class AskedPeer {
   readonly link: PeerLink;
+  isBarred = false;
+  /** The peer has said Goodbye. */
+  #isLeaving = false;
+  #silentRounds = 0;
   readonly #runs: AskedRuns;
   /** Calls that went alone, by the id of their message. */
   readonly #alone = new Map<number, AskedCall>();
@@ -44,8 +50,26 @@ export class AskedPeer {
     return this.#alone.size + this.#runs.commandCount;
   }
 
+  get takesCalls(): boolean {
+    return !this.isBarred && !this.#isLeaving;
+  }
+
+  noteRound(): void {
+    this.#silentRounds++;
+  }
+
+  noteHeard(): void {
+    if (this.#silentRounds >= MAX_SILENT_ROUNDS) this.#onRoom();
+    this.#silentRounds = 0;
+  }
+
+  onGoodbye(): void {
+    this.#isLeaving = true;
+    this.#answerGoodbye();
+  }
+
   hasRoomFor(call: SlotCall): boolean {
-    if (this.inFlightCount >= MAX_IN_FLIGHT) return false;
+    if (this.inFlightCount >= MAX_IN_FLIGHT || this.#silentRounds >= MAX_SILENT_ROUNDS) return false;
     return isLarge(call) ? this.#largeBytes < MAX_LARGE_BYTES : this.link.hasRoom;
   }
 
@@ -76,6 +100,7 @@ export class AskedPeer {
   onRunReply(id: number, reply: ForwardRunReply): void {
     if (this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
     this.#runs.onReply(id, reply);
+    this.#answerGoodbye();
   }
 
   onWatchReply(id: number, { watchId }: WatchReply): void {
@@ -119,6 +144,10 @@ export class AskedPeer {
     }
   }
 
+  #answerGoodbye(): void {
+    if (this.#isLeaving && this.inFlightCount === 0) this.link.send("goodbyeReply", 0, {});
+  }
+
   #register(asked: AskedCall): number {
     const id = this.#newId();
     this.#alone.set(id, asked);
@@ -131,6 +160,7 @@ export class AskedPeer {
     if (isLarge(asked.call) || this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
     if (isLarge(asked.call)) this.#largeBytes -= asked.call.weightBytes;
     this.#alone.delete(id);
+    this.#answerGoodbye();
     return asked;
   }
 

@@ -5,6 +5,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { NodeId } from "../meta/ids.ts";
+import { isBarred, type LeaseRules } from "../meta/lease-rules.ts";
 import type { PeerLink, PeerLinkEvents } from "../peers/peer-link.ts";
 import type { ForwardReply } from "../wire/forward-reply.ts";
 import type { ForwardRunReply } from "../wire/forward-run.ts";
@@ -21,6 +22,7 @@ export class Asker implements PeerLinkEvents {
   readonly #peers = new Map<NodeId | undefined, AskedPeer>();
   readonly #waiters: Waiters;
   #laneNumber = 0;
+  #leases: LeaseRules | undefined;
 
   constructor(clock: Clock) {
     this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
@@ -32,6 +34,7 @@ export class Asker implements PeerLinkEvents {
     forwardRunLargeReply: (link: PeerLink, id: number, reply: ForwardRunReply) =>
       this.#peerOf(link)?.onRunReply(id, reply),
     watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
+    goodbye: (link: PeerLink) => this.#peerOf(link)?.onGoodbye(),
   };
 
   /** Calls that were sent and not answered; for metrics. */
@@ -41,9 +44,30 @@ export class Asker implements PeerLinkEvents {
     return count;
   }
 
-  /** Undefined while there is no link to the node. */
+  /** Undefined while there is no link to the node, and while it is barred or stops. */
   find(node: NodeId): AskedPeer | undefined {
-    return this.#peers.get(node);
+    const peer = this.#peers.get(node);
+    return peer?.takesCalls ? peer : undefined;
+  }
+
+  /** Takes a new topology. The link of a replaced node that owes answers is closed, since that node may hang. */
+  apply(leases: LeaseRules | undefined, replaced: ReadonlySet<NodeId>): void {
+    this.#leases = leases;
+    for (const [node, peer] of this.#peers) peer.isBarred = isBarred(leases, node as NodeId);
+    for (const node of replaced) {
+      const peer = this.#peers.get(node);
+      if (peer !== undefined && peer.inFlightCount > 0) peer.link.close("a failover has replaced the node");
+    }
+  }
+
+  /** Each peer is sent a heartbeat. */
+  noteRound(): void {
+    if (this.#leases !== undefined) for (const peer of this.#peers.values()) peer.noteRound();
+  }
+
+  /** A heartbeat was answered. */
+  noteHeard(link: PeerLink): void {
+    this.#peerOf(link)?.noteHeard();
   }
 
   newLaneNumber(): number {
@@ -62,7 +86,9 @@ export class Asker implements PeerLinkEvents {
   }
 
   onOpen(link: PeerLink): void {
-    this.#peers.set(link.peer, new AskedPeer(link, () => this.wake()));
+    const peer = new AskedPeer(link, () => this.wake());
+    peer.isBarred = isBarred(this.#leases, link.peer as NodeId);
+    this.#peers.set(link.peer, peer);
     this.wake();
   }
 

@@ -15,6 +15,7 @@ import { Answerer } from "./answerer.ts";
 import { Asker } from "./asker.ts";
 import { Backlog } from "./backlog.ts";
 import { BlockedCalls } from "./blocked.ts";
+import { HeldReplies } from "./held-replies.ts";
 import { Lane } from "./lane.ts";
 import { LocalSlots } from "./local-slots.ts";
 import { LongRuns } from "./long-runs.ts";
@@ -53,40 +54,44 @@ export class Calls implements Service {
   readonly split: SplitCalls;
   readonly waits: ReplicaWaits;
   readonly asker: Asker;
+  readonly held: HeldReplies;
   readonly answerer: Answerer;
   readonly #world: CallWorld;
   readonly #deps: CallsDeps;
-  #unsubscribe: (() => void) | undefined;
+  #subscriptions: (() => void)[] = [];
+  #isChangeDue = false;
 
   constructor(deps: CallsDeps) {
     const { self, clock, log, executors, writeDelayMs } = deps;
-    const turn = new Turn(() => executors.endTurn(), deps.fatal);
+    const routes = new Routes(self, clock);
+    const held = new HeldReplies(clock, routes, executors.lease);
+    const turn = new Turn(() => this.#append(), deps.fatal, held);
     const backlog = new Backlog(clock, turn);
     const blocked = new BlockedCalls(clock);
-    const routes = new Routes(self, clock);
-    const local = new LocalSlots({ self, clock, log, executors, turn, backlog, blocked, writeDelayMs });
+    const local = new LocalSlots({ self, clock, log, executors, turn, backlog, blocked, held, writeDelayMs });
     const longRuns = new LongRuns({ clock, backlog, blocked, rests: new Rests(clock, deps.coreWaitMs) });
     const asker = new Asker(clock);
-    const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, asker, writeDelayMs };
+    const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, asker, held, writeDelayMs };
     this.#deps = deps;
     this.#world = world;
     this.routes = routes;
     this.turn = turn;
     this.backlog = backlog;
     this.asker = asker;
+    this.held = held;
     this.split = new SplitCalls(world, new Prng(deps.seed));
     this.waits = new ReplicaWaits(world, deps.waitFollowers);
     this.answerer = new Answerer({ world, tables: this.tables, requests: new PeerRequests(this) });
   }
 
   async start(): Promise<void> {
-    this.#unsubscribe ??= this.#deps.topology.onChange(() => this.#takeTopology());
+    const { topology, executors } = this.#deps;
+    this.#subscriptions = [topology.onChange(() => this.#takeTopology()), executors.onServing(() => this.noteRoles())];
     this.#takeTopology();
   }
 
   async stop(): Promise<void> {
-    this.#unsubscribe?.();
-    this.#unsubscribe = undefined;
+    for (const forget of this.#subscriptions.splice(0)) forget();
   }
 
   /** A lane for a client's connection. */
@@ -105,18 +110,36 @@ export class Calls implements Service {
     return this.#deps.executors.find(table, slot)?.recordCount;
   }
 
-  /** Replicas here have other roles than before: calls that wait for data of one that does not lead any more are told. */
+  /** Replicas here may serve other slots than before. All that waits looks again, once for changes that come together. */
   noteRoles(): void {
-    // A replica that leads in a new term does not serve for a moment, and keeps its waiters.
-    this.#world.blocked.releaseMoved(({ table, slot }) => this.routes.table?.find(table, slot).kind === "local");
+    if (this.#isChangeDue) return;
+    this.#isChangeDue = true;
+    queueMicrotask(() => {
+      const { blocked, routes, held } = this.#world;
+      this.#isChangeDue = false;
+      // A replica that leads in a new term does not serve for a moment, and keeps its waiters.
+      blocked.releaseMoved(({ table, slot }) => routes.willServe(table, slot));
+      blocked.serve();
+      routes.noteChange();
+      held.noteChange();
+      this.asker.wake();
+    });
+  }
+
+  /** The turn's entries reach the followers' sockets before any reply leaves, so a killed process loses next to nothing. */
+  #append(): string | undefined {
+    const error = this.#deps.executors.endTurn();
+    this.answerer.flush();
+    return error;
   }
 
   #takeTopology(): void {
     const topology = this.#deps.topology.current();
     if (topology === undefined) return;
     this.tables.update(topology);
-    this.routes.update(topology);
-    this.asker.wake();
+    this.asker.apply(topology.leases, this.routes.update(topology));
+    // Held replies go by the epoch at which their turn began, and on an idle node that would be long ago.
+    if (this.routes.hasFailover) this.turn.schedule();
     this.noteRoles();
   }
 }

@@ -12,15 +12,16 @@
  */
 
 import type { ReplyWriter } from "../resp/reply.ts";
+import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { RouteTable } from "./core/route.ts";
 import type { Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
 import { OVERTAKEN } from "./refusals.ts";
 import { SendWindow } from "./send-window.ts";
-import { LARGE_BYTES, type SlotCall } from "./slot-call.ts";
+import { LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
 
-/** How long a call waits for a leader of its slot before it is refused: longer than a failover takes. */
-export const ROUTE_WAIT_MS = 5_000;
+/** Above every epoch. */
+const NO_WRITE = Number.POSITIVE_INFINITY;
 /** Reads of one lane that wait for the disk at once. */
 const MAX_WORKING = 64;
 
@@ -50,6 +51,13 @@ export class Lane implements CallLane, Pace {
   readonly isThrottled: boolean;
   caller = PATIENT_CALLER;
   wasDelayed = false;
+  /** Of the last call that was executed within `call`. */
+  claim = NO_CLAIM;
+  /** Of a peer's lane: the epoch by which its last call was sent. */
+  askedEpoch = 0;
+  /** The oldest epoch by which a write was executed since the last WAIT, and the one that this WAIT went by. */
+  #writeEpoch = NO_WRITE;
+  #waitedEpoch = NO_WRITE;
   /** The weight of all open calls. */
   heldBytes = 0;
   /** When calls that no leader takes are given up, monotonic ms; 0 while none has waited. */
@@ -102,9 +110,30 @@ export class Lane implements CallLane, Pace {
    */
   call(call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     if (this.#head !== undefined && (this.#waitingCount > 0 || !this.#mayBegin(call))) return this.enqueue(call);
+    if (needsFollowers(call)) return this.#append(new OpenCall(call, this, "due"));
     const attempt = this.world.local.attempt(call, this, reply);
-    if (attempt === "done" || (attempt === "elsewhere" && !this.mayForward)) return undefined;
+    if (attempt === "done") {
+      this.claim = claimOf(call);
+      if (call.isWrite) this.noteWrite(this.world.routes.epoch);
+      return undefined;
+    }
+    if (attempt === "elsewhere" && !this.mayForward && !this.holds(call)) return undefined;
     return this.#append(new OpenCall(call, this, attempt));
+  }
+
+  holds(call: SlotCall): boolean {
+    return this.#kind === "peer" && this.world.routes.holds(call, this.askedEpoch);
+  }
+
+  noteWrite(epoch: number): void {
+    if (epoch < this.#writeEpoch) this.#writeEpoch = epoch;
+  }
+
+  /** For WAIT: the oldest epoch of the writes since the last WAIT. Without any, it is the same as that one had. */
+  takeWriteEpoch(): number {
+    if (this.#writeEpoch !== NO_WRITE) this.#waitedEpoch = this.#writeEpoch;
+    this.#writeEpoch = NO_WRITE;
+    return this.#waitedEpoch;
   }
 
   /** As `call`, without an attempt: it begins when its turn has come and the caller has room. */
@@ -150,9 +179,8 @@ export class Lane implements CallLane, Pace {
   waitEndMs(nowMs: number): number {
     if (this.sharedDeadline !== undefined) return this.sharedDeadline.waitEndMs(nowMs);
     // Calls that came together wait together. A client that never stops sending gets a new wait long after the last.
-    if (this.waitDeadlineMs === 0 || nowMs > this.waitDeadlineMs + ROUTE_WAIT_MS) {
-      this.waitDeadlineMs = nowMs + ROUTE_WAIT_MS;
-    }
+    const { waitMs } = this.world.routes;
+    if (this.waitDeadlineMs === 0 || nowMs > this.waitDeadlineMs + waitMs) this.waitDeadlineMs = nowMs + waitMs;
     return this.waitDeadlineMs;
   }
 
@@ -165,6 +193,8 @@ export class Lane implements CallLane, Pace {
       this.#mustDrain = call.weightBytes > LARGE_BYTES;
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
     if (state === "done") this.heldBytes -= call.weightBytes;
+    // A blocking command of a client is alone in its lane, and left the list when it was parked.
+    else if (before === "parked") this.#link(open);
     if (open === this.#head) this.#advanceHead();
     if (this.#waitingCount > 0) this.goOn();
   }
@@ -193,10 +223,14 @@ export class Lane implements CallLane, Pace {
     } else if (state === "parked") this.#parked = changed(this.#parked, open, change);
   }
 
-  #append(open: OpenCall): OpenCall {
+  #link(open: OpenCall): void {
     if (this.#tail === undefined) this.#head = open;
     else this.#tail.next = open;
     this.#tail = open;
+  }
+
+  #append(open: OpenCall): OpenCall {
+    this.#link(open);
     this.#waitingCount++;
     this.heldBytes += open.call.weightBytes;
     return open;

@@ -11,8 +11,16 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import type { Backlog } from "./backlog.ts";
 import type { BlockedCalls } from "./blocked.ts";
+import type { HeldReplies } from "./held-replies.ts";
 import { execAbortText, failureText } from "./refusals.ts";
-import type { BatchCall, RunningTask, SlotCall, TaskCall, WatchCall } from "./slot-call.ts";
+import {
+  type BatchCall,
+  needsFollowers,
+  type RunningTask,
+  type SlotCall,
+  type TaskCall,
+  type WatchCall,
+} from "./slot-call.ts";
 import type { Turn } from "./turn.ts";
 
 /** A quick command of at most this weight runs in any turn, and is not timed. */
@@ -24,8 +32,16 @@ const HEAVY_BYTES = 64 * 1024;
  * `done`: the reply is written, and may leave once the turn is in the log. A running task gives its reply later.
  * In all other cases nothing has happened. `miss`, `block`, `long`: as the executor said. `elsewhere`: this node does not
  * serve the slot. `turnFull`, `backlog`: others have used up this turn. `delayed`: the database is behind.
+ * `fewFollowers`: the slot has fewer than its table wants for a write.
  */
-export type Attempt = Exclude<Outcome, "refused"> | "elsewhere" | "turnFull" | "backlog" | "delayed" | RunningTask;
+export type Attempt =
+  | Exclude<Outcome, "refused">
+  | "elsewhere"
+  | "turnFull"
+  | "backlog"
+  | "delayed"
+  | "fewFollowers"
+  | RunningTask;
 
 /** How the calls of one lane give way to others. */
 export interface Pace {
@@ -45,6 +61,7 @@ export interface LocalSlotsDeps {
   readonly turn: Turn;
   readonly backlog: Backlog;
   readonly blocked: BlockedCalls;
+  readonly held: HeldReplies;
   /** By how much the next write is to be put off because the database is behind, ms. */
   readonly writeDelayMs: () => number;
 }
@@ -60,6 +77,7 @@ export class LocalSlots {
     const deps = this.#deps;
     const executor = call.kind === "task" ? undefined : deps.executors.find(call.table.id, call.slot);
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
+    if (needsFollowers(call) && !deps.held.hasFollowers(call)) return "fewFollowers";
     if (!pace.takesTurns) return this.#run(call, executor, reply);
     if (deps.turn.isFull) return "turnFull";
     if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";

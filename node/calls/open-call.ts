@@ -4,15 +4,17 @@
  *                   ┌─ here ──► working: records are read, or it runs in steps ─┐
  *   waiting ─ route ┤      └──► parked: it waits for data, or its task runs ────┼─► done
  *      ▲            └─ there ─► sent ───────────────────────────────────────────┘
- *      └── records are loaded · the peer refused it · it is a read and its link broke
+ *      └── records are loaded · the peer refused it · it is a read and its link broke · its slot moved while it was blocked
  *
  * Invariants
  * 1. Its taker is answered exactly once. What was executed here is answered after its turn is in the log.
- * 2. A write is sent again only where the peer has said that it did not execute it.
+ * 2. A write is sent again only where the peer has said that it did not execute it. The exception is a blocking command
+ *    whose leader has ended, in a table where a failover may lose the last writes anyway.
  * 3. It waits for a leader or a link until a deadline. For room it waits without one, as a client of Redis does.
+ *    A blocking command that a leader has given back waits as long as its own timeout says.
  */
 
-import type { Clock } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { replyLimit } from "../resp/limits.ts";
@@ -21,18 +23,21 @@ import type { AskedCall } from "./asked-runs.ts";
 import type { Asker } from "./asker.ts";
 import type { Backlog } from "./backlog.ts";
 import { type BlockedCalls, releaseReply } from "./blocked.ts";
+import { claimOf, NO_CLAIM } from "./claims.ts";
+import type { HeldReplies } from "./held-replies.ts";
 import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
 import type { LongRuns } from "./long-runs.ts";
 import {
   errorReply,
+  execAbortText,
   failureText,
-  LEADER_LOST,
   NO_MEMORY,
+  NO_REPLICAS,
   noTableText,
   outcomeUnknownText,
   UNREACHABLE,
 } from "./refusals.ts";
-import { HANDED_BACK, joined, type Reply, type ReplyTaker, render } from "./replies.ts";
+import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, settledForPeer } from "./replies.ts";
 import type { Routes } from "./routes.ts";
 import type { SendWindow } from "./send-window.ts";
 import {
@@ -40,10 +45,11 @@ import {
   isBlocking,
   LARGE_BYTES,
   mustPrecede,
+  needsFollowers,
   type RunningTask,
   type SlotCall,
 } from "./slot-call.ts";
-import type { Turn } from "./turn.ts";
+import type { Settle, Turn } from "./turn.ts";
 
 export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
 
@@ -58,6 +64,7 @@ export interface CallWorld {
   readonly blocked: BlockedCalls;
   readonly longRuns: LongRuns;
   readonly asker: Asker;
+  readonly held: HeldReplies;
   readonly writeDelayMs: () => number;
 }
 
@@ -70,6 +77,10 @@ export interface CallLane extends Pace {
   readonly hasLongRoom: boolean;
   waitDeadlineMs: number;
   isOldest(open: OpenCall): boolean;
+  /** Whether a peer's call that cannot be served now waits here. */
+  holds(call: SlotCall): boolean;
+  /** A write was executed by the topology of this epoch. */
+  noteWrite(epoch: number): void;
   /** What the lane is called at peers. It is a new number whenever nothing is on its way. */
   wireNumber(): number;
   /** Until when a call that begins to wait for a leader now does so, monotonic ms. */
@@ -78,6 +89,22 @@ export interface CallLane extends Pace {
   suspend(): () => void;
   onState(open: OpenCall, before: CallState): void;
 }
+
+/** What a blocking command keeps from one leader to the next. */
+interface BlockingWait {
+  readonly sinceMs: number;
+  /** Runs once it has come back, since the next leader counts the whole timeout anew. */
+  timer?: Timer;
+  /** The leader and term that it was sent to last. */
+  sentTo?: string | undefined;
+  /** Why that leader's answer did not come. */
+  lostWhy?: string | undefined;
+  /** The reply that it gets if the peer hands it back: it was unblocked. */
+  released?: Reply;
+}
+
+/** `due`: the attempt is to be made when the call is begun. */
+type FirstAttempt = Attempt | "due" | undefined;
 
 export class OpenCall implements AskedCall {
   readonly call: SlotCall;
@@ -92,28 +119,29 @@ export class OpenCall implements AskedCall {
   /** Takes it away from where it is working, parked or sent. */
   recall: (() => void) | undefined;
   readonly #lane: CallLane;
-  readonly #firstAttempt: Attempt | undefined;
+  readonly #firstAttempt: FirstAttempt;
   #taker: ReplyTaker | undefined;
   #deadlineMs = 0;
   /** A peer has executed it, or may have. */
   #mayHaveRun = false;
   /** Nothing else of its lane was on its way when it was sent, so a refusal is about its own slot. */
   #wasSentFirst = false;
-  /** The reply that it gets if the peer hands it back: it was unblocked. */
-  #released: Reply | undefined;
+  readonly #blocking: BlockingWait | undefined;
 
-  constructor(call: SlotCall, lane: CallLane, firstAttempt: Attempt | undefined) {
+  constructor(call: SlotCall, lane: CallLane, firstAttempt: FirstAttempt) {
     // A blocked command may wait for hours, and must not keep the whole buffer that it came in.
     if (call.kind === "command") call.argv = call.shape.isBlocking ? call.argv.own() : call.argv.shared();
+    if (isBlocking(call)) this.#blocking = { sinceMs: lane.world.clock.monotonicMs() };
     this.call = call;
     this.epoch = lane.world.routes.epoch;
     this.#lane = lane;
     this.#firstAttempt = firstAttempt;
   }
 
-  /** Whether it waits for data, or is with a peer where it may. */
+  /** Whether it waits for data, is with a peer where it may, or is between two leaders. */
   get isBlocked(): boolean {
-    return isBlocking(this.call) && (this.state === "parked" || this.state === "sent");
+    if (this.#blocking === undefined || this.state === "done") return false;
+    return this.state === "parked" || this.state === "sent" || this.hasComeBack;
   }
 
   /** Whether a later call that it must precede is with a peer, or may have been executed there. */
@@ -127,7 +155,8 @@ export class OpenCall implements AskedCall {
   /** Says who takes the reply, which may be given within this call. */
   begin(taker: ReplyTaker): void {
     this.#taker = taker;
-    if (this.#firstAttempt !== undefined) this.#follow(this.#firstAttempt);
+    if (this.#firstAttempt === "due") this.attempt();
+    else if (this.#firstAttempt !== undefined) this.#follow(this.#firstAttempt);
   }
 
   /** As `begin`, for callers that look into the reply. It is empty where the call was handed back. */
@@ -156,10 +185,11 @@ export class OpenCall implements AskedCall {
 
   /** Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply. */
   unblock(how: "timeout" | "error" | "silently"): void {
-    if (!this.isBlocked || this.#released !== undefined) return;
-    this.#released = how === "silently" ? HANDED_BACK : [releaseReply(this.call as CommandCall, how)];
+    const blocking = this.#blocking;
+    if (blocking === undefined || !this.isBlocked || blocking.released !== undefined) return;
+    blocking.released = how === "silently" ? HANDED_BACK : [releaseReply(this.call as CommandCall, how)];
     this.recall?.();
-    if (this.state === "parked") this.#answer(this.#released);
+    if (this.state !== "sent") this.#answer(blocking.released);
   }
 
   fail(text: string): void {
@@ -168,17 +198,26 @@ export class OpenCall implements AskedCall {
 
   /** It was executed here in this turn. */
   onExecuted(reply: Reply): void {
-    const { turn } = this.#lane.world;
+    const { call } = this;
+    const lane = this.#lane;
+    const { turn, routes, local, held } = lane.world;
+    const settle = settlerOf(this.#taker as ReplyTaker, reply, lane.mayForward);
+    if (call.isWrite) lane.noteWrite(routes.epoch);
     this.#noteServed();
     this.#become("done");
+    this.#taker?.onExecuted?.();
     if (reply.length === 1) turn.noteReplyBeside(sizeOfPieces(reply));
-    turn.join({ onTurnEnd: (_, error) => this.#taker?.answer(error === undefined ? reply : [errorReply(error)]) });
+    if (needsFollowers(call)) {
+      const { index } = local.executorOf(call).state;
+      lane.window.noteReply(sizeOfPieces(reply));
+      turn.whenSafe(NO_CLAIM, (error) => (error ? settle(error) : held.holdForFollowers(call, index, settle)));
+    } else turn.whenSafe(claimOf(call), settle);
   }
 
   /** This node has stopped serving the slot while the call was working or parked. Nothing was executed. */
   onMoved(): void {
     if (this.state === "working") this.#become("waiting");
-    else if (this.#lane.mayForward) this.fail(LEADER_LOST);
+    else if (this.#lane.mayForward) this.#comeBack();
     else this.#answer(HANDED_BACK);
   }
 
@@ -211,16 +250,22 @@ export class OpenCall implements AskedCall {
   onRefused(): void {
     if (this.state !== "sent") return;
     if (this.call.kind === "task") this.#answer(HANDED_BACK);
-    else if (isBlocking(this.call)) this.#answer(this.#released ?? [errorReply(LEADER_LOST)]);
+    else if (this.#blocking?.released !== undefined) this.#answer(this.#blocking.released);
     else {
+      const { routes } = this.#lane.world;
       this.#comeBack();
-      if (this.#wasSentFirst) this.#awaitRoute(this.#lane.world.routes.explain(this.call));
+      if (this.#wasSentFirst && this.epoch === routes.epoch) this.#awaitRoute(routes.explain(this.call));
     }
   }
 
   onLost(why: string): void {
     if (this.state !== "sent") return;
-    if (this.call.isWrite) {
+    const blocking = this.#blocking;
+    if (blocking !== undefined && this.#lane.world.routes.hasFailover && !needsFollowers(this.call)) {
+      blocking.lostWhy = why;
+      if (blocking.released === undefined) this.#comeBack();
+      else this.#answer(blocking.released);
+    } else if (this.call.isWrite) {
       this.#mayHaveRun = true;
       this.fail(outcomeUnknownText(why));
     } else if (this.#isOverdue()) this.fail(UNREACHABLE);
@@ -234,6 +279,7 @@ export class OpenCall implements AskedCall {
     else if (attempt === "miss") this.#load();
     else if (attempt === "block") this.#block(this.call as CommandCall);
     else if (attempt === "long") this.#runLong(this.call as CommandCall);
+    else if (attempt === "fewFollowers") this.#awaitFollowers();
     else if (attempt === "backlog") world.backlog.add(lane.suspend());
     else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
     else if (attempt === "delayed") {
@@ -246,7 +292,8 @@ export class OpenCall implements AskedCall {
     const { call } = this;
     const { routes } = this.#lane.world;
     const node = call.kind === "task" ? call.node : routes.table?.peerOf(call.table.id, call.slot);
-    if (!this.#lane.mayForward || (call.kind === "task" && this.epoch !== routes.epoch)) this.#answer(HANDED_BACK);
+    if (this.#lane.holds(call)) routes.lookAgain(this.#lane.suspend());
+    else if (!this.#lane.mayForward || (call.kind === "task" && this.epoch !== routes.epoch)) this.#answer(HANDED_BACK);
     else if (!call.table.exists) this.fail(noTableText(call.table.name));
     else if (node === undefined) this.#awaitRoute(routes.explain(call));
     else if (this.#lane.window.admits(call.weightBytes)) this.#send(node);
@@ -257,6 +304,7 @@ export class OpenCall implements AskedCall {
     const { asker, routes } = lane.world;
     const peer = asker.find(node);
     if (peer?.hasRoomFor(this.call)) {
+      if (this.#blocking !== undefined && !this.#noteLeader(this.#blocking)) return;
       this.epoch = routes.epoch;
       this.laneNumber = lane.wireNumber();
       this.#wasSentFirst = lane.window.count === 0;
@@ -266,6 +314,21 @@ export class OpenCall implements AskedCall {
     else asker.lookAgain(lane.suspend());
   }
 
+  /** False where the call has failed: only its link broke, and the leader, which lives, may have served it. */
+  #noteLeader(blocking: BlockingWait): boolean {
+    const { sentTo, lostWhy } = blocking;
+    blocking.sentTo = this.#lane.world.routes.table?.leadershipOf(this.call.table.id, this.call.slot);
+    blocking.lostWhy = undefined;
+    if (lostWhy === undefined || blocking.sentTo !== sentTo) return true;
+    this.fail(outcomeUnknownText(lostWhy));
+    return false;
+  }
+
+  #awaitFollowers(): void {
+    if (this.#lane.world.held.awaitFollowers(this.call, this.#lane)) return;
+    this.fail(this.call.kind === "batch" ? execAbortText(NO_REPLICAS) : NO_REPLICAS);
+  }
+
   /** Looks again soon, or fails with the text where it has waited long enough. */
   #awaitRoute(text: string): void {
     if (this.#isOverdue()) this.fail(text);
@@ -273,6 +336,7 @@ export class OpenCall implements AskedCall {
   }
 
   #isOverdue(): boolean {
+    if (this.isBlocked) return false;
     const nowMs = this.#lane.world.clock.monotonicMs();
     if (this.#deadlineMs === 0) this.#deadlineMs = this.#lane.waitEndMs(nowMs);
     return nowMs >= this.#deadlineMs;
@@ -307,6 +371,7 @@ export class OpenCall implements AskedCall {
   #awaitTask(task: RunningTask): void {
     this.#become("parked");
     this.recall = task.hurry;
+    if (this.call.isWrite) this.#lane.noteWrite(this.epoch);
     void task.reply.then(
       (bytes) => this.#answer([bytes]),
       (error: unknown) => this.fail(failureText(error, this.#lane.world.log)),
@@ -317,11 +382,22 @@ export class OpenCall implements AskedCall {
     this.hasComeBack = true;
     this.#lane.window.narrow();
     this.#become("waiting");
+    if (this.#blocking !== undefined) this.#keepTimeout(this.#blocking);
+  }
+
+  #keepTimeout(blocking: BlockingWait): void {
+    const { clock } = this.#lane.world;
+    const { shape, argv } = this.call as CommandCall;
+    const timeoutMs = shape.command.timeoutMs?.(argv);
+    if (typeof timeoutMs !== "number" || timeoutMs === 0) return;
+    const restMs = Math.max(0, blocking.sinceMs + timeoutMs - clock.monotonicMs());
+    blocking.timer ??= clock.after(restMs, () => this.unblock("timeout"));
   }
 
   #noteReply(sizeBytes: number): void {
     this.#mayHaveRun = true;
     this.#lane.window.noteReply(sizeBytes);
+    if (this.call.isWrite) this.#lane.noteWrite(this.epoch);
     this.#noteServed();
   }
 
@@ -339,6 +415,11 @@ export class OpenCall implements AskedCall {
     const before = this.state;
     this.state = state;
     this.recall = undefined;
+    if (state === "done") this.#blocking?.timer?.cancel();
     this.#lane.onState(this, before);
   }
+}
+
+function settlerOf(taker: ReplyTaker, reply: Reply, isOwn: boolean): Settle {
+  return (error) => taker.answer(isOwn && error !== undefined ? [errorReply(error)] : settledForPeer(reply, error));
 }

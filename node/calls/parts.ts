@@ -5,7 +5,8 @@
 
 import { replyLimit } from "../resp/limits.ts";
 import { replyTooLong } from "../resp/reply.ts";
-import { Lane, ROUTE_WAIT_MS } from "./lane.ts";
+import { claimOf } from "./claims.ts";
+import { Lane } from "./lane.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { errorReply } from "./refusals.ts";
 import { render } from "./replies.ts";
@@ -20,7 +21,7 @@ export class Parts {
   #deadlineMs = 0;
   #repliedBytes = 0;
 
-  constructor(world: CallWorld, waitMs = ROUTE_WAIT_MS) {
+  constructor(world: CallWorld, waitMs = world.routes.waitMs) {
     this.#world = world;
     this.#waitMs = waitMs;
     this.#lane = new Lane(world, "part");
@@ -32,12 +33,15 @@ export class Parts {
    */
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
     const replies = calls.map((call) => this.#call(call));
-    return replies.every((reply) => reply instanceof Buffer) ? (replies as Buffer[]) : this.#settle(replies);
+    return replies.every((reply) => reply instanceof Buffer) ? (replies as Buffer[]) : this.#settle(calls, replies);
   }
 
   /** As `run`, with replies that are safe to send in any case. */
   async ask(calls: readonly SlotCall[]): Promise<readonly Buffer[]> {
-    return await this.#settle(calls.map((call) => this.#call(call)));
+    return await this.#settle(
+      calls,
+      calls.map((call) => this.#call(call)),
+    );
   }
 
   /** Calls that have no reply yet get an empty one, or hurry to give theirs. */
@@ -67,9 +71,15 @@ export class Parts {
     return this.#deadlineMs;
   }
 
-  async #settle(replies: readonly (Buffer | Promise<Buffer>)[]): Promise<readonly Buffer[]> {
-    const error = replies.some((reply) => reply instanceof Buffer) ? await this.#world.turn.ended() : undefined;
-    const safe = replies.map((reply) => (error !== undefined && reply instanceof Buffer ? errorReply(error) : reply));
+  async #settle(
+    calls: readonly SlotCall[],
+    replies: readonly (Buffer | Promise<Buffer>)[],
+  ): Promise<readonly Buffer[]> {
+    const safe = replies.map((reply, i) => {
+      if (reply instanceof Promise) return reply;
+      const ended = this.#world.turn.ended(claimOf(calls[i] as SlotCall));
+      return ended.then((error) => (error === undefined ? reply : errorReply(error)));
+    });
     const all = await Promise.all(safe);
     this.#checkSize();
     return all;

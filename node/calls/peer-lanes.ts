@@ -28,6 +28,8 @@ export function laneKey(number: number | undefined, table: number, slot: number)
 }
 
 export class PeerLanes {
+  /** The epoch by which the peer sent its last request. */
+  askedEpoch = 0;
   readonly #world: CallWorld;
   readonly #link: PeerLink;
   /** The lanes that have open calls. */
@@ -52,6 +54,7 @@ export class PeerLanes {
     if (repliedBytes > CUT_BYTES && key >= 0) return undefined;
     const busy = this.#busy.size === 0 ? undefined : this.#busy.get(key);
     const lane = busy ?? (key >= 0 ? this.#spare : this.#spareShared);
+    lane.askedEpoch = this.askedEpoch;
     const open = this.#hasRoom(repliedBytes > 0) ? lane.call(call, reply) : lane.enqueue(call);
     if (open !== undefined && busy === undefined) this.#keep(key, lane);
     return open;

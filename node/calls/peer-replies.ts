@@ -13,9 +13,9 @@ import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";
 import { errorReply } from "./refusals.ts";
-import { joined, type Reply } from "./replies.ts";
+import { joined, type Reply, settledForPeer } from "./replies.ts";
 import { LARGE_BYTES } from "./slot-call.ts";
-import type { TurnParticipant } from "./turn.ts";
+import type { Lapse, TurnParticipant } from "./turn.ts";
 
 /** A message also has a few numbers in front of the reply. */
 const MAX_REPLY_BYTES = MAX_MESSAGE_BYTES - 1024;
@@ -71,13 +71,25 @@ export class RunReplies implements TurnParticipant {
     return (reply) => this.#sendAlone(index, reply);
   }
 
-  onTurnEnd({ buf }: ReplyWriter, error: string | undefined): void {
+  onTurnEnd({ buf }: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void {
     const { link, id, epoch } = this.#address;
-    for (const { first, start, end, lengths } of this.#stretches) {
-      if (error !== undefined) {
+    for (const stretch of this.#stretches) {
+      const { first, start, end, lengths } = stretch;
+      if (lapse !== undefined) this.#hold(stretch, buf, lapse);
+      else if (error !== undefined) {
         for (const [i, length] of lengths.entries()) this.#sendAlone(first + i, length > 0 ? [errorReply(error)] : []);
       } else if (end - start > LARGE_BYTES) this.#sendAlone(first, [Buffer.from(buf.subarray(start, end))]);
       else link.send("forwardRunReply", id, { first, epoch, count: lengths.length, lengths, buf, start });
+    }
+  }
+
+  #hold({ first, start, lengths }: Stretch, buf: Buffer, { claims, gate }: Lapse): void {
+    let at = start;
+    for (const [i, length] of lengths.entries()) {
+      const [one] = claims.cut(buf, at, at + length);
+      if (one === undefined) this.#sendAlone(first + i, []);
+      else gate.holdForLease(one.claim, (error) => this.#sendAlone(first + i, settledForPeer([one.bytes], error)));
+      at += length;
     }
   }
 

@@ -5,8 +5,14 @@
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 
-/** A blocked client's slot went to another leader; nothing was executed. */
-export const LEADER_LOST = "UNBLOCKED force unblock from blocking operation, the slot's leader changed";
+/** Replies that were held (held-replies.ts) and cannot leave. */
+export const UNCONFIRMED_WRITE =
+  "ERR outcome unknown: this node's right to lead the slot ran out while the command was executed; read before you repeat it";
+export const UNREPLICATED_WRITE =
+  "ERR outcome unknown: the command was executed, but fewer followers than minInSyncReplicas have acknowledged it";
+export const STALE_READ = "TRYAGAIN this node's right to lead the slot ran out while the command was reading";
+
+export const NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
 
 /** The RESP bytes of an error reply. */
 export function errorReply(text: string): Buffer {

@@ -1,6 +1,7 @@
 /**
  * WAIT: how many followers have all that a connection wrote, wherever its slots are led. Each leader is asked about its
  * own slots and waits by itself; the smallest number is the answer. A leader that cannot be asked counts as 0.
+ * When a slot is handed over, its new leader is asked. When it may have lost the writes, the answer is 0.
  */
 
 import { Argv } from "../base/argv.ts";
@@ -29,6 +30,11 @@ export interface WaitQuestion extends WaitLimits {
   readonly signal: AbortSignal;
 }
 
+interface ClientQuestion extends Omit<WaitQuestion, "table"> {
+  /** The oldest epoch by which one of the writes was executed. */
+  readonly writeEpoch: number;
+}
+
 /** The followers of slots that this node leads. */
 export type WaitFollowers = (question: WaitQuestion) => Promise<number>;
 
@@ -42,7 +48,28 @@ export class ReplicaWaits {
   }
 
   /** Resolves with the number, at the latest when the time is over. Without `slots` it is about the whole table. */
-  async wait(table: TableView, question: Omit<WaitQuestion, "table">): Promise<number> {
+  async wait(table: TableView, { writeEpoch, ...question }: ClientQuestion): Promise<number> {
+    const { routes, clock } = this.#world;
+    const { slots = [LED_SLOTS], signal, timeoutMs } = question;
+    const endMs = clock.monotonicMs() + (timeoutMs || Number.POSITIVE_INFINITY);
+    const mayBeLost = () => [...slots].some((slot) => routes.takeoverEpoch(table.id, slot) > writeEpoch);
+    for (let asked = question; table.exists && !mayBeLost(); ) {
+      const { epoch } = routes;
+      const count = await this.#askLeaders(table, asked);
+      if (count >= asked.count || signal.aborted || !routes.hasFailover) return count;
+      if (epoch === routes.epoch) {
+        // A timer may fire a moment early.
+        if (clock.monotonicMs() >= endMs - 2) return count;
+        await new Promise<void>((resolve) => routes.lookAgain(resolve));
+      }
+      const restMs = Math.ceil(endMs - clock.monotonicMs());
+      if (timeoutMs > 0)
+        asked = restMs > 0 ? { ...question, timeoutMs: restMs } : { ...question, count: 0, timeoutMs: 1 };
+    }
+    return 0;
+  }
+
+  async #askLeaders(table: TableView, question: Omit<WaitQuestion, "table">): Promise<number> {
     const { self, table: routes } = this.#world.routes;
     const { slots, signal, timeoutMs } = question;
     const targets =
@@ -77,8 +104,11 @@ export class ReplicaWaits {
   }
 
   async #waitHere(question: WaitQuestion): Promise<Buffer> {
+    const { self, table: routes } = this.#world.routes;
+    // The routes also name the slots that are between two leaders, which the roles of the replicas would leave out.
+    const slots = question.slots ?? new Set(routes?.slotsOf(question.table, self));
     // What this turn wrote has its place in the log then.
     await this.#world.turn.ended();
-    return Buffer.from(`:${await this.#waitFollowers(question)}\r\n`);
+    return Buffer.from(`:${await this.#waitFollowers({ ...question, slots })}\r\n`);
   }
 }

@@ -1,6 +1,7 @@
 /** Replies that are not written into the turn's buffer, because they are made or sent at another time. */
 
 import { type Protocol, ReplyWriter } from "../resp/reply.ts";
+import { errorReply, STALE_READ } from "./refusals.ts";
 
 /** The RESP bytes of one reply, in pieces that nobody changes. A long reply is never joined on its way to a client. */
 export type Reply = readonly Buffer[];
@@ -13,6 +14,14 @@ export interface ReplyTaker {
   answer(reply: Reply): void;
   /** As `answer`, with bytes that are valid during this call only. */
   answerRange?(buf: Buffer, start: number, end: number): void;
+  /** The call was executed here, and its reply is still to come. */
+  onExecuted?(): void;
+}
+
+/** What a peer gets for a reply that is settled. A read that may be stale is handed back, so the peer asks the new leader. */
+export function settledForPeer(reply: Reply, error: string | undefined): Reply {
+  if (error === undefined) return reply;
+  return error === STALE_READ ? HANDED_BACK : [errorReply(error)];
 }
 
 /** Writers that are not in use. There are as many as calls of `render` were ever nested. */

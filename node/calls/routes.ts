@@ -6,26 +6,40 @@
 
 import { present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
-import type { NodeId } from "../meta/ids.ts";
+import type { NodeId, TableId } from "../meta/ids.ts";
+import { isBarred } from "../meta/lease-rules.ts";
 import type { Topology } from "../meta/topology.ts";
 import { RouteTable } from "./core/route.ts";
+import { findTakeovers } from "./core/takeovers.ts";
+import { Patience } from "./patience.ts";
 import { noLeaderText, notServedText } from "./refusals.ts";
-import type { CallTarget } from "./slot-call.ts";
+import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
 import { Waiters } from "./waiters.ts";
 
-/** How often a waiting call looks again while the topology stays the same: a replica that recovers says nothing. */
-const LOOK_AGAIN_MS = 10;
+/** Events wake waiting calls. This is for their deadlines, and for a peer that refuses without a new epoch. */
+const LOOK_AGAIN_MS = 50;
+/** How long a call waits for a leader in a cluster without failover: a node restarts in that time. */
+const RESTART_WAIT_MS = 5_000;
+/** What a failover may take beyond the time of detection, when the managers have to elect a leader first. */
+const FAILOVER_WAIT_MS = 7_000;
+/** How long calls of peers are held here. After that they wait at their own nodes. */
+const HOLD_MS = 1_000;
 
 export class Routes {
   readonly self: NodeId;
   /** Undefined until a topology is known. */
   table: RouteTable | undefined;
   epoch = 0;
+  /** How long a call waits for a leader of its slot before it is refused. */
+  waitMs = RESTART_WAIT_MS;
+  readonly #patience: Patience;
+  readonly #takeoverEpochs = new Map<TableId, Map<number, number>>();
   readonly #waiters: Waiters;
   #topology: Topology | undefined;
 
   constructor(self: NodeId, clock: Clock) {
     this.self = self;
+    this.#patience = new Patience(clock, HOLD_MS);
     this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
   }
 
@@ -33,14 +47,53 @@ export class Routes {
     return present(this.#topology, "topology");
   }
 
-  update(topology: Topology): void {
+  /** Whether leaders are replaced and slots are handed over in this cluster. */
+  get hasFailover(): boolean {
+    return this.#topology?.leases !== undefined;
+  }
+
+  /** Gives the nodes from which a failover has taken slots since the last topology. */
+  update(topology: Topology): ReadonlySet<NodeId> {
+    const { epoch, leases, tables } = topology;
+    const takeovers = findTakeovers(this.#topology ?? topology, topology, this.self);
+    const epochs = this.#takeoverEpochs;
+    for (const { table, slot } of takeovers) {
+      epochs.set(table, (epochs.get(table) ?? new Map()).set(slot, epoch).set(LED_SLOTS, epoch));
+    }
+    for (const table of epochs.keys()) if (!tables.has(table)) epochs.delete(table);
     this.#topology = topology;
     this.table = new RouteTable(topology, this.self);
-    this.epoch = topology.epoch;
+    this.epoch = epoch;
+    this.waitMs = leases === undefined ? RESTART_WAIT_MS : leases.detectionMs + FAILOVER_WAIT_MS;
+    return new Set(takeovers.flatMap(({ replaced }) => replaced ?? []));
+  }
+
+  /** The last epoch with which the slot may have lost writes, or 0. LED_SLOTS stands for any slot of the table. */
+  takeoverEpoch(table: TableId, slot: number): number {
+    return this.#takeoverEpochs.get(table)?.get(slot) ?? 0;
+  }
+
+  isLocal(table: TableId, slot: number): boolean {
+    return this.table?.find(table, slot).kind === "local";
+  }
+
+  /** Whether this node leads the slot and is not being replaced, so that it will serve it soon if it does not now. */
+  willServe(table: TableId, slot: number): boolean {
+    return this.isLocal(table, slot) && !isBarred(this.#topology?.leases, this.self);
+  }
+
+  /** Whether a call that a peer sent by `askedEpoch`, and that cannot be served now, waits here. */
+  holds({ table, slot }: CallTarget, askedEpoch: number): boolean {
+    return (askedEpoch > this.epoch || this.willServe(table.id, slot)) && this.#patience.lasts(table.id);
+  }
+
+  /** The topology, the lease or the role of a replica has changed. */
+  noteChange(): void {
+    this.#patience.renew();
     this.#waiters.wakeAll();
   }
 
-  /** Calls `again` once, after the next topology or a short while. */
+  /** Calls `again` once, after the next change or a short while. */
   lookAgain(again: () => void): void {
     this.#waiters.add(again);
   }

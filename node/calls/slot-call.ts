@@ -106,6 +106,11 @@ export function isBlocking(call: SlotCall): boolean {
   return call.kind === "command" && call.shape.isBlocking;
 }
 
+/** Whether its reply waits for followers. A task leaves that to its parts. */
+export function needsFollowers(call: SlotCall): boolean {
+  return call.isWrite && call.table.minInSync > 0 && call.kind !== "task";
+}
+
 /** Whether a client could tell from its replies or its data that `later` was executed before `earlier`. */
 export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
   if (earlier.table !== later.table || earlier.slot !== later.slot) return false;

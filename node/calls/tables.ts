@@ -20,6 +20,8 @@ export class TableView {
   passwordHashes: readonly string[] = [];
   /** Whether its clients are sent to the leaders by MOVED. */
   isRedirecting = false;
+  /** So many followers must have a write before it is answered. */
+  minInSync = 0;
   /** False once the table was deleted. */
   exists = true;
 
@@ -60,6 +62,7 @@ export class Tables {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, table.slots);
       view.passwordHashes = table.passwordHashes;
       view.isRedirecting = table.clientRouting === "Redirect";
+      view.minInSync = table.minInSyncReplicas ?? 0;
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;

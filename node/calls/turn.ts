@@ -7,11 +7,27 @@
  */
 
 import { ReplyWriter } from "../resp/reply.ts";
+import { type Claim, NO_CLAIM, TurnClaims } from "./claims.ts";
+
+/** Is told once that a reply may leave (`error` undefined), or which error takes its place. */
+export type Settle = (error: string | undefined) => void;
+
+/** Keeps replies from leaving while the lease has lapsed (held-replies.ts). */
+interface LeaseGate {
+  endTurn(): boolean;
+  holdForLease(claim: Claim, settle: Settle): void;
+}
+
+/** The lease had lapsed at the end of a turn: each reply that has a claim must be held. */
+export interface Lapse {
+  readonly claims: TurnClaims;
+  readonly gate: LeaseGate;
+}
 
 /** Someone who has bytes in the turn's buffer. */
 export interface TurnParticipant {
   /** The turn is in the log (`error` undefined), or its effects were undone and all its replies are that error. */
-  onTurnEnd(reply: ReplyWriter, error: string | undefined): void;
+  onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void;
 }
 
 /** When a turn's replies take more room than this, connections wait for the next one: bounds the shared buffer. */
@@ -20,20 +36,23 @@ const FULL_BYTES = 8 * 1024 * 1024;
 export class Turn {
   /** The replies of the turn, of all participants one behind the other. */
   reply = new ReplyWriter();
+  claims = new TurnClaims();
   #spare = new ReplyWriter();
+  #spareClaims = new TurnClaims();
+  readonly #gate: LeaseGate | undefined;
   /** Run after the participants, when the turn is in the log. */
   #after: (() => void)[] = [];
   readonly #append: () => string | undefined;
   readonly #fail: (error: unknown) => void;
   #participants: TurnParticipant[] = [];
-  #waiting: ((error: string | undefined) => void)[] = [];
   #isScheduled = false;
   #isEnding = false;
   #fullBytes = FULL_BYTES;
   #besideBytes = 0;
 
   /** @param append ends the turn in the log; @param fail is told what was thrown: the node must stop. */
-  constructor(append: () => string | undefined, fail: (error: unknown) => void) {
+  constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: LeaseGate) {
+    this.#gate = gate;
     this.#append = append;
     this.#fail = fail;
   }
@@ -81,12 +100,14 @@ export class Turn {
     this.schedule();
   }
 
-  /** Resolves once what was executed so far is in the log, or with the error text that its replies must be. */
-  ended(): Promise<string | undefined> {
-    this.schedule();
-    const { promise, resolve } = Promise.withResolvers<string | undefined>();
-    this.#waiting.push(resolve);
-    return promise;
+  /** Settles a reply of this turn that lies in memory of its own. */
+  whenSafe(claim: Claim, settle: Settle): void {
+    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForLease(claim, settle) : settle(error)) });
+  }
+
+  /** Resolves once what was executed so far is in the log and the claim holds, or with the error that its replies must be. */
+  ended(claim = NO_CLAIM): Promise<string | undefined> {
+    return new Promise((resolve) => this.whenSafe(claim, resolve));
   }
 
   /**
@@ -107,18 +128,18 @@ export class Turn {
 
   readonly #end = (): void => {
     this.#isScheduled = false;
-    const reply = this.reply;
+    const { reply, claims } = this;
     const participants = this.#participants;
-    const waiting = this.#waiting;
+    const gate = this.#gate;
+    this.claims = this.#spareClaims;
     this.reply = this.#spare;
     this.#besideBytes = 0;
     this.#participants = [];
-    this.#waiting = [];
     this.#isEnding = true;
     try {
       const error = this.#append();
-      for (let i = 0; i < participants.length; i++) participants[i]?.onTurnEnd(reply, error);
-      for (const resolve of waiting) resolve(error);
+      const lapse = gate?.endTurn() === false && error === undefined ? { claims, gate } : undefined;
+      for (let i = 0; i < participants.length; i++) participants[i]?.onTurnEnd(reply, error, lapse);
       for (let i = 0; i < this.#after.length; i++) this.#after[i]?.();
       this.#after = [];
     } catch (error) {
@@ -127,5 +148,7 @@ export class Turn {
     this.#isEnding = false;
     reply.clear();
     this.#spare = reply;
+    claims.clear();
+    this.#spareClaims = claims;
   };
 }

@@ -13,11 +13,12 @@ import type { Argv } from "../base/argv.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { type Backlog, SLICE_MS } from "../calls/backlog.ts";
+import { NO_CLAIM } from "../calls/claims.ts";
 import type { Caller } from "../calls/lane.ts";
 import type { OpenCall } from "../calls/open-call.ts";
 import { errorReply, failureText, NO_MEMORY } from "../calls/refusals.ts";
 import { LARGE_BYTES, type SlotCall } from "../calls/slot-call.ts";
-import type { Turn, TurnParticipant } from "../calls/turn.ts";
+import type { Lapse, Turn, TurnParticipant } from "../calls/turn.ts";
 import { Decoder } from "../resp/decoder.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
@@ -79,6 +80,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   #isDeferred = false;
   #state: "ready" | "untilEmpty" | "untilWoken" | "untilTurnEnd" | "untilDrained" | "closing" | "closed" = "ready";
   #hasEnded = false;
+  #isDraining = false;
   /** Set once the socket is closed while commands are left: it ends them in any case. */
   #orphanTimer: Timer | undefined;
 
@@ -127,13 +129,12 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.#release();
   }
 
-  /** The node stops: answers what is there and closes. */
-  drain(): void {
-    this.#hasEnded = true;
+  /** The node stops: it closes at a moment when nothing is unanswered. Once `isOverdue`, it takes no more commands. */
+  drain(isOverdue: boolean): void {
+    this.#isDraining = true;
     this.session.endWaits();
-    this.#leaveBlocked();
-    if (this.#state === "ready") this.#state = "closing";
-    if (this.#state === "closing") this.#joinTurn();
+    if (isOverdue) this.#onEnd();
+    else this.#joinTurn();
   }
 
   /** Closes what is idle or over its limits. To be called about once a second. */
@@ -218,17 +219,19 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     else this.#state = "untilTurnEnd";
   }
 
-  onTurnEnd(reply: ReplyWriter, error: string | undefined): void {
+  onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void {
     this.#isInTurn = false;
     if (this.#state === "closed") return;
     const output = this.#output;
     const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
     this.#turnMs = 0;
+    if (lapse !== undefined) this.queue.putBack(output.takeClaimed(reply, lapse.claims));
     output.write(reply, error);
-    if (this.queue.hasUnlogged) this.queue.settle(error);
+    if (this.queue.hasUnlogged) this.queue.settle(error, lapse);
     if (!this.#checkOutput(this.lastActiveMs)) return;
     this.#memory.note();
     if (!this.queue.isEmpty) this.session.lane.goOn();
+    if (this.#isDraining && !this.#hasEnded && (this.#isAnswered || this.blocking?.isBlocked)) this.#onEnd();
     if (this.#state === "closing") {
       if (this.queue.isEmpty && !this.#isInTurn) this.#finish();
     } else if (output.unsentBytes > HIGH_WATER_BYTES || (this.#deps.memory.isFull && output.isDraining)) {
@@ -241,6 +244,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     }
   }
 
+  get #isAnswered(): boolean {
+    return this.queue.isEmpty && !this.#isDeferred && this.#decoder.bufferedBytes === 0;
+  }
+
   get #isOverTime(): boolean {
     return this.#turnMs > SLICE_MS && this.#decoder.bufferedBytes > UNBROKEN_INPUT_BYTES;
   }
@@ -251,6 +258,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   }
 
   #onData(chunk: Buffer): void {
+    if (this.#hasEnded) return;
     this.#decoder.mayReserve = !this.#deps.memory.isFull;
     this.#decoder.feed(chunk);
     this.#deps.statistics.inputBytes += chunk.length;
@@ -277,6 +285,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     turn.isWriting = true;
     const { reply } = turn;
     const decoder = this.#decoder;
+    const { lane } = this.session;
     let start = reply.length;
     let count = 0;
     this.lastActiveMs = clock.monotonicMs();
@@ -292,23 +301,26 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
         }
         if (this.#orphanTimer !== undefined && this.#deps.dispatcher.isRead(decoder.argv)) continue;
         // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
-        if (this.#laterBytes > decoder.bufferedBytes && this.session.lane.isIdle) {
+        if (this.#laterBytes > decoder.bufferedBytes && lane.isIdle) {
           this.#laterBytes = 0;
-          this.session.lane.waitDeadlineMs = 0;
+          lane.waitDeadlineMs = 0;
         }
       }
       const mark = reply.begin();
       const isSkipped = this.session.replyMode === "skip";
       reply.protocol = this.session.protocol;
+      lane.claim = NO_CLAIM;
       const verdict = this.#dispatch(decoder.argv, mark);
       reply.end();
       if (verdict === "done") {
         this.#count(mark);
         if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
-        else if (this.queue.isEmpty) count++;
-        else {
+        else if (this.queue.isEmpty) {
+          turn.claims.add(mark, reply.length, lane.claim);
+          count++;
+        } else {
           this.#output.addRange(start, mark, count);
-          this.queue.addUnlogged(Buffer.from(reply.buf.subarray(mark, reply.length)));
+          this.queue.addUnlogged({ bytes: Buffer.from(reply.buf.subarray(mark, reply.length)), claim: lane.claim });
           reply.rewind(mark);
           start = reply.length;
           count = 0;
@@ -443,6 +455,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
 
   /** Closes both ways once all is sent: a client that goes on sending must not keep the connection. */
   #finish(): void {
+    if (this.#isDraining && !this.#socket.destroyed) {
+      this.#output.linger(this.#deps.clock);
+      return;
+    }
     this.#output.end();
     if (this.#hasEnded && this.#output.unsentBytes === 0) this.#release();
   }
@@ -450,8 +466,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   /** A client that closes without reading resets the connection, perhaps while the rest of its pipeline waits its turn. */
   #onClose(): void {
     const leftBytes = this.#decoder.bufferedBytes;
-    const isDone = this.queue.isEmpty && !this.#isDeferred && leftBytes === 0;
-    if (isDone || leftBytes > ORPHAN_BYTES || this.#state === "closed" || this.#state === "untilDrained") {
+    if (this.#isAnswered || leftBytes > ORPHAN_BYTES || this.#state === "closed" || this.#state === "untilDrained") {
       this.#release();
       return;
     }

@@ -18,6 +18,8 @@ import type { Statistics } from "./statistics.ts";
 
 /** How long connections may finish what they wait for when the node stops. */
 const DRAIN_MS = 2_000;
+/** For so long of that time, a client that always has commands on their way is still read. */
+const DRAIN_READ_MS = 500;
 const SWEEP_MS = 1_000;
 /** How long a client that is refused may take to read why. */
 const REFUSED_MS = 1_000;
@@ -100,9 +102,13 @@ export class Listener implements Service {
     if (this.#connections.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onEmpty = resolve;
-    for (const connection of [...this.#connections]) connection.drain();
+    for (const connection of [...this.#connections]) connection.drain(false);
+    const reading = this.#deps.clock.after(DRAIN_READ_MS, () => {
+      for (const connection of [...this.#connections]) connection.drain(true);
+    });
     const timer = this.#deps.clock.after(DRAIN_MS, resolve);
     if (this.#connections.size > 0) await promise;
+    reading.cancel();
     timer.cancel();
     for (const connection of [...this.#connections]) connection.close();
   }

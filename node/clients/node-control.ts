@@ -52,8 +52,14 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     sleep: (durationMs) => delay(clock, durationMs),
     waitReplicas: (count, timeoutMs) => {
       const { table } = session.access;
-      const { leaving, written } = session;
-      return deps.calls.waits.wait(table, { slots: written.of(table.id), count, timeoutMs, signal: leaving });
+      const { leaving, written, lane } = session;
+      return deps.calls.waits.wait(table, {
+        slots: written.of(table.id),
+        count,
+        timeoutMs,
+        signal: leaving,
+        writeEpoch: lane.takeWriteEpoch(),
+      });
     },
     now: () => ({ ms: clock.wallMs(), micros: Math.floor((clock.monotonicMs() % 1) * 1000) }),
     lastSaveSeconds: () => saves.lastSeconds(),

@@ -4,6 +4,8 @@
  */
 
 import type { Socket } from "node:net";
+import type { Clock, Timer } from "../base/clock.ts";
+import { type ClaimedBytes, NO_CLAIM, type TurnClaims } from "../calls/claims.ts";
 import { errorReply } from "../calls/refusals.ts";
 import type { Reply } from "../calls/replies.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -16,6 +18,8 @@ const TEXT_BYTES = 16 * 1024;
 const PART_BYTES = 1024 * 1024;
 /** In place of a range's count: the next long reply stands here. */
 const LONG = -1;
+/** A client that has been sent everything and keeps its side open is closed once it has been silent for so long. */
+const LINGER_MS = 250;
 
 export class Output {
   /** Of what was added in this turn. */
@@ -32,7 +36,8 @@ export class Output {
   readonly #queued: Buffer[] = [];
   #queuedBytes = 0;
   #isWritingPart = false;
-  #isEnding = false;
+  /** What ends the socket once all is written. */
+  #end: (() => void) | undefined;
   #isDiscarding = false;
 
   /** @param onDrained is called when output that had to wait is with the system. */
@@ -93,6 +98,23 @@ export class Output {
     }
   }
 
+  /** Takes back all that was added in this turn, if any of it has a claim. */
+  takeClaimed({ buf }: ReplyWriter, claims: TurnClaims): ClaimedBytes[] {
+    const long = [...this.#long];
+    const ranges: ClaimedBytes[][] = [];
+    for (let i = 0; i < this.#usedCount; i += 3) {
+      const [start = 0, end = 0, count] = this.#ranges.slice(i, i + 3);
+      if (count === LONG) ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, claim: NO_CLAIM })));
+      else ranges.push(claims.cut(buf, start, end));
+    }
+    const replies = ranges.flat();
+    if (replies.every(({ claim }) => claim === NO_CLAIM)) return [];
+    this.#usedCount = 0;
+    this.#long.length = 0;
+    this.turnBytes = 0;
+    return replies;
+  }
+
   /** The socket is closed: all that waits, and all that comes, is dropped. */
   discard(): void {
     this.#isDiscarding = true;
@@ -102,8 +124,28 @@ export class Output {
 
   /** Closes the socket both ways once all is sent. */
   end(): void {
-    this.#isEnding = true;
-    if (!this.#isWritingPart) this.#socket.destroySoon();
+    this.#endBy(() => this.#socket.destroySoon());
+  }
+
+  /** As `end`, but reads on for a while: input for a closed socket resets it, which destroys replies on their way. */
+  linger(clock: Clock): void {
+    const socket = this.#socket;
+    let timer: Timer | undefined;
+    const closeWhenSilent = () => {
+      const { bytesRead } = socket;
+      const look = () => (socket.bytesRead === bytesRead ? socket.destroy() : closeWhenSilent());
+      // The sockets are read before the look, in case this process stood still.
+      timer = clock.after(LINGER_MS, () => setImmediate(look));
+    };
+    socket.once("close", () => timer?.cancel());
+    socket.resume();
+    this.#endBy(() => socket.end(closeWhenSilent));
+  }
+
+  #endBy(end: () => void): void {
+    if (this.#end !== undefined) return;
+    this.#end = end;
+    if (!this.#isWritingPart) end();
   }
 
   #push(start: number, end: number, count: number): void {
@@ -140,7 +182,7 @@ export class Output {
     if (socket.destroyed) return;
     this.#isWritingPart = this.#queued.length > 0;
     if (!this.#isWritingPart) {
-      if (this.#isEnding) socket.destroySoon();
+      this.#end?.();
       this.#onDrained();
       return;
     }

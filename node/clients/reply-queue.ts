@@ -4,8 +4,10 @@
  * go straight to the turn's buffer.
  */
 
+import type { ClaimedBytes } from "../calls/claims.ts";
 import { errorReply } from "../calls/refusals.ts";
 import type { Reply, ReplyTaker } from "../calls/replies.ts";
+import type { Lapse } from "../calls/turn.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 
 /** Places of replies that have left are given back once there are so many. */
@@ -75,7 +77,7 @@ export class ReplyQueue {
   #first = 0;
   #heldBytes = 0;
   /** Replies that were made in this turn behind one that is not known yet. */
-  #unlogged: { readonly place: PendingReply; readonly bytes: Buffer }[] = [];
+  #unlogged: (ClaimedBytes & { readonly place: PendingReply })[] = [];
 
   constructor(owner: ReplyQueueOwner) {
     this.#owner = owner;
@@ -116,19 +118,33 @@ export class ReplyQueue {
   }
 
   /** Takes the next place for a reply that is known, and is safe once this turn is in the log. */
-  addUnlogged(bytes: Buffer): void {
-    this.#unlogged.push({ place: this.add(), bytes });
+  addUnlogged({ bytes, claim }: ClaimedBytes): void {
+    this.#unlogged.push({ place: this.add(), bytes, claim });
     this.#heldBytes += bytes.length;
   }
 
+  /** As `addUnlogged`, for replies that were about to leave and so come before all others. */
+  putBack(replies: readonly ClaimedBytes[]): void {
+    const unlogged = replies.map((one) => ({ ...one, place: new PendingReply(this) }));
+    for (const { bytes } of replies) this.#heldBytes += bytes.length;
+    this.#unlogged = [...unlogged, ...this.#unlogged];
+    this.#places = [...unlogged.map(({ place }) => place), ...this.#places.slice(this.#first)];
+    this.#first = 0;
+  }
+
   /** The turn is in the log, or was undone with this error. */
-  settle(error: string | undefined): void {
+  settle(error: string | undefined, lapse?: Lapse): void {
     const unlogged = this.#unlogged;
     this.#unlogged = [];
-    for (const { place, bytes } of unlogged) {
-      this.#heldBytes -= bytes.length;
-      place.answer([error === undefined ? bytes : errorReply(error)]);
+    for (const { place, bytes, claim } of unlogged) {
+      if (lapse === undefined) this.#settleOne(place, bytes, error);
+      else lapse.gate.holdForLease(claim, (later) => this.#settleOne(place, bytes, later));
     }
+  }
+
+  #settleOne(place: PendingReply, bytes: Buffer, error: string | undefined): void {
+    this.#heldBytes -= bytes.length;
+    place.answer([error === undefined ? bytes : errorReply(error)]);
   }
 
   /** Gives the reply of `place` to the owner at once, if nothing is before it and the owner can take it. */

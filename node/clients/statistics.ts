@@ -24,7 +24,7 @@ const ERROR_NAME_BYTES = 32;
 const MAX_ERROR_NAMES = 128;
 
 /** Errors of commands that no slot has taken, wherever that was found out. */
-const REJECTIONS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "OOM", "TRYAGAIN"]);
+const REJECTIONS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "NOREPLICAS", "OOM", "TRYAGAIN"]);
 
 const MINUS = 45;
 const ARRAY = 42;

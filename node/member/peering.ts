@@ -5,11 +5,13 @@
  * Order: `start` listens, dials and follows the topology; the replicas must be recovered and the calls started before it.
  */
 
+import { every, type Timer } from "../base/clock.ts";
 import type { SecretSource } from "../base/cluster-secret.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { NodeId } from "../meta/ids.ts";
+import { RENEW_MS } from "../meta/lease-rules.ts";
 import type { PeerLink, PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
 import { createPeerSecret } from "../peers/peer-secret.ts";
@@ -30,7 +32,7 @@ export interface PeeringOptions {
 }
 
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles"> {
-  readonly calls: Pick<Calls, "asker" | "answerer" | "noteRoles">;
+  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "noteRoles">;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
 }
@@ -40,6 +42,7 @@ export class Peering implements Service {
   readonly #deps: PeeringDeps;
   readonly #pool: PeerPool;
   readonly #server: PeerServer;
+  #rounds: Timer | undefined;
   #unsubscribe: (() => void) | undefined;
 
   constructor(options: PeeringOptions, deps: PeeringDeps) {
@@ -49,7 +52,8 @@ export class Peering implements Service {
     this.replication = new Replication({ ...deps, self: identity.node, onRoles: () => deps.calls.noteRoles() });
     const { dialled, accepted } = this.replication;
     const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {}, onDrain() {} };
-    const { answerer } = deps.calls;
+    const { asker, answerer, held } = deps.calls;
+    held.followers = this.replication.leader;
     const secret = createPeerSecret(options.secret);
     const shared = { clock, logger, secret, tls: deps.tls };
     const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };
@@ -58,8 +62,15 @@ export class Peering implements Service {
       random,
       // What sessions forward in this turn goes out together once all sockets of the turn were read.
       atTurnEnd: setImmediate,
-      handlers: { ...deps.calls.asker.handlers, ...dialled.handlers },
-      listeners: [deps.calls.asker, ...dialled.listeners],
+      handlers: {
+        ...asker.handlers,
+        ...dialled.handlers,
+        heartbeatReply: (link, id, message) => {
+          asker.noteHeard(link);
+          dialled.handlers.heartbeatReply(link, id, message);
+        },
+      },
+      listeners: [asker, ...dialled.listeners],
     });
     this.#server = new PeerServer(
       { ...linkOptions, host: options.host, port: options.port },
@@ -87,11 +98,13 @@ export class Peering implements Service {
     this.#unsubscribe = source.onChange(() => this.#applyTopology());
     this.#applyTopology();
     this.replication.start();
+    this.#rounds = every(this.#deps.clock, RENEW_MS, () => this.#deps.calls.asker.noteRound());
   }
 
   async stop(): Promise<void> {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
+    this.#rounds?.cancel();
     await this.#deps.calls.answerer.stop();
     await this.replication.flush();
     await this.replication.stop();

@@ -53,6 +53,8 @@ export interface SlotExecutor {
   readonly slot: number;
   /** Whether this replica leads its slot and may serve reads and take writes now. */
   readonly isServing: boolean;
+  /** The last entry that is executed, this turn's included. */
+  readonly state: { readonly index: number };
   /** Why the last call answered `refused`. */
   readonly refusal: Refusal | undefined;
   /** Runs one command and, if it changed data, makes its log entry. */
@@ -81,6 +83,10 @@ export interface SlotExecutor {
 }
 
 export interface Executors {
+  /** Commands run if it was held when their turn began. Their replies may leave only while it is held. */
+  readonly lease: { readonly isHeld: boolean };
+  /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */
+  onServing(listener: () => void): () => void;
   /** The replica of a slot on this node, if there is one. */
   find(table: TableId, slot: number): SlotExecutor | undefined;
   /** The replicas on this node that lead slots of a table, by slot. */

@@ -59,6 +59,8 @@ export class ShardNode {
   /** Between the steps of a large entry that a follower replays. */
   readonly rests: Rests;
   readonly lease: Lease;
+  /** See `Executors.onServing`. */
+  readonly servingListeners = new Set<() => void>();
   readonly traits = new CommandTraitsTable();
   /** `tx` is set before each use. */
   readonly context: MutableContext = {
@@ -88,7 +90,6 @@ export class ShardNode {
   #monotonicMs = 0;
   #isTurnTimed = false;
   #leaseNowMs = 0;
-  #isLeaseUsed = false;
   readonly #forgetTime = () => {
     this.#isTurnTimed = false;
   };
@@ -97,6 +98,7 @@ export class ShardNode {
     this.deps = deps;
     this.log = deps.log;
     this.lease = new Lease(deps.clock);
+    this.lease.onRegained(() => this.tellServing());
     this.rests = new Rests(deps.clock, deps.coreWaitMs ?? (() => 0));
   }
 
@@ -125,20 +127,13 @@ export class ShardNode {
     return this.#leaseNowMs < untilMs;
   }
 
-  /** Something is executed under the lease. */
-  noteLease(): void {
-    this.#isLeaseUsed = true;
+  tellServing(): void {
+    for (const listener of this.servingListeners) listener();
   }
 
-  /**
-   * The turn is over: the next question reads the clocks again. Whether a lease under which something was executed has
-   * run out meanwhile (a process that was stopped): its replies may not go out.
-   */
-  endTurnTime(): boolean {
+  /** The turn is over: the next question reads the clocks again. */
+  endTurnTime(): void {
     this.#isTurnTimed = false;
-    const wasUsed = this.#isLeaseUsed;
-    this.#isLeaseUsed = false;
-    return wasUsed && !this.lease.isHeld;
   }
 
   #time(): void {

@@ -10,9 +10,6 @@ import type { Executors } from "./executor.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotShard } from "./slot-shard.ts";
 
-const LEASE_LOST =
-  "ERR outcome unknown: this node's right to lead the slot ran out while the command was executed; read before you repeat it";
-
 export class Shards implements Executors {
   readonly #node: ShardNode;
   /** By table, then by slot. */
@@ -34,6 +31,15 @@ export class Shards implements Executors {
   /** See ShardNode. */
   get keyspace(): ShardNode["keyspace"] {
     return this.#node.keyspace;
+  }
+
+  get lease(): ShardNode["lease"] {
+    return this.#node.lease;
+  }
+
+  onServing(listener: () => void): () => void {
+    this.#node.servingListeners.add(listener);
+    return () => this.#node.servingListeners.delete(listener);
   }
 
   resetKeyspace(): void {
@@ -114,7 +120,8 @@ export class Shards implements Executors {
     try {
       const written = log.writer.endTurn();
       if (this.#listenerCount > 0) this.#notify(written);
-      return this.#node.endTurnTime() ? LEASE_LOST : undefined;
+      this.#node.endTurnTime();
+      return undefined;
     } catch (thrown) {
       if (!(thrown instanceof OperatingError)) throw thrown;
       this.failedTurnCount++;

@@ -100,7 +100,6 @@ export class SlotShard implements SlotExecutor, RunHost {
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
-    node.noteLease();
     const traits = node.traits.of(command);
     if (traits.isLimited && this.#isLimited()) return "refused";
     if (traits.isWrite && (argv.count > LONG_WRITE_ARGUMENTS || argv.buf.length > LONG_WRITE_BYTES)) {
@@ -142,7 +141,6 @@ export class SlotShard implements SlotExecutor, RunHost {
   executeAll(batch: readonly { readonly command: DataCommand; readonly argv: Argv }[], reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
-    node.noteLease();
     if (batch.some(({ command }) => node.traits.of(command).isLimited) && this.#isLimited()) return "refused";
     const mark = reply.begin();
     const { context } = node;
@@ -213,7 +211,6 @@ export class SlotShard implements SlotExecutor, RunHost {
       this.#refuse();
       return false;
     }
-    this.#node.noteLease();
     return !(this.#node.traits.of(command).isLimited && this.#isLimited());
   }
 
@@ -243,7 +240,6 @@ export class SlotShard implements SlotExecutor, RunHost {
   advanceTime(): boolean {
     const node = this.#node;
     if (!this.isServing || node.deps.refuseForRoom() !== undefined) return false;
-    node.noteLease();
     this.#begin(0);
     node.log.writer.appendNoop(this.log, node.stamp);
     this.#commit();
@@ -270,6 +266,8 @@ export class SlotShard implements SlotExecutor, RunHost {
   /** Takes the role. A leader serves once it is `ready`; see SlotReplica for the protocol around it. */
   setRole(role: ReplicaRole): void {
     this.interruptionCount++;
+    // Under another leader the data may change, or be taken back, without a command here.
+    this.touchAll();
     this.#role = role;
     this.#isReady = false;
   }
@@ -278,6 +276,9 @@ export class SlotShard implements SlotExecutor, RunHost {
   becomeReady(): void {
     assert(this.state.index === this.log.index, "a replica is ready when all of its log is applied");
     this.#isReady = this.#role === "leader" && !this.#isFenced;
+    if (!this.#isReady) return;
+    this.#watchers?.notify();
+    this.#node.tellServing();
   }
 
   setFenced(isFenced: boolean): void {

@@ -1,7 +1,7 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x32–0x3f hand-overs, 0x40–0x4f Raft, 0x50–0x5f migration, 0x60–0x6f topology.
+ * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x40–0x4f Raft, 0x50–0x5f migration, 0x60–0x6f topology.
  */
 
 import { applyAskCodec } from "./apply.ts";
@@ -72,6 +72,8 @@ export const MESSAGES = {
   positionsAnswer: { type: 0x2e, sentBy: "acceptor", codec: positionsAnswerCodec },
   applyAsk: { type: 0x30, sentBy: "dialer", codec: applyAskCodec },
   applied: { type: 0x31, sentBy: "acceptor", codec: emptyCodec },
+  goodbye: { type: 0x32, sentBy: "acceptor", codec: emptyCodec },
+  goodbyeReply: { type: 0x33, sentBy: "dialer", codec: emptyCodec },
 } as const;
 
 type Table = typeof MESSAGES;

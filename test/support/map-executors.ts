@@ -114,6 +114,14 @@ export class MapExecutors implements Executors {
     void this.#engine.open();
   }
 
+  get lease(): Shards["lease"] {
+    return this.#shards.lease;
+  }
+
+  onServing(listener: () => void): () => void {
+    return this.#shards.onServing(listener);
+  }
+
   /** Lets this node lead a slot. A slot that was added before keeps its data. */
   add(table: TableId, slot: number): MapExecutor {
     const executor = this.find(table, slot) ?? this.#open(table, slot);

@@ -158,24 +158,15 @@ describe("at a peer", () => {
   });
 });
 
-it("a client that waits for data is let go once the replica does not lead any more, whenever that is", async () => {
+it("a client that waits for data goes on waiting while its slot has no leader, and can be unblocked then", async () => {
   const own = await start();
-  const client = await own.raw();
-  client.send(command("BLPOP", "l", 0));
-  const { server, calls, executors } = own.nodes[0] as NonNullable<(typeof own.nodes)[0]>;
+  const client = (await own.raw()).send(command("BLPOP", "l", 0));
+  const { server, executors } = own.nodes[0] as NonNullable<(typeof own.nodes)[0]>;
   await waitFor(() => server.clients.blockedCount === 1);
-  const [led] = executors.leading(1 as never);
-  if (led === undefined) throw new Error("the node leads");
-  // In a new term it serves again in a moment.
-  led.isServing = false;
-  calls.noteRoles();
-  led.isServing = true;
-  expect(server.clients.blockedCount).toBe(1);
-  own.topology.replace({ assignments: new Map() });
-  expect(server.clients.blockedCount).toBe(1);
   for (const executor of executors.leading(1 as never)) executor.isServing = false;
-  calls.noteRoles();
-  await client.expect("-UNBLOCKED");
+  own.topology.replace({ assignments: new Map() });
+  await (await own.raw()).send(command("CLIENT", "UNBLOCK", 1)).expect(":1\r\n");
+  await client.expect("*-1\r\n");
 });
 
 it("CLIENT UNBLOCK takes nothing away that a peer has served already", async () => {

@@ -123,12 +123,14 @@ test.each([0, 1])("the reads of a client at node %i do not go back in time", asy
 });
 
 test("a refusal does not take back an earlier read of another slot", async () => {
-  const { own, stall, executorOf } = await start();
+  const { own, stall, handOver } = await start();
   const { missed, load } = stall(0);
-  executorOf(3).isServing = false;
+  const release = own.links.hold("requests");
   const client = (await own.raw(1)).send(command("EXISTS", KEYS[0]) + command("STRLEN", KEYS[3]));
+  await waitFor(() => own.nodes[1]?.calls.asker.inFlightCount === 2);
+  handOver(3, 2);
+  release();
   await missed();
-  executorOf(3).isServing = true;
   load();
   await client.expect(":0\r\n:0\r\n");
   expect(own.links.arrived).toEqual(["EXISTS", "STRLEN", "STRLEN"]);

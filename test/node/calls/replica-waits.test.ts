@@ -45,7 +45,7 @@ test("each leader is asked about the slots that the connection wrote to, and the
 test("a connection that wrote nothing waits for the whole table, and one that leaves for nothing", async () => {
   const { asked, client } = await start([2, 1]);
   await client.send(command("WAIT", 1, 0)).expect(":1\r\n");
-  expect(asked.map((questions) => questions.map(({ slots }) => slots))).toEqual([[undefined], [undefined]]);
+  expect(asked.map((questions) => questions.map(({ slots }) => slots))).toEqual([[new Set([0, 2])], [new Set([1, 3])]]);
   await client.send(command("WAIT", 2, 20)).expect(":1\r\n");
   client.send(command("WAIT", 9, 0));
   await waitFor(() => asked[1]?.some(({ count }) => count === 9));

@@ -88,16 +88,14 @@ test("a leader serves while its lease lasts", async () => {
   expect(node.shard(0).refusal).toEqual({ reason: "fenced" });
 });
 
-test("replies of a turn do not go out when the lease ran out before its end", async () => {
+test("a turn during which the lease runs out is logged, and the next one serves nothing", async () => {
   const node = await new TestShards().leadAll();
   node.node.lease.set(node.machine.clock.monotonicMs() + 100);
   node.run(0, "SET", "a", 1);
-  node.machine.clock.advance(99);
+  node.machine.clock.advance(100);
+  expect([node.node.isLeased, node.node.lease.isHeld]).toEqual([true, false]);
   expect(await node.endTurn()).toBeUndefined();
-  node.run(0, "SET", "a", 2);
-  node.machine.clock.advance(1);
-  expect(await node.endTurn()).toMatch(/^ERR outcome unknown/);
-  expect(await node.endTurn()).toBeUndefined();
+  expect(node.node.isLeased).toBe(false);
 });
 
 test("time does not stand still when nobody ends the turn", async () => {

@@ -1,0 +1,37 @@
+/** Tells from two topologies, between which epochs may be missing, which slots changed their term without a hand-over. Pure. */
+
+import type { NodeId, TableId } from "../../meta/ids.ts";
+import { isBarred } from "../../meta/lease-rules.ts";
+import type { Topology } from "../../meta/topology.ts";
+
+/** A slot that may have lost its last writes. */
+export interface Takeover {
+  readonly table: TableId;
+  readonly slot: number;
+  /** Its earlier leader, if that was replaced without its help. */
+  readonly replaced: NodeId | undefined;
+}
+
+export function findTakeovers(before: Topology, now: Topology, self: NodeId): Takeover[] {
+  const wasBarred = (node: NodeId) =>
+    isBarred(now.leases, node) || now.leases?.bars[node]?.epoch !== before.leases?.bars[node]?.epoch;
+  const wasAnyBarred = [...now.nodes.keys()].some(wasBarred);
+  const takeovers: Takeover[] = [];
+  for (const [table, slots] of before.assignments) {
+    const nextSlots = now.assignments.get(table);
+    if (nextSlots === slots || nextSlots === undefined) continue;
+    for (const [slot, old] of slots.entries()) {
+      const next = nextSlots[slot] ?? old;
+      const node = old.replicas[old.leader]?.node;
+      const isSameNode = next.replicas[next.leader]?.node === node;
+      if (node === undefined || (isSameNode && next.term === old.term)) continue;
+      const isRetired = (now.nodes.get(node)?.state ?? "retired") === "retired";
+      const isReplaced = !isSameNode && (isRetired || wasBarred(node));
+      const hasRestarted = isSameNode && node !== self && old.successor === undefined;
+      if (isReplaced || hasRestarted || (wasAnyBarred && next.term > old.term + 1)) {
+        takeovers.push({ table, slot, replaced: isReplaced ? node : undefined });
+      }
+    }
+  }
+  return takeovers;
+}

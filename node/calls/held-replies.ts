@@ -1,0 +1,162 @@
+/**
+ * Replies that are in the log and may not leave yet: the lease had lapsed at the end of their turn, or their table wants
+ * followers to have each write (`minInSyncReplicas`).
+ *
+ * Invariants
+ * 1. A reply leaves only while the lease holds, and only if no failover has taken its slot since it was made.
+ * 2. Each is settled once, at the latest when a call would give up waiting for a leader.
+ */
+
+import type { Clock, Timer } from "../base/clock.ts";
+import type { TableId } from "../meta/ids.ts";
+import type { Executors } from "../shard/executor.ts";
+import { type Claim, claimOf, NO_CLAIM, readClaim } from "./claims.ts";
+import { Patience } from "./patience.ts";
+import { STALE_READ, UNCONFIRMED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
+import type { Routes } from "./routes.ts";
+import type { SlotCall } from "./slot-call.ts";
+import type { Settle } from "./turn.ts";
+import { Waiters } from "./waiters.ts";
+
+/** How long writes wait for missing followers. Those of a new leader connect within moments. */
+const FOLLOWERS_WAIT_MS = 2000;
+/** How often deadlines are looked at. */
+const LOOK_AGAIN_MS = 100;
+
+/** What the followers of the slots that are led here have acknowledged. */
+export interface Followers {
+  /** Undefined where the slot is not led here. */
+  countFollowersAt(target: { table: TableId; slot: number; index: number }): number | undefined;
+  onProgress(changed: () => void): () => void;
+}
+
+interface Held {
+  readonly claim: Claim;
+  /** It was executed by this epoch or a later one. */
+  readonly epoch: number;
+  readonly deadlineMs: number;
+  readonly settle: Settle;
+}
+
+/** The writes of one slot that wait for followers, in the order of its log. */
+interface SlotWrites extends Pick<SlotCall, "table" | "slot"> {
+  readonly writes: { readonly held: Held; readonly index: number }[];
+}
+
+export class HeldReplies {
+  /** Set by who replicates. */
+  followers: Followers | undefined;
+  readonly #clock: Clock;
+  readonly #routes: Routes;
+  readonly #lease: Executors["lease"];
+  readonly #patience: Patience;
+  readonly #waiters: Waiters;
+  readonly #forFollowers = new Map<Claim, SlotWrites>();
+  #forLease: Held[] = [];
+  /** The epochs at the beginning of the turn that ended last, and of the one after it. */
+  #endedEpoch = 0;
+  #begunEpoch = 0;
+  #timer: Timer | undefined;
+  #forgetProgress: (() => void) | undefined;
+
+  constructor(clock: Clock, routes: Routes, lease: Executors["lease"]) {
+    this.#clock = clock;
+    this.#routes = routes;
+    this.#lease = lease;
+    this.#patience = new Patience(clock, FOLLOWERS_WAIT_MS);
+    this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
+  }
+
+  /** A turn is in the log. Says whether its replies may leave at once. */
+  endTurn(): boolean {
+    this.#endedEpoch = this.#begunEpoch;
+    this.#begunEpoch = this.#routes.epoch;
+    return this.#lease.isHeld;
+  }
+
+  /** Holds a reply of the turn that is ending until the lease is regained. */
+  holdForLease(claim: Claim, settle: Settle): void {
+    if (claim === NO_CLAIM) settle(undefined);
+    else this.#forLease.push(this.#hold(claim, settle));
+  }
+
+  /** Holds the reply to a write of the turn that is ending until enough followers have the slot's log up to `index`. */
+  holdForFollowers(call: SlotCall, index: number, settle: Settle): void {
+    const claim = claimOf(call);
+    let waiting = this.#forFollowers.get(claim);
+    if (waiting === undefined) {
+      waiting = { table: call.table, slot: call.slot, writes: [] };
+      this.#forFollowers.set(claim, waiting);
+      // A write that changed nothing has no entry, and no acknowledgement is to come.
+      if (this.hasFollowers(call, index)) queueMicrotask(this.#look);
+    }
+    waiting.writes.push({ held: this.#hold(claim, settle), index });
+  }
+
+  /** Whether as many followers as the table wants are there, and have the log up to `index`. */
+  hasFollowers({ table, slot }: Pick<SlotCall, "table" | "slot">, index = 0): boolean {
+    return (this.followers?.countFollowersAt({ table: table.id, slot, index }) ?? 0) >= table.minInSync;
+  }
+
+  /** Suspends the lane until followers may have come. False: they have been missing for too long. */
+  awaitFollowers({ table }: SlotCall, lane: { suspend(): () => void }): boolean {
+    if (!this.#patience.lasts(table.id)) return false;
+    this.#waiters.add(lane.suspend());
+    this.#listen();
+    return true;
+  }
+
+  /** The topology, the lease or the role of a replica has changed. */
+  noteChange(): void {
+    this.#patience.renew();
+    this.#look();
+  }
+
+  #hold(claim: Claim, settle: Settle): Held {
+    this.#listen();
+    return { claim, settle, epoch: this.#endedEpoch, deadlineMs: this.#clock.monotonicMs() + this.#routes.waitMs };
+  }
+
+  /** Acknowledgements are listened to only while something waits, so other tables pay nothing. */
+  #listen(): void {
+    this.#forgetProgress ??= this.followers?.onProgress(this.#look);
+    this.#timer ??= this.#clock.after(LOOK_AGAIN_MS, () => {
+      this.#forgetProgress?.();
+      this.#forgetProgress = undefined;
+      this.#timer = undefined;
+      this.#look();
+      if (this.#forLease.length + this.#forFollowers.size > 0) this.#listen();
+    });
+  }
+
+  readonly #look = (): void => {
+    const nowMs = this.#clock.monotonicMs();
+    this.#waiters.wakeAll();
+    for (const [claim, waiting] of this.#forFollowers) {
+      this.#lookAtWrites(waiting, nowMs);
+      if (waiting.writes.length === 0) this.#forFollowers.delete(claim);
+    }
+    const { isHeld } = this.#lease;
+    const all = this.#forLease;
+    this.#forLease = [];
+    for (const held of all) {
+      const { table, slot, isWrite } = readClaim(held.claim);
+      const isLost = this.#routes.takeoverEpoch(table, slot) > held.epoch;
+      if (isHeld && !isLost) held.settle(undefined);
+      else if (isLost || nowMs >= held.deadlineMs) held.settle(isWrite ? UNCONFIRMED_WRITE : STALE_READ);
+      else this.#forLease.push(held);
+    }
+  };
+
+  #lookAtWrites(waiting: SlotWrites, nowMs: number): void {
+    const isLed = this.#routes.isLocal(waiting.table.id, waiting.slot);
+    let count = 0;
+    for (const { held, index } of waiting.writes) {
+      if (this.hasFollowers(waiting, index)) this.#forLease.push(held);
+      else if (!isLed || nowMs >= held.deadlineMs) held.settle(UNREPLICATED_WRITE);
+      else break;
+      count++;
+    }
+    waiting.writes.splice(0, count);
+  }
+}

@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { findTakeovers } from "../../../../node/calls/core/takeovers.ts";
+import { replicaId, tableId } from "../../../../node/meta/ids.ts";
+import type { Bar } from "../../../../node/meta/lease-rules.ts";
+import type { SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
+import { topologyOf } from "../../../support/peer-node.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+
+const [A, B, C] = [nodeIdOf(1), nodeIdOf(2), nodeIdOf(3)];
+const barred = { epoch: 5, isLifted: false };
+const lifted = { epoch: 7, isLifted: true };
+
+/** One slot, which A leads in term 1 unless `slot` says otherwise. */
+function view(slot: Partial<SlotAssignment> = {}, bars: Record<string, Bar> = {}): Topology {
+  const replicas = [A, B, C].map((node, i) => ({ id: replicaId(i + 1), node }));
+  return {
+    ...topologyOf([1, 2, 3].map((number) => ({ number, port: 1 }))),
+    assignments: new Map([[tableId(1), [{ term: 1, leader: 0, replicas, ...slot }]]]),
+    leases: { granters: [], sinceEpoch: 1, detectionMs: 2000, bars },
+  };
+}
+
+const AT_B = { term: 2, leader: 1 };
+test.each([
+  ["a hand-over", view(), view(AT_B), []],
+  ["a hand-over long after a bar", view({}, { [A]: lifted }), view(AT_B, { [A]: lifted }), []],
+  ["a hand-over while another node is barred", view(), view(AT_B, { [C]: barred }), []],
+  ["a hand-over that is given up", view({ successor: replicaId(2) }), view({ term: 2 }), []],
+  ["a bar alone", view(), view({}, { [A]: barred }), []],
+  ["a failover", view({}, { [A]: barred }), view(AT_B, { [A]: barred }), [A]],
+  ["a failover of which only the end is seen", view(), view(AT_B, { [A]: lifted }), [A]],
+  ["a leader that has left the cluster", view(), { ...view(AT_B), nodes: new Map() }, [A]],
+  ["a hand-over and a failover in one step", view(), view({ term: 3, leader: 2 }, { [B]: lifted }), [undefined]],
+  ["a restart", view(), view({ term: 2 }), [undefined]],
+])("%s", (_name, before, now, replaced) => {
+  expect(findTakeovers(before, now, C).map((one) => one.replaced)).toStrictEqual(replaced);
+});
