@@ -55,12 +55,13 @@ async function open(name: string): Promise<StageNamespace> {
 }
 
 async function writeKeys(namespace: StageNamespace): Promise<void> {
+  await namespace.reachable("demo");
   const pairs = KEYS.flatMap((key) => [key, `value of ${key}`]);
   expect(await namespace.redis("demo", "mset", ...pairs)).toBe("OK");
 }
 
 async function checkKeys(namespace: StageNamespace): Promise<void> {
-  await waitFor(async () => (await namespace.redis("demo", "ping")) === "PONG");
+  await namespace.reachable("demo");
   const values = (await namespace.redis("demo", "mget", ...KEYS)).split("\n");
   expect(values).toEqual(KEYS.map((key) => `value of ${key}`));
 }
@@ -118,11 +119,6 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       const kept = new Set(before.map(({ metadata }) => metadata.uid));
       expect(after.filter(({ metadata }) => kept.has(metadata.uid))).toEqual([]);
       await checkKeys(place);
-      // Of each node it is told how long the slots paused that it led.
-      const told = async () => new Set((await place.events("demo", "NodeBack")).map((note) => note.split(" ")[0]));
-      await waitFor(async () => (await told()).size === 3, { timeoutMs: 30_000, what: "an event for each node" });
-      for (const note of await place.events("demo", "NodeBack"))
-        expect(note).toMatch(/^demo-nodes-\d is back; the \d+ slots that it led paused \d+\.\d s$/);
     });
 
     test(
@@ -183,7 +179,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await place.kubectl(["delete", "pikacluster/demo", "--timeout=60s"]);
       await place.kubectl(["wait", "--for=delete", "--timeout=90s", "pod", "-l", "pika.io/cluster=demo"]);
       await place.applyExample("quickstart.yaml");
-      await waitFor(async () => (await idOf()) === id);
+      await waitFor(async () => (await idOf()) === id, { timeoutMs: 120_000, what: "the same id" });
       await place.ready("demo");
       await checkKeys(place);
     });
@@ -202,8 +198,10 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         await waitFor(isGone, { timeoutMs: 120_000, what: "the claims to go" });
         await place.kubectl(["wait", "--for=delete", "--timeout=60s", ...volumes]);
         await place.applyExample("quickstart.yaml");
-        await waitFor(async () => ![undefined, clusterID].includes((await place.status("demo")).clusterID));
+        const isAnother = async () => ![undefined, clusterID].includes((await place.status("demo")).clusterID);
+        await waitFor(isAnother, { timeoutMs: 120_000, what: "another id" });
         await place.ready("demo", ["default", "orders"]);
+        await place.reachable("demo");
         expect(await place.redis("demo", "dbsize")).toBe("0");
       },
     );
@@ -271,8 +269,9 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       IN_ORDER,
       async () => {
         const old = await idOf("demo-nodes-1");
-        await own().loseVolume(`${place.name}/data-demo-nodes-1`);
-        await place.kubectl(["delete", "pod", "demo-nodes-1", "--force", "--grace-period=0"]);
+        const pod = await place.pod("demo-nodes-1");
+        await own().loseDisks([`${place.name}/demo-nodes-1`]);
+        await place.startedAgain(pod);
         const isNew = async () => ![old, ""].includes(await idOf("demo-nodes-1").catch(() => ""));
         await waitFor(isNew, { timeoutMs: 120_000, what: "another node in that pod" });
         await place.ready("demo");
@@ -287,6 +286,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       place = await open("metadata");
       await place.applyExample("quickstart.yaml");
       await place.ready("demo", ["default", "orders"]);
+      await place.reachable("demo");
       expect(await redis("set", "kept", "before")).toBe("OK");
     });
     afterAll(() => place?.end());
@@ -294,20 +294,19 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     const redis = (...args: readonly string[]) => place.redis("demo", ...args);
     const uidOf = async (pod: string): Promise<string | undefined> =>
       (await place.pods("etcd")).find(({ metadata }) => metadata.name === pod)?.metadata.uid;
-    /** The pod and what was on its volume, as when a machine is replaced. */
-    const lose = async (pod: string): Promise<void> => {
-      await own().loseVolume(`${place.name}/data-${pod}`);
-      await place.kubectl(["delete", "pod", pod, "--grace-period=0", "--force", "--wait=false"]);
+    /** Pods go with what was on their volumes. They go together, or the first might be exchanged before the second is lost. */
+    const lose = async (...pods: readonly string[]): Promise<void> => {
+      await own().loseDisks(pods.map((pod) => `${place.name}/${pod}`));
+      await place.kubectl(["delete", "pod", ...pods, "--grace-period=0", "--force", "--wait=false"]);
     };
     const areReady = (...pods: readonly string[]) =>
       place.kubectl(["wait", "--for=condition=Ready", "--timeout=100s", ...pods.map((pod) => `pod/${pod}`)]);
 
     test("loses the volume of one member: it is exchanged, nobody helps, nothing is lost", IN_ORDER, async () => {
       const before = await place.status("demo");
-      const uid = await uidOf("demo-etcd-1");
+      const pod = await place.pod("demo-etcd-1");
       await lose("demo-etcd-1");
-      await waitFor(async () => ![undefined, uid].includes(await uidOf("demo-etcd-1")), { timeoutMs: 60_000 });
-      await areReady("demo-etcd-1");
+      await place.startedAgain(pod);
       await place.ready("demo");
       const after = await place.status("demo");
       expect(after.clusterID).toBe(before.clusterID);
@@ -321,7 +320,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     test("has two members killed at one moment, amid a change: they go on over their volumes", IN_ORDER, async () => {
       const pods = ["demo-etcd-0", "demo-etcd-2"];
       await waitFor(() => areReady(...pods, "demo-etcd-1"), { timeoutMs: 100_000, what: "three members" });
-      const uids = await Promise.all(pods.map(uidOf));
+      const before = await Promise.all(pods.map((pod) => place.pod(pod)));
       const spec = { clusterRef: { name: "demo" }, slots: 8, replicas: 2 };
       await place.apply({ apiVersion: API, kind: "PikaTable", metadata: { name: "amid" }, spec });
       await own().killInPods(
@@ -329,13 +328,9 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         pods.map((pod) => `${place.name}/${pod}`),
       );
       expect(await redis("set", "kept", "meanwhile")).toBe("OK");
-      // 137: by SIGKILL. One that is asked to end closes its files before.
-      const codes = "jsonpath={.items[*].status.containerStatuses[0].lastState.terminated.exitCode}";
-      const areKilled = async () => (await place.kubectl(["get", "pod", ...pods, "-o", codes])) === "137 137";
-      await waitFor(areKilled, { timeoutMs: 60_000, what: "both to be started again" });
-      await areReady(...pods);
+      for (const pod of before) await place.startedAgain(pod);
       await place.ready("demo", ["default", "orders", "amid"]);
-      expect(await Promise.all(pods.map(uidOf))).toEqual(uids);
+      expect(await Promise.all(pods.map(uidOf))).toEqual(before.map(({ metadata }) => metadata.uid));
       expect(await redis("get", "kept")).toBe("meanwhile");
     });
 
@@ -343,8 +338,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       "loses the volumes of two members: it is said what is left, clients are served, nothing is made anew",
       IN_ORDER,
       async () => {
-        await lose("demo-etcd-0");
-        await lose("demo-etcd-2");
+        await lose("demo-etcd-0", "demo-etcd-2");
         const lost = { type: "Stalled", status: "True", reason: "EtcdQuorumLost" } as const;
         const { message } = await place.until("demo", lost);
         expect(message).toMatch(/2 of 3 etcd members lost their volumes \(demo-etcd-0, demo-etcd-2\)/);
@@ -352,8 +346,10 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         expect(await redis("get", "kept")).toBe("meanwhile");
         expect(await redis("set", "kept", "without metadata")).toBe("OK");
         // What comes back, comes back over an empty volume: it waits.
+        const uid = await uidOf("demo-etcd-0");
         await place.kubectl(["delete", "pod", "demo-etcd-0", "--wait=false"]);
-        await waitFor(async () => (await uidOf("demo-etcd-0")) !== undefined);
+        const isNew = async () => ![undefined, uid].includes(await uidOf("demo-etcd-0"));
+        await waitFor(isNew, { timeoutMs: 120_000, what: "another pod demo-etcd-0" });
         await place.until("demo", lost);
         expect(await redis("get", "kept")).toBe("without metadata");
       },

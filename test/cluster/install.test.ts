@@ -89,6 +89,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     await kubectl("apply", "-f", join(EXAMPLES, "quickstart.yaml"));
     const objects = ["pikacluster/demo", "pikatable/default", "pikatable/orders"];
     await kubectl("wait", "--for=condition=Ready", "--timeout=100s", ...objects);
+    await place.reachable("demo");
     expect(await redis("set", "hello", "world")).toBe("OK");
     expect(await redis("get", "hello")).toBe("world");
     expect(await redis("--user", "orders", "--pass", "quick-start-only", "--no-auth-warning", "dbsize")).toBe("0");

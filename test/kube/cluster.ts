@@ -250,18 +250,33 @@ export class Cluster {
    * started again. @param program as the system names its process @param pods `namespace/name`
    */
   async killInPods(program: string, pods: readonly string[]): Promise<void> {
+    const found = (await this.#processesIn(pods)).filter((pid) => readProcess(pid, "comm").trim() === program);
+    if (found.length !== pods.length) throw new Error(`${pods} have ${found.length} processes ${program}`);
+    for (const pid of found) process.kill(pid, "SIGKILL");
+  }
+
+  /**
+   * Empties the volume `data` of StatefulSets' pods and kills their programs, all at one moment. The programs are frozen
+   * first, so that they leave no new file there. @param pods `namespace/name`
+   */
+  async loseDisks(pods: readonly string[]): Promise<void> {
+    const found = (await this.#processesIn(pods)).filter((pid) => readProcess(pid, "comm").trim() !== "pause");
+    for (const pid of found) process.kill(pid, "SIGSTOP");
+    for (const pod of pods) await this.loseVolume(pod.replace("/", "/data-"));
+    for (const pid of found) process.kill(pid, "SIGKILL");
+  }
+
+  async #processesIn(pods: readonly string[]): Promise<number[]> {
     const folders = await Promise.all(
       pods.map(async (pod) => {
         const [namespace, name] = pod.split("/");
         return `/pod${(await this.api.get<KubeObject>(`/api/v1/namespaces/${namespace}/pods/${name}`)).metadata.uid}/`;
       }),
     );
-    const found = processesOf(this.#cgroup).filter((pid) => {
+    return processesOf(this.#cgroup).filter((pid) => {
       const cgroups = readProcess(pid, "cgroup");
-      return folders.some((folder) => cgroups.includes(folder)) && readProcess(pid, "comm").trim() === program;
+      return folders.some((folder) => cgroups.includes(folder));
     });
-    if (found.length !== pods.length) throw new Error(`${pods} have ${found.length} processes ${program}`);
-    for (const pid of found) process.kill(pid, "SIGKILL");
   }
 
   /** What a volume held is gone, as when a disk is replaced by an empty one. */

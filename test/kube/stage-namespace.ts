@@ -16,6 +16,7 @@ export interface StagePod extends KubeObject {
   readonly spec: { readonly nodeName?: string; readonly nodeSelector?: object };
   readonly status: {
     readonly podIP?: string;
+    readonly containerStatuses?: readonly { readonly restartCount: number; readonly ready: boolean }[];
     readonly conditions?: readonly { readonly type: string; readonly status: string }[];
   };
 }
@@ -47,6 +48,7 @@ interface Custom extends KubeObject {
   readonly status?: {
     readonly observedGeneration?: number;
     readonly clusterID?: string;
+    readonly featureLevel?: string;
     readonly epoch?: number;
     readonly conditions?: readonly Condition[];
   };
@@ -99,6 +101,34 @@ export class StageNamespace {
   async pods(component: string): Promise<readonly StagePod[]> {
     const path = `/api/v1/namespaces/${this.name}/pods?labelSelector=app.kubernetes.io/component=${component}`;
     return (await this.#stage.get<ListOf<StagePod>>(path)).items;
+  }
+
+  pod(name: string): Promise<StagePod> {
+    return this.#stage.get<StagePod>(`/api/v1/namespaces/${this.name}/pods/${name}`);
+  }
+
+  /**
+   * Waits until a later process than that of `before` is ready, in the same pod or a new one. It goes by the count of
+   * restarts: `lastState` is empty for good once the kubelet has collected the dead container.
+   */
+  async startedAgain(before: StagePod): Promise<StagePod> {
+    const { name, uid } = before.metadata;
+    const restartCount = before.status.containerStatuses?.[0]?.restartCount ?? 0;
+    let last: StagePod | undefined;
+    const look = async (): Promise<StagePod | undefined> => {
+      last = await this.pod(name);
+      const [container] = last.status.containerStatuses ?? [];
+      if (!container?.ready) return undefined;
+      return last.metadata.uid !== uid || container.restartCount > restartCount ? last : undefined;
+    };
+    return await waitFor(look, { timeoutMs: WAIT_MS, what: `${name} to be started again` }).catch((error: Error) => {
+      throw new Error(`${error.message}; it is ${JSON.stringify(last?.status)}`, { cause: error });
+    });
+  }
+
+  /** Waits until a cluster's Service answers: kube-proxy may learn of ready pods later than the operator. */
+  async reachable(cluster: string): Promise<void> {
+    await waitFor(async () => (await this.redis(cluster, "ping")) === "PONG", { what: `the Service ${cluster}` });
   }
 
   async claims(): Promise<readonly StageClaim[]> {
