@@ -22,6 +22,8 @@ import { type ApiReply, answer, fault } from "./api-reply.ts";
 /** Notes in one status; each table has its own in its answer. */
 const MAX_NOTES = 100;
 const MAX_TABLES_OF_NODE = 100;
+/** Twice the 30 s for which a Kubernetes commonly caches names. A link that stays broken must not hold up an update for ever. */
+const FOUND_WITHIN_MS = 60_000;
 
 /** What an answer is made from. */
 export interface Question {
@@ -152,7 +154,20 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   const { settlingReason } = session;
   // What keeps its slots up may only not have been heard yet; who allows interruptions must not be told of some.
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
+  const unfound = findUnfound(question).find(({ id }) => id !== record.node.id);
+  if (unfound !== undefined) return fault("ManagerSettling", `not all peers have a link to ${unfound.name} yet`);
   return answer(verdict);
+}
+
+/**
+ * Nodes that are back, but that some peer cannot dial yet because DNS still gives their old address. They follow in sync
+ * over their own links and look well, but cannot be handed a slot.
+ */
+function findUnfound(question: Question): NodeReply[] {
+  const alive = allNodes(question).filter((node) => node.isAlive && node.state !== "retired");
+  const unreached = new Set(alive.flatMap((node) => node.unreachablePeers));
+  const readyForMs = (id: NodeId) => question.nowMs - (question.session.heartbeats.of(id)?.readySinceMs ?? 0);
+  return alive.filter(({ id, isReady }) => isReady && unreached.has(id) && readyForMs(id) < FOUND_WITHIN_MS);
 }
 
 export function answerCluster({ state }: Question): ApiReply {

@@ -63,7 +63,11 @@ function setUp() {
     return { session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   };
   const statusOf = (session: LeaderSession) => answerStatus(ask(session)).body as StatusReply;
-  const beat = (session: LeaderSession, number: number, { isFull = true, digit = "5" } = {}) => {
+  const beat = (
+    session: LeaderSession,
+    number: number,
+    { isFull = true, digit = "5", unlinked = [] as number[] } = {},
+  ) => {
     const node = nodeIdOf(number);
     const request: HeartbeatRequest = {
       nodeId: node,
@@ -73,7 +77,7 @@ function setUp() {
       isFull,
       positions: isFull ? positionsOf(session, node) : [],
       load: { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] },
-      peers: [],
+      peers: unlinked.map((peer) => ({ node: nodeIdOf(peer), isReachable: false, silentMs: 1 })),
     };
     return session.heartbeat(request).body as { readonly wantsFull: boolean };
   };
@@ -144,6 +148,24 @@ test("whether a node may be restarted is not told before it is known, and a node
   expect(safety("demo-nodes-2")).toMatchObject({ status: 200, body: { isSafe: true } });
   for (const number of [0, 1]) beat(session, number);
   expect(safety("demo-nodes-0")).toMatchObject({ status: 200, body: { isSafe: true } });
+  session.close();
+});
+
+test("the next restart waits until a node that is back is reached by its peers, for a minute at most", async () => {
+  const { clock, elect, ask, beat, whole } = setUp();
+  await whole();
+  const session = await elect();
+  const safetyWith = (unlinked: number[]) => {
+    beat(session, 0, { unlinked });
+    beat(session, 1);
+    return answerRestartSafety(ask(session), "demo-nodes-0");
+  };
+  expect(safetyWith([])).toMatchObject({ body: { isSafe: true } });
+  for (let second = 0; second < 60; second++) {
+    expect(safetyWith([1])).toMatchObject({ body: { error: { code: "ManagerSettling" } } });
+    await clock.advanceAsync(1000);
+  }
+  expect(safetyWith([1])).toMatchObject({ body: { isSafe: true } });
   session.close();
 });
 
