@@ -6,9 +6,9 @@ import type { Turn } from "../calls/turn.ts";
 /** A read of this size says that the client has sent more. */
 const FULL_READ_BYTES = 32 * 1024;
 /** What such reads of all clients may bring in a turn. The event loop would read 2 MiB from each socket. */
-const TURN_UPLOAD_BYTES = 1024 * 1024;
+const TURN_UPLOAD_BYTES = 256 * 1024;
 /** Clients that are read on in one turn after they had to wait. Each gets at least two reads of 64 KiB. */
-const RESUMED_A_TURN = 4;
+const RESUMED_A_TURN = 1;
 
 /** The large reads of all clients of a node. */
 export class Uploads {
