@@ -7,12 +7,8 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { AdminHttp } from "./base/admin-http.ts";
-import { type Clock, delay, SystemClock } from "./base/clock.ts";
-import { SecretFile, type SecretSource } from "./base/cluster-secret.ts";
+import { type Clock, SystemClock } from "./base/clock.ts";
 import { measureCoreWaitMs } from "./base/core-wait.ts";
-import { OperatingError } from "./base/errors.ts";
-import { InnerTls } from "./base/inner-tls.ts";
 import { type Service, stopAll } from "./base/lifecycle.ts";
 import { createLogger, type Logger, type LogSettings } from "./base/log.ts";
 import { Metrics } from "./base/metrics.ts";
@@ -31,14 +27,9 @@ import { LevelStore } from "./engine/leveldb-store.ts";
 import { DiskUse } from "./limits/disk-use.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
-import { HeldReplicas } from "./member/held-replicas.ts";
-import { hashKeyOf, topologyOf } from "./member/known-topology.ts";
-import { LeadershipCalls } from "./member/leadership-calls.ts";
-import { LiveOptions } from "./member/live-options.ts";
-import { ManagerAgent } from "./member/manager-agent.ts";
+import { hashKeyOf } from "./member/known-topology.ts";
+import { Member } from "./member/member.ts";
 import { describeSelf, nameOf } from "./member/node-description.ts";
-import { NodeReporter } from "./member/node-report.ts";
-import { Peering } from "./member/peering.ts";
 import { readTopologyFile } from "./member/topology-file.ts";
 import type { ClusterId, NodeId } from "./meta/ids.ts";
 import type { Topology, TopologyNode } from "./meta/topology.ts";
@@ -56,6 +47,7 @@ import {
   wholeSetAside,
 } from "./standalone/standalone.ts";
 import { PasswordedTopology, startsProtected } from "./standalone/standalone-access.ts";
+import { HttpThread } from "./status/http-thread.ts";
 import { describeNode } from "./status/node-info.ts";
 import { observeNode } from "./status/node-metrics.ts";
 import { StartWait } from "./status/start-wait.ts";
@@ -64,10 +56,6 @@ import { StartWait } from "./status/start-wait.ts";
 const NO_FOLLOWERS: FollowerProgressSource = { countFollowersAt: () => 0, onProgress: () => () => {} };
 /** Kept on the disk for when it is full: room to open the database, to flush and to compact. */
 const RESERVE_BYTES = 64 * 1024 * 1024;
-/** How long clients wait at a start for the replicas that the node held to get their roles. */
-const ROLES_WAIT_MS = 10_000;
-/** How long a node is not ready for replicas that are not back: a leader that is gone must not hold up a restart. */
-const REPLICAS_WAIT_MS = 20_000;
 
 export interface NodeDeps {
   /** Told to the managers; default "0.0.0". */
@@ -89,12 +77,6 @@ export interface RunningNode extends Service {
   readonly httpPort: number;
 }
 
-/** What shows that this process belongs to the cluster. */
-interface MemberProof {
-  readonly secret: SecretSource;
-  readonly tls: InnerTls | undefined;
-}
-
 /** Makes a node; nothing happens before `start`. */
 export function createNode(options: NodeOptions, deps: NodeDeps): RunningNode {
   return new PikaNode(options, deps);
@@ -111,9 +93,9 @@ class PikaNode implements RunningNode {
   /** In the order of their start. */
   #parts: Service[] = [];
   #plane: DataPlane | undefined;
-  #peering: Peering | undefined;
+  #member: Member | undefined;
   #server: ClientServer | undefined;
-  #http: AdminHttp | undefined;
+  #http: HttpThread | undefined;
   #disk: DiskUse | undefined;
   #hasFailed = false;
   readonly #wait: StartWait;
@@ -133,7 +115,7 @@ class PikaNode implements RunningNode {
   }
 
   get peerPort(): number {
-    return this.#peering?.port ?? this.#options.peerPort;
+    return this.#member?.peering?.port ?? this.#options.peerPort;
   }
 
   get httpPort(): number {
@@ -147,10 +129,11 @@ class PikaNode implements RunningNode {
         DataDirectory.open({ path: dataDir, cluster: undefined }),
       );
       this.#parts.push({ start: async () => {}, stop: async () => directory.release() });
-      await this.#startHttp();
+      await this.#startHttp(directory.identity.node);
       if (this.#options.managers.length === 0) await this.#startAlone(directory);
       else await this.#startMember(directory);
       this.#wait.finish();
+      this.#http?.set("isReady", true);
       const { cluster, node } = directory.identity;
       this.#log.info({ node, cluster, port: this.clientPort, httpPort: this.httpPort }, "node ready");
     } catch (error) {
@@ -161,6 +144,7 @@ class PikaNode implements RunningNode {
 
   async stop(): Promise<void> {
     this.#wait.reopen();
+    this.#http?.set("isReady", false);
     const parts = this.#parts;
     this.#parts = [];
     await stopAll(parts);
@@ -207,93 +191,26 @@ class PikaNode implements RunningNode {
 
   async #startMember(directory: DataDirectory): Promise<void> {
     refuseSetAside(directory);
-    if (this.#options.passwordFile !== "") {
-      throw new OperatingError(
-        "InvalidOption",
-        "--password-file goes without --managers: tables have their passwords from these",
-      );
-    }
-    const secret = new SecretFile(this.#options.secretFile, { clock: this.#clock, logger: this.#log });
-    await this.#run(secret);
-    const tls = await this.#startTls();
-    const { path } = directory;
-    let cluster = directory.identity.cluster;
-    const joined = Promise.withResolvers<ClusterId>();
-    const agent = this.#createAgent(directory, { secret, tls }, joined.resolve);
-    let plane: DataPlane;
-    if (cluster === undefined) {
-      await this.#run(agent);
-      cluster = await this.#wait.until("a manager that this new node can join", joined.promise);
-      plane = await this.#startPlane(directory, cluster, () => agent.current());
-    } else {
-      const known = await readTopologyFile(path, cluster).catch(() => undefined);
-      plane = await this.#startPlane(directory, cluster, () => agent.current() ?? known);
-      await this.#run(agent);
-    }
-    await this.#startPeering({ plane, agent, proof: { secret, tls }, cluster, self: directory.identity.node });
-  }
-
-  /** What other processes of the cluster are shown and known by; undefined: they are spoken to in the open. */
-  async #startTls(): Promise<InnerTls | undefined> {
-    const { innerTlsDir, managers } = this.#options;
-    const [scheme, when] = innerTlsDir === "" ? ["http://", "without"] : ["https://", "with"];
-    const wrong = managers.find((url) => !url.startsWith(scheme));
-    if (wrong !== undefined) {
-      const text = `--managers ${wrong}: ${when} --inner-tls-dir managers are called by ${scheme}`;
-      throw new OperatingError("InvalidOption", text);
-    }
-    if (innerTlsDir === "") return undefined;
-    const tls = new InnerTls(innerTlsDir, { clock: this.#clock, logger: this.#log });
-    tls.observe(this.#metrics);
-    await this.#run(tls);
-    return tls;
-  }
-
-  async #startPeering(what: {
-    plane: DataPlane;
-    agent: ManagerAgent;
-    proof: MemberProof;
-    cluster: ClusterId;
-    self: NodeId;
-  }): Promise<void> {
-    const { plane, agent, proof, cluster, self } = what;
-    const { secret, tls } = proof;
-    const { host, peerPort } = this.#options;
-    const calls = this.#createCalls(plane, agent, self);
-    const manager = new LeadershipCalls(agent, this.#clock, this.#log);
-    const peering = new Peering(
-      { identity: { cluster, node: self }, host, port: peerPort, secret },
-      {
-        clock: this.#clock,
-        logger: this.#log,
-        random: Math.random,
-        source: agent,
-        host: plane.replicas,
-        manager,
-        calls,
-        onLostWrites: ({ table, slot }, count, path) =>
-          this.#log.warn({ table, slot, count, path }, "writes that the new leader does not have were set aside"),
-        tls,
-      },
-    );
-    this.#peering = peering;
-    const server = this.#createServer({ plane, source: agent, calls });
-    const set = server.config.set.bind(server.config);
-    await this.#run(new LiveOptions(this.#options, { source: agent, set, log: this.#log }));
-    // Not before: a copy of a living node's data would take that node's links from it.
-    await this.#wait.until("a manager to register it", agent.admitted);
-    await this.#wait.until("a topology from the managers", topologyOf(agent));
-    // What a lost or older topology.json did not name is here all the same.
-    plane.replicas.openKnown();
-    const held = new HeldReplicas({ clock: this.#clock, host: plane.replicas, peering });
-    await this.#run(calls);
-    await this.#run(peering);
-    const roles = Promise.race([peering.settled(), delay(this.#clock, ROLES_WAIT_MS)]);
-    await this.#wait.until("the replicas to get their roles", roles);
-    await this.#run(server);
-    await this.#run({ start: async () => {}, stop: async () => (this.#hasFailed ? undefined : manager.relieve()) });
-    const { signal } = this.#deps;
-    await this.#wait.until(() => held.missing() ?? "no more", held.back(REPLICAS_WAIT_MS, signal));
+    this.#member = new Member(this.#options, {
+      clock: this.#clock,
+      log: this.#log,
+      metrics: this.#metrics,
+      programVersion: this.#deps.programVersion ?? "0.0.0",
+      signal: this.#deps.signal,
+      wait: this.#wait,
+      run: this.#run.bind(this),
+      startPlane: this.#startPlane.bind(this),
+      createCalls: this.#createCalls.bind(this),
+      createServer: this.#createServer.bind(this),
+      describe: this.#describe.bind(this),
+      showPeering: (isPeering) => this.#http?.set("isPeering", isPeering),
+      plane: () => this.#plane,
+      server: () => this.#server,
+      diskBytes: () => this.#disk?.sizeBytes ?? 0,
+      hasFailed: () => this.#hasFailed,
+      fatal: this.#fatal,
+    });
+    await this.#member.start(directory);
   }
 
   #createCalls(plane: DataPlane, topology: TopologySource, self: NodeId): Calls {
@@ -309,54 +226,6 @@ class PikaNode implements RunningNode {
       seed: randomBytes(4).readUInt32LE(),
       fatal: this.#fatal,
     });
-  }
-
-  #createAgent(
-    directory: DataDirectory,
-    { secret, tls }: MemberProof,
-    onJoined: (cluster: ClusterId) => void,
-  ): ManagerAgent {
-    const { managers } = this.#options;
-    const { name, host, peerPort, httpPort, announceHost, announcePort, zone } = this.#describe(
-      directory.identity.node,
-    );
-    const agent: ManagerAgent = new ManagerAgent(
-      {
-        managers,
-        secret,
-        tls,
-        dataDirectory: directory.path,
-        nodeId: directory.identity.node,
-        clusterId: directory.identity.cluster,
-        name,
-        host,
-        peerPort,
-        httpPort,
-        announceHost,
-        announcePort,
-        zone,
-        programVersion: this.#deps.programVersion ?? "0.0.0",
-      },
-      {
-        clock: this.#clock,
-        logger: this.#log,
-        report: new NodeReporter({
-          clock: this.#clock,
-          plane: () => this.#plane,
-          peering: () => this.#peering,
-          server: () => this.#server,
-          featureLevel: () => agent.current()?.featureLevel ?? 1,
-          isReady: () => this.#wait.isDone,
-          diskBytes: () => this.#disk?.sizeBytes ?? 0,
-        }),
-        onJoined: async (cluster) => {
-          directory.join(cluster);
-          onJoined(cluster);
-        },
-        onFatal: this.#fatal,
-      },
-    );
-    return agent;
   }
 
   async #startPlane(
@@ -415,7 +284,7 @@ class PikaNode implements RunningNode {
     const openFiles = { limit: openFileLimit, clients: files.clients };
     const told = {
       plane,
-      peering: this.#peering,
+      peering: this.#member?.peering,
       programVersion: this.#deps.programVersion ?? "0.0.0",
       topology: () => source.current(),
     };
@@ -446,7 +315,7 @@ class PikaNode implements RunningNode {
       },
     );
     this.#server = server;
-    observeNode(this.#metrics, { server, plane, peering: this.#peering, isReady: () => this.#wait.isDone });
+    observeNode(this.#metrics, { server, plane, peering: this.#member?.peering, isReady: () => this.#wait.isDone });
     return server;
   }
 
@@ -456,24 +325,19 @@ class PikaNode implements RunningNode {
     for (const slot of slots ?? [...plane.executors.leading(table)].map((shard) => shard.slot)) {
       targets.push({ table, slot, index: plane.replicas.find(table, slot)?.last.index ?? 0 });
     }
-    const source = this.#peering?.followerProgress ?? NO_FOLLOWERS;
+    const source = this.#member?.peering?.followerProgress ?? NO_FOLLOWERS;
     return waitForFollowers(targets, question, { source, clock: this.#clock });
   }
 
-  async #startHttp(): Promise<void> {
+  async #startHttp(node: NodeId): Promise<void> {
     const { host, httpPort } = this.#options;
-    const http = new AdminHttp(
+    const http = new HttpThread(
       { host, port: httpPort, maxConnections: this.#limits.openFiles.http },
-      { log: this.#log, metrics: this.#metrics, hanging: () => [], unready: () => this.#unready() },
+      { log: this.#log, metrics: this.#metrics, node, waitingFor: () => this.#wait.waitingFor, fatal: this.#fatal },
     );
     this.#http = http;
     this.#metrics.observeProcess("pika_node_");
     await this.#run(http);
-  }
-
-  #unready(): readonly string[] {
-    const { waitingFor } = this.#wait;
-    return waitingFor === undefined ? [] : [`waiting for ${waitingFor}`];
   }
 
   async #run(part: Service): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * The HTTP port of a process for the kubelet and Prometheus: /healthz (alive), /readyz (ready, or what is waited for)
- * and /metrics. No administration here: that is the manager's API.
+ * and /metrics, and a node's /pulse for the managers. No administration here: that is the manager's API.
  * Limits: bodies are not read; connections, the time of a request, and headers (Node's 16 KiB) are bounded.
  * A new connection always gets in: beyond the highest number the one that has asked for nothing for the longest time is
  * closed, so that silent ones keep no probe out.
@@ -20,6 +20,9 @@ const REQUEST_TIMEOUT_MS = 10_000;
 /** How often Node looks for requests that take too long; its own 30 s would let them take four times their time. */
 const LOOK_MS = 1000;
 
+/** What the system calls the thread that serves a node's port. */
+export const HTTP_THREAD_NAME = "pika-http";
+
 export interface AdminHttpOptions {
   readonly host: string;
   /** 0: any free port. */
@@ -28,11 +31,13 @@ export interface AdminHttpOptions {
 }
 
 export interface AdminHttpDeps {
-  readonly log: Logger;
-  readonly metrics: Metrics;
+  readonly log: Pick<Logger, "error">;
+  readonly metrics: Pick<Metrics, "text" | "contentType">;
   /** What keeps the process from being alive, and from being ready: one line each. */
   readonly hanging: () => readonly string[];
-  readonly unready: () => readonly string[];
+  readonly unready: () => readonly string[] | Promise<readonly string[]>;
+  /** What /pulse answers as JSON. Absent: there is no such path. */
+  readonly pulse?: () => object;
 }
 
 export class AdminHttp implements Service {
@@ -99,11 +104,15 @@ export class AdminHttp implements Service {
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const path = (request.url ?? "/").split("?")[0];
     if (request.method !== "GET" && request.method !== "HEAD") return send(response, 405, "only GET and HEAD\n");
+    if (path === "/pulse" && this.#deps.pulse !== undefined) {
+      response.setHeader("content-type", "application/json").end(JSON.stringify(this.#deps.pulse()));
+      return;
+    }
     switch (path) {
       case "/healthz":
         return sendProblems(response, this.#deps.hanging());
       case "/readyz":
-        return sendProblems(response, this.#deps.unready());
+        return sendProblems(response, await this.#deps.unready());
       case "/metrics":
         return sendMetrics(response, this.#deps);
       default:

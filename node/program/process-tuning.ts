@@ -1,8 +1,9 @@
 /** What a node sets for its whole process, so that work beside the data's thread delays commands less. */
 
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { HTTP_THREAD_NAME } from "../base/admin-http.ts";
 import { type Clock, every } from "../base/clock.ts";
 
 const MIB = 1024 * 1024;
@@ -33,12 +34,14 @@ function growthPercent(heapBytes: number, memoryBytes: number): number {
   return percent < 100 ? 0 : percent;
 }
 
-/** These are the threads of LevelDB, of file I/O, and of V8's collector and compiler. */
+/** These are the threads of LevelDB, of file I/O, and of V8's collector and compiler. The HTTP thread must answer in time. */
 function lowerOtherThreads(): void {
   try {
     const priority = Math.min(NICEST, getPriority() + NICER_BY);
     for (const thread of readdirSync("/proc/self/task").map(Number)) {
-      if (thread !== process.pid) setPriority(thread, priority);
+      if (thread === process.pid || getPriority(thread) === priority) continue;
+      if (readFileSync(`/proc/self/task/${thread}/comm`, "utf8").trim() !== HTTP_THREAD_NAME)
+        setPriority(thread, priority);
     }
   } catch {
     // Only Linux has a priority for each thread, and a thread may have ended meanwhile.

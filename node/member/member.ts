@@ -1,0 +1,225 @@
+import { type Clock, delay } from "../base/clock.ts";
+import { SecretFile, type SecretSource } from "../base/cluster-secret.ts";
+import { OperatingError } from "../base/errors.ts";
+import { InnerTls } from "../base/inner-tls.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
+import type { Metrics } from "../base/metrics.ts";
+import type { Calls } from "../calls/calls.ts";
+import type { ClientServer } from "../clients/client-server.ts";
+import type { DataPlane } from "../data-plane.ts";
+import type { DataDirectory } from "../engine/data-directory.ts";
+import type { ClusterId, NodeId } from "../meta/ids.ts";
+import type { Topology, TopologyNode } from "../meta/topology.ts";
+import type { TopologySource } from "../meta/topology-source.ts";
+import type { NodeOptions } from "../options/node-options.ts";
+import { HeldReplicas } from "./held-replicas.ts";
+import { topologyOf } from "./known-topology.ts";
+import { LeadershipCalls } from "./leadership-calls.ts";
+import { LiveOptions } from "./live-options.ts";
+import { ManagerAgent } from "./manager-agent.ts";
+import { NodeReporter } from "./node-report.ts";
+import { Peering } from "./peering.ts";
+import { readTopologyFile } from "./topology-file.ts";
+
+/** How long clients wait at a start for the replicas that the node held to get their roles. */
+const ROLES_WAIT_MS = 10_000;
+/** How long a node is not ready for replicas that are not back: a leader that is gone must not hold up a restart. */
+const REPLICAS_WAIT_MS = 20_000;
+
+/** What shows that this process belongs to the cluster. */
+interface MemberProof {
+  readonly secret: SecretSource;
+  readonly tls: InnerTls | undefined;
+}
+
+/** What every node has and does, with or without a cluster. */
+export interface MemberHost {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+  readonly programVersion: string;
+  /** Ends a start that is under way. */
+  readonly signal: AbortSignal | undefined;
+  readonly wait: { readonly isDone: boolean; until<T>(what: string | (() => string), work: Promise<T>): Promise<T> };
+  /** Starts a part. The node stops its parts in the opposite order. */
+  readonly run: (part: Service) => Promise<void>;
+  readonly startPlane: (
+    directory: DataDirectory,
+    cluster: ClusterId,
+    topology: () => Topology | undefined,
+  ) => Promise<DataPlane>;
+  readonly createCalls: (plane: DataPlane, topology: TopologySource, self: NodeId) => Calls;
+  readonly createServer: (what: { plane: DataPlane; source: TopologySource; calls: Calls }) => ClientServer;
+  readonly describe: (id: NodeId) => TopologyNode;
+  /** Says whether the node's pulse names it. */
+  readonly showPeering: (isPeering: boolean) => void;
+  readonly plane: () => DataPlane | undefined;
+  readonly server: () => ClientServer | undefined;
+  readonly diskBytes: () => number;
+  readonly hasFailed: () => boolean;
+  readonly fatal: (error: unknown) => void;
+}
+
+export class Member {
+  readonly #options: NodeOptions;
+  readonly #node: MemberHost;
+  #peering: Peering | undefined;
+
+  constructor(options: NodeOptions, node: MemberHost) {
+    this.#options = options;
+    this.#node = node;
+  }
+
+  get peering(): Peering | undefined {
+    return this.#peering;
+  }
+
+  async start(directory: DataDirectory): Promise<void> {
+    if (this.#options.passwordFile !== "") {
+      throw new OperatingError(
+        "InvalidOption",
+        "--password-file goes without --managers: tables have their passwords from these",
+      );
+    }
+    const secret = new SecretFile(this.#options.secretFile, { clock: this.#node.clock, logger: this.#node.log });
+    await this.#node.run(secret);
+    const tls = await this.#startTls();
+    const { path } = directory;
+    let cluster = directory.identity.cluster;
+    const joined = Promise.withResolvers<ClusterId>();
+    const agent = this.#createAgent(directory, { secret, tls }, joined.resolve);
+    let plane: DataPlane;
+    if (cluster === undefined) {
+      await this.#register(agent);
+      cluster = await this.#node.wait.until("a manager that this new node can join", joined.promise);
+      plane = await this.#node.startPlane(directory, cluster, () => agent.current());
+    } else {
+      const known = await readTopologyFile(path, cluster).catch(() => undefined);
+      plane = await this.#node.startPlane(directory, cluster, () => agent.current() ?? known);
+      await this.#register(agent);
+    }
+    await this.#startPeering({ plane, agent, proof: { secret, tls }, cluster, self: directory.identity.node });
+  }
+
+  /** What other processes of the cluster are shown and known by; undefined: they are spoken to in the open. */
+  async #startTls(): Promise<InnerTls | undefined> {
+    const { innerTlsDir, managers } = this.#options;
+    const [scheme, when] = innerTlsDir === "" ? ["http://", "without"] : ["https://", "with"];
+    const wrong = managers.find((url) => !url.startsWith(scheme));
+    if (wrong !== undefined) {
+      const text = `--managers ${wrong}: ${when} --inner-tls-dir managers are called by ${scheme}`;
+      throw new OperatingError("InvalidOption", text);
+    }
+    if (innerTlsDir === "") return undefined;
+    const tls = new InnerTls(innerTlsDir, { clock: this.#node.clock, logger: this.#node.log });
+    tls.observe(this.#node.metrics);
+    await this.#node.run(tls);
+    return tls;
+  }
+
+  async #startPeering(what: {
+    plane: DataPlane;
+    agent: ManagerAgent;
+    proof: MemberProof;
+    cluster: ClusterId;
+    self: NodeId;
+  }): Promise<void> {
+    const { plane, agent, proof, cluster, self } = what;
+    const { secret, tls } = proof;
+    const { host, peerPort } = this.#options;
+    const calls = this.#node.createCalls(plane, agent, self);
+    const manager = new LeadershipCalls(agent, this.#node.clock, this.#node.log);
+    const peering = new Peering(
+      { identity: { cluster, node: self }, host, port: peerPort, secret },
+      {
+        clock: this.#node.clock,
+        logger: this.#node.log,
+        random: Math.random,
+        source: agent,
+        host: plane.replicas,
+        manager,
+        calls,
+        onLostWrites: ({ table, slot }, count, path) =>
+          this.#node.log.warn({ table, slot, count, path }, "writes that the new leader does not have were set aside"),
+        tls,
+      },
+    );
+    this.#peering = peering;
+    const server = this.#node.createServer({ plane, source: agent, calls });
+    const set = server.config.set.bind(server.config);
+    await this.#node.run(new LiveOptions(this.#options, { source: agent, set, log: this.#node.log }));
+    // Not before: a copy of a living node's data would take that node's links from it.
+    await this.#node.wait.until("a manager to register it", agent.admitted);
+    await this.#node.wait.until("a topology from the managers", topologyOf(agent));
+    // What a lost or older topology.json did not name is here all the same.
+    plane.replicas.openKnown();
+    const held = new HeldReplicas({ clock: this.#node.clock, host: plane.replicas, peering });
+    await this.#node.run(calls);
+    await this.#node.run({ start: async () => {}, stop: async () => this.#node.showPeering(false) });
+    await this.#node.run(peering);
+    const roles = Promise.race([peering.settled(), delay(this.#node.clock, ROLES_WAIT_MS)]);
+    await this.#node.wait.until("the replicas to get their roles", roles);
+    await this.#node.run(server);
+    await this.#node.run({
+      start: async () => {},
+      stop: async () => (this.#node.hasFailed() ? undefined : manager.relieve()),
+    });
+    const { signal } = this.#node;
+    await this.#node.wait.until(() => held.missing() ?? "no more", held.back(REPLICAS_WAIT_MS, signal));
+  }
+
+  #createAgent(
+    directory: DataDirectory,
+    { secret, tls }: MemberProof,
+    onJoined: (cluster: ClusterId) => void,
+  ): ManagerAgent {
+    const { managers } = this.#options;
+    const { name, host, peerPort, httpPort, announceHost, announcePort, zone } = this.#node.describe(
+      directory.identity.node,
+    );
+    const agent: ManagerAgent = new ManagerAgent(
+      {
+        managers,
+        secret,
+        tls,
+        dataDirectory: directory.path,
+        nodeId: directory.identity.node,
+        clusterId: directory.identity.cluster,
+        name,
+        host,
+        peerPort,
+        httpPort,
+        announceHost,
+        announcePort,
+        zone,
+        programVersion: this.#node.programVersion,
+      },
+      {
+        clock: this.#node.clock,
+        logger: this.#node.log,
+        report: new NodeReporter({
+          clock: this.#node.clock,
+          plane: this.#node.plane,
+          peering: () => this.#peering,
+          server: this.#node.server,
+          featureLevel: () => agent.current()?.featureLevel ?? 1,
+          isReady: () => this.#node.wait.isDone,
+          diskBytes: this.#node.diskBytes,
+        }),
+        onJoined: async (cluster) => {
+          directory.join(cluster);
+          onJoined(cluster);
+        },
+        onFatal: this.#node.fatal,
+      },
+    );
+    return agent;
+  }
+
+  /** A manager that has registered this start must not find the node gone, so the pulse comes first. */
+  #register(agent: ManagerAgent): Promise<void> {
+    this.#node.showPeering(true);
+    return this.#node.run(agent);
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * The program of the thread that serves a node's HTTP port (http-thread.ts). Whatever it imports is loaded a second time
+ * and stays in memory, so it imports no package.
+ */
+
+import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { AdminHttp, type AdminHttpOptions } from "../base/admin-http.ts";
+import { SystemClock } from "../base/clock.ts";
+import { messageOf } from "../base/errors.ts";
+import { VitalSigns } from "./vital-signs.ts";
+
+export interface WorkerSetup {
+  readonly options: AdminHttpOptions;
+  readonly node: string;
+  readonly memory: SharedArrayBuffer;
+  readonly contentType: string;
+}
+
+/** The thread's first message. All later ones are questions. */
+export type Listening = { readonly port: number } | { readonly fault: string };
+export type Question = "metrics" | "unready";
+
+export interface Answer {
+  readonly question: Question;
+  readonly text: string;
+  readonly isFault: boolean;
+}
+
+/** A turn of this length counts as a hang. */
+const HANGING_MS = 30_000;
+/** How long the data's thread is waited for. Without its answer a probe lacks only the reason. */
+const PATIENCE_MS: Readonly<Record<Question, number>> = { metrics: HANGING_MS, unready: 500 };
+const BUSY = "the node is in a long turn";
+/** A caller may send requests without waiting for replies, and this thread's heap is small. */
+const MAX_WAITING = 256;
+
+const { options, node, memory, contentType } = workerData as WorkerSetup;
+const parent = parentPort as MessagePort;
+const clock = new SystemClock();
+const signs = new VitalSigns(memory);
+/** Requests that ask the same share one question. */
+const asked = new Map<Question, PromiseWithResolvers<string>>();
+let waitingCount = 0;
+
+async function ask(question: Question): Promise<string> {
+  if (waitingCount >= MAX_WAITING) throw new Error(BUSY);
+  const pending = asked.get(question) ?? Promise.withResolvers<string>();
+  if (!asked.has(question)) parent.postMessage(question);
+  asked.set(question, pending);
+  const timer = clock.after(PATIENCE_MS[question], () => pending.reject(new Error(BUSY)));
+  waitingCount++;
+  try {
+    return await pending.promise;
+  } finally {
+    waitingCount--;
+    timer.cancel();
+  }
+}
+
+function hanging(): string[] {
+  const turnMs = signs.turnMs(clock.monotonicMs());
+  return turnMs < HANGING_MS ? [] : [`one turn has lasted ${Math.floor(turnMs / 1000)} s`];
+}
+
+async function unready(): Promise<string[]> {
+  if (signs.has("isReady")) return hanging();
+  const reason = await ask("unready").catch(() => "waiting for a long turn to end");
+  return reason === "" ? [] : [reason];
+}
+
+parent.on("message", ({ question, text, isFault }: Answer) => {
+  if (isFault) asked.get(question)?.reject(new Error(text));
+  else asked.get(question)?.resolve(text);
+  asked.delete(question);
+});
+
+const http = new AdminHttp(options, {
+  // The data's thread logs what fails there.
+  log: { error: () => {} },
+  metrics: { contentType, text: () => ask("metrics") },
+  hanging,
+  unready,
+  pulse: () => ({ node: signs.has("isPeering") ? node : null, busyMs: signs.busyMs(clock.monotonicMs()) }),
+});
+http.start().then(
+  () => parent.postMessage({ port: http.port } satisfies Listening),
+  (error) => parent.postMessage({ fault: messageOf(error) } satisfies Listening),
+);
