@@ -63,6 +63,8 @@ export class NodeReporter implements NodeReport {
         .map((one) => [one.replica, this.#stateOf(one)]),
     );
     for (const { replica, role, term, last, shard } of plane.replicas.all()) {
+      // A replica that is being dropped has no id any more, and the manager would refuse the whole report.
+      if (replica === 0) continue;
       const shown = role === "leader" ? REPLICA_IN_SYNC : (states.get(replica) ?? REPLICA_CATCHING_UP);
       // A leader begins its log with an entry without commands (ReplicaLog.begin). While that is all, it reports an empty
       // log, so that the manager knows that a follower which never connected lacks nothing.

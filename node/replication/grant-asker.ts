@@ -70,6 +70,8 @@ export class GrantAsker {
   onOpen(channel: Channel): void {
     const peer = this.#peer(channel.peer as NodeId);
     peer.channel = channel;
+    // Until the manager knows of the link, it hands that node nothing.
+    if (this.#timer !== undefined) this.#deps.manager.hurry();
     this.#ask(peer);
   }
 

@@ -22,7 +22,7 @@ function sourceOf(count: number) {
 /** Node 0 asks, and the others answer after their `delayMs`. */
 function setUp(count: number) {
   const clock = new VirtualClock();
-  const world = { sleptMs: 0, managerGrantMs: 0, managerCalls: 0 };
+  const world = { sleptMs: 0, managerGrantMs: 0, managerCalls: 0, hurries: 0 };
   const lease = new Lease({
     after: clock.after,
     monotonicMs: () => clock.monotonicMs(),
@@ -33,7 +33,13 @@ function setUp(count: number) {
     return world.managerGrantMs;
   };
   const source = sourceOf(count);
-  const asker = new GrantAsker({ self: SELF, clock, source, lease, manager: { askGrant, hurry: () => {} } });
+  const asker = new GrantAsker({
+    self: SELF,
+    clock,
+    source,
+    lease,
+    manager: { askGrant, hurry: () => world.hurries++ },
+  });
   asker.apply(source.current());
   asker.start();
   const link = (number: number) => {
@@ -75,6 +81,12 @@ test("of five nodes two others keep the lease, or the manager, which is asked on
   for (let step = 0; step < 200; step++) expect(await isHeldAfter(10)).toBe(true);
   world.managerGrantMs = 0;
   expect(await isHeldAfter(600)).toBe(false);
+});
+
+test("the manager is told of a new link at once", () => {
+  const { world, link } = setUp(2);
+  link(1);
+  expect(world.hurries).toBe(1);
 });
 
 test("a grant counts from its request", async () => {
