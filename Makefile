@@ -69,6 +69,14 @@ kube-long: kube-tools build ## test on a whole Kubernetes what takes minutes: ou
 kill-sweep: test-tools ## kill the operator before and after each of its writes, nodes at random; count writes at rest for minutes
 	$(VITEST) run --project sweep --maxWorkers 3
 
+.PHONY: sim
+sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=cores; SEEDS=1 prints the trace
+	$(NODE) test/sim/cluster/run.ts
+
+.PHONY: sim-mutants
+sim-mutants: install ## plant bugs in the product, each of which the simulation must find
+	$(NODE) test/sim/cluster/run.ts mutants
+
 .PHONY: build
 build: install ## emit JavaScript to dist/ for the image and the npm package
 	npm run --silent build

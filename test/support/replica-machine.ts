@@ -11,7 +11,7 @@ import { silentLogger } from "../../node/base/log.ts";
 import { Prng } from "../../node/base/prng.ts";
 import type { DataCommand } from "../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
-import { DataPlane } from "../../node/data-plane.ts";
+import { DataPlane, type DataPlaneOptions } from "../../node/data-plane.ts";
 import type { Store } from "../../node/engine/store.ts";
 import { replicaId } from "../../node/meta/ids.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
@@ -77,8 +77,8 @@ export class ReplicaMachine {
   }
 
   /** Recovers what the disk has. The disk takes no time for that, so the clock need not advance. */
-  async start(): Promise<void> {
-    const clock = new ProcessClock(this.#clock);
+  async start(options: Partial<DataPlaneOptions> = {}, ownClock = this.#clock): Promise<void> {
+    const clock = new ProcessClock(ownClock);
     let isRecovered = false;
     const awaitDisk = async (): Promise<void> => {
       if (!isRecovered) return;
@@ -100,6 +100,7 @@ export class ReplicaMachine {
         hashKeyOf: () => ({ k0: 1, k1: 2 }),
         hasPeers: () => true,
         level: () => 1,
+        ...options,
       },
       {
         clock,

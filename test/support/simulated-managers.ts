@@ -4,6 +4,7 @@
  * What nodes are told is checked for what must never be (`History`).
  */
 
+import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import type { Prng } from "../../node/base/prng.ts";
@@ -14,7 +15,7 @@ import { decodeTopology, encodeTopology } from "../../node/meta/topology-codec.t
 import { applyDelta } from "../../node/meta/topology-delta.ts";
 import type { ApiReply } from "../../operator/manager/api/api-reply.ts";
 import { Election } from "../../operator/manager/election.ts";
-import { LeaderSession } from "../../operator/manager/leader-session.ts";
+import { LeaderSession, type SessionDeps, type SessionOptions } from "../../operator/manager/leader-session.ts";
 import { MetadataKeys } from "../../operator/manager/store/keys.ts";
 import { registerRequest } from "./cluster-states.ts";
 import { type MemoryMetadata, MemoryMetadataStore, type Weather } from "./memory-metadata-store.ts";
@@ -32,9 +33,19 @@ export interface World {
   readonly random: Prng;
   /** Share of calls to the store that are lost; 0 once the storm is over. */
   lossShare: number;
+  /** No call to the store is late. */
+  isCalm?: boolean;
 }
 
-function randomHexOf(random: Prng, sizeBytes: number): string {
+/** How a manager differs from one that only has scripted nodes. */
+interface ManagerSetup {
+  readonly url?: string;
+  readonly clock?: Clock;
+  readonly options?: Partial<SessionOptions>;
+  readonly deps?: Partial<SessionDeps>;
+}
+
+export function randomHexOf(random: Prng, sizeBytes: number): string {
   return Array.from({ length: sizeBytes }, () => random.nextBelow(256).toString(16).padStart(2, "0")).join("");
 }
 
@@ -42,16 +53,18 @@ export class SimulatedManager {
   readonly #world: World;
   readonly clock: PausableClock;
   readonly #election: Election;
+  readonly #setup: ManagerSetup;
   session: LeaderSession | undefined;
   #isDead = false;
   #resumed: PromiseWithResolvers<void> | undefined;
 
-  constructor(world: World) {
+  constructor(world: World, setup: ManagerSetup = {}) {
+    this.#setup = setup;
     this.#world = world;
-    this.clock = new PausableClock(world.clock);
+    this.clock = new PausableClock(setup.clock ?? world.clock);
     const store = new MemoryMetadataStore(world.data, this.#weather());
     const id = randomHexOf(world.random, 16);
-    const url = `http://m-${id.slice(0, 4)}:9230`;
+    const url = setup.url ?? `http://m-${id.slice(0, 4)}:9230`;
     this.#election = new Election(
       { self: { id, url, maxFeatureLevel: 1 }, leaseTtlMs: LEASE_TTL_MS },
       {
@@ -71,6 +84,10 @@ export class SimulatedManager {
     return !this.#isDead && this.#election.isLeading && this.session?.state !== undefined;
   }
 
+  get leaderUrl(): string | undefined {
+    return this.#election.leader?.url;
+  }
+
   get isPaused(): boolean {
     return this.#resumed !== undefined;
   }
@@ -84,6 +101,12 @@ export class SimulatedManager {
     this.clock.resume();
     this.#resumed?.resolve();
     this.#resumed = undefined;
+  }
+
+  /** As by SIGTERM: it gives its lease back. */
+  async stop(): Promise<void> {
+    await this.#election.stop();
+    this.#endSession();
   }
 
   /** As by kill -9: nothing of it runs any more, its lease runs out. */
@@ -103,6 +126,7 @@ export class SimulatedManager {
         heartbeatMs: 200,
         grantMs: GRANT_MS,
         aliveMs: 1000,
+        ...this.#setup.options,
       },
       {
         store: won.store,
@@ -117,6 +141,7 @@ export class SimulatedManager {
         onFailed: (reason) => {
           if (this.session === session) this.#election.resign(reason);
         },
+        ...this.#setup.deps,
       },
     );
     this.session = session;
@@ -134,7 +159,10 @@ export class SimulatedManager {
     const { random, clock } = this.#world;
     const pass = async () => {
       const { promise, resolve } = Promise.withResolvers<void>();
-      clock.after(random.nextBelow(10) === 0 ? random.nextBelow(400) : random.nextBelow(5), resolve);
+      clock.after(
+        random.nextBelow(10) === 0 && !this.#world.isCalm ? random.nextBelow(400) : random.nextBelow(5),
+        resolve,
+      );
       await promise;
       while (this.#resumed !== undefined) await this.#resumed.promise;
       if (random.nextFloat() < this.#world.lossShare) throw new OperatingError("StoreUnavailable", "lost");

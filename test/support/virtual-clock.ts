@@ -7,15 +7,14 @@ import type { Clock, Timer } from "../../node/base/clock.ts";
 
 interface Pending {
   readonly atMs: number;
-  readonly order: number;
   readonly run: () => void;
 }
 
 export class VirtualClock implements Clock {
   #monotonicMs = 0;
   #wallOffsetMs: number;
-  #order = 0;
-  #pending: Pending[] = [];
+  /** The next one to fire is the last. */
+  readonly #pending: Pending[] = [];
 
   constructor(wallMs = 1_700_000_000_000) {
     this.#wallOffsetMs = wallMs;
@@ -30,11 +29,15 @@ export class VirtualClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): Timer {
-    const timer: Pending = { atMs: this.#monotonicMs + Math.max(0, delayMs), order: this.#order++, run };
-    this.#pending.push(timer);
+    const timer: Pending = { atMs: this.#monotonicMs + Math.max(0, delayMs), run };
+    const pending = this.#pending;
+    let at = pending.length;
+    for (; at > 0 && (pending[at - 1] as Pending).atMs <= timer.atMs; at--) pending[at] = pending[at - 1] as Pending;
+    pending[at] = timer;
     return {
       cancel: () => {
-        this.#pending = this.#pending.filter((other) => other !== timer);
+        const index = pending.indexOf(timer);
+        if (index >= 0) pending.splice(index, 1);
       },
     };
   }
@@ -66,17 +69,19 @@ export class VirtualClock implements Clock {
     this.#monotonicMs = endMs;
   }
 
+  /** Advances to the next timer and fires only that one. */
+  step(): void {
+    const next = this.#pending.at(-1);
+    if (next) this.#fire(next);
+  }
+
   #due(endMs: number): Pending | undefined {
-    let first: Pending | undefined;
-    for (const timer of this.#pending) {
-      if (timer.atMs > endMs) continue;
-      if (!first || timer.atMs < first.atMs || (timer.atMs === first.atMs && timer.order < first.order)) first = timer;
-    }
-    return first;
+    const next = this.#pending.at(-1);
+    return next && next.atMs <= endMs ? next : undefined;
   }
 
   #fire(timer: Pending): void {
-    this.#pending = this.#pending.filter((other) => other !== timer);
+    this.#pending.pop();
     this.#monotonicMs = Math.max(this.#monotonicMs, timer.atMs);
     timer.run();
   }

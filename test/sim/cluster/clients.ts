@@ -1,0 +1,108 @@
+/**
+ * Clients of all nodes, and the verdict on what they were told. Each slot has one key, to which every write appends a token
+ * of its own. So the last value shows which writes are there, how often, and in which order.
+ */
+
+import { Argv } from "../../../node/base/argv.ts";
+import { shapeNamed } from "../../../node/calls/command-shape.ts";
+import { commandCall } from "../../../node/calls/slot-call.ts";
+import { slotOf } from "../../../node/meta/slot.ts";
+import { SlotShard } from "../../../node/shard/slot-shard.ts";
+import type { Machine, NodeProcess } from "./machine.ts";
+import type { SimulatedWorld } from "./world.ts";
+
+export interface Command {
+  readonly slot: number;
+  readonly node: NodeProcess;
+  /** Undefined for a read. */
+  readonly token: string | undefined;
+  readonly sentMs: number;
+  repliedMs: number;
+  reply?: string;
+  readTerm?: number | undefined;
+  executed?: { readonly machine: Machine; readonly epoch: number; readonly term: number; readonly atMs: number };
+}
+
+export function hasSucceeded({ reply }: Command): boolean {
+  return reply?.[0] === ":" || reply?.[0] === "$";
+}
+
+export class Clients {
+  readonly commands: Command[] = [];
+  lastAcknowledged: Command | undefined;
+  readonly #world: SimulatedWorld;
+  /** By slot and reply: the term in which that was last read. */
+  readonly #readTerms = new Map<string, number>();
+  readonly #keys: string[] = [];
+
+  constructor(world: SimulatedWorld, slotCount: number) {
+    this.#world = world;
+    for (const key of "abcdefghijklmnopqrstuvwxyz") this.#keys[slotOf(Buffer.from(key), 0, 1, slotCount)] = key;
+  }
+
+  /** Notes what the node executes as a leader. */
+  watch({ machine, agent }: NodeProcess): void {
+    machine.data.watch.onLead = ({ shard }) => {
+      shard.execute = (command, argv, reply) => {
+        const start = reply.length;
+        const term = shard.log.leadTerm;
+        const outcome = SlotShard.prototype.execute.call(shard, command, argv, reply);
+        const write = outcome === "done" && argv.count === 3 && this.commands[Number(argv.text(2).slice(1, -1))];
+        if (write) write.executed = { machine, epoch: agent.current()?.epoch ?? 0, term, atMs: this.#world.nowMs };
+        else if (outcome === "done")
+          this.#readTerms.set(`${shard.slot} ${reply.buf.toString("latin1", start, reply.length)}`, term);
+        return outcome;
+      };
+    };
+  }
+
+  send(node: NodeProcess, slot: number, isWrite: boolean): Command {
+    const world = this.#world;
+    const token = isWrite ? `<${this.commands.length}>` : undefined;
+    const command: Command = { slot, node, token, sentMs: world.nowMs, repliedMs: Number.POSITIVE_INFINITY };
+    const key = this.#keys[slot] as string;
+    const argv = token ? Argv.of("append", key, token) : Argv.of("get", key);
+    this.commands.push(command);
+    node.openCount++;
+    node.process.soon(async () => {
+      const { calls } = node;
+      const reply = await calls?.ask(
+        commandCall({ table: calls.tables.default, slot, protocol: 2 }, shapeNamed(argv.text(0)), argv),
+      );
+      node.openCount--;
+      command.reply = String(reply);
+      command.readTerm = this.#readTerms.get(`${slot} ${command.reply}`);
+      command.repliedMs = world.nowMs;
+      if (isWrite && hasSucceeded(command)) this.lastAcknowledged = command;
+      world.note(`${node.machine.host} client: slot ${slot} ${token ?? "read"} ${command.reply.split("\r", 1)}`);
+    });
+    return command;
+  }
+
+  /**
+   * Checks a slot's history against its last read. Gives the acknowledged writes that the leader of a later term lacked.
+   * Such a write can come back: a successor that has written nothing fetches it when it leads anew.
+   */
+  judge({ slot, reply: value = "" }: Command): Command[] {
+    const world = this.#world;
+    const tokens = value.match(/<\d+>/g) ?? [];
+    if (new Set(tokens).size < tokens.length) world.fail(`doubled write: slot ${slot} has ${tokens.join("")}`);
+    const done = this.commands.filter((command) => command.slot === slot && hasSucceeded(command));
+    const lost: Command[] = [];
+    for (const write of done) {
+      const { token } = write;
+      if (token === undefined) continue;
+      world.count("writes");
+      const without = done.filter(
+        (read) => !read.token && read.sentMs > write.repliedMs && !read.reply?.includes(token),
+      );
+      const stale = without.find(({ readTerm = 0 }) => readTerm <= (write.executed?.term ?? Number.POSITIVE_INFINITY));
+      if (stale) world.fail(`stale read: slot ${slot} lacked ${token} at ${stale.repliedMs.toFixed(2)}`);
+      if (without.length > 0 || !value.includes(token)) lost.push(write);
+      if (!value.includes(token)) continue;
+      const length = value.indexOf(token) + token.length - value.indexOf("<");
+      if (write.reply !== `:${length}\r\n`) world.fail(`moved write: ${token} of slot ${slot}`);
+    }
+    return lost;
+  }
+}

@@ -1,0 +1,217 @@
+/** A whole simulated cluster under load: how it begins, and what must hold once its faults have stopped. */
+
+import { present } from "../../../node/base/assert.ts";
+import { every, type Timer } from "../../../node/base/clock.ts";
+import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import { tableSpec } from "../../support/cluster-states.ts";
+import { Clients, type Command, hasSucceeded } from "./clients.ts";
+import { Invariants } from "./invariants.ts";
+import { Machine, type NodeProcess } from "./machine.ts";
+import { Managers } from "./managers.ts";
+import { Network } from "./network.ts";
+import type { SimulatedWorld } from "./world.ts";
+
+export interface Shape {
+  readonly nodes: number;
+  readonly slots: number;
+  readonly replicas: number;
+  readonly minInSyncReplicas: number;
+  readonly fsync: "always" | "no";
+}
+
+export const DETECTION_MS = 1000;
+const CONVERGE_MS = 60_000;
+const COMMAND_EVERY_MS = 50;
+const MAX_OPEN_COMMANDS = 12;
+
+export class Cluster {
+  readonly world: SimulatedWorld;
+  readonly shape: Shape;
+  readonly network: Network;
+  readonly managers: Managers;
+  readonly clients: Clients;
+  readonly invariants: Invariants;
+  readonly machines: Machine[] = [];
+  /** When disks have lost what was written to them. */
+  readonly forgotten: { readonly machine: Machine; readonly atMs: number }[] = [];
+  #acceptedLossMs = Number.NEGATIVE_INFINITY;
+  #generation = 0;
+  #load: Timer | undefined;
+  readonly #repairs = new Set<() => void>();
+
+  constructor(world: SimulatedWorld, shape: Shape) {
+    this.world = world;
+    this.shape = shape;
+    this.network = new Network(world);
+    this.clients = new Clients(world, shape.slots);
+    this.invariants = new Invariants(world);
+    this.managers = new Managers(world, this.network, ({ id, host }) => {
+      const node = this.machineOf(id)?.node;
+      if (node === undefined || !this.network.isListening(host)) return "gone";
+      return node.process.isRunning ? "running" : "silent";
+    });
+  }
+
+  get slots(): readonly SlotAssignment[] {
+    return this.invariants.newest?.assignments.values().next().value ?? [];
+  }
+
+  machineOf(id: string | undefined): Machine | undefined {
+    return this.machines.find((machine) => machine.id === id);
+  }
+
+  leaderOf(slot: SlotAssignment | undefined): Machine | undefined {
+    return this.machineOf(slot?.replicas[slot.leader]?.node);
+  }
+
+  watch(node: NodeProcess): void {
+    this.invariants.watch(node);
+    this.clients.watch(node);
+  }
+
+  async start(): Promise<void> {
+    const { world, shape, managers } = this;
+    await world.reach(CONVERGE_MS, () => (managers.session ? undefined : "no manager leads"));
+    this.grow(shape.nodes);
+    await world.reach(CONVERGE_MS, () => (this.invariants.newest?.leases ? undefined : "there are no leases"));
+    this.putTable(shape.replicas);
+    await this.converge();
+    this.#load = every(world.clock, COMMAND_EVERY_MS, () => this.sendCommand());
+    await world.pass(600);
+  }
+
+  sendCommand(): void {
+    const { random } = this.world;
+    const { node } = this.world.pick(this.machines);
+    if (!node?.takesClients || node.openCount >= MAX_OPEN_COMMANDS || !node.calls?.tables.named("default")) return;
+    this.clients.send(node, random.nextBelow(this.shape.slots), random.nextBelow(3) > 0);
+  }
+
+  grow(nodes: number): void {
+    this.#put("/v1/cluster", {
+      nodes,
+      adminPasswordHashes: [],
+      failover: { mode: "Automatic", detectionSeconds: DETECTION_MS / 1000 },
+    });
+    while (this.machines.length < nodes) {
+      const machine = new Machine(this, `n${this.machines.length}`);
+      this.machines.push(machine);
+      machine.start();
+    }
+  }
+
+  putTable(replicas: number): void {
+    const { slots, minInSyncReplicas } = this.shape;
+    this.#put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas }));
+  }
+
+  /** Ends a fault after so long, or when all faults stop. */
+  repairAfter(durationMs: number, repair: () => void): void {
+    const once = () => this.#repairs.delete(once) && repair();
+    this.#repairs.add(once);
+    this.world.clock.after(durationMs, once);
+  }
+
+  converge(): Promise<void> {
+    return this.world.reach(CONVERGE_MS, () => this.#findUnsettled());
+  }
+
+  /** Stops the faults and the load, and judges the run. Gives the number of acknowledged writes that were rightly lost. */
+  async finish(): Promise<number> {
+    const { world, clients } = this;
+    world.note("the faults stop");
+    for (const repair of this.#repairs) repair();
+    await world.pass(300);
+    this.#load?.cancel();
+    every(world.clock, 12_000, () => this.#acceptLosses());
+    await this.converge();
+    const reads = this.slots.map((_, slot) =>
+      clients.send(present(world.pick(this.machines).node, "a node"), slot, false),
+    );
+    await world.reach(CONVERGE_MS, () => (reads.every(hasSucceeded) ? undefined : "a slot cannot be read"));
+    await this.converge();
+    await this.#compareReplicas();
+    const lost = reads.flatMap((read) => clients.judge(read));
+    for (const write of lost) this.#judgeLoss(write, reads[write.slot]?.reply ?? "");
+    return lost.length;
+  }
+
+  #put(path: string, spec: object): void {
+    this.managers.order("PUT", path, { owner: "simulation", generation: ++this.#generation, spec });
+  }
+
+  /** What the manual tells a person to do for slots whose leader's disk is lost. */
+  #acceptLosses(): void {
+    const orphan = this.slots.find((slot) => this.leaderOf(slot) === undefined);
+    const gone = orphan?.replicas.filter(({ node }) => this.machineOf(node) === undefined) ?? [];
+    if (gone[0] === undefined) return;
+    this.#acceptedLossMs = this.world.nowMs;
+    this.world.count("losses accepted");
+    this.managers.order(
+      "POST",
+      gone.length === orphan?.replicas.length ? "/v1/tables/default/accept-loss" : `/v1/nodes/${gone[0].node}/failover`,
+      { acceptsDataLoss: true },
+    );
+  }
+
+  #findUnsettled(): string | undefined {
+    const state = this.managers.session?.state;
+    if (state === undefined || this.slots.length === 0) return "no manager leads, or no slot is placed";
+    for (const { host, node } of this.machines) {
+      if (!node?.takesClients || node.isStopping || !node.agent.isConfirmed) return `${host} is not ready`;
+      if (node.agent.current()?.epoch !== state.epoch) return `${host} has an old topology`;
+      if (node.openCount > 0) return `${host} owes a reply`;
+      if (node.peering?.peers().some(({ isLinked }) => !isLinked)) return `${host} lacks a link`;
+    }
+    const { bars = {}, formerGranters } = state.settings.leases ?? {};
+    if (formerGranters || Object.values(bars).some(({ isLifted }) => !isLifted))
+      return "a bar or former granters are left";
+    return this.slots.map((slot, index) => this.#findUnsettledIn(slot, index)).find(Boolean);
+  }
+
+  #findUnsettledIn(slot: SlotAssignment, index: number): string | undefined {
+    const { plane, peering } = this.leaderOf(slot)?.node ?? {};
+    const replica = [...(plane?.replicas.all() ?? [])].find((one) => one.slot === index);
+    if (replica?.role !== "leader" || !plane?.replicas.lease.isHeld) return `slot ${index} is not led`;
+    if (slot.successor !== undefined || slot.replicas.some(({ isLearner }) => isLearner))
+      return `slot ${index} has a mark`;
+    const inSync = peering?.followerLags().filter((lag) => lag.slot === index && lag.isInSync && lag.lagEntries === 0);
+    return inSync?.length === slot.replicas.length - 1 ? undefined : `slot ${index} is not in sync`;
+  }
+
+  async #compareReplicas(): Promise<void> {
+    const digests = new Map<string, string>();
+    let openCount = 0;
+    for (const { node, data } of this.machines) {
+      for (const replica of data.host.all()) {
+        openCount++;
+        node?.process.soon(async () => {
+          await replica.applyAll();
+          const place = `slot ${replica.slot} at index ${replica.applied.index}`;
+          const digest = await replica.digest();
+          if ((digests.get(place) ?? digest) !== digest) this.world.fail(`replicas differ: ${place}`);
+          digests.set(place, digest);
+          openCount--;
+        });
+      }
+    }
+    await this.world.reach(CONVERGE_MS, () => (openCount > 0 ? "a digest is missing" : undefined));
+  }
+
+  /** See "What a failover can lose" in docs/operations/failover.md. */
+  #judgeLoss({ token = "", slot, executed }: Command, lastValue: string): void {
+    const { machine, epoch, atMs } = present(executed, "the execution of an acknowledged write");
+    const { minInSyncReplicas } = this.shape;
+    const forgotten = this.forgotten.filter((one) => one.atMs >= atMs);
+    const hasFailedOver = Object.values(this.invariants.newest?.leases?.bars ?? {}).some((bar) => bar.epoch > epoch);
+    const isAllowed =
+      forgotten.length > minInSyncReplicas || this.#acceptedLossMs > atMs || (minInSyncReplicas === 0 && hasFailedOver);
+    const text = `${token} of slot ${slot}, executed by ${machine.host} at ${atMs.toFixed(2)}`;
+    this.world.count("writes lost");
+    if (!isAllowed) this.world.fail(`lost write: ${text}`);
+    if (lastValue.includes(token)) return;
+    const files = this.machines.flatMap(({ data }) => [...data.disk.files.files]);
+    const isSetAside = files.some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token));
+    if (!isSetAside && !forgotten.some((one) => one.machine === machine)) this.world.fail(`not set aside: ${text}`);
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * What is checked after every event of a node.
+ * 1. Once a replica could serve a slot, none can in an older term, and no other process in the same.
+ * 2. A term and an index name one entry. Its checksum covers the whole log before it.
+ * 3. A replica whose copy was not finished does not serve, unless a person has accepted the loss.
+ * 4. A leader steps down for a successor only when that has had every entry.
+ * 5. Epochs only grow, and the rules of `History` and `ReplicaWatch` hold.
+ */
+
+import type { Topology } from "../../../node/meta/topology.ts";
+import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
+import { History } from "../../support/simulated-managers.ts";
+import type { NodeProcess } from "./machine.ts";
+import type { SimulatedWorld } from "./world.ts";
+
+export class Invariants {
+  /** The newest topology that any node has. */
+  newest: Topology | undefined;
+  readonly #world: SimulatedWorld;
+  readonly #history = new History();
+  readonly #leaders = new Map<number, { readonly term: number; readonly node: NodeProcess }>();
+  readonly #entries = new Map<number, number>();
+  /** By replica id. */
+  readonly #highestIndexes = new Map<number, number>();
+  readonly #copying = new Set<SlotReplica>();
+
+  constructor(world: SimulatedWorld) {
+    this.#world = world;
+  }
+
+  watch(node: NodeProcess): void {
+    const { host, watch } = node.machine.data;
+    const leading = new Set<SlotReplica>();
+    let known = node.machine.kept;
+    node.process.afterEvent = () => {
+      const topology = node.agent.current();
+      if (topology !== undefined && topology !== known) {
+        if (topology.epoch < (known?.epoch ?? 0)) this.#world.fail(`epoch: it goes back on ${node.machine.host}`);
+        known = topology;
+        this.#take(topology);
+      }
+      if (watch.violations.length > 0) this.#world.fail(`replica: ${node.machine.host} ${watch.violations[0]}`);
+      for (const replica of host.all()) {
+        this.#checkLog(node, replica);
+        if (replica.role === "leader" && host.lease.isHeld) this.#checkLeader(node, replica);
+        if (replica.role === "leader") leading.add(replica);
+        else if (leading.delete(replica) && replica.role === "follower") this.#checkStepDown(node, replica);
+      }
+    };
+  }
+
+  #take(topology: Topology): void {
+    this.#history.check(topology);
+    if (topology.epoch <= (this.newest?.epoch ?? 0)) return;
+    const nameOf = (id: string) => [...topology.nodes.values()].find((node) => node.id === id)?.name;
+    const slots = [...topology.assignments].flatMap(([table, all]) =>
+      all.map(({ term, leader, replicas, successor }, slot) => {
+        const marked = this.newest?.assignments.get(table)?.[slot]?.successor;
+        if (marked !== undefined && marked === replicas[leader]?.id) this.#world.count("hand-overs");
+        return `${term}:${replicas.map(({ id, node }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${nameOf(node)}`)}`;
+      }),
+    );
+    const barred = Object.entries(topology.leases?.bars ?? {}).flatMap(([id, bar]) => (bar.isLifted ? [] : nameOf(id)));
+    this.#world.note(`epoch ${topology.epoch} ${slots.join(" ")} barred [${barred}]`);
+    this.newest = topology;
+  }
+
+  #checkLog(node: NodeProcess, replica: SlotReplica): void {
+    const { table, slot, last } = replica;
+    this.#highestIndexes.set(replica.replica, Math.max(last.index, this.#highestIndexes.get(replica.replica) ?? 0));
+    const key = (last.term * 2 ** 16 + last.index) * 16 + slot;
+    const crc = this.#entries.get(key);
+    if (crc === undefined) this.#entries.set(key, last.crc);
+    else if (crc !== last.crc) this.#world.fail(`two entries: slot ${slot}, term ${last.term}, index ${last.index}`);
+    const state = node.peering?.replication.follower.streamOf(table, slot)?.state;
+    if (state === "copying") this.#copying.add(replica);
+    else if (state === "streaming" && this.#copying.delete(replica)) this.#world.count("copies");
+  }
+
+  #checkStepDown(node: NodeProcess, { table, slot, term, shard }: SlotReplica): void {
+    const assignment = node.agent.current()?.assignments.get(table)?.[slot];
+    const isMarkedHere = assignment?.term === term && assignment.replicas[assignment.leader]?.node === node.machine.id;
+    if (!isMarkedHere || assignment.successor === undefined) return;
+    if ((this.#highestIndexes.get(assignment.successor) ?? 0) < shard.log.index)
+      this.#world.fail(`early hand-over: the successor of slot ${slot} lacks index ${shard.log.index}`);
+  }
+
+  #checkLeader(node: NodeProcess, replica: SlotReplica): void {
+    const { table, slot, term } = replica;
+    const last = this.#leaders.get(slot);
+    if (last?.node === node && last.term === term) return;
+    const text = `${node.machine.host} may serve slot ${slot} in term ${term}`;
+    this.#world.note(text, replica.last);
+    if (last && last.term >= term)
+      this.#world.fail(`two leaders: ${text}, after ${last.node.machine.host} in ${last.term}`);
+    const isAccepted = node.agent.current()?.assignments.get(table)?.[slot]?.acceptsLoss;
+    if (this.#copying.delete(replica) && !isAccepted) this.#world.fail(`unfinished copy: ${text}`);
+    this.#leaders.set(slot, { term, node });
+  }
+}

@@ -1,0 +1,36 @@
+/** Runs seeds of the cluster simulation in a child process. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import type { SeedResult } from "./seed.ts";
+
+export interface Job {
+  readonly first: number;
+  readonly count: number;
+  readonly mutant?: string | undefined;
+  /** The trace goes to standard error. */
+  readonly isTraced?: boolean;
+}
+
+/** A run leaves little behind, so a large young generation saves most of the collector's work. */
+const NODE_FLAGS = ["--min-semi-space-size=64", "--single-threaded-gc"];
+
+/** The process ends when the caller stops reading. */
+export async function* runJob(job: Job): AsyncGenerator<SeedResult> {
+  const args = [...NODE_FLAGS, `${import.meta.dirname}/worker.ts`, JSON.stringify(job)];
+  const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
+  const closed = once(child, "close");
+  let count = 0;
+  try {
+    for await (const line of createInterface(child.stdout)) {
+      count++;
+      yield JSON.parse(line);
+    }
+    if (count < job.count) throw new Error(`the simulation's process ended in seed ${job.first + count}`);
+  } finally {
+    child.kill("SIGKILL");
+    child.stdout.destroy();
+    await closed;
+  }
+}

@@ -1,0 +1,199 @@
+/** A node's machine. Its processes are put together, started and stopped as in node/node.ts, without the ports for clients and HTTP. */
+
+import { present } from "../../../node/base/assert.ts";
+import { delay } from "../../../node/base/clock.ts";
+import { messageOf } from "../../../node/base/errors.ts";
+import type { Calls } from "../../../node/calls/calls.ts";
+import type { DataPlane } from "../../../node/data-plane.ts";
+import { hashKeyOf, topologyOf } from "../../../node/member/known-topology.ts";
+import { LeadershipCalls } from "../../../node/member/leadership-calls.ts";
+import { ManagerAgent } from "../../../node/member/manager-agent.ts";
+import { NodeReporter } from "../../../node/member/node-report.ts";
+import { Peering } from "../../../node/member/peering.ts";
+import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
+import type { Topology } from "../../../node/meta/topology.ts";
+import { type Crash, ReplicaMachine } from "../../support/replica-machine.ts";
+import { randomHexOf } from "../../support/simulated-managers.ts";
+import { createCalls } from "../../support/test-calls.ts";
+import { MANAGER_HOSTS, type Managers } from "./managers.ts";
+import type { Network } from "./network.ts";
+import { Process, type SimulatedWorld } from "./world.ts";
+
+const SECRET = "simulated";
+const ROLES_WAIT_MS = 10_000;
+
+interface Surroundings {
+  readonly world: SimulatedWorld;
+  readonly network: Network;
+  readonly managers: Managers;
+  readonly shape: { readonly fsync: "always" | "no" };
+  /** A process has recovered its data, and is about to take part. */
+  watch(node: NodeProcess): void;
+}
+
+/** It has one disk and one node id. Where the disk is lost, another machine takes its host name. */
+export class Machine {
+  readonly host: string;
+  readonly id: NodeId;
+  readonly data: ReplicaMachine;
+  readonly around: Surroundings;
+  clusterId: ClusterId | undefined;
+  kept: Topology | undefined;
+  node: NodeProcess | undefined;
+  maxDiskMs = 5;
+
+  constructor(around: Surroundings, host: string) {
+    this.around = around;
+    this.host = host;
+    this.id = randomHexOf(around.world.random, 16) as NodeId;
+    this.data = new ReplicaMachine(around.world.clock, this.awaitDisk);
+  }
+
+  readonly awaitDisk = (): Promise<void> => {
+    const { current, random } = this.around.world;
+    return delay(present(current, "a process that uses its disk"), random.nextBelow(this.maxDiskMs));
+  };
+
+  start(): void {
+    this.around.network.dark.delete(this.host);
+    this.node ??= new NodeProcess(this);
+  }
+
+  crash(crash: Crash): void {
+    const { network, world } = this.around;
+    world.note(`${this.host} ends`, { crash });
+    if (this.node) this.node.process.isAlive = false;
+    this.node = undefined;
+    if (crash !== "kill") network.dark.add(this.host);
+    for (const socket of network.sockets) {
+      if (socket.owner.host !== this.host) continue;
+      if (crash === "kill") socket.destroy();
+      else socket.reset();
+    }
+    void this.data.crash(crash);
+  }
+}
+
+export class NodeProcess {
+  readonly machine: Machine;
+  readonly process: Process;
+  readonly agent: ManagerAgent;
+  plane: DataPlane | undefined;
+  calls: Calls | undefined;
+  peering: Peering | undefined;
+  takesClients = false;
+  isStopping = false;
+  /** Commands of its clients that have no reply yet. */
+  openCount = 0;
+  readonly #leadership: LeadershipCalls;
+  readonly #joined = Promise.withResolvers<ClusterId>();
+
+  constructor(machine: Machine) {
+    const { world } = machine.around;
+    this.machine = machine;
+    this.process = new Process(world, machine.host);
+    this.agent = this.#createAgent();
+    this.#leadership = new LeadershipCalls(this.agent, this.process, world.loggerOf(machine.host));
+    this.process.soon(() => void this.#start());
+  }
+
+  async stop(): Promise<void> {
+    this.isStopping = true;
+    await this.#leadership.relieve();
+    this.takesClients = false;
+    while (this.openCount > 0) await delay(this.process, 20);
+    for (const part of [this.peering, this.calls, this.agent, this.plane]) await part?.stop();
+    this.machine.crash("kill");
+  }
+
+  readonly #fatal = (error: unknown): void =>
+    this.machine.around.world.fail(`fatal: ${this.machine.host} ${messageOf(error)}`);
+
+  #createAgent(): ManagerAgent {
+    const { machine, process: clock } = this;
+    const { host, id: nodeId, clusterId, around } = machine;
+    const address = { name: host, host, announceHost: host, announcePort: 1, peerPort: 2, httpPort: 3, zone: "" };
+    const managers = MANAGER_HOSTS.map((one) => `http://${one}`);
+    return new ManagerAgent(
+      { ...address, managers, secret: SECRET, dataDirectory: "", nodeId, clusterId, programVersion: "0.0.0" },
+      {
+        clock,
+        logger: around.world.loggerOf(host),
+        caller: { call: (call) => around.managers.call(clock, call), close() {} },
+        file: {
+          read: async () => machine.kept,
+          write: async (topology) => {
+            await machine.awaitDisk();
+            machine.kept = topology;
+          },
+        },
+        report: new NodeReporter({
+          clock,
+          plane: () => this.plane,
+          peering: () => this.peering,
+          server: () => undefined,
+          featureLevel: () => this.agent.current()?.featureLevel ?? 1,
+          isReady: () => this.takesClients && !this.isStopping,
+          diskBytes: () => 0,
+        }),
+        onJoined: async (cluster) => this.#joined.resolve(cluster),
+        onFatal: this.#fatal,
+      },
+    );
+  }
+
+  async #start(): Promise<void> {
+    const { machine, agent, process: clock } = this;
+    const { around, host, id: self } = machine;
+    const logger = around.world.loggerOf(host);
+    const isNew = machine.clusterId === undefined;
+    if (isNew) await agent.start();
+    machine.clusterId ??= await this.#joined.promise;
+    const identity = { cluster: machine.clusterId, node: self };
+    const topology = () => agent.current() ?? machine.kept;
+    await machine.data.start(
+      {
+        identity,
+        fsync: around.shape.fsync,
+        hashKeyOf: (table) => hashKeyOf(topology(), table),
+        hasPeers: (table, slot) => (topology()?.assignments.get(table)?.[slot]?.replicas.length ?? 0) > 1,
+        level: () => topology()?.featureLevel ?? 1,
+      },
+      clock,
+    );
+    const { plane } = machine.data;
+    this.plane = plane;
+    around.watch(this);
+    if (!isNew) await agent.start();
+    const calls = createCalls({
+      self,
+      clock,
+      log: logger,
+      executors: plane.executors,
+      topology: agent,
+      fatal: this.#fatal,
+    });
+    const onLostWrites = () => around.world.count("tails set aside");
+    this.calls = calls;
+    this.peering = new Peering(
+      { identity, host, port: 2, secret: SECRET },
+      {
+        clock,
+        logger,
+        random: Math.random,
+        source: agent,
+        host: plane.replicas,
+        manager: this.#leadership,
+        calls,
+        onLostWrites,
+      },
+    );
+    await agent.admitted;
+    await topologyOf(agent);
+    plane.replicas.openKnown();
+    await calls.start();
+    await this.peering.start();
+    await Promise.race([this.peering.settled(), delay(clock, ROLES_WAIT_MS)]);
+    this.takesClients = true;
+  }
+}

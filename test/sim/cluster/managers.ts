@@ -1,0 +1,173 @@
+/** The managers of a simulated cluster, and HTTP to their routes. A request still arrives when its caller has given up. */
+
+import { assert, present } from "../../../node/base/assert.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { TopologyNode } from "../../../node/meta/topology.ts";
+import { type ApiReply, fault } from "../../../operator/manager/api/api-reply.ts";
+import { matchRoute } from "../../../operator/manager/api/routes.ts";
+import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
+import type { Pulse } from "../../../operator/manager/node-pulse.ts";
+import { SimulatedManager } from "../../support/simulated-managers.ts";
+import type { Network } from "./network.ts";
+import { Process, type SimulatedWorld } from "./world.ts";
+
+export const MANAGER_HOSTS = ["m0", "m1"];
+const SCHEME = "http://";
+const PULSE_TIMEOUT_MS = 400;
+const NO_ANSWER = new OperatingError("HttpFailed", "no answer");
+
+interface Request {
+  readonly method: string;
+  readonly path: string;
+  readonly body?: string | undefined;
+  readonly isPassedOn?: boolean;
+}
+
+interface Call extends Request {
+  readonly baseUrl: string;
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class Managers {
+  readonly running = new Map<string, SimulatedManager>();
+  /** The share of requests that take seconds. */
+  lateShare = 0;
+  /** Hosts whose requests and replies are dropped, while their pulse can be taken. */
+  readonly unheard = new Set<string>();
+  readonly #listening = new Map<() => void, AbortSignal | undefined>();
+  readonly #world: SimulatedWorld;
+  readonly #network: Network;
+  readonly #pulseOf: (node: TopologyNode) => Pulse;
+
+  constructor(world: SimulatedWorld, network: Network, pulseOf: (node: TopologyNode) => Pulse) {
+    this.#world = world;
+    this.#network = network;
+    this.#pulseOf = pulseOf;
+    for (const host of MANAGER_HOSTS) this.start(host);
+  }
+
+  get leadingHost(): string | undefined {
+    return [...this.running].find(([, manager]) => manager.isLeading && !manager.isPaused)?.[0];
+  }
+
+  get session(): LeaderSession | undefined {
+    return this.running.get(this.leadingHost ?? "")?.session;
+  }
+
+  start(host: string): void {
+    const world = this.#world;
+    const manager: SimulatedManager = new SimulatedManager(world, {
+      url: SCHEME + host,
+      clock: new Process(world, host),
+      // A longer grant from before the first leases would hide what fences do in a short run.
+      options: { heartbeatMs: 500, grantMs: GRANT_MS, aliveMs: 2000 },
+      deps: {
+        logger: world.loggerOf(host),
+        managerLevels: () => [MAX_FEATURE_LEVEL],
+        onFailover: () => world.count("failovers"),
+        takePulse: (node) =>
+          new Promise((resolve) => {
+            manager.clock.after(PULSE_TIMEOUT_MS, () => resolve("silent"));
+            this.#network.carry(host, node.host, () => {
+              const pulse = this.#pulseOf(node);
+              if (pulse !== "silent")
+                this.#network.carry(node.host, host, () => manager.clock.after(0, () => resolve(pulse)));
+            });
+          }),
+      },
+    });
+    this.running.set(host, manager);
+  }
+
+  /** A call of a person or of the operator. It is not made while no manager leads. */
+  order(method: string, path: string, body: object): void {
+    const host = this.leadingHost;
+    if (host === undefined) return;
+    const request = { method, path, body: JSON.stringify({ expectedEpoch: this.session?.state?.epoch, ...body }) };
+    this.#send({ from: "person", to: host }, request, (reply) => {
+      this.#world.note(`${method} ${path} ${request.body}`, reply);
+    });
+  }
+
+  call(caller: Process, call: Call): Promise<{ status: number; headers: Record<string, string>; body: Buffer }> {
+    return new Promise((resolve, reject) => {
+      call.signal?.throwIfAborted();
+      const end = (reply?: ApiReply) => {
+        timer.cancel();
+        this.#listening.delete(giveUp);
+        call.signal?.removeEventListener("abort", giveUp);
+        if (reply === undefined) reject(NO_ANSWER);
+        else resolve({ status: reply.status, headers: {}, body: Buffer.from(JSON.stringify(reply.body)) });
+      };
+      const giveUp = () => end();
+      const timer = caller.after(call.timeoutMs, giveUp);
+      this.#listening.set(giveUp, call.signal);
+      call.signal?.addEventListener("abort", giveUp);
+      this.#send({ from: caller.host, to: call.baseUrl.slice(SCHEME.length) }, call, (reply) =>
+        caller.enter(() => end(reply)),
+      );
+    });
+  }
+
+  /** Node keeps a combined signal that has a listener for ever, and with it the whole run. */
+  close(): void {
+    for (const [listener, signal] of this.#listening) signal?.removeEventListener("abort", listener);
+  }
+
+  #send({ from, to }: { from: string; to: string }, request: Request, done: (reply?: ApiReply) => void): void {
+    const { clock, random } = this.#world;
+    const answer = (reply?: ApiReply) =>
+      this.#network.carry(to, from, () => done(this.unheard.has(from) ? undefined : reply));
+    const arrive = () => {
+      const manager = this.running.get(to);
+      if (manager === undefined || this.unheard.has(from)) answer();
+      else
+        manager.clock.after(
+          0,
+          () =>
+            void this.#answer({ host: to, manager }, request).then(answer, (error) =>
+              this.#world.fail(messageOf(error)),
+            ),
+        );
+    };
+    if (random.nextFloat() < this.lateShare)
+      clock.after(random.nextBelow(5000), () => this.#network.carry(from, to, arrive));
+    else this.#network.carry(from, to, arrive);
+  }
+
+  async #answer({ host, manager }: { host: string; manager: SimulatedManager }, request: Request): Promise<ApiReply> {
+    if (manager.isLeading) return await runRoute(present(manager.session, "a leader's session"), request);
+    const to = manager.leaderUrl?.slice(SCHEME.length) ?? host;
+    const noLeader = fault("NoLeader", "no manager leads");
+    if (to === host || request.isPassedOn) return noLeader;
+    return await new Promise((resolve) =>
+      this.#send({ from: host, to }, { ...request, isPassedOn: true }, (reply) => resolve(reply ?? noLeader)),
+    );
+  }
+}
+
+async function runRoute(session: LeaderSession, request: Request): Promise<ApiReply> {
+  const [path = "", query] = request.path.split("?");
+  const match = matchRoute(request.method, path);
+  const { state, clock } = session;
+  assert(match.kind === "found" && state !== undefined, "a route and a state");
+  const { signal } = new AbortController();
+  try {
+    const reply = await match.route.run(
+      { session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs(), params: match.params, signal },
+      {
+        query: query && Object.fromEntries(new URLSearchParams(query)),
+        body: request.body && JSON.parse(request.body),
+      },
+    );
+    if (reply.status === 400) throw new Error(`bad request: ${path} ${JSON.stringify(reply.body)}`);
+    return reply;
+  } catch (error) {
+    if (codeOf(error) === "StoreUnavailable") return fault("StoreUnavailable", messageOf(error));
+    if (codeOf(error) === "NotLeader") return fault("NoLeader", messageOf(error));
+    throw error;
+  }
+}

@@ -1,0 +1,149 @@
+/** The stories that a seed chooses from. Storms mix all faults; the others have few, and so can demand more. */
+
+import { present } from "../../../node/base/assert.ts";
+import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
+import { hasSucceeded } from "./clients.ts";
+import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
+import { FAULTS } from "./faults.ts";
+import type { Machine } from "./machine.ts";
+import type { SimulatedWorld } from "./world.ts";
+
+type FaultName = keyof typeof FAULTS;
+
+/** Detection, the last grant, and two heartbeats to the manager. */
+const REPLACED_MS = DETECTION_MS + GRANT_MS + 1000;
+/** A node that has just registered is not missed for so long. */
+const EXCUSED_MS = 3000;
+const UNTIL_THE_END_MS = 1e6;
+
+function pickLeader(cluster: Cluster): Machine {
+  return cluster.leaderOf(cluster.world.pick(cluster.slots)) ?? cluster.world.pick(cluster.machines);
+}
+
+async function inflict(
+  cluster: Cluster,
+  name: FaultName,
+  { machine = pickLeader(cluster), durationMs = UNTIL_THE_END_MS } = {},
+): Promise<void> {
+  cluster.world.note(`FAULT ${name} ${machine.host} for ${durationMs} ms`);
+  cluster.world.count(`fault ${name}`);
+  await FAULTS[name](cluster, machine, durationMs);
+}
+
+async function finishUnnoticed(cluster: Cluster): Promise<void> {
+  const lostCount = await cluster.finish();
+  const failed = cluster.clients.commands.find((command) => !hasSucceeded(command));
+  if (lostCount > 0) cluster.world.fail("lost write: no node has failed");
+  if (failed) cluster.world.fail(`error reply: ${failed.reply?.trim()} at ${failed.repliedMs.toFixed(2)}`);
+}
+
+/** Each storm has only some kinds of faults, so that these meet each other often. Some come right at a new epoch. */
+async function storm(cluster: Cluster): Promise<void> {
+  const { world, invariants } = cluster;
+  const kinds = Array.from({ length: 5 }, () => world.pick(Object.keys(FAULTS) as FaultName[]));
+  kinds.push("killAtReply", world.pick(["failOver", "stop", "partition"]));
+  for (let count = 0; count < 10; count++) {
+    const machine = world.pick([pickLeader(cluster), world.pick(cluster.machines)]);
+    await inflict(cluster, world.pick(kinds), { machine, durationMs: world.pick([20, 300, 1000, 2500, 4000]) });
+    const { newest } = invariants;
+    const isEager = world.random.nextBelow(3) === 0;
+    await world.pass(world.random.nextBelow(1400), () => isEager && invariants.newest !== newest);
+    await world.pass(world.random.nextBelow(30));
+  }
+  await cluster.finish();
+}
+
+async function plannedChanges(cluster: Cluster): Promise<void> {
+  for (let count = 0; count < 3; count++) {
+    await inflict(cluster, cluster.world.pick(["stop", "handOver", "failOver"]), { durationMs: 200 });
+    await cluster.world.pass(325);
+    await cluster.converge();
+  }
+  await finishUnnoticed(cluster);
+}
+
+async function managersAway(cluster: Cluster): Promise<void> {
+  const { world, clients } = cluster;
+  const before = JSON.stringify(cluster.slots);
+  await inflict(cluster, world.pick(["killManagers", "storeAway", "pauseManager"]));
+  await world.pass(world.pick([4000, 4000, 8000, 20_000]));
+  await finishUnnoticed(cluster);
+  if (JSON.stringify(cluster.slots) !== before) world.fail("managers away: the slots have changed");
+  if (clients.commands.some(({ sentMs, repliedMs }) => repliedMs - sentMs > 100))
+    world.fail("managers away: a client waited");
+}
+
+async function oneDeath(cluster: Cluster): Promise<void> {
+  const { world, clients } = cluster;
+  const name = world.pick(["kill", "powerCut", "pause", "suspend", "isolate", "cutFromPeers"] as const);
+  if (name !== "kill") await world.pass(EXCUSED_MS - DETECTION_MS);
+  const machine = pickLeader(cluster);
+  await inflict(cluster, name, { machine });
+  await world.reach(REPLACED_MS, () =>
+    cluster.slots.some((slot) => cluster.leaderOf(slot) === machine) ? `${machine.host} is not replaced` : undefined,
+  );
+  await world.pass(50);
+  const node = present(world.pick(cluster.machines.filter((other) => other !== machine)).node, "a living node");
+  const writes = cluster.slots.map((_, slot) => clients.send(node, slot, true));
+  await world.reach(500, () => (writes.every(hasSucceeded) ? undefined : "a slot takes no writes"));
+  await cluster.finish();
+}
+
+/** A leader that goes on running must have lost its lease before it is replaced. */
+async function hiddenLeader(cluster: Cluster): Promise<void> {
+  await inflict(cluster, cluster.world.pick(["firewall", "partition"]), { durationMs: 4000 });
+  await cluster.world.pass(3500);
+  await cluster.finish();
+}
+
+async function deathDuringCopy(cluster: Cluster): Promise<void> {
+  const { world, machines, clients } = cluster;
+  const machine = present(cluster.leaderOf(cluster.slots[0]), "a leader");
+  for (let count = 0; count < 60; count++) {
+    clients.send(present(machine.node, "its process"), 0, true);
+    await world.pass(2);
+  }
+  await inflict(cluster, "dropLog", { machine });
+  await world.pass(100);
+  for (const other of machines) if (other !== machine) await inflict(cluster, "slowDisk", { machine: other });
+  cluster.putTable(2);
+  await world.pass(4000, () =>
+    machines.some(({ node }) => node?.peering?.following().some(({ state }) => state === "copying")),
+  );
+  await inflict(cluster, "kill", { machine });
+  await world.pass(2500);
+  await cluster.finish();
+}
+
+const STORIES = [
+  storm,
+  plannedChanges,
+  storm,
+  oneDeath,
+  storm,
+  hiddenLeader,
+  storm,
+  managersAway,
+  storm,
+  deathDuringCopy,
+];
+
+export function chooseScenario(
+  world: SimulatedWorld,
+  seed: number,
+): { readonly shape: Shape; readonly play: (cluster: Cluster) => Promise<void> } {
+  const play = present(STORIES[seed % STORIES.length], "a story");
+  const nodes = world.pick(play === oneDeath || play === hiddenLeader ? [3, 3, 4, 5] : [2, 3, 3, 3, 4, 5]);
+  const replicas = play === deathDuringCopy ? 1 : Math.min(nodes, world.pick([2, 3]));
+  const minInSyncReplicas = replicas === 3 ? world.pick([0, 1]) : 0;
+  return {
+    play,
+    shape: {
+      nodes,
+      replicas,
+      minInSyncReplicas,
+      slots: world.pick([2, 4]),
+      fsync: world.pick(["always", "no"] as const),
+    },
+  };
+}

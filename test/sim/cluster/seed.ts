@@ -1,0 +1,51 @@
+/** Runs one seed. It takes over this process's sockets, `setImmediate` and `Math.random`, so it needs a process of its own. */
+
+import { syncBuiltinESMExports } from "node:module";
+import net from "node:net";
+import { messageOf } from "../../../node/base/errors.ts";
+import { Cluster } from "./cluster.ts";
+import { chooseScenario } from "./scenarios.ts";
+import { SimulatedWorld } from "./world.ts";
+
+export interface SeedResult {
+  readonly seed: number;
+  /** It begins with the name of the check and a colon. */
+  readonly failure: string | undefined;
+  readonly trace: number;
+  readonly counts: Readonly<Record<string, number>>;
+  readonly virtualMs: number;
+  readonly cpuMs: number;
+}
+
+const realSetImmediate = setImmediate;
+const memory = process.memoryUsage();
+
+export async function runSeed(seed: number, print?: (line: string) => void): Promise<SeedResult> {
+  const before = process.cpuUsage();
+  const world = new SimulatedWorld(seed, print);
+  const { shape, play } = chooseScenario(world, seed);
+  const cluster = new Cluster(world, shape);
+  const fail = (error: unknown) => {
+    print?.(String((error as Error).stack));
+    world.fail(messageOf(error));
+  };
+  const soon = (run: () => void) => (world.current ? world.current.soon(run) : world.clock.after(0, run));
+  Object.assign(globalThis, { setImmediate: soon });
+  Object.assign(net, { connect: cluster.network.connect, createServer: cluster.network.createServer });
+  Object.assign(process, { memoryUsage: () => memory });
+  Math.random = () => world.random.nextFloat();
+  syncBuiltinESMExports();
+  process.on("unhandledRejection", fail);
+  world.note(play.name, shape);
+  await cluster
+    .start()
+    .then(() => play(cluster))
+    .catch(fail);
+  cluster.managers.close();
+  // Node tells of rejections that nobody has handled only when its own loop goes on.
+  await new Promise((resolve) => realSetImmediate(resolve));
+  process.off("unhandledRejection", fail);
+  const { user, system } = process.cpuUsage(before);
+  const { failure, trace, counts, nowMs } = world;
+  return { seed, failure, trace, counts, virtualMs: nowMs, cpuMs: (user + system) / 1000 };
+}

@@ -1,0 +1,12 @@
+/** A process that runs the seeds of one job, and prints a line of JSON for each. */
+
+import type { Job } from "./jobs.ts";
+import { plant } from "./mutants.ts";
+
+const { first, count, mutant, isTraced }: Job = JSON.parse(process.argv[2] ?? "");
+if (mutant !== undefined) plant(mutant);
+const { runSeed } = await import("./seed.ts");
+const print = isTraced ? (line: string) => process.stderr.write(`${line}\n`) : undefined;
+for (let seed = first; seed < first + count; seed++) {
+  process.stdout.write(`${JSON.stringify(await runSeed(seed, print))}\n`);
+}

@@ -1,0 +1,177 @@
+/**
+ * Time, chance and processes of one simulated run. An event is one timer with all the promises that it settles, and belongs
+ * to one process. So a process can be paused or killed between any two events, also in the middle of a turn.
+ */
+
+import { crc32 } from "node:zlib";
+import { present } from "../../../node/base/assert.ts";
+import type { Clock, Timer } from "../../../node/base/clock.ts";
+import { messageOf } from "../../../node/base/errors.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import { MemoryMetadata } from "../../support/memory-metadata-store.ts";
+import type { World } from "../../support/simulated-managers.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+export class SimulatedWorld implements World {
+  readonly clock = new VirtualClock();
+  readonly data = new MemoryMetadata(this.clock);
+  readonly random: Prng;
+  lossShare = 0;
+  isCalm = true;
+  /** The process whose event runs. */
+  current: Process | undefined;
+  /** A checksum of all lines of the trace. */
+  trace = 0;
+  readonly counts: Record<string, number> = {};
+  failure: string | undefined;
+  readonly #print: ((line: string) => void) | undefined;
+
+  constructor(seed: number, print?: (line: string) => void) {
+    this.random = new Prng(seed);
+    this.#print = print;
+  }
+
+  get nowMs(): number {
+    return this.clock.monotonicMs();
+  }
+
+  pick<T>(list: readonly T[]): T {
+    return present(list[this.random.nextBelow(list.length)], "something to choose from");
+  }
+
+  note(text: string, details?: object): void {
+    const line = `${this.nowMs.toFixed(2)} ${text}`;
+    this.trace = crc32(line, this.trace);
+    this.#print?.(
+      `${line} ${JSON.stringify(details, (_, value) => (value instanceof Error ? messageOf(value) : value)) ?? ""}`,
+    );
+  }
+
+  count(what: string): void {
+    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  }
+
+  /** Ends the run after this event. It does not throw, because the product might catch that. */
+  fail(reason: string): void {
+    this.failure ??= reason;
+  }
+
+  loggerOf(host: string): Logger {
+    const write = (fields: object, text: string) => this.note(`${host} ${text}`, fields);
+    const logger = { debug() {}, info: write, warn: write, error: write, child: () => logger };
+    return logger;
+  }
+
+  /** Runs events for so long, or until `isOver`, which is asked after each. */
+  async pass(durationMs: number, isOver?: () => boolean): Promise<void> {
+    let isDue = false;
+    const timer = this.clock.after(durationMs, () => {
+      isDue = true;
+    });
+    for (;;) {
+      // A tick that a promise asks for comes when no promise is left to run.
+      await new Promise(process.nextTick);
+      this.current?.afterEvent();
+      this.current = undefined;
+      if (this.failure !== undefined) throw new Error(this.failure);
+      if (isDue || isOver?.()) return timer.cancel();
+      this.clock.step();
+    }
+  }
+
+  /** @param missing says what is still waited for. The run fails with that after `limitMs`. */
+  async reach(limitMs: number, missing: () => string | undefined): Promise<void> {
+    const untilMs = this.nowMs + limitMs;
+    for (let what = missing(); what !== undefined; what = missing()) {
+      if (this.nowMs > untilMs) throw new Error(`late: after ${limitMs} ms ${what}`);
+      await this.pass(50);
+    }
+  }
+}
+
+/** A process and its clocks, which run up to 1 % faster than those of another. */
+export class Process implements Clock {
+  readonly host: string;
+  isAlive = true;
+  wallOffsetMs = 1_700_000_000_000;
+  afterEvent = (): void => {};
+  readonly #world: SimulatedWorld;
+  readonly #rate: number;
+  readonly #waiting: (() => void)[] = [];
+  #pause: { readonly sinceMs: number; readonly isSuspended: boolean } | undefined;
+  #sleptMs = 0;
+
+  constructor(world: SimulatedWorld, host: string) {
+    this.#world = world;
+    this.host = host;
+    this.#rate = world.pick([1, 1.005, 1.01]);
+  }
+
+  get isRunning(): boolean {
+    return this.isAlive && this.#pause === undefined;
+  }
+
+  wallMs(): number {
+    return Math.floor(this.#world.nowMs * this.#rate + this.wallOffsetMs);
+  }
+
+  monotonicMs(): number {
+    return (this.#world.nowMs - this.#sleptMs) * this.#rate;
+  }
+
+  after(delayMs: number, run: () => void): Timer {
+    const dueMs = this.monotonicMs() + Math.max(1, delayMs);
+    let isCancelled = false;
+    const arm = () => this.#world.clock.after((dueMs - this.monotonicMs()) / this.#rate + 1e-6, () => this.enter(fire));
+    const fire = (): void => {
+      if (isCancelled) return;
+      if (this.monotonicMs() < dueMs) timer = arm();
+      else run();
+    };
+    let timer = arm();
+    return {
+      cancel: () => {
+        isCancelled = true;
+        timer.cancel();
+      },
+    };
+  }
+
+  /** Makes `run` an event of its own, as `setImmediate` does. */
+  soon(run: () => void): void {
+    this.#world.clock.after(0.01, () => this.enter(run));
+  }
+
+  /** Gives the present event to this process, or keeps `run` until the process goes on. */
+  enter(run: () => void): void {
+    if (this.#pause === undefined && this.#waiting.length === 0) this.#run(run);
+    else this.#waiting.push(run);
+  }
+
+  /** @param isSuspended the monotonic clock stands still, too. */
+  pause(isSuspended: boolean): void {
+    this.#pause ??= { sinceMs: this.#world.nowMs, isSuspended };
+  }
+
+  resume(): void {
+    if (this.#pause?.isSuspended) this.#sleptMs += this.#world.nowMs - this.#pause.sinceMs;
+    this.#pause = undefined;
+    this.#catchUp();
+  }
+
+  #catchUp(): void {
+    this.#world.clock.after(0, () => {
+      const run = this.isRunning && this.#waiting.shift();
+      if (!run) return;
+      this.#catchUp();
+      this.#run(run);
+    });
+  }
+
+  #run(run: () => void): void {
+    if (!this.isAlive) return;
+    this.#world.current = this;
+    run();
+  }
+}
