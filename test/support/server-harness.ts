@@ -46,6 +46,8 @@ class FakeTopology implements TopologySource {
   readonly isConfirmed = true;
   value: Topology;
   readonly #listeners = new Set<() => void>();
+  /** What the nodes that lag still go by. */
+  readonly #stale = new Map<number, Topology>();
 
   constructor(value: Topology) {
     this.value = value;
@@ -58,6 +60,30 @@ class FakeTopology implements TopologySource {
   onChange(changed: () => void): () => void {
     this.#listeners.add(changed);
     return () => this.#listeners.delete(changed);
+  }
+
+  /** The topology as one node hears of it. */
+  sourceOf(node: number): TopologySource {
+    const current = () => this.#stale.get(node) ?? this.value;
+    const onChange = (changed: () => void) => {
+      let told = current();
+      return this.onChange(() => {
+        if (told === current()) return;
+        told = current();
+        changed();
+      });
+    };
+    return { isConfirmed: true, current, onChange };
+  }
+
+  /** The node hears of no epoch until `catchUp`. */
+  lag(node: number): void {
+    if (!this.#stale.has(node)) this.#stale.set(node, this.value);
+  }
+
+  catchUp(node: number): void {
+    this.#stale.delete(node);
+    for (const changed of [...this.#listeners]) changed();
   }
 
   replace(change: Partial<Topology>): void {
@@ -134,7 +160,7 @@ export class Harness {
       clock,
       log,
       executors,
-      topology: this.topology,
+      topology: this.topology.sourceOf(index),
       writeDelayMs,
       waitFollowers,
     });

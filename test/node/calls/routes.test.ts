@@ -1,0 +1,256 @@
+/** What clients see while slots change their leaders. */
+
+import fc from "fast-check";
+import { afterEach, describe, expect, test } from "vitest";
+import { nextTurn } from "../../../node/base/clock.ts";
+import { MovingSlots, SLOT_KEYS } from "../../support/moving-slots.ts";
+import { budget, hangLimitMs } from "../../support/random-budget.ts";
+import { command } from "../../support/server-harness.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+let cluster: MovingSlots;
+afterEach(async () => {
+  const stopped = cluster.harness.stop();
+  await cluster.clock.advanceAsync(2000);
+  await stopped;
+});
+
+/** A client at the node. Node 0 leads the keys `a` and `b`. */
+async function start(node: number, minInSync = 0) {
+  cluster = await new MovingSlots().start(minInSync);
+  return await cluster.harness.raw(node);
+}
+
+const arrived = (count: number) => waitFor(() => cluster.harness.links.arrived.length === count);
+const POPPED = "*2\r\n$1\r\nb\r\n$1\r\nx\r\n";
+
+/** A command of the kind and its reply. `lengths` has the client's keys so far. */
+function request(kind: string, keys: readonly string[], lengths: Map<string, number>): [string, string] {
+  const [key = "", other = ""] = keys;
+  const length = lengths.get(key) ?? 0;
+  if (kind === "read") return [command("STRLEN", key), `:${length}\r\n`];
+  if (kind === "all") return [command("KEYS", "none"), "*0\r\n"];
+  if (kind === "scan") return [command("SCAN", 0, "MATCH", "none", "COUNT", 100_000), "*2\r\n$1\r\n0\r\n*0\r\n"];
+  if (kind === "split") {
+    lengths.set(key, 1).set(other, 1);
+    return [command("MSET", key, 1, other, 2) + command("MGET", key, other), "+OK\r\n*2\r\n$1\r\n1\r\n$1\r\n2\r\n"];
+  }
+  lengths.set(key, length + 1);
+  const [append, reply] = [command("APPEND", key, "x"), `:${length + 1}\r\n`];
+  return kind === "exec" ? [`MULTI\r\n${append}EXEC\r\n`, `+OK\r\n+QUEUED\r\n*1\r\n${reply}`] : [append, reply];
+}
+
+test.each([0, 1])(
+  "pipelines see one Redis across hand-overs that nodes hear of late, with minInSyncReplicas %i",
+  async (minInSync) => {
+    const clients = [await start(0, minInSync), await cluster.harness.raw(1), await cluster.harness.raw(2)];
+    const { topology } = cluster.harness;
+    const kind = fc.oneof(
+      fc.constantFrom("write", "read"),
+      fc.constantFrom("write", "exec", "split", "all", "scan"),
+      fc.constantFrom("fence", "assign", "serve", "lag", "hear", "lapse", "regain"),
+      fc.constant("turn"),
+    );
+    const steps = fc.array(fc.record({ kind, slot: fc.nat(3), who: fc.nat(2) }), { minLength: 60, maxLength: 150 });
+    const leaders = [0, 1, 2, 0];
+    const serve = (slot: number) => {
+      topology.catchUp(leaders[slot] as number);
+      cluster.serve(slot, leaders[slot]);
+    };
+    const lengths = new Map<string, number>();
+    const property = fc.asyncProperty(steps, async (all) => {
+      const expected = ["", "", ""];
+      for (const { kind, slot, who } of all) {
+        if (kind === "turn") await nextTurn();
+        if (kind === "fence" || kind === "assign") await cluster.fence(slot);
+        if (kind === "assign" && leaders[slot] !== who) {
+          leaders[slot] = who;
+          cluster.assign(slot, who);
+        } else if (kind === "serve") serve(slot);
+        else if (kind === "lag") topology.lag(who);
+        else if (kind === "hear") topology.catchUp(who);
+        else if (kind === "lapse") void cluster.lapse();
+        else if (kind === "regain") cluster.regain();
+        else if (!["turn", "fence", "assign"].includes(kind)) {
+          const [asked, reply] = request(
+            kind,
+            [slot, (slot + 1) % 4].map((one) => `{${SLOT_KEYS[one]}}${who}`),
+            lengths,
+          );
+          clients[who]?.send(asked);
+          expected[who] += reply;
+        }
+      }
+      cluster.regain();
+      for (const node of clients.keys()) topology.catchUp(node);
+      for (const slot of leaders.keys()) serve(slot);
+      for (const [who, client] of clients.entries()) await client.expect(expected[who] as string, 30_000);
+    });
+    await fc.assert(property, { numRuns: budget(40), endOnFailure: true });
+  },
+  hangLimitMs(),
+);
+
+describe("a hand-over", () => {
+  test("that is given up runs what the leader held, and nothing is sent twice", async () => {
+    const client = await start(1);
+    await cluster.fence(0);
+    client.send("INCR b\r\nINCR b\r\n");
+    await arrived(2);
+    cluster.serve(0, 0);
+    await client.expect(":1\r\n:2\r\n");
+    expect(cluster.harness.links.arrived).toHaveLength(2);
+  });
+
+  test("lets the old leader answer what it has executed", async () => {
+    const client = await start(1);
+    const release = cluster.harness.links.hold("answers");
+    client.send("INCR b\r\n");
+    await arrived(1);
+    cluster.move(0, 2);
+    release();
+    await client.expect(":1\r\n");
+  });
+
+  test("delays DBSIZE and FLUSHDB", async () => {
+    const client = await start(1);
+    await client.send("MSET a 1 b 1 c 1\r\n").expect("+OK\r\n");
+    for (const [asked, reply, to] of [
+      ["DBSIZE", ":3", 2],
+      ["FLUSHDB", "+OK", 0],
+      ["DBSIZE", ":0", 1],
+    ] as const) {
+      await cluster.fence(0);
+      client.send(`${asked}\r\n`);
+      await cluster.settle();
+      cluster.move(0, to);
+      await client.expect(`${reply}\r\n`);
+    }
+  });
+});
+
+describe.each([0, 1])("across hand-overs, at node %i", (node) => {
+  test("blocked pops wait on, for the rest of their time", async () => {
+    const patient = (await start(node)).send("BLPOP b 0\r\n");
+    const hasty = (await cluster.harness.raw(node)).send("BLPOP b 40\r\n");
+    for (const to of [2, 1, 0]) {
+      await cluster.settle();
+      cluster.clock.advance(10_000);
+      cluster.move(0, to);
+    }
+    await cluster.settle();
+    expect(hasty.received).toBe("");
+    cluster.clock.advance(10_000);
+    await hasty.expect("*-1\r\n");
+    await hasty.send("RPUSH b x y\r\n").expect(":2\r\n");
+    await patient.expect(POPPED);
+    await hasty.send("LLEN b\r\n").expect(":1\r\n");
+  });
+
+  test.each([[[2]], [[1]], [[2, 0]]])("a watch is broken when its slot goes to %j", async (nodes) => {
+    const client = await start(node);
+    await client.send("WATCH b\r\n").expect("+OK\r\n");
+    for (const to of nodes) cluster.move(0, to);
+    await client.send("MULTI\r\nINCR b\r\nEXEC\r\nEXISTS b\r\n").expect("+OK\r\n+QUEUED\r\n*-1\r\n:0\r\n");
+  });
+
+  test("WAIT counts at the new leader", async () => {
+    const client = await start(node);
+    cluster.acknowledge(0);
+    await client.send("INCR b\r\nWAIT 1 0\r\n").expect(":1\r\n");
+    await waitFor(() => cluster.listenerCount === 1);
+    cluster.move(0, 2);
+    await cluster.settle();
+    cluster.acknowledge(1);
+    await client.expect(":1\r\n");
+  });
+});
+
+describe("a failover", () => {
+  test("ends what a hanging leader was sent, and a barred one is sent nothing", async () => {
+    const client = await start(1);
+    const { links, topology } = cluster.harness;
+    const blocked = (await cluster.harness.raw(1)).send("BLPOP b 0\r\n");
+    await arrived(1);
+    topology.lag(0);
+    for (const link of links.peers[0]?.links ?? []) link.hold();
+    client.send("INCR {b}1\r\nEXISTS {b}2\r\n");
+    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 3);
+    cluster.bar(0);
+    const later = (await cluster.harness.raw(1)).send("RPUSH b x\r\n");
+    await cluster.settle();
+    await cluster.clock.advanceAsync(8500);
+    cluster.move(0, 2);
+    await later.expect(":1\r\n");
+    await blocked.expect(POPPED);
+    await waitFor(() => client.received.endsWith(":0\r\n"));
+    expect(client.received).toMatch(/^-ERR outcome unknown[^\r]*\r\n:0\r\n$/);
+  });
+
+  test("that does not come leaves a blocked pop whose link broke in doubt", async () => {
+    const client = (await start(1)).send("BLPOP b 0\r\n");
+    await arrived(1);
+    cluster.harness.links.cut();
+    await client.expect("-ERR outcome unknown", 30_000);
+  });
+
+  test("is awaited by writes for a peer that misses heartbeats, until it answers one", async () => {
+    const client = await start(1);
+    const { asker } = cluster.node(1).calls;
+    for (let round = 0; round < 3; round++) asker.noteRound();
+    client.send("INCR b\r\n");
+    await cluster.settle();
+    expect(cluster.harness.links.arrived).toEqual([]);
+    for (const link of cluster.harness.links.peers[1]?.links ?? []) asker.noteHeard(link);
+    await client.expect(":1\r\n");
+  });
+
+  test("makes WAIT answer 0 for writes before it, and for no others", async () => {
+    const client = await start(1);
+    await client.send("INCR b\r\n").expect(":1\r\n");
+    cluster.bar(0);
+    const later = (await cluster.harness.raw(1)).send("INCR b\r\nWAIT 1 0\r\n");
+    await cluster.settle();
+    cluster.move(0, 2);
+    await later.expect(":2\r\n:1\r\n");
+    await client.send("WAIT 1 0\r\nWAIT 1 0\r\nINCR b\r\nWAIT 1 0\r\n").expect(":0\r\n:0\r\n:3\r\n:1\r\n");
+  });
+});
+
+describe("a node that stops", () => {
+  test("hands back a write that was on the wire", async () => {
+    const client = await start(1);
+    const { links } = cluster.harness;
+    const release = links.hold("requests");
+    client.send("INCR b\r\n");
+    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 1);
+    const stopped = cluster
+      .node(0)
+      .calls.answerer.stop()
+      .then(() => links.peers[0]?.stop());
+    await cluster.settle();
+    release();
+    await stopped;
+    cluster.move(0, 2);
+    await client.expect(":1\r\n");
+  });
+
+  test("answers a client that goes on sending, and does not reset it", async () => {
+    const client = await start(1);
+    const errors: Error[] = [];
+    const socket = Object.assign(client.socket, { allowHalfOpen: true }).on("error", (error) => errors.push(error));
+    await cluster.fence(0);
+    client.send("INCR b\r\n");
+    await arrived(1);
+    const stopped = cluster.node(1).server.stop();
+    client.send("INCR b\r\n");
+    await arrived(2);
+    cluster.serve(0, 0);
+    await waitFor(() => socket.readableEnded);
+    for (let i = 0; i < 3; i++) await new Promise((resolve) => socket.write("INCR b\r\n", () => setImmediate(resolve)));
+    expect([client.received, errors]).toEqual([":1\r\n:2\r\n", []]);
+    socket.end();
+    await stopped;
+    expect(cluster.indexOf(0)).toBe(2);
+  });
+});
