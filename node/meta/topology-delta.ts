@@ -207,7 +207,7 @@ function changedValues<K, V>(from: ReadonlyMap<K, V>, to: ReadonlyMap<K, V>): V[
   return [...to].filter(([key, value]) => !isSameData(from.get(key), value)).map(([, value]) => value);
 }
 
-function isSameSlot(a: SlotAssignment | undefined, b: SlotAssignment): boolean {
+export function isSameSlot(a: SlotAssignment | undefined, b: SlotAssignment): boolean {
   if (a === b) return true;
   if (a === undefined || a.term !== b.term || a.leader !== b.leader) return false;
   if (a.replicas.length !== b.replicas.length || marksOf(a) !== marksOf(b)) return false;

@@ -16,6 +16,7 @@ import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataCompare, MetadataStore } from "./store/metadata-store.ts";
 import { decodeState, encodeRecord, encodeSettings } from "./store/records.ts";
 import { type Draft, diffStates } from "./store/state-diff.ts";
+import type { StoredState } from "./store/stored-assignment.ts";
 
 export interface ExecutorOptions {
   readonly store: MetadataStore;
@@ -30,7 +31,7 @@ export interface ExecutorOptions {
 
 export class Executor {
   readonly #options: ExecutorOptions;
-  #state: ClusterState | undefined;
+  #state: StoredState | undefined;
   #epochRevision = 0;
   #isStale = false;
   #hasBegun = false;
@@ -98,7 +99,7 @@ export class Executor {
     });
   }
 
-  async #commitAll(current: ClusterState, next: ClusterState): Promise<ClusterState> {
+  async #commitAll(current: StoredState, next: ClusterState): Promise<ClusterState> {
     for (const draft of diffStates(current, next, this.#options.keys)) await this.#commit(draft);
     return this.#state ?? next;
   }

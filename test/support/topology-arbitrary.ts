@@ -2,6 +2,7 @@
 
 import fc from "fast-check";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
+import type { LeaseRules } from "../../node/meta/lease-rules.ts";
 import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
 
 export const CLUSTER = "c".repeat(32) as ClusterId;
@@ -33,7 +34,7 @@ function slotArbitrary(): fc.Arbitrary<SlotAssignment> {
   return fc
     .tuple(
       fc.uniqueArray(fc.constantFrom(...NODE_NUMBERS), { maxLength: 4 }),
-      fc.array(fc.integer({ min: 1, max: 2 ** 48 - 1 }), { minLength: 4, maxLength: 4 }),
+      fc.uniqueArray(fc.integer({ min: 1, max: 2 ** 48 - 1 }), { minLength: 4, maxLength: 4 }),
       fc.integer({ min: 0, max: 2 ** 40 }),
       fc.nat(),
     )
@@ -43,16 +44,33 @@ function slotArbitrary(): fc.Arbitrary<SlotAssignment> {
     });
 }
 
+function markedSlotArbitrary(): fc.Arbitrary<SlotAssignment> {
+  return fc.tuple(slotArbitrary(), fc.nat(5), fc.nat(15), fc.boolean()).map(([slot, pick, learners, acceptsLoss]) => {
+    const replicas = slot.replicas.map((one, i): Replica => (learners & (1 << i) ? { ...one, isLearner: true } : one));
+    const successor = replicas[pick]?.id;
+    return { ...slot, replicas, ...(successor !== undefined && { successor }), ...(acceptsLoss && { acceptsLoss }) };
+  });
+}
+
+function leasesArbitrary(): fc.Arbitrary<LeaseRules> {
+  const ids = NODE_NUMBERS.map(nodeIdOf);
+  const bars = fc.dictionary(fc.constantFrom(...ids), fc.record({ epoch: fc.nat(), isLifted: fc.boolean() }));
+  return fc.record(
+    { granters: fc.subarray(ids), formerGranters: fc.subarray(ids), sinceEpoch: fc.nat(), bars, detectionMs: fc.nat() },
+    { requiredKeys: ["granters", "sinceEpoch", "bars", "detectionMs"] },
+  );
+}
+
 export function slotsArbitrary(): fc.Arbitrary<readonly SlotAssignment[]> {
   return fc
-    .constantFrom(1, 2, 4, 16, 64)
-    .chain((count) => fc.array(slotArbitrary(), { minLength: count, maxLength: count }));
+    .tuple(fc.constantFrom(1, 2, 4, 16, 64), fc.constantFrom(slotArbitrary, markedSlotArbitrary))
+    .chain(([count, slot]) => fc.array(slot(), { minLength: count, maxLength: count }));
 }
 
 function tableArbitrary(id: number): fc.Arbitrary<[TopologyTable, readonly SlotAssignment[] | undefined]> {
   return fc
-    .tuple(slotsArbitrary(), fc.integer({ min: 1, max: 3 }), fc.boolean(), fc.boolean())
-    .map(([slots, replicas, isPlaced, hasPassword]) => [
+    .tuple(slotsArbitrary(), fc.integer({ min: 1, max: 3 }), fc.boolean(), fc.boolean(), fc.nat(2))
+    .map(([slots, replicas, isPlaced, hasPassword, minInSyncReplicas]) => [
       {
         id: tableId(id),
         name: `t${id}`,
@@ -62,6 +80,7 @@ function tableArbitrary(id: number): fc.Arbitrary<[TopologyTable, readonly SlotA
         clientRouting: "Forward",
         hashSeed: "0123456789abcdef",
         passwordHashes: hasPassword ? ["a".repeat(64)] : [],
+        ...(minInSyncReplicas > 0 && { minInSyncReplicas }),
       },
       isPlaced ? slots : undefined,
     ]);
@@ -82,8 +101,9 @@ export function topologyArbitrary(): fc.Arbitrary<Topology> {
       fc.nat(1000),
       fc.constantFrom([], ["http://m0:9230"]),
       fc.constantFrom({}, { maxClients: "5" }, { maxClients: "6", fsync: "no" }),
+      leasesArbitrary(),
     )
-    .map(([nodes, tables, epoch, managers, nodeConfig]) => {
+    .map(([nodes, tables, epoch, managers, nodeConfig, leases]) => {
       const present = tables.filter((table) => table !== null);
       return {
         clusterId: CLUSTER,
@@ -93,7 +113,8 @@ export function topologyArbitrary(): fc.Arbitrary<Topology> {
         assignments: new Map(present.flatMap(([table, slots]) => (slots ? [[table.id, slots]] : []))),
         adminPasswordHashes: [],
         nodeConfig,
-        featureLevel: 1,
+        featureLevel: 2,
+        leases,
         managers,
       };
     });

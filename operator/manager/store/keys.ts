@@ -53,6 +53,10 @@ export class MetadataKeys {
   assignment(id: TableId): string {
     return `${this.assignments}${padId(id)}`;
   }
+  /** A change that is appended to an assignment; `index` counts from 0. */
+  assignmentChange(id: TableId, index: number): string {
+    return `${this.assignment(id)}/${index}`;
+  }
   /** Manager addresses, each under its manager's lease. */
   get managers(): string {
     return `${this.#prefix}/managers/`;

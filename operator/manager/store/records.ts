@@ -6,7 +6,6 @@
 import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { decodeAssignment } from "../../../node/meta/assignment-codec.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/manager-api.ts";
@@ -21,9 +20,10 @@ import {
 } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology.ts";
 import { topologyNodeSchema, topologyTableSchema } from "../../../node/meta/topology-codec.ts";
-import type { ClusterState, Settings } from "../core/cluster-state.ts";
+import type { Settings } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry } from "./metadata-store.ts";
+import { type Appended, readAssignment, type StoredState } from "./stored-assignment.ts";
 
 const VERSION = 1;
 
@@ -115,7 +115,7 @@ function decode<T>(schema: z.ZodType<T>, entry: MetadataEntry): T {
  * The state that a listing of all keys holds.
  * @throws OperatingError `BadRecord` or `BadAssignment` that names the key.
  */
-export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[]): ClusterState {
+export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[]): StoredState {
   const byKey = new Map(entries.map((entry) => [entry.key, entry]));
   const one = <K extends "cluster" | "epoch" | "counters" | "settings">(kind: K): FieldsOf<K> => {
     const key = keys[kind];
@@ -130,9 +130,12 @@ export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[
   const nodes = new Map(all("node", keys.nodes).map((record) => [record.node.id, record]));
   const tables = new Map(all("table", keys.tables).map((record) => [record.table.id, record]));
   const assignments = new Map<TableId, readonly SlotAssignment[]>();
+  const appended = new Map<TableId, Appended>();
   for (const id of tables.keys()) {
-    const entry = byKey.get(keys.assignment(id));
-    if (entry !== undefined) assignments.set(id, decodeAssignment(entry.value, entry.key));
+    const read = readAssignment(byKey, id, keys);
+    if (read === undefined) continue;
+    assignments.set(id, read.slots);
+    if (read.appended.changeCount > 0) appended.set(id, read.appended);
   }
   return {
     clusterId: one("cluster").clusterId,
@@ -142,6 +145,7 @@ export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[
     nodes,
     tables,
     assignments,
+    ...(appended.size > 0 && { appended }),
     gaps: gaps === undefined ? NO_GAPS : decodeRecord("gaps", gaps),
   };
 }

@@ -6,12 +6,12 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
-import { encodeAssignment } from "../../../node/meta/assignment-codec.ts";
 import { addGap, type Gaps } from "../../../node/meta/gaps.ts";
 import { type ClusterState, withoutTable } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";
 import { encodeRecord, encodeSettings } from "./records.ts";
+import { deleteChanges, type StoredState, withAppended, writeAssignment } from "./stored-assignment.ts";
 
 /** Writes of one transaction, with room to the 128 of etcd for the epoch and what callers add. */
 const MAX_WRITES = 120;
@@ -20,7 +20,7 @@ const MAX_BYTES = 900 * 1024;
 
 export interface Draft {
   /** What the store holds after it. */
-  readonly state: ClusterState;
+  readonly state: StoredState;
   readonly writes: readonly MetadataWrite[];
 }
 
@@ -28,11 +28,11 @@ export interface Draft {
 interface Change {
   readonly writes: readonly MetadataWrite[];
   readonly isVisible: boolean;
-  readonly apply: (state: ClusterState) => ClusterState;
+  readonly apply: (state: StoredState) => StoredState;
 }
 
 /** The transactions that lead from `current` to `next`, in order; none where nothing changed. */
-export function diffStates(current: ClusterState, next: ClusterState, keys: MetadataKeys): Draft[] {
+export function diffStates(current: StoredState, next: ClusterState, keys: MetadataKeys): Draft[] {
   const drafts: Draft[] = [];
   let state = current;
   let writes: MetadataWrite[] = [];
@@ -60,7 +60,7 @@ export function diffStates(current: ClusterState, next: ClusterState, keys: Meta
   return drafts;
 }
 
-function* changesOf(current: ClusterState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
+function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   if (next.counters !== current.counters) {
     yield {
       writes: [put(keys.counters, encodeRecord("counters", next.counters))],
@@ -88,10 +88,12 @@ function* changesOf(current: ClusterState, next: ClusterState, keys: MetadataKey
   yield* tableChanges(current, next, keys);
   for (const [id, slots] of next.assignments) {
     if (current.assignments.get(id) === slots) continue;
+    const { writes, appended } = writeAssignment(current, { id, slots }, keys);
     yield {
-      writes: [put(keys.assignment(id), encodeAssignment(slots))],
+      writes,
       isVisible: true,
-      apply: (state) => ({ ...state, assignments: new Map(state.assignments).set(id, slots) }),
+      apply: (state) =>
+        withAppended({ ...state, assignments: new Map(state.assignments).set(id, slots) }, id, appended),
     };
   }
   if (!isSameData(openGaps, next.gaps)) {
@@ -113,7 +115,7 @@ function gapsMeanwhile({ gaps, epoch, counters }: ClusterState, next: ClusterSta
   return epochs === gaps.epochs && tables === gaps.tables ? gaps : { epochs, tables };
 }
 
-function* nodeChanges(current: ClusterState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
+function* nodeChanges(current: StoredState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   for (const [id, record] of next.nodes) {
     const before = current.nodes.get(id);
     if (before === record) continue;
@@ -125,7 +127,7 @@ function* nodeChanges(current: ClusterState, next: ClusterState, keys: MetadataK
   }
 }
 
-function* tableChanges(current: ClusterState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
+function* tableChanges(current: StoredState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   for (const [id, record] of next.tables) {
     const before = current.tables.get(id);
     if (before === record) continue;
@@ -141,9 +143,10 @@ function* tableChanges(current: ClusterState, next: ClusterState, keys: Metadata
       writes: [
         { kind: "delete", key: keys.table(id) },
         { kind: "delete", key: keys.assignment(id) },
+        ...deleteChanges(current, id, keys),
       ],
       isVisible: true,
-      apply: (state) => withoutTable(state, id),
+      apply: (state) => withAppended(withoutTable(state, id), id, undefined),
     };
   }
 }

@@ -1,7 +1,9 @@
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeTopology, encodeTopology } from "../../../../node/meta/topology-codec.ts";
 import { type ClusterState, emptyState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster } from "../../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../operator/manager/core/numbers.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { MetadataKeys } from "../../../../operator/manager/store/keys.ts";
@@ -13,6 +15,7 @@ import {
 import { decodeState, encodeRecord, encodeSettings } from "../../../../operator/manager/store/records.ts";
 import { diffStates } from "../../../../operator/manager/store/state-diff.ts";
 import { clusterWith, planContext, withTable } from "../../../support/cluster-states.ts";
+import { budget } from "../../../support/random-budget.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 
 const keys = new MetadataKeys("/p");
@@ -45,9 +48,9 @@ function replay(steps: readonly ClusterState[]) {
       expect(decodeTopology(encodeTopology(toTopology(state, []))).ok).toBe(true);
       current = state;
     }
-    expect(current).toEqual({ ...next, epoch: current.epoch });
+    expect({ ...current, appended: undefined }).toEqual({ ...next, epoch: current.epoch });
   }
-  return { current, counts };
+  return { current, counts, values };
 }
 
 describe("transactions between two states", () => {
@@ -138,10 +141,55 @@ describe("transactions between two states", () => {
       createdRevision: 1,
       modifiedRevision: 1,
     });
-    expect(() => decodeState(keys, [entry(keys.settings, '{"schema":"settings","version":2}')])).toThrow(
+    expect(() => decodeState(keys, [entry(keys.settings, '{"schema":"settings","version":3}')])).toThrow(
       /\/p\/settings, version/,
     );
     expect(() => decodeState(keys, [])).toThrow(/\/p\/settings is missing/);
     expect(() => decodeState(keys, [entry(keys.settings, "{")])).toThrow(/\/p\/settings: is not JSON/);
+  });
+});
+
+describe("changes appended to an assignment", () => {
+  const placed = (slots: number, level = 2) =>
+    withLevel(planState(withTable(clusterWith(["", "", ""]), "t", { slots }), planContext()), level);
+  const changeKeys = (steps: ClusterState[]) =>
+    [...replay(steps).values.keys()].filter((key) => /assignments\/\d+\//.test(key));
+
+  /** The states that follow `first` when each run of slots, `[from, count]`, gets a new term and a mark. */
+  function changing(first: ClusterState, runs: readonly (readonly [number, number])[]): ClusterState[] {
+    const steps = [first];
+    for (const [from, count] of runs) {
+      const assignments = new Map(steps.at(-1)?.assignments);
+      for (const [id, slots] of assignments) {
+        const changed = slots.map((slot, i) =>
+          i < from || i >= from + count ? slot : { ...slot, term: slot.term + 1, acceptsLoss: true as const },
+        );
+        assignments.set(id, changed);
+      }
+      steps.push({ ...first, assignments });
+    }
+    return steps;
+  }
+
+  test("the store holds each state, and nothing of a table that is deleted", () => {
+    const runs = fc.array(fc.tuple(fc.nat(255), fc.nat(200)), { maxLength: 8 });
+    const first = placed(256);
+    const deleted = { ...first, tables: new Map(), assignments: new Map() };
+    fc.assert(
+      fc.property(runs, (some) => void expect(changeKeys([...changing(first, some), deleted])).toEqual([])),
+      { numRuns: budget(15) },
+    );
+  });
+
+  test("one slot of the largest table costs a few bytes", () => {
+    const first = placed(16384);
+    const [draft] = diffStates(first, changing(first, [[9000, 1]])[1] ?? first, keys);
+    expect(draft && transactionBytes({ compares: [], writes: draft.writes })).toBeLessThan(400);
+  });
+
+  test("they are folded in when they are many or as large as the table, and level 1 has none", () => {
+    expect(changeKeys(changing(placed(256), Array(103).fill([7, 1])))).toHaveLength(2);
+    expect(changeKeys(changing(placed(256), Array(4).fill([0, 100])))).toHaveLength(1);
+    expect(changeKeys(changing(placed(256, 1), [[7, 1]]))).toEqual([]);
   });
 });

@@ -1,0 +1,88 @@
+/**
+ * A table's assignment in the store: a whole value and, from feature level 2 on, the changes that were appended to it
+ * (docs/formats/metadata.md, "Appended changes"). Pure.
+ * Invariant: changes are numbered from 0 without a gap, and go in the transaction that replaces or deletes their whole.
+ */
+
+import {
+  applyAssignmentChange,
+  decodeAssignment,
+  encodeAssignment,
+  encodeAssignmentChange,
+} from "../../../node/meta/assignment-codec.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import { isSameSlot } from "../../../node/meta/topology-delta.ts";
+import type { ClusterState } from "../core/cluster-state.ts";
+import type { MetadataKeys } from "./keys.ts";
+import type { MetadataEntry, MetadataWrite } from "./metadata-store.ts";
+
+const APPENDS_FROM_LEVEL = 2;
+/** One transaction must be able to delete them all. */
+const MAX_CHANGES = 100;
+/** A smaller table is about a kilobyte, and always written whole. */
+const LEAST_SLOTS = 256;
+
+/** How many changes a whole has, and how many slots they have together. */
+export interface Appended {
+  readonly changeCount: number;
+  readonly slotCount: number;
+}
+
+export interface StoredState extends ClusterState {
+  /** Of the tables that have changes; absent where none has. */
+  readonly appended?: ReadonlyMap<TableId, Appended> | undefined;
+}
+
+/** Undefined for a table that is not placed. @throws OperatingError `BadAssignment` that names the key. */
+export function readAssignment(
+  entries: ReadonlyMap<string, MetadataEntry>,
+  id: TableId,
+  keys: MetadataKeys,
+): { readonly slots: readonly SlotAssignment[]; readonly appended: Appended } | undefined {
+  const whole = entries.get(keys.assignment(id));
+  if (whole === undefined) return undefined;
+  const slots = [...decodeAssignment(whole.value, whole.key)];
+  for (let changeCount = 0, slotCount = 0; ; changeCount++) {
+    const change = entries.get(keys.assignmentChange(id, changeCount));
+    if (change === undefined) return { slots, appended: { changeCount, slotCount } };
+    slotCount += applyAssignmentChange(slots, change.value, change.key);
+  }
+}
+
+/** Appends what changed, or writes the whole anew once the changes would be too many or as large as it. */
+export function writeAssignment(
+  current: StoredState,
+  { id, slots }: { readonly id: TableId; readonly slots: readonly SlotAssignment[] },
+  keys: MetadataKeys,
+): { readonly writes: readonly MetadataWrite[]; readonly appended?: Appended } {
+  const before = current.assignments.get(id);
+  const { changeCount = 0, slotCount = 0 } = current.appended?.get(id) ?? {};
+  const mayAppend = current.settings.featureLevel >= APPENDS_FROM_LEVEL && slots.length >= LEAST_SLOTS;
+  if (mayAppend && before?.length === slots.length && changeCount < MAX_CHANGES) {
+    const changed: number[] = [];
+    for (const [number, slot] of slots.entries()) if (!isSameSlot(before[number], slot)) changed.push(number);
+    if (slotCount + changed.length < slots.length) {
+      const key = keys.assignmentChange(id, changeCount);
+      return {
+        writes: [{ kind: "put", key, value: encodeAssignmentChange(slots, changed) }],
+        appended: { changeCount: changeCount + 1, slotCount: slotCount + changed.length },
+      };
+    }
+  }
+  const value = encodeAssignment(slots);
+  return { writes: [{ kind: "put", key: keys.assignment(id), value }, ...deleteChanges(current, id, keys)] };
+}
+
+export function deleteChanges(current: StoredState, id: TableId, keys: MetadataKeys): MetadataWrite[] {
+  const length = current.appended?.get(id)?.changeCount ?? 0;
+  return Array.from({ length }, (_, index) => ({ kind: "delete", key: keys.assignmentChange(id, index) }));
+}
+
+export function withAppended(state: StoredState, id: TableId, appended: Appended | undefined): StoredState {
+  if (state.appended?.get(id) === appended) return state;
+  const all = new Map(state.appended);
+  if (appended === undefined) all.delete(id);
+  else all.set(id, appended);
+  return { ...state, appended: all.size > 0 ? all : undefined };
+}
