@@ -23,6 +23,8 @@ import { mayUseProxy } from "./manager-proxy.ts";
 
 /** A member that does not say in so long how it is is not healthy. */
 const MEMBER_TIMEOUT_MS = 2000;
+/** The shortest that etcd grants. No slot fails over while the lease of a lost leading manager runs. */
+const ETCD_LEASE_TTL_MS = 2000;
 
 /** Runs a manager until the signal aborts. @throws OperatingError when it cannot start or must not go on. */
 export async function runManager(
@@ -51,6 +53,7 @@ export async function runManager(
         return secretFile.secrets;
       },
       programVersion: deps.programVersion,
+      ...(options.etcd.length > 0 && { leaseTtlMs: ETCD_LEASE_TTL_MS }),
       ...(options.announceUrl === "" ? {} : { announceUrl: options.announceUrl }),
       ...(options.clusterId === "" ? {} : { clusterId: options.clusterId }),
       ...(options.newClusterId === "" ? {} : { newClusterId: options.newClusterId }),

@@ -88,7 +88,10 @@ export interface ManagerAgentDeps {
 const CALL_TIMEOUT_MS = 3000;
 /** Until a manager says another. */
 const DEFAULT_HEARTBEAT_MS = 500;
-const RETRY: BackoffOptions = { initialMs: 100, maxMs: 2000 };
+/** Retries are quick for about ten seconds, which covers an election. Managers that stay away are asked rarely. */
+const QUICK_RETRY: BackoffOptions = { initialMs: 20, maxMs: 300 };
+const QUICK_RETRY_COUNT = 50;
+const SLOW_RETRY: BackoffOptions = { initialMs: 2000, maxMs: 2000 };
 /** What a manager says to a node whose id or name another living one has: it must not act as a member until that is gone. */
 const NOT_ADMITTED = "NameInUse";
 /** Faults that no retry heals. */
@@ -117,6 +120,7 @@ export class ManagerAgent implements Service, TopologySource {
   readonly #wait = { isTold: false };
   #heartbeatMs = DEFAULT_HEARTBEAT_MS;
   #poll = new AbortController();
+  #sequence = 0;
   #wasBehind = false;
   #wantsFull = true;
   #registering: Promise<void> | undefined;
@@ -129,7 +133,11 @@ export class ManagerAgent implements Service, TopologySource {
     this.#deps = deps;
     this.#clusterId = options.clusterId;
     const { secret, nodeId, tls, dataDirectory } = options;
-    this.#link = new ManagerLink(options, deps.caller ?? new ProvenCaller({ secret, caller: nodeId }, deps.clock, tls));
+    this.#link = new ManagerLink(
+      options,
+      deps.caller ?? new ProvenCaller({ secret, caller: nodeId }, deps.clock, tls),
+      deps.clock,
+    );
     this.#file = deps.file ?? {
       read: () => readTopologyFile(dataDirectory, options.clusterId),
       write: (topology) => writeTopologyFile(dataDirectory, topology),
@@ -214,7 +222,10 @@ export class ManagerAgent implements Service, TopologySource {
       } catch (error) {
         if (signal.aborted) return;
         troubles.add(error);
-        await delay(clock, backoffMs(RETRY, failureCount++, Math.random()), signal).catch(() => undefined);
+        // A poll that breaks is the first sign of a change of leader, and the next leader waits for heartbeats.
+        if (failureCount === 0) this.hurry();
+        const retry = failureCount < QUICK_RETRY_COUNT ? QUICK_RETRY : SLOW_RETRY;
+        await delay(clock, backoffMs(retry, failureCount++, Math.random()), signal).catch(() => undefined);
       }
     }
   }
@@ -232,6 +243,7 @@ export class ManagerAgent implements Service, TopologySource {
       nodeId: this.#options.nodeId,
       startId: this.#startId,
       knownEpoch: this.#topology?.epoch ?? 0,
+      sequence: ++this.#sequence,
       isReady: report.isReady(),
       isFull,
       positions,
@@ -244,7 +256,13 @@ export class ManagerAgent implements Service, TopologySource {
     };
     // Until the answer nobody knows what the manager has: where none comes they are told again, as they are then.
     for (const [replica] of positions) this.#sent.delete(replica);
-    const reply = await this.ask("POST", "/v1/nodes/heartbeat", { schema: heartbeatReplySchema, body: request });
+    // At feature level 1 a manager may lead that does not know `sequence`, and would take a late copy for news.
+    const isHedged = (this.#topology?.featureLevel ?? 1) > 1;
+    const reply = await this.ask("POST", "/v1/nodes/heartbeat", {
+      schema: heartbeatReplySchema,
+      body: request,
+      isHedged,
+    });
     for (const position of positions) this.#sent.set(position[0], position);
     this.#wantsFull = reply.wantsFull;
     if (reply.wantsFull && !isFull) this.hurry();
@@ -409,7 +427,7 @@ export class ManagerAgent implements Service, TopologySource {
     if (this.isConfirmed) this.#notify();
   }
 
-  /** One call to one manager. @throws OperatingError its refusal, or why there is no reply. */
+  /** One call to the managers. @throws OperatingError its refusal, or why there is no reply. */
   async ask<T>(
     method: string,
     path: string,
@@ -418,12 +436,14 @@ export class ManagerAgent implements Service, TopologySource {
       readonly body?: object;
       readonly timeoutMs?: number;
       readonly signal?: AbortSignal;
+      readonly isHedged?: boolean;
     },
   ): Promise<T> {
     const reply = await this.#link.call({
       method,
       path,
       body: call.body,
+      isHedged: call.isHedged,
       cluster: this.#clusterId,
       timeoutMs: call.timeoutMs ?? CALL_TIMEOUT_MS,
       signal: call.signal ?? this.#stopping.signal,

@@ -1,9 +1,11 @@
 /**
  * A node's calls to the managers: proven both ways, to the leader where it is known, else to each in turn.
- * Invariants: one call goes to one manager; a failure moves on to the next one for the next call. The list of managers
+ * Invariants: a failure moves on to the next manager for the next call, once for all calls that fail there. When another
+ * leader becomes known, open calls are given up and sent to it, so every call must be safe to repeat. The list of managers
  * starts from the configuration and grows by what managers say; it is never empty.
  */
 
+import { type Clock, every } from "../base/clock.ts";
 import type { SecretSource } from "../base/cluster-secret.ts";
 import type { HttpReply } from "../base/http-client.ts";
 import type { ProvenCaller } from "../base/proven-caller.ts";
@@ -25,21 +27,32 @@ export interface ManagerCall {
   readonly cluster: string | undefined;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+  /** While there is no reply it is sent to other managers, too. Copies may reach the leader late and in any order. */
+  readonly isHedged?: boolean | undefined;
 }
 
 export type ManagerCaller = Pick<ProvenCaller, "call" | "close">;
 
+const HEDGE_MS = 300;
+
 export class ManagerLink {
   readonly #caller: ManagerCaller;
+  readonly #clock: Clock;
   readonly #configured: readonly string[];
   #managers: readonly string[];
-  #next = 0;
+  /** Where the next call goes. */
+  #target: string;
+  /** The leader that was named last. */
   #leaderUrl: string | undefined;
+  /** What gives up each open call, and where that call went. */
+  readonly #open = new Map<AbortController, string>();
 
-  constructor(options: Pick<ManagerLinkOptions, "managers">, caller: ManagerCaller) {
+  constructor(options: Pick<ManagerLinkOptions, "managers">, caller: ManagerCaller, clock: Clock) {
     this.#caller = caller;
+    this.#clock = clock;
     this.#configured = options.managers.map((url) => url.replace(/\/+$/, ""));
-    this.#managers = this.#configured;
+    this.#managers = [...new Set(this.#configured)];
+    this.#target = this.#managers[0] ?? "";
   }
 
   /** Base URLs of all managers that are known. */
@@ -50,22 +63,40 @@ export class ManagerLink {
   /** Takes the list and the leader that a manager named. The configured ones stay known. */
   learn(managers: readonly string[], leaderUrl: string | undefined): void {
     this.#managers = [...new Set([...managers, ...this.#configured])];
+    this.#target = leaderUrl ?? this.#managers[0] ?? "";
+    if (leaderUrl === undefined || leaderUrl === this.#leaderUrl) return;
     this.#leaderUrl = leaderUrl;
+    for (const [open, url] of this.#open) if (url !== leaderUrl) open.abort();
   }
 
-  /**
-   * Calls one manager.
-   * @throws OperatingError `HttpFailed` without an answer, `ManagerUnproven` where it does not prove the secret.
-   */
+  /** @throws OperatingError `HttpFailed` without an answer, `ManagerUnproven` where it does not prove the secret. */
   async call(call: ManagerCall): Promise<HttpReply> {
-    const baseUrl = this.#leaderUrl ?? this.#managers[this.#next % this.#managers.length] ?? "";
-    try {
-      const reply = await this.#caller.call({ ...call, baseUrl, body: call.body && JSON.stringify(call.body) });
-      if (reply.status === 503) this.#moveOn();
-      return reply;
-    } catch (error) {
-      if (!call.signal.aborted) this.#moveOn();
-      throw error;
+    const body = call.body && JSON.stringify(call.body);
+    for (;;) {
+      call.signal.throwIfAborted();
+      const url = this.#target;
+      const open = new AbortController();
+      const giveUp = () => open.abort();
+      let unansweredCount = 0;
+      const send = (baseUrl: string) => {
+        unansweredCount++;
+        return this.#caller.call({ ...call, baseUrl, body, signal: open.signal }).finally(() => unansweredCount--);
+      };
+      call.signal.addEventListener("abort", giveUp);
+      this.#open.set(open, url);
+      try {
+        const reply = await (call.isHedged ? this.#hedge(url, send) : send(url));
+        if (reply.status === 503) this.#moveOn(url);
+        return reply;
+      } catch (error) {
+        if (open.signal.aborted) continue;
+        this.#moveOn(url);
+        throw error;
+      } finally {
+        call.signal.removeEventListener("abort", giveUp);
+        this.#open.delete(open);
+        if (unansweredCount > 0) giveUp();
+      }
     }
   }
 
@@ -73,8 +104,24 @@ export class ManagerLink {
     this.#caller.close();
   }
 
-  #moveOn(): void {
-    this.#leaderUrl = undefined;
-    this.#next++;
+  /** The outcome of the call to `first`, unless another manager succeeds before. So a leader that is only slow is still heard. */
+  async #hedge(first: string, send: (url: string) => Promise<HttpReply>): Promise<HttpReply> {
+    const { promise, resolve, reject } = Promise.withResolvers<HttpReply>();
+    const idle = this.#managers.filter((url) => url !== first);
+    const askAnother = async (): Promise<void> => {
+      const url = idle.shift();
+      if (url === undefined) return;
+      const reply = await send(url).catch(() => undefined);
+      if (reply?.status === 200) resolve(reply);
+      else idle.push(url);
+    };
+    const timer = every(this.#clock, HEDGE_MS, () => void askAnother());
+    send(first).then(resolve, reject);
+    return await promise.finally(() => timer.cancel());
+  }
+
+  #moveOn(failed: string): void {
+    if (failed !== this.#target) return;
+    this.#target = this.#managers[(this.#managers.indexOf(failed) + 1) % this.#managers.length] ?? "";
   }
 }

@@ -111,6 +111,8 @@ export const heartbeatRequestSchema = z.object({
   nodeId: nodeIdSchema,
   startId: startIdSchema,
   knownEpoch: countSchema,
+  /** Counts the heartbeats of this start, so that a late one is not taken. Absent from 0.1.0. */
+  sequence: countSchema.optional(),
   /** Whether clients are served (recovered, a topology known). */
   isReady: z.boolean(),
   /** `positions` are all, not only those that changed. */

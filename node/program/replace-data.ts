@@ -60,7 +60,7 @@ export async function askToBeReplaced(options: NodeOptions, deps: ReplaceDeps): 
   const tls = options.innerTlsDir === "" ? undefined : new InnerTls(options.innerTlsDir, deps);
   await tls?.start();
   const secret = new SecretFile(options.secretFile, deps);
-  const link = new ManagerLink(options, new ProvenCaller({ secret, caller: identity.node }, clock, tls));
+  const link = new ManagerLink(options, new ProvenCaller({ secret, caller: identity.node }, clock, tls), clock);
   const call = { cluster: identity.cluster, timeoutMs: CALL_TIMEOUT_MS, signal, damage };
   try {
     for (;;) {

@@ -7,7 +7,7 @@
  * A write is never protected by this alone: every transaction compares the token.
  */
 
-import type { Clock, Timer } from "../../node/base/clock.ts";
+import { type Clock, every, type Timer } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
@@ -40,6 +40,13 @@ const RENEWALS_PER_LEASE = 4;
 /** With a whole cluster that stops, its etcd may be gone first: a manager must not be killed for waiting for it. */
 const STOP_TIMEOUT_MS = 2000;
 
+/** A manager that loses two leases within this time is starved, and takes longer ones for a while. */
+const STARVED_WITHIN_MS = 60_000;
+const STARVED_TTL_MS = 6000;
+const STARVED_FOR_MS = 600_000;
+/** How often the log tells of a store that stays away. */
+const WARN_EVERY_MS = 60_000;
+
 export class Election implements Service {
   readonly #options: ElectionOptions;
   readonly #deps: ElectionDeps;
@@ -58,6 +65,10 @@ export class Election implements Service {
   #isAnotherRoundWanted = false;
   #storeFault: string | undefined;
   #isRunning = false;
+  #isCandidate = false;
+  #lostMs = Number.NEGATIVE_INFINITY;
+  #starvedUntilMs: number | undefined;
+  #warnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ElectionOptions, deps: ElectionDeps) {
     this.#options = options;
@@ -85,6 +96,7 @@ export class Election implements Service {
 
   async start(): Promise<void> {
     this.#isRunning = true;
+    this.#isCandidate = true;
     this.#runSoon();
   }
 
@@ -92,8 +104,15 @@ export class Election implements Service {
     if (!this.#isRunning) return;
     this.#isRunning = false;
     this.#timer?.cancel();
-    this.#expiry?.cancel();
     for (const watch of this.#watches.values()) watch.close();
+    await this.withdraw();
+  }
+
+  /** Makes way for the others for good, but goes on learning who leads. */
+  async withdraw(): Promise<void> {
+    if (!this.#isCandidate) return;
+    this.#isCandidate = false;
+    this.#expiry?.cancel();
     this.#stepDown("stopping");
     await this.#letGo();
   }
@@ -142,45 +161,80 @@ export class Election implements Service {
   }
 
   async #runRound(): Promise<void> {
-    const { logger } = this.#deps;
+    const { logger, clock } = this.#deps;
+    // A round may wait for a silent member of the store for as long as a lease lasts. Other members renew it meanwhile.
+    const renewals = every(clock, this.#options.leaseTtlMs / RENEWALS_PER_LEASE / 2, () => {
+      if (this.#isCandidate && clock.monotonicMs() < this.#validUntilMs) this.#keepAlive().catch(() => undefined);
+    });
     try {
-      await this.#renew();
+      if (this.#isCandidate) await (this.#lease === undefined ? this.#takeLease() : this.#keepAlive());
       await this.#look();
       this.#storeFault = undefined;
+      if (clock.monotonicMs() > (this.#starvedUntilMs ?? Number.POSITIVE_INFINITY)) {
+        this.#starvedUntilMs = undefined;
+        this.resign("it takes a short lease again");
+      }
     } catch (error) {
       if (error instanceof OperatingError && error.code === "LeaseLost") {
-        this.#lease = undefined;
-        this.#stepDown("the lease was lost");
-        this.#isAnotherRoundWanted = true;
+        this.#noteLoss();
       } else {
+        const isNews = this.#storeFault === undefined || clock.monotonicMs() - this.#warnedMs >= WARN_EVERY_MS;
         this.#storeFault = messageOf(error);
+        if (!isNews) return;
+        this.#warnedMs = clock.monotonicMs();
         logger.warn({ error: this.#storeFault }, "the metadata store could not be asked");
       }
+    } finally {
+      renewals.cancel();
     }
   }
 
-  /** Takes a lease or renews it, and registers this manager's address. */
-  async #renew(): Promise<void> {
+  #noteLoss(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs - this.#lostMs < STARVED_WITHIN_MS && this.#options.leaseTtlMs < STARVED_TTL_MS) {
+      this.#starvedUntilMs = nowMs + STARVED_FOR_MS;
+      this.#deps.logger.warn({ ttlMs: STARVED_TTL_MS }, "this manager keeps losing its lease, and takes a longer one");
+    }
+    this.#lostMs = nowMs;
+    this.#lease = undefined;
+    this.#stepDown("the lease was lost");
+    this.#isAnotherRoundWanted = true;
+  }
+
+  /** Takes a lease, and registers this manager's address under it. */
+  async #takeLease(): Promise<void> {
     const { store, keys, clock } = this.#deps;
     const sentMs = clock.monotonicMs();
-    if (this.#lease === undefined) {
-      const lease = await store.grantLease(this.#options.leaseTtlMs);
-      const value = encodeRecord("manager", this.#options.self);
-      const key = keys.manager(this.#options.self.id);
-      try {
-        await store.commit({ compares: [], writes: [{ kind: "put", key, value, lease }] });
-      } catch (error) {
-        // The next round begins anew: a lease that is kept is only renewed, and the address would stay unknown.
-        lease.revoke().catch(() => undefined);
-        throw error;
-      }
-      this.#lease = lease;
-    } else {
-      await this.#lease.keepAlive();
+    const lease = await store.grantLease(
+      this.#starvedUntilMs === undefined ? this.#options.leaseTtlMs : STARVED_TTL_MS,
+    );
+    const value = encodeRecord("manager", this.#options.self);
+    const key = keys.manager(this.#options.self.id);
+    try {
+      await store.commit({ compares: [], writes: [{ kind: "put", key, value, lease }] });
+    } catch (error) {
+      // The next round begins anew: a lease that is kept is only renewed, and the address would stay unknown.
+      lease.revoke().catch(() => undefined);
+      throw error;
     }
-    this.#validUntilMs = sentMs + this.#options.leaseTtlMs;
+    this.#lease = lease;
+    this.#holdUntil(sentMs + lease.ttlMs);
+  }
+
+  /** Renewals may overlap, and be answered in any order. */
+  async #keepAlive(): Promise<void> {
+    const lease = this.#lease;
+    if (lease === undefined) return;
+    const untilMs = this.#deps.clock.monotonicMs() + lease.ttlMs;
+    await lease.keepAlive();
+    if (lease === this.#lease && untilMs > this.#validUntilMs) this.#holdUntil(untilMs);
+  }
+
+  #holdUntil(untilMs: number): void {
+    const { clock } = this.#deps;
+    this.#validUntilMs = untilMs;
     this.#expiry?.cancel();
-    if (!this.#isRunning) return;
+    if (!this.#isCandidate) return;
     this.#expiry = clock.after(Math.max(0, this.#validUntilMs - clock.monotonicMs()), () =>
       this.#stepDown("the lease was not renewed in time"),
     );
@@ -225,12 +279,12 @@ export class Election implements Service {
   async #campaign(createdRevision: number): Promise<void> {
     const { store, keys } = this.#deps;
     const lease = this.#lease;
-    if (lease === undefined || !this.#isRunning) return;
+    if (lease === undefined || !this.#isCandidate) return;
     const result = await store.commit({
       compares: [{ key: keys.leader, createdRevision }],
       writes: [{ kind: "put", key: keys.leader, value: encodeRecord("manager", this.#options.self), lease }],
     });
-    if (!result.isCommitted || !this.#isRunning) {
+    if (!result.isCommitted || !this.#isCandidate) {
       this.#isAnotherRoundWanted = true;
       return;
     }
@@ -240,7 +294,7 @@ export class Election implements Service {
   }
 
   #lead(token: number): void {
-    if (!this.#isRunning || this.#deps.clock.monotonicMs() >= this.#validUntilMs) return;
+    if (!this.#isCandidate || this.#deps.clock.monotonicMs() >= this.#validUntilMs) return;
     this.#token = token;
     this.#deps.logger.info({ token }, "elected");
     this.#deps.onElected(token);

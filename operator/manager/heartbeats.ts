@@ -26,6 +26,7 @@ export interface NodeObservation extends NodeReport {
 
 interface Entry extends NodeObservation {
   readonly startId: string;
+  readonly sequence?: number | undefined;
   /** Replicas whose positions it has reported. */
   readonly replicas: Set<ReplicaId>;
   /** Replicas that were in sync once. */
@@ -75,6 +76,9 @@ export class HeartbeatBook {
   heartbeat(request: HeartbeatRequest, nowMs: number): boolean {
     const before = this.#entries.get(request.nodeId);
     const isSameStart = before?.startId === request.startId;
+    // A node sends a heartbeat to several managers when the first is slow, and each passes it on.
+    if (isSameStart && (request.sequence ?? Number.POSITIVE_INFINITY) <= (before.sequence ?? 0))
+      return before.isComplete;
     const isMerged = isSameStart && !request.isFull;
     if (!isMerged) this.#forget(request.nodeId);
     const synced = isSameStart ? before.synced : new Set<ReplicaId>();
@@ -83,6 +87,7 @@ export class HeartbeatBook {
     const isUnbroken = isSameStart && nowMs - before.lastHeardMs < BREAK_MS;
     const entry: Entry = {
       startId: request.startId,
+      sequence: request.sequence,
       lastHeardMs: nowMs,
       knownEpoch: request.knownEpoch,
       isReady: request.isReady,

@@ -99,6 +99,9 @@ export class Manager implements Service {
   #checkFault: string | undefined;
   #checkTimer: Timer | undefined;
   #isStopped = false;
+  /** Who answers calls: another manager's id, this one's session, or nobody. */
+  #answerer: string | LeaderSession | undefined;
+  #leaderChange = new AbortController();
 
   constructor(options: ManagerOptions, deps: ManagerDeps) {
     if (options.secrets.length === 0 || options.secrets.includes("")) {
@@ -130,6 +133,7 @@ export class Manager implements Service {
       metrics: deps.metrics,
       session: () => (this.#election?.isLeading ? this.#session : undefined),
       passOn: (call) => this.#passOn(call),
+      leaderChange: () => this.#leaderChange.signal,
       unreadyReason: () => this.#unreadyReason(),
       storeFault: () => this.#storeFault,
       tls: deps.tls,
@@ -185,6 +189,8 @@ export class Manager implements Service {
     this.#isStopped = true;
     this.#checkTimer?.cancel();
     await this.#space?.stop();
+    // The server is still there while another is elected, and passes its open calls on to that one.
+    await this.#election?.withdraw();
     await this.#server.stop();
     await this.#election?.stop();
     this.#endSession();
@@ -227,7 +233,10 @@ export class Manager implements Service {
         keys: this.#keys,
         onElected: (token) => this.#lead(token),
         onDeposed: () => this.#endSession(),
-        onMembers: () => this.#session?.refreshManagers(),
+        onMembers: () => {
+          this.#session?.refreshManagers();
+          this.#noteLeader();
+        },
       },
     );
     await this.#election.start();
@@ -301,6 +310,7 @@ export class Manager implements Service {
       try {
         await this.#checkCluster();
         await session.load((this.#options.newClusterId ?? randomHex(16)) as ClusterId);
+        this.#noteLeader();
         return;
       } catch (error) {
         if (!isStoreAway(error) || this.#session !== session || clock.monotonicMs() > untilMs) throw error;
@@ -312,6 +322,16 @@ export class Manager implements Service {
   #endSession(): void {
     this.#session?.close();
     this.#session = undefined;
+    this.#noteLeader();
+  }
+
+  #noteLeader(): void {
+    const answerer = this.isLeading ? this.#session : this.#election?.leader?.id;
+    if (answerer === this.#answerer) return;
+    this.#answerer = answerer;
+    const change = this.#leaderChange;
+    this.#leaderChange = new AbortController();
+    change.abort();
   }
 
   async #passOn(call: PassedCall): Promise<{ status: number; body: Buffer } | undefined> {
@@ -320,6 +340,7 @@ export class Manager implements Service {
     return await this.#caller.call({
       ...call,
       baseUrl: leader.url,
+      signal: AbortSignal.any([call.signal, this.#leaderChange.signal]),
       body: call.body === "" ? undefined : call.body,
       headers: { [PASSED_ON_HEADER]: "1" },
       timeoutMs: PASSED_CALL_TIMEOUT_MS,

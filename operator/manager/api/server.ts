@@ -8,7 +8,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
-import type { Clock } from "../../../node/base/clock.ts";
+import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Service } from "../../../node/base/lifecycle.ts";
 import type { Logger } from "../../../node/base/log.ts";
@@ -58,6 +58,8 @@ export interface ApiServerDeps {
   readonly session: () => LeaderSession | undefined;
   /** Asks the leader; undefined where none is known. */
   readonly passOn: (call: PassedCall) => Promise<{ status: number; body: Buffer } | undefined>;
+  /** Aborts at the next change of who leads. */
+  readonly leaderChange: () => AbortSignal;
   /** Why this manager is not ready; undefined when it is. */
   readonly unreadyReason: () => string | undefined;
   /** Why the metadata store could not be asked; undefined while it answers. */
@@ -70,6 +72,10 @@ export interface ApiServerDeps {
 export const PASSED_ON_HEADER = "pika-passed-on";
 
 const REQUEST_TIMEOUT_MS = 60_000;
+/** A call that finds no leader waits so long for one. That covers a hand-over between managers. */
+const LEADER_WAIT_MS = 500;
+/** How long a stop waits for calls that are being answered. */
+const DRAIN_MS = 1000;
 const MAX_CONNECTIONS = 2048;
 const NO_BODY: JsonBody = { ok: true, value: undefined };
 
@@ -79,6 +85,14 @@ const FAULT_TEXTS: Readonly<Record<RequestFault, string>> = {
   ProofWrong: "the request's proof is not of this cluster's secret",
   ChallengeStale: "the request's challenge is not current; use the one in this reply",
 };
+
+interface ProvenRequest {
+  readonly incoming: IncomingMessage;
+  readonly path: string;
+  readonly body: Buffer;
+  readonly identity: CallIdentity;
+  readonly signal: AbortSignal;
+}
 
 export class ApiServer implements Service {
   readonly #options: ApiServerOptions;
@@ -132,8 +146,9 @@ export class ApiServer implements Service {
     if (!server?.listening) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     server.close(() => resolve());
-    server.closeAllConnections();
+    const timer = this.#deps.clock.after(DRAIN_MS, () => server.closeAllConnections());
     await promise;
+    timer.cancel();
   }
 
   #createServer(): Server {
@@ -208,9 +223,10 @@ export class ApiServer implements Service {
     });
     const gone = new AbortController();
     outgoing.once("close", () => gone.abort());
-    const signal = AbortSignal.any([gone.signal, this.#stopping.signal]);
+    const isPoll = path === "/v1/topology" && incoming.method === "GET";
+    const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;
     const reply = checked.ok
-      ? await this.#answer({ incoming, path, body, identity: checked.identity, signal })
+      ? await this.#answerAcrossLeaders({ incoming, path, body, identity: checked.identity, signal })
       : fault(checked.fault, FAULT_TEXTS[checked.fault]);
     const text = JSON.stringify(reply.body);
     const nonce = checked.ok ? checked.identity.nonce : checked.nonce;
@@ -229,6 +245,7 @@ export class ApiServer implements Service {
       route: route.kind === "found" ? route.route.path : "none",
       status: String(reply.status),
     });
+    if (this.#stopping.signal.aborted) outgoing.setHeader("connection", "close");
     sendText(outgoing, { status: reply.status, text, headers: { "content-type": "application/json", ...proof } });
   }
 
@@ -264,13 +281,21 @@ export class ApiServer implements Service {
     }
   }
 
-  async #answer(request: {
-    readonly incoming: IncomingMessage;
-    readonly path: string;
-    readonly body: Buffer;
-    readonly identity: CallIdentity;
-    readonly signal: AbortSignal;
-  }): Promise<ApiReply> {
+  /** Tries again at each change of leader, as the caller would after `NoLeader`. */
+  async #answerAcrossLeaders(request: ProvenRequest): Promise<ApiReply> {
+    const { clock, leaderChange } = this.#deps;
+    for (let leftMs = LEADER_WAIT_MS; ; ) {
+      const change = leaderChange();
+      const reply = await this.#answer(request);
+      if (!("error" in reply.body) || codeOf(reply.body.error) !== "NoLeader" || leftMs <= 0) return reply;
+      const untilMs = clock.monotonicMs() + leftMs;
+      await delay(clock, leftMs, AbortSignal.any([change, request.signal])).catch(() => undefined);
+      if (!change.aborted || request.signal.aborted) return reply;
+      leftMs = untilMs - clock.monotonicMs();
+    }
+  }
+
+  async #answer(request: ProvenRequest): Promise<ApiReply> {
     const { incoming, path, body, identity, signal } = request;
     const match = matchRoute(incoming.method ?? "", path);
     if (match.kind === "none") return fault("NotFound", `there is no ${path}`);
@@ -295,12 +320,7 @@ export class ApiServer implements Service {
     }
   }
 
-  async #passOn(request: {
-    readonly incoming: IncomingMessage;
-    readonly body: Buffer;
-    readonly identity: CallIdentity;
-    readonly signal: AbortSignal;
-  }): Promise<ApiReply> {
+  async #passOn(request: ProvenRequest): Promise<ApiReply> {
     const noLeader = this.#noLeader("no manager leads at the moment");
     if (request.incoming.headers[PASSED_ON_HEADER] !== undefined) return noLeader;
     try {

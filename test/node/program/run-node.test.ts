@@ -65,6 +65,10 @@ test("SIGTERM ends a process in order that waits for managers at its first start
 test("a node that does not come to its end is given up", async () => {
   const closing = Promise.withResolvers<void>();
   const close = vi.spyOn(LevelStore.prototype, "close").mockReturnValue(closing.promise);
+  onTestFinished(() => {
+    close.mockRestore();
+    closing.resolve();
+  });
   const options = readOptions(nodeOptions, [
     { describe: (option) => option, values: { ...flags([]), logLevel: "silent" } },
   ]);
@@ -73,14 +77,13 @@ test("a node that does not come to its end is given up", async () => {
   await waitFor(() => existsSync(join(directory, "data", "binlog")), { what: "the node to run" });
   stopping.abort();
   await expect(ended).rejects.toMatchObject({ code: "NotStopped" });
-  expect(close).toHaveBeenCalled();
-  close.mockRestore();
-  closing.resolve();
+  await waitFor(() => close.mock.calls.length > 0, { what: "the database to be closed" });
 });
 
 test("a disk that answers no more does not keep a node from its end", async () => {
   const check = { look: async () => undefined, readRest: () => new Promise<undefined>(() => {}) };
   const afterCrash = vi.spyOn(CrashCheck, "afterCrash").mockReturnValue(check as unknown as CrashCheck);
+  onTestFinished(() => afterCrash.mockRestore());
   const options = readOptions(nodeOptions, [
     { describe: (option) => option, values: { ...flags([]), logLevel: "silent" } },
   ]);
@@ -89,8 +92,7 @@ test("a disk that answers no more does not keep a node from its end", async () =
   await waitFor(() => existsSync(join(directory, "data", "binlog")), { what: "the node to run" });
   stopping.abort();
   await expect(ended).rejects.toMatchObject({ code: "NotStopped" });
-  expect(existsSync(join(directory, "data", "lock"))).toBe(false);
-  afterCrash.mockRestore();
+  await waitFor(() => !existsSync(join(directory, "data", "lock")), { what: "the data directory to be free" });
 });
 
 test("a fatal refusal while it waits for managers ends it with that error", async () => {

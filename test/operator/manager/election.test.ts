@@ -1,7 +1,8 @@
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Election } from "../../../operator/manager/election.ts";
+import { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import type { Manager, ManagerOptions } from "../../../operator/manager/manager.ts";
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
 import type { MetadataChange } from "../../../operator/manager/store/metadata-store.ts";
@@ -118,22 +119,21 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     old.clock.pause();
     old.pausable.pause();
     // It still believes that it leads, and decides on this; the transaction leaves after it was replaced.
-    const late = oldClient.putTable("late", putTableRequest()).then(
-      () => "committed",
-      (error) => error.code,
-    );
-    await waitFor(() => old.pausable.waiting > 0);
+    const commit = vi.spyOn(old.pausable, "commit");
+    const late = oldClient.putTable("late", putTableRequest()).catch(() => undefined);
+    await waitFor(() => commit.mock.calls.length > 0);
     expect(leader.isLeading).toBe(true);
     const next = await waitForLeader(managersOf(members).filter((manager) => manager !== leader));
     const client = play.client([next]);
     await client.putTable("after", putTableRequest());
     old.pausable.resume();
-    expect(await late).toMatch(/^(NoLeader|StoreUnavailable|ManagerUnavailable)$/);
+    expect(await commit.mock.results[0]?.value).toEqual({ isCommitted: false });
     old.clock.resume();
+    await late;
     await waitFor(() => !leader.isLeading);
-    expect((await client.tables()).map(({ name }) => name)).toEqual(["before", "after"]);
-    // It is a follower now, and passes on.
-    await waitFor(async () => (await oldClient.tables()).length === 2);
+    // It is a follower now, and passes calls on: the late one, too, if its caller has waited.
+    const names = (await waitFor(() => oldClient.tables())).map(({ name }) => name);
+    expect(names.filter((name) => name !== "late")).toEqual(["before", "after"]);
     expect(next.isLeading).toBe(true);
   });
 
@@ -214,6 +214,50 @@ test("a manager whose store is not there waits, and says that it is not ready", 
   }
 });
 
+describe("a change of leader while no time passes", () => {
+  const play = new Playground();
+  afterEach(() => play.stop());
+
+  /** Two managers, and a call that has reached the leader and is held there. */
+  async function holdCall(through: "first" | "second") {
+    const clock = new VirtualClock();
+    const data = new MemoryMetadata(clock);
+    const stores = [new PausableStore(new MemoryMetadataStore(data)), new MemoryMetadataStore(data)] as const;
+    const { manager: first } = await play.manager(stores[0], { clock });
+    await waitForLeader([first]);
+    const { manager: second } = await play.manager(stores[1], { clock });
+    await waitFor(() => second.unready.length === 0);
+    const held = Promise.withResolvers<void>();
+    const put = vi.spyOn(LeaderSession.prototype, "putTable");
+    onTestFinished(() => put.mockRestore());
+    put.mockImplementationOnce(async function (this: LeaderSession, ...args) {
+      await held.promise;
+      return this.putTable(...args);
+    });
+    const reply = play.client([{ first, second }[through]]).putTable("t", putTableRequest());
+    await waitFor(() => put.mock.calls.length > 0);
+    return { first, second, stores, reply, release: held.resolve };
+  }
+
+  test("a leader that stops passes its open call on to its successor", async () => {
+    const { first, second, reply, release } = await holdCall("first");
+    const stopped = first.stop();
+    await waitFor(() => !first.isLeading);
+    release();
+    await Promise.all([reply, stopped]);
+    expect(await play.client([second]).tables()).toMatchObject([{ name: "t" }]);
+  });
+
+  test("a call that was passed on to a leader that hangs is answered by the next one", async () => {
+    const { second, stores, reply } = await holdCall("second");
+    stores[0].pause();
+    const key = new MetadataKeys("/pika/test/demo").leader;
+    await stores[1].commit({ compares: [], writes: [{ kind: "delete", key }] });
+    await reply.finally(() => stores[0].resume());
+    expect(await play.client([second]).tables()).toMatchObject([{ name: "t" }]);
+  });
+});
+
 describe("one election in virtual time", () => {
   const keys = new MetadataKeys("/p");
   const self = { id: "a".repeat(32), url: "http://a:9230", maxFeatureLevel: 1 };
@@ -267,7 +311,7 @@ describe("one election in virtual time", () => {
     const list = store.list.bind(store);
     store.list = async (prefix) => {
       store.list = list;
-      await new Promise<void>((resolve) => void clock.after(0.9 * TTL_MS, resolve));
+      await new Promise<void>((resolve) => void clock.after(2 * TTL_MS, resolve));
       return list(prefix);
     };
     await clock.advanceAsync(3 * TTL_MS);
@@ -292,6 +336,20 @@ describe("one election in virtual time", () => {
     store.commit = unavailable;
     await clock.advanceAsync(TTL_MS);
     expect([election.isLeading, tokens]).toEqual([true, [tokens[0], tokens[0]]]);
+    await election.stop();
+  });
+
+  test("one that keeps losing its lease takes a longer one, and a short one again later", async () => {
+    const storeClock = new VirtualClock();
+    const { clock, store, election } = setUp(storeClock);
+    const grant = vi.spyOn(store, "grantLease");
+    await election.start();
+    for (let i = 0; i < 2; i++) {
+      await clock.advanceAsync(TTL_MS);
+      await storeClock.advanceAsync(2 * TTL_MS);
+    }
+    await clock.advanceAsync(610_000);
+    expect([election.isLeading, grant.mock.calls.flat()]).toEqual([true, [TTL_MS, TTL_MS, 6000, TTL_MS]]);
     await election.stop();
   });
 

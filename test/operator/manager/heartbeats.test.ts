@@ -24,6 +24,15 @@ const beat = (start: string, isFull: boolean, positions: ReplicaPosition[]): Hea
 });
 
 describe("what nodes said", () => {
+  test("a heartbeat that comes late or twice is not taken, and a new start counts anew", () => {
+    const book = new HeartbeatBook();
+    book.heartbeat({ ...beat("a", true, [[R1, 1, 6, 0]]), sequence: 2 }, 10);
+    for (const sequence of [1, 2]) book.heartbeat({ ...beat("a", false, [[R1, 1, 5, 0]]), sequence }, 20);
+    expect([book.positionOf(R1)?.index, book.of(NODE)?.lastHeardMs]).toEqual([6, 10]);
+    book.heartbeat({ ...beat("b", true, [[R1, 1, 4, 0]]), sequence: 1 }, 30);
+    expect(book.positionOf(R1)?.index).toBe(4);
+  });
+
   test("positions are merged within a start, and complete only after a full report", () => {
     const book = new HeartbeatBook();
     expect(book.heartbeat(beat("a", false, [[R1, 1, 5, 0]]), 10)).toBe(false);

@@ -1,0 +1,49 @@
+import { execFileSync } from "node:child_process";
+import { expect, onTestFinished, test } from "vitest";
+import { silentLogger } from "../../../node/base/log.ts";
+import { pulseSchema } from "../../../node/meta/leadership-api.ts";
+import { HttpThread } from "../../../node/status/http-thread.ts";
+import { BEAT_MS, VitalSigns } from "../../../node/status/vital-signs.ts";
+import { nodeIdOf } from "../../support/topology-arbitrary.ts";
+
+const node = nodeIdOf(1);
+
+async function start(text: () => Promise<string>) {
+  const metrics = { contentType: "text/plain", text };
+  const deps = { node, metrics, log: silentLogger, waitingFor: () => "a test", fatal: () => {} };
+  const thread = new HttpThread({ host: "127.0.0.1", port: 0 }, deps);
+  onTestFinished(() => thread.stop());
+  await thread.start();
+  return { thread, url: `http://127.0.0.1:${thread.port}` };
+}
+
+test("probes and the pulse are answered while the data's thread stands still", async () => {
+  const { thread, url } = await start(async () => "");
+  const askBlocking = (): unknown[] => {
+    const program = `const get = async (path) => (await fetch("${url}" + path)).text();
+      console.log(JSON.stringify([await get("/healthz"), await get("/readyz"), JSON.parse(await get("/pulse"))]))`;
+    return JSON.parse(execFileSync(process.execPath, ["-e", program], { encoding: "utf8", timeout: 30_000 }));
+  };
+  expect(askBlocking()).toMatchObject(["ok\n", "waiting for a long turn to end\n", { node: null }]);
+  thread.set("isReady", true);
+  thread.set("isPeering", true);
+  const replies = askBlocking();
+  expect(replies).toMatchObject(["ok\n", "ok\n", { node }]);
+  // The first /readyz has waited half a second of this turn.
+  expect(pulseSchema.parse(replies[2]).busyMs).toBeGreaterThan(300);
+});
+
+test("metrics come from the data's thread, also after they failed once", async () => {
+  let count = 0;
+  const { url } = await start(async () => (count++ === 0 ? Promise.reject(new Error("broken")) : "a 1\n"));
+  const scrape = async () => (await fetch(`${url}/metrics`)).text();
+  expect([await scrape(), await scrape()]).toEqual(["the metrics cannot be read: broken\n", "a 1\n"]);
+});
+
+test("a long turn is told for a second after its end", () => {
+  const signs = new VitalSigns();
+  signs.begin(5000 - BEAT_MS);
+  expect([signs.busyMs(5000), signs.busyMs(9000)]).toEqual([0, 4000]);
+  for (let nowMs = 9000; nowMs < 10_000; nowMs += BEAT_MS) signs.beat(nowMs);
+  expect([signs.turnMs(9999), signs.busyMs(9999), signs.busyMs(10_000)]).toEqual([0, 4000, 0]);
+});
