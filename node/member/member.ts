@@ -1,3 +1,8 @@
+/**
+ * Puts together what a node needs as a member of a cluster, and starts it in order: secret and certificates → recovery →
+ * managers → calls → peers → clients. A node that belongs to no cluster yet asks the managers before its recovery.
+ */
+
 import { type Clock, delay } from "../base/clock.ts";
 import { SecretFile, type SecretSource } from "../base/cluster-secret.ts";
 import { OperatingError } from "../base/errors.ts";
