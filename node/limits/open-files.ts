@@ -20,8 +20,8 @@ export interface OpenFileBudget {
   readonly http: number;
 }
 
-/** Standard streams, event loop, listening sockets, certificates that are read, the lock of the data directory. */
-const RUNTIME_FILES = 32;
+/** Standard streams, two event loops, listening sockets, certificates that are read, the lock of the data directory. */
+const RUNTIME_FILES = 40;
 /** Connections beyond `maxclients`: 16 that are told so, 16 that may still log in as administrator, and 16 that have. */
 const REFUSED_SOCKETS = 48;
 const LOG_FILES = 16;
