@@ -13,7 +13,7 @@ export interface Judged {
 }
 
 /** `met` is about the floor; the goal is said where it is reached too. */
-function verdictOf({ value, floor, goal, isCost = false }: Judged): string {
+export function verdictOf({ value, floor, goal, isCost = false }: Omit<Judged, "what" | "text">): string {
   const reaches = (limit: number) => (isCost ? value <= limit : value >= limit);
   if (reaches(goal)) return "goal";
   if (floor === undefined) return "not the goal";

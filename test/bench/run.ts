@@ -5,8 +5,12 @@
  */
 
 import { parseArgs } from "node:util";
+import { findSealLack } from "../chaos/sealed.ts";
+import { hasEtcd } from "../support/etcd.ts";
+import { canRun } from "../support/not-run.ts";
 import { benchCollections } from "./collections-over-network.ts";
 import { benchEmptySlots } from "./empty-slots.ts";
+import { benchFailover } from "./failover.ts";
 import { benchForwarded } from "./forwarded.ts";
 import { benchForwardedTls } from "./forwarded-tls.ts";
 import { judgeBesideRedis, judgeLimit } from "./judge-rows.ts";
@@ -51,6 +55,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "large-database": ["A database of 100 GB", benchLargeDatabase],
   "slow-reads": ["Slow reads", benchSlowReads],
   restart: ["Restart after a kill", benchRestart],
+  failover: ["Failover and hand-over", benchFailover],
   memory: ["Memory", benchMemory],
   "empty-slots": ["Empty slots", benchEmptySlots],
 };
@@ -108,6 +113,7 @@ async function main(): Promise<void> {
     const part = PARTS[name];
     if (!part) throw new Error(`no bench ${name}; there are ${Object.keys(PARTS).join(", ")}`);
     const [title, run] = part;
+    if (name === "failover" && !(hasEtcd() && canRun("the benchmark of failovers", findSealLack()))) continue;
     say(`== ${title}`);
     const from = performance.now();
     const text = await run(options);

@@ -19,3 +19,8 @@ export function formatSpread(spread: Spread, digits: number): string {
   const text = (value: number) => value.toFixed(digits);
   return `${text(spread.median)} (${text(spread.min)}–${text(spread.max)})`;
 }
+
+/** The least value that so many percent of the values do not exceed. */
+export function percentileOf(values: readonly number[], percent: number): number {
+  return values.toSorted((a, b) => a - b)[Math.ceil((values.length * percent) / 100) - 1] ?? Number.NaN;
+}

@@ -13,7 +13,7 @@ const clock = new SystemClock();
 const PIPELINE = 8;
 const LISTS = 24;
 /** What a node's error says whose command may have taken effect. */
-const UNKNOWN = /may have been executed or not/;
+export const UNKNOWN_OUTCOME = /outcome unknown|may have been executed or not/;
 /** What the client says when it did not even send. */
 const UNSENT = /Stream isn't writeable/;
 
@@ -139,7 +139,7 @@ export class ListWriter {
     } catch (error) {
       const { message } = error as Error;
       const isReply = (error as Error).name === "ReplyError";
-      if (isReply ? UNKNOWN.test(message) : !UNSENT.test(message)) {
+      if (isReply ? UNKNOWN_OUTCOME.test(message) : !UNSENT.test(message)) {
         this.unknownCount++;
         return;
       }

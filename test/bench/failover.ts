@@ -1,0 +1,10 @@
+/** How long writes pause when a leader fails or hands over. The samples are taken by failover-samples.ts. */
+
+import { join } from "node:path";
+import { runSealed } from "../chaos/sealed.ts";
+
+export async function benchFailover({ rounds }: { readonly rounds: number }): Promise<string> {
+  const { code, output } = await runSealed(join(import.meta.dirname, "failover-samples.ts"), { rounds });
+  if (code !== 0) throw new Error("the benchmark of failovers did not come to its end");
+  return output;
+}
