@@ -35,7 +35,11 @@ interface Row {
 
 const { rounds } = readSealedInput<{ rounds: number }>();
 const clock = new SystemClock();
-const cluster = new ChaosCluster({ nodeCount: 3, tables: { default: { slots: SLOTS, replicas: 2 } }, hasSmallDisks: false });
+const cluster = new ChaosCluster({
+  nodeCount: 3,
+  tables: { default: { slots: SLOTS, replicas: 2 } },
+  hasSmallDisks: false,
+});
 
 const ROWS: readonly Row[] = [
   { ...rowOf(FAULTS.kill), samplesPerRound: 4, floor: 2000, goal: 1000 },

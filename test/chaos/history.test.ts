@@ -20,7 +20,9 @@ test.each<[string, Step[], number[], string[]]>([
   ["a read at the replaced leader", [write(7, 1), write(8, 1), read(7)], [8], ["lost 7", "stale 7"]],
   ["a write at the replaced leader", [write(8, 1), write(7, 1)], [8], ["lost 7", "stale 7"]],
 ])("judges %s", (_, steps, list, expected) => {
-  expect(findAnomalies(inTurn(steps), list).map(({ kind, operation }) => `${kind} ${operation.value}`)).toEqual(expected);
+  expect(findAnomalies(inTurn(steps), list).map(({ kind, operation }) => `${kind} ${operation.value}`)).toEqual(
+    expected,
+  );
 });
 
 test("only an acknowledged write of the same list ends a pause", () => {

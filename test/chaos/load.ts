@@ -114,13 +114,20 @@ export class Load {
     const sent = { kind, node, key, value: kind === "write" ? ++this.#lastValue : 0, sentMs: clock.monotonicMs() };
     try {
       const reply =
-        kind === "write" ? { length: await redis.rpush(key, sent.value) } : { value: Number(await redis.lindex(key, -1)) };
+        kind === "write"
+          ? { length: await redis.rpush(key, sent.value) }
+          : { value: Number(await redis.lindex(key, -1)) };
       if (kind === "write") this.#writtenMs.set(client, sent.sentMs);
       return { ...sent, ...reply, outcome: "done", endedMs: clock.monotonicMs() };
     } catch (error) {
       const { name, message } = error as Error;
       const told = UNKNOWN_OUTCOME.test(message) ? "unknown" : "refused";
-      return { ...sent, outcome: name === "ReplyError" ? told : "broken", error: message, endedMs: clock.monotonicMs() };
+      return {
+        ...sent,
+        outcome: name === "ReplyError" ? told : "broken",
+        error: message,
+        endedMs: clock.monotonicMs(),
+      };
     }
   }
 }

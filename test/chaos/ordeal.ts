@@ -124,5 +124,8 @@ try {
   violations.push(inspect(error), `the managers say: ${JSON.stringify(await cluster.client.status().catch(String))}`);
 }
 const verdict = violations.length === 0 ? "passed" : `FAILED; the logs are in ${cluster.directory}`;
-report.push(...violations.slice(0, SHOWN_VIOLATIONS), `seed ${options.seed}, ${load.operations.length} commands: ${verdict}`);
+report.push(
+  ...violations.slice(0, SHOWN_VIOLATIONS),
+  `seed ${options.seed}, ${load.operations.length} commands: ${verdict}`,
+);
 endSealed(`\n${report.join("\n")}\n`, Math.min(violations.length, 1));

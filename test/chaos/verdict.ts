@@ -58,5 +58,7 @@ export function seenByOthers({ operations, hit }: Episode): Operation[] {
 }
 
 function faultsOf(episodes: readonly Episode[]): Map<Operation, Fault> {
-  return new Map(episodes.flatMap(({ fault, operations }) => operations.map((operation) => [operation, fault] as const)));
+  return new Map(
+    episodes.flatMap(({ fault, operations }) => operations.map((operation) => [operation, fault] as const)),
+  );
 }

@@ -9,7 +9,11 @@ import { hasEtcd } from "../support/etcd.ts";
 import { canRun } from "../support/not-run.ts";
 import { seedOr } from "../support/random-budget.ts";
 
-const options: OrdealOptions = { seed: seedOr(1), faults: ["kill", "hang", "disk", "mute", "machine-etcd"], minutes: 0 };
+const options: OrdealOptions = {
+  seed: seedOr(1),
+  faults: ["kill", "hang", "disk", "mute", "machine-etcd"],
+  minutes: 0,
+};
 
 test.runIf(hasEtcd() && canRun("a cluster under faults", findSealLack()))(
   `no write is doubled or lost in silence, no read is stale, and the replicas converge (seed ${options.seed})`,

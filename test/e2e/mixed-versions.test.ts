@@ -7,12 +7,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { releasesWith } from "../releases/releases.ts";
 import { VersionedCluster } from "../releases/versioned-cluster.ts";
 import { PIKA, run } from "../support/local-cluster.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
+import { WrittenCluster } from "../support/written-cluster.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
 const LARGE = "x".repeat(3_000_000);
@@ -58,6 +59,33 @@ async function checkKey(writer: Redis, reader: Redis, key: string): Promise<void
   await writer.set(`${key} large`, LARGE);
   expect((await reader.get(`${key} large`)) === LARGE).toBe(true);
   expect(await reader.unlink(`${key} large`, `${key} list`)).toBe(2);
+}
+
+/** A cluster of the released program is upgraded under load, rises to level 2, and then outlives a node. */
+async function checkUpgrade(released: string): Promise<void> {
+  const cluster = new WrittenCluster();
+  onTestFinished(() => cluster.remove());
+  await cluster.create(released);
+  const level = async () => (await cluster.ask((client) => client.status())).featureLevel;
+  const upgradeManager = async () => {
+    await cluster.end("SIGTERM", ["manager"]);
+    vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/hasty-level.ts", import.meta.url)}`);
+    await cluster.startManager(PIKA).finally(() => vi.unstubAllEnvs());
+    await cluster.whenReady(cluster.nodes.length);
+  };
+  const upgradeNode = (name: string) => async () => {
+    expect(await level()).toBe(1);
+    await cluster.end("SIGTERM", [name]);
+    await cluster.bringBack(name);
+  };
+  const rise = () => expect.poll(level, { timeout: 60_000 }).toBe(2);
+  // At level 1 a node's slots wait for its restart, and commands may fail meanwhile.
+  await cluster.underLoad([upgradeManager, ...cluster.nodes.map(upgradeNode), rise]);
+  await cluster.whenReady(cluster.nodes.length);
+  await cluster.fill("upgraded");
+  const [node, other] = await cluster.byLeads();
+  await cluster.end("SIGKILL", [node]);
+  await cluster.expectServed(other, "upgraded");
 }
 
 const WHAT = "managers and nodes of a release beside today's";
@@ -113,6 +141,10 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       for (const key of KEYS) expect(await redis.lrange(`{${key}} copied`, 0, -1)).toEqual(KEYS);
       redis.disconnect();
       await checkForwarding(cluster, "all new");
+      await cluster.end("SIGKILL");
     });
+
+    test("a released cluster is upgraded process by process under load, and then fails over", { timeout: 240_000 }, () =>
+      checkUpgrade(copy.program));
   });
 });

@@ -189,7 +189,7 @@ test("a member's data are not served by a node on its own", async () => {
   expect(alone.output).toContain("belongs to a member of cluster");
 }, 300_000);
 
-test("a node whose disk was emptied is new and follows; what it led others lead, with all of it", async () => {
+test("a node whose disk was emptied is new, is filled by the others, and leads its share again", async () => {
   await client.putCluster(putClusterRequest(3));
   await client.putTable("default", putTableRequest({ slots: 8, replicas: 2 }));
   const members = await Promise.all(["a", "b", "c"].map((name) => startMember(name)));
@@ -198,14 +198,21 @@ test("a node whose disk was emptied is new and follows; what it led others lead,
   await waitFor(isReady, { timeoutMs: 60_000, what: "the cluster to be ready" });
   const redis = connect(members[0]?.port ?? 0);
   for (const key of KEYS) await redis.set(key, `value of ${key}`);
+  expect(await redis.wait(1, 60_000)).toBe(1);
   await waitFor(isReady, { timeoutMs: 60_000 });
-  expect((await client.node("b")).leads).toBeGreaterThan(0);
+  const before = await client.node("b");
+  expect(before.leads).toBeGreaterThan(0);
   members[1]?.process.signal("SIGKILL");
   await members[1]?.process.ended();
   rmSync(directoryOf("b"), { recursive: true });
   const back = await startMember("b");
   await saysReady(back.process);
   await waitFor(isReady, { timeoutMs: 60_000, what: "the cluster to be ready again" });
-  expect(await client.node("b")).toMatchObject({ state: "active", leads: 0 });
+  const after = await client.node("b");
+  expect(after.state).toBe("active");
+  expect(after.id).not.toBe(before.id);
+  const shares = async () => (await client.nodes()).flatMap(({ leads }) => leads || []).sort();
+  await expect.poll(shares, { timeout: 90_000 }).toEqual([2, 3, 3]);
+  await waitFor(isReady, { timeoutMs: 60_000 });
   expect((await readAll(redis)).length).toBe(KEYS.length);
 }, 300_000);

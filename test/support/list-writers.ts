@@ -47,6 +47,8 @@ export class ListWriter {
   unknownCount = 0;
   /** Error texts of refused appends, with how often each came. */
   readonly refusals = new Map<string, number>();
+  /** The texts of all errors that came from a node, and not from a connection that ended. */
+  readonly errorReplies = new Set<string>();
   /** Longest time between two acknowledged appends, ms; a figure to report, never to assert. */
   longestPauseMs = 0;
 
@@ -139,6 +141,7 @@ export class ListWriter {
     } catch (error) {
       const { message } = error as Error;
       const isReply = (error as Error).name === "ReplyError";
+      if (isReply) this.errorReplies.add(message);
       if (isReply ? UNKNOWN_OUTCOME.test(message) : !UNSENT.test(message)) {
         this.unknownCount++;
         return;

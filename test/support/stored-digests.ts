@@ -66,7 +66,10 @@ async function digestsOf(path: string): Promise<Map<string, string>> {
 }
 
 /** What differs between the replicas of the slots of several stopped nodes, and how many slots were compared. */
-export async function compareReplicas(paths: readonly string[], { ignoresIndex = false } = {}): Promise<{ slotCount: number; differing: string[] }> {
+export async function compareReplicas(
+  paths: readonly string[],
+  { ignoresIndex = false } = {},
+): Promise<{ slotCount: number; differing: string[] }> {
   const all = await Promise.all(paths.map(digestsOf));
   const slots = new Set(all.flatMap((digests) => [...digests.keys()]));
   const differing: string[] = [];

@@ -1,0 +1,99 @@
+/** Changes of leader that people make or cause: a rolling restart, `pika handover`, and `pika failover` in Manual mode. */
+
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { PIKA, run } from "../support/local-cluster.ts";
+import { putClusterRequest } from "../support/managers.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { WrittenCluster } from "../support/written-cluster.ts";
+
+const PATIENT = { timeout: 60_000 };
+const cluster = new WrittenCluster();
+
+beforeAll(async () => {
+  await cluster.create(PIKA);
+  const request = putClusterRequest(3);
+  const spec = { ...request.spec, failover: { mode: "Manual", detectionSeconds: 2 } } as const;
+  await cluster.ask((client) => client.putCluster({ ...request, generation: 2, spec }));
+}, 120_000);
+afterAll(() => cluster.remove());
+
+const pika = (...args: string[]) => run(PIKA, [...args, ...cluster.managerFlags]);
+const notes = async () => (await cluster.ask((client) => client.status())).notes.join("\n");
+
+async function expectDone(...args: string[]): Promise<void> {
+  expect(await pika(...args)).toMatchObject({ code: 0, stderr: "" });
+}
+
+describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
+  test("is restarted node by node under pipelined load without an error reply or a lost write", async () => {
+    const restart = (name: string) => async () => {
+      await cluster.end("SIGTERM", [name]);
+      expect(await cluster.leadsOf(name)).toBe(0);
+      await cluster.bringBack(name);
+    };
+    expect(await cluster.underLoad(cluster.nodes.map(restart))).toEqual([]);
+  });
+
+  test("hands over by pika handover, and by pika failover of a slot whose leader lives", async () => {
+    const [node] = await cluster.byLeads();
+    const [key = ""] = await keysLedBy(node);
+    const steps = async () => {
+      await expectDone("handover", node);
+      expect(await cluster.leadsOf(node)).toBe(0);
+      await expectDone("handover", node, "--undo");
+      await cluster.whenReady(3);
+      await expectDone("failover", `default/${cluster.keys.indexOf(key)}`, "--to", node);
+      await expect.poll(() => keysLedBy(node), PATIENT).toContain(key);
+    };
+    expect(await cluster.underLoad([steps])).toEqual([]);
+  });
+
+  test("leaves a killed node its slots until a person runs pika failover", async () => {
+    await cluster.whenReady(3);
+    await cluster.fill("before the kill");
+    const [node, other] = await cluster.byLeads();
+    await cluster.end("SIGKILL", [node]);
+    await expect.poll(notes, PATIENT).toContain(`failover.mode is Manual: run \`pika failover ${node}\``);
+    await waitFor(async () => !(await cluster.ask((client) => client.node(node))).isAlive);
+    expect(await cluster.leadsOf(node)).toBeGreaterThan(0);
+    await expectDone("failover", node);
+    await cluster.expectServed(other, "before the kill");
+    await cluster.bringBack(node);
+  });
+
+  test("promotes followers that were away only with --accept-data-loss, and the old leader sets its writes aside", async () => {
+    await cluster.fill("replicated");
+    const [node, ...others] = await cluster.byLeads();
+    await cluster.end("SIGKILL", others);
+    // The even spread may be taking a slot from it at this moment, so one write that it takes is enough.
+    const keys = await keysLedBy(node);
+    const write = (key: string) => cluster.at(node, (redis) => redis.set(key, "only here")).then(() => key);
+    const key = await Promise.any(keys.map(write));
+    await cluster.end("SIGKILL", [node]);
+    for (const name of others) await cluster.startNode(name, PIKA);
+    await expect.poll(notes, PATIENT).toContain(`pika failover ${node} --accept-data-loss`);
+    const refused = await pika("failover", node);
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("--accept-data-loss") });
+    await waitFor(async () => (await pika("failover", node, "--accept-data-loss")).code === 0);
+    await cluster.expectServed(others[0], "replicated");
+    await cluster.bringBack(node);
+    await cluster.expectServed(node, "replicated");
+    const folder = join(cluster.directory, node, "lost-writes");
+    const { stdout } = await run(PIKA, ["lost-writes", ...readdirSync(folder).map((file) => join(folder, file))]);
+    expect(stdout).toContain(`"${key}" "only here"`);
+    expect(stdout).not.toContain("replicated");
+    const { httpPort } = await cluster.ask((client) => client.node(node));
+    expect(await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()).toMatch(/^pika_node_lost_entries_total [1-9]/m);
+  });
+});
+
+function keysLedBy(name: string): Promise<string[]> {
+  return cluster.at(name, async (redis) => {
+    const ranges = (await redis.cluster("SLOTS")).filter(([, , leader]) => leader?.[1] === cluster.portOf(name));
+    const slots = await Promise.all(cluster.keys.map((key) => redis.cluster("KEYSLOT", key)));
+    const isLed = (slot = -1) => ranges.some(([first, last]) => first <= slot && slot <= last);
+    return cluster.keys.filter((_, index) => isLed(slots[index]));
+  });
+}
