@@ -1,6 +1,7 @@
 /**
  * A follower is killed while its leaders are written to, and comes back: it catches up by the log where the leaders
  * still have it, and by a snapshot where they have not; afterwards all replicas hold the same.
+ * The killed node keeps the slots that it leads, since a failover would be allowed to lose their last writes.
  */
 
 import { readdirSync } from "node:fs";
@@ -30,7 +31,7 @@ async function start(config: string): Promise<void> {
     `apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata: {name: catch}
-spec: {nodes: {replicas: ${NODES.length}, config: ${config}}}
+spec: {nodes: {replicas: ${NODES.length}, config: ${config}}, failover: {mode: Manual}}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable

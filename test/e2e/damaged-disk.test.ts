@@ -59,7 +59,9 @@ test("a node that a failing disk ended says so, and is replaced from the others"
   await cluster.ask((client) => client.putTable("default", putTableRequest({ slots: 2, replicas: 2 })));
   const [first, second] = await Promise.all([startNode("a"), startNode("b")]);
   await cluster.whenReady(2);
-  await forAll(connect(second.port), (redis, key) => redis.set(key, VALUE));
+  const writer = connect(second.port);
+  await forAll(writer, (redis, key) => redis.set(key, VALUE));
+  expect(await writer.wait(1, 60_000)).toBe(1);
   const database = join(cluster.directory, "a", "database");
   await waitFor(() => listLevelTables(database).length > 0, {
     timeoutMs: 30_000,

@@ -85,7 +85,9 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     expect(stdout).toContain(`"${key}" "only here"`);
     expect(stdout).not.toContain("replicated");
     const { httpPort } = await cluster.ask((client) => client.node(node));
-    expect(await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()).toMatch(/^pika_node_lost_entries_total [1-9]/m);
+    expect(await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()).toMatch(
+      /^pika_node_lost_entries_total [1-9]/m,
+    );
   });
 });
 

@@ -144,7 +144,10 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       await cluster.end("SIGKILL");
     });
 
-    test("a released cluster is upgraded process by process under load, and then fails over", { timeout: 240_000 }, () =>
-      checkUpgrade(copy.program));
+    test(
+      "a released cluster is upgraded process by process under load, and then fails over",
+      { timeout: 240_000 },
+      () => checkUpgrade(copy.program),
+    );
   });
 });

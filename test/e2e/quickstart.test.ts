@@ -139,10 +139,24 @@ describe("the quickstart cluster", () => {
     }
   });
 
+  test("clients notice nothing while the manager is away", async () => {
+    const pid = cluster.pidOf("manager-0") as number;
+    process.kill(pid, "SIGSTOP");
+    try {
+      for (const node of NODES) {
+        const redis = client(node);
+        for (let i = 0; i < 30; i++) expect(await redis.set(`away:${i}`, node)).toBe("OK");
+      }
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+  });
+
   test("a node that is killed comes back and catches up; the others serve their slots meanwhile", async () => {
     const redis = client(0);
     const before = Array.from({ length: 40 }, (_, i) => `kill:${i}`);
     for (const key of before) await redis.set(key, "before");
+    expect(await redis.wait(1, 30_000)).toBe(1);
     const ofOthers = [...(await cluster.keysLedBy(0, 5)), ...(await cluster.keysLedBy(2, 5))];
     const pid = cluster.pidOf("node-1") as number;
     process.kill(pid, "SIGKILL");
@@ -164,19 +178,6 @@ describe("the quickstart cluster", () => {
       expect(values).toEqual(before.map(() => "before"));
     }
   }, 120_000);
-
-  test("clients notice nothing while the manager is away", async () => {
-    const pid = cluster.pidOf("manager-0") as number;
-    process.kill(pid, "SIGSTOP");
-    try {
-      for (const node of NODES) {
-        const redis = client(node);
-        for (let i = 0; i < 30; i++) expect(await redis.set(`away:${i}`, node)).toBe("OK");
-      }
-    } finally {
-      process.kill(pid, "SIGCONT");
-    }
-  });
 
   test("apply adds a node and a table; existing data stay where they are, and that is said", async () => {
     const file = cluster.write(

@@ -18,6 +18,7 @@ afterEach(async () => {
 async function fill(table: string, what = table): Promise<void> {
   const redis = cluster.connect(0, table);
   for (const key of KEYS) expect(await redis.set(key, `${key} of ${what}`)).toBe("OK");
+  if (table === "doubled") expect(await redis.wait(1, 60_000)).toBe(1);
 }
 
 /** What of a table differs at a node from what was written last. */
@@ -73,7 +74,8 @@ test.skipIf(!hasEtcd())(
 test("a node whose volume was put back takes from the others what it lacks; what nobody else has is told of", async () => {
   cluster = await RestoredCluster.create("embedded", 2);
   await cluster.start();
-  await cluster.putCluster();
+  // The node stays the leader of its slots, so it has to fetch from its followers.
+  await cluster.putCluster("Manual");
   await cluster.putTable("doubled", 2);
   await cluster.putTable("alone", 1);
   await cluster.whenReady();

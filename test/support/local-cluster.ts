@@ -111,12 +111,15 @@ export class LocalClusterProcess {
     await waitFor(() => this.pidOf(name) !== undefined && this.pidOf(name) !== pid, { what: `${name} to run again` });
   }
 
-  /** Keys of the default table whose slots the node leads. */
+  /** Keys of the default table whose slots the node leads, once it leads any. */
   async keysLedBy(node: number, count: number): Promise<string[]> {
     const redis = new Redis({ host: "127.0.0.1", port: this.clientPort(node) });
     try {
-      const ranges = (await redis.cluster("SLOTS")) as unknown as [number, number, [string, number]][];
-      const led = ranges.filter(([, , [, port]]) => port === this.clientPort(node));
+      const findLed = async () => {
+        const own = (await redis.cluster("SLOTS")).filter(([, , leader]) => leader?.[1] === this.clientPort(node));
+        return own.length > 0 ? own : undefined;
+      };
+      const led = await waitFor(findLed, { what: `node ${node} to lead a slot` });
       const keys: string[] = [];
       for (let i = 0; keys.length < count; i++) {
         const slot = Number(await redis.cluster("KEYSLOT", `k${i}`));

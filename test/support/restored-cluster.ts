@@ -112,15 +112,15 @@ export class RestoredCluster {
     await this.stopManager();
   }
 
-  /** Copies a node's volume as it is, with the node stopped meanwhile. */
+  /** Copies a node's volume as it is, with the node ended meanwhile. */
   async copyVolume(name: string, copy: string): Promise<void> {
-    await this.#stop(name);
+    await this.#kill(name);
     cpSync(this.dataOf(name), join(this.directory, copy), { recursive: true });
     await this.startNode(name).says("node ready", 90_000);
   }
 
   async restoreVolume(name: string, copy: string): Promise<void> {
-    await this.#stop(name);
+    await this.#kill(name);
     rmSync(this.dataOf(name), { recursive: true });
     cpSync(join(this.directory, copy), this.dataOf(name), { recursive: true });
     await this.startNode(name).says("node ready", 90_000);
@@ -148,8 +148,10 @@ export class RestoredCluster {
     }
   }
 
-  async putCluster(): Promise<void> {
-    await this.ask((client) => client.putCluster(putClusterRequest(this.nodes.length)));
+  async putCluster(mode: "Automatic" | "Manual" = "Automatic"): Promise<void> {
+    const request = putClusterRequest(this.nodes.length);
+    const spec = { ...request.spec, failover: { mode, detectionSeconds: 2 } };
+    await this.ask((client) => client.putCluster({ ...request, spec }));
   }
 
   /** A table whose password is its name. */
@@ -195,6 +197,12 @@ export class RestoredCluster {
     this.#etcd?.kill("SIGKILL");
     await Promise.all([...this.#running.values()].map((process) => process.ended()));
     rmSync(this.directory, { recursive: true, force: true });
+  }
+
+  /** A node that is stopped would hand its slots over first. */
+  async #kill(name: string): Promise<void> {
+    this.#running.get(name)?.signal("SIGKILL");
+    await this.#stop(name);
   }
 
   async #stop(name: string): Promise<void> {

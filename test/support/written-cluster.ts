@@ -72,7 +72,8 @@ export class WrittenCluster extends VersionedCluster {
   /** Takes the steps while all nodes are written to, and expects no append lost, doubled or out of order. Gives the error replies. */
   async underLoad(steps: readonly (() => Promise<unknown>)[]): Promise<string[]> {
     const writers = this.nodes.map(
-      (name) => new ListWriter({ name: `w${this.#writerCount++}`, port: this.portOf(name), tags: this.keys, pauseMs: 5 }),
+      (name) =>
+        new ListWriter({ name: `w${this.#writerCount++}`, port: this.portOf(name), tags: this.keys, pauseMs: 5 }),
     );
     const advance = () => Promise.all(writers.map((writer) => writer.advanced(50)));
     try {
