@@ -77,6 +77,10 @@ sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=co
 sim-mutants: install ## plant bugs in the product, each of which the simulation must find
 	$(NODE) test/sim/cluster/run.ts mutants
 
+.PHONY: chaos
+chaos: test-tools ## put five nodes, three managers and etcd through faults under load: MINUTES=10 (needs root)
+	$(NODE) test/chaos/run.ts --minutes $(or $(MINUTES),10)
+
 .PHONY: build
 build: install ## emit JavaScript to dist/ for the image and the npm package
 	npm run --silent build
