@@ -37,7 +37,10 @@ export async function runFailover(source: LeaderStepSource, options: FailoverOpt
     "node" in target ? `${slots(count)} of ${target.node}` : `slot ${target.table}/${target.slot}`;
   if (moved > 0) deps.output.line(`${what(moved)} got a new leader`);
   if (left > 0) throw new OperatingError("SlotsLeft", `${what(left)} got no new leader: ${reason}`);
-  if (moved === 0) deps.output.line("the node leads no slot: nothing was changed");
+  if (moved === 0)
+    deps.output.line(
+      `${"node" in target && !options.to ? "the node leads no slot" : "no slot has to move"}: nothing was changed`,
+    );
 }
 
 /** @throws OperatingError `SlotsLeft` if the node still leads slots, or the client's error. */

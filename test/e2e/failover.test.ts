@@ -23,7 +23,8 @@ const pika = (...args: string[]) => run(PIKA, [...args, ...cluster.managerFlags]
 const notes = async () => (await cluster.ask((client) => client.status())).notes.join("\n");
 
 async function expectDone(...args: string[]): Promise<void> {
-  expect(await pika(...args)).toMatchObject({ code: 0, stderr: "" });
+  const result = await pika(...args);
+  expect(result, `pika ${args.join(" ")}: ${result.stderr}`).toMatchObject({ code: 0, stderr: "" });
 }
 
 describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {

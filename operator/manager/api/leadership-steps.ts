@@ -103,6 +103,9 @@ async function failOver(
   const wish: Replacement = { ...target, to: request.to, acceptsLoss: request.acceptsDataLoss };
   const view = leadership.viewOf(state);
   const isThere = view.isAlive(wish.node) && !view.isAbsent(wish.node);
+  if (isThere && wish.to === wish.node && !wish.acceptsLoss) {
+    return answer({ clusterId: state.clusterId, epoch: state.epoch, moved: 0, left: 0 } satisfies FailoverReply);
+  }
   const stale = await session.step(
     (current) =>
       epochFault(current, request.expectedEpoch) ?? {
@@ -145,10 +148,12 @@ async function waitForChange(session: LeaderSession, wish: Replacement): Promise
   for (;;) {
     const state = present(session.state, "the state of a session that answers");
     const slots = slotsToReplace(state, wish);
-    const isOpen = leadership.wishes.has(wish)
-      ? slots.length > 0
-      : slots.some(({ slot }) => slot.successor !== undefined);
-    if (!isOpen || clock.monotonicMs() >= untilMs) return state;
+    const isAsked = !leadership.wishes.has(wish);
+    if (slots.every(({ slot }) => isAsked && slot.acceptsLoss) || clock.monotonicMs() >= untilMs) return state;
+    // Right after another change of leaders, followers have not reported their new streams yet.
+    const name = (current: ClusterState) =>
+      nameSuccessors(current, { slots: slotsToReplace(current, wish), to: wish.to }, leadership.viewOf(current));
+    if (isAsked && name(state) !== state) await session.step((current) => ({ ok: true, state: name(current) }));
     leadership.lookSoon();
     await delay(clock, LOOK_MS);
   }

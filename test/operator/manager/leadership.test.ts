@@ -204,6 +204,18 @@ describe("hand-overs", () => {
     expect(play.slots[0]).toMatchObject({ term: 2, leader: 0 });
   });
 
+  test("that a person asks for wait a moment for the follower, and may be asked for again", async () => {
+    const play = await ScriptedNodes.start(2);
+    const failOver = () => play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId });
+    play.node(1).followerState = REPLICA_CATCHING_UP;
+    await play.pass(100);
+    play.node(1).followerState = undefined;
+    expect([await failOver(), await failOver()]).toMatchObject([
+      { moved: 1, left: 0 },
+      { moved: 0, left: 0 },
+    ]);
+  });
+
   test("leave a slot where a person has put it", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     expect(await play.post(FAILOVER, { to: play.node(2).nodeId })).toMatchObject({ moved: 6, left: 0 });
