@@ -51,6 +51,9 @@ export class HeartbeatBook {
     node: NodeId,
     start: { startId: string; positions: readonly ReplicaPosition[]; knownEpoch: number; nowMs: number },
   ): void {
+    const known = this.#entries.get(node);
+    // A late copy of a registration is older than the heartbeats since, whose positions the node will not send again.
+    if (known?.startId === start.startId && known.sequence !== undefined) return;
     this.#forget(node);
     this.#entries.set(node, {
       startId: start.startId,

@@ -6,6 +6,7 @@
 
 import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
@@ -115,7 +116,9 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       ? chooseSuccessor(slot, isMember, context)
       : -1;
   const reportedTerm = (slot: SlotAssignment) => highestTerm(slot, context);
-  const isInSync = (replica: Replica) => isReplicaInSync(replica, context);
+  // A barred node may have died since its last report, so no other replica is given up for its sake.
+  const isInSync = (replica: Replica) =>
+    isReplicaInSync(replica, context) && !isBarred(state.settings.leases, replica.node);
   let assignments: Map<TableId, readonly SlotAssignment[]> | undefined;
   for (const [id, slots] of state.assignments) {
     const replicas = state.tables.get(id)?.table.replicas ?? 1;

@@ -33,6 +33,13 @@ describe("what nodes said", () => {
     expect(book.positionOf(R1)?.index).toBe(4);
   });
 
+  test("a registration that comes after heartbeats of its start takes nothing back", () => {
+    const book = new HeartbeatBook();
+    book.heartbeat({ ...beat("a", true, [[R1, 2, 6, 0]]), sequence: 1 }, 10);
+    book.register(NODE, { startId: "a".repeat(32), positions: [[R1, 1, 5, 1]], knownEpoch: 1, nowMs: 20 });
+    expect(book.positionOf(R1)).toEqual({ term: 2, index: 6, state: 0 });
+  });
+
   test("positions are merged within a start, and complete only after a full report", () => {
     const book = new HeartbeatBook();
     expect(book.heartbeat(beat("a", false, [[R1, 1, 5, 0]]), 10)).toBe(false);

@@ -37,6 +37,19 @@ describe("planning", () => {
     expect(slotsOf(planState(alone, planContext()))).toHaveLength(64);
   });
 
+  test("keeps the surplus follower of a leader that is barred", () => {
+    const placed = planState(withTable(clusterWith(["", ""]), "t", { slots: 2, replicas: 2 }), planContext());
+    const tables = new Map([...placed.tables].map(([id, one]) => [id, { ...one, spec: { ...one.spec, replicas: 1 } }]));
+    const leases = {
+      granters: [],
+      sinceEpoch: 1,
+      detectionMs: 2000,
+      bars: { [nodeIdOf(0)]: { epoch: 1, isLifted: false } },
+    };
+    const planned = planState({ ...placed, tables, settings: { ...placed.settings, leases } }, planContext());
+    expect(slotsOf(planned).map(({ replicas }) => replicas.length)).toEqual([2, 1]);
+  });
+
   test("aims at two replicas where a table says nothing and there are two nodes", () => {
     const one = planState(withTable(clusterWith([""]), "t"), planContext());
     expect([...one.tables.values()][0]?.table.replicas).toBe(1);
