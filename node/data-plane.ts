@@ -215,12 +215,14 @@ export class DataPlane implements Service {
     const log = this.#recoverLog();
     const { node, shards, host } = this.#assemble(log);
     host.openRecovered();
+    const { hasPeers } = this.#options;
+    // Until a replica leads or follows, nobody knows which of its entries the others lack.
+    for (const shard of shards.all()) if (hasPeers(shard.table, shard.slot)) shard.followersNeedFrom = 1;
     log.start();
     await host.dropLeftovers();
     this.#room.start();
     this.engine.start();
     this.#keeper?.start();
-    const { hasPeers } = this.#options;
     const replayedCount = await replayAtStart(
       { node, shards, clock },
       {

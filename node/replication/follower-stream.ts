@@ -22,6 +22,7 @@ import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, LogPosition, StreamAck } from "../wire/binlog-sync.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
+import { progressOf } from "./core/follower-track.ts";
 import { type ProbeBounds, resolveProbe, UNPROBED } from "./core/log-comparison.ts";
 import { viewLog } from "./log-view.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
@@ -142,6 +143,8 @@ export class FollowerStream {
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
     if (this.isInSync) this.#host.noteWhole(this.log);
     this.unledSinceMs = undefined;
+    // The log agrees with the leader's, so none of it is kept any longer for being set aside.
+    if (this.#state === "opening" && !this.isFetch) this.log.setFollowerProgress(progressOf([]));
     this.#state = "streaming";
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;

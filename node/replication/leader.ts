@@ -207,7 +207,9 @@ export class ReplicationLeader implements FollowerProgressSource {
     for (const follower of slot.followers.values()) {
       follower.stream?.refuse(code, "the leadership of the slot has changed");
     }
-    slot.log.setFollowerProgress(progressOf([]));
+    // What followers lack may have to be set aside, so it stays in the log until that agrees with a leader's.
+    const { needFrom } = progressOf([...slot.followers.values()].map(({ track }) => track));
+    slot.log.setFollowerProgress({ ...progressOf([]), needFrom });
     this.#noteProgress();
   }
 

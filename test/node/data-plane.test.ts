@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
 import { Watch } from "../../node/calls/watch.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
+import { progressOf } from "../../node/replication/core/follower-track.ts";
 import { budget } from "../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
 import { LOG_DIRECTORY, TABLE } from "../support/test-log.ts";
@@ -348,6 +349,8 @@ test("a follower whose slot is idle keeps no segment after a crash", async () =>
   await node.plane.start();
   node.replica(0).becomeFollower(node.replica(0).term);
   await node.replica(1).becomeLeader(node.replica(1).term + 1);
+  // Replication says this once a replica leads or has joined its leader's stream.
+  for (const replica of node.plane.replicas.all()) replica.setFollowerProgress(progressOf([]));
   for (let i = 0; i < 100; i++) {
     await node.run(1, "SET", "k", "x".repeat(100));
     await node.endTurn();

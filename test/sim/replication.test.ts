@@ -304,3 +304,26 @@ it("without managers comes back after all have lost power, again and again", asy
   await cluster.heal();
   await cluster.expectAgreement();
 });
+
+it.each([false, true])(
+  "a former leader keeps its tail in the log until it is set aside (restarted: %s)",
+  async (isRestarted) => {
+    const cluster = new SimulatedCluster(15);
+    await cluster.heal();
+    for (const { link } of cluster.links.values()) link.break();
+    for (let count = 0; count < 10; count++) {
+      cluster.write(0, 10);
+      await cluster.pass(50);
+    }
+    for (let slot = 0; slot < SLOT_COUNT; slot++) cluster.elect(slot, 1);
+    if (isRestarted) await cluster.crashNode(0, "kill").then(() => cluster.startNode(0));
+    const { plane } = cluster.machine(0);
+    for (const replica of plane.replicas.all()) await cluster.finish(replica.applyAll());
+    await cluster.finish(plane.save());
+    await cluster.pass(4000);
+    cluster.write(0, 1);
+    await cluster.heal();
+    expect(plane.lostEntryCount).toBe(100);
+    expect(cluster.replica(0, 0).shard.followersNeedFrom).toBe(Number.POSITIVE_INFINITY);
+  },
+);

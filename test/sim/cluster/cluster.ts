@@ -160,6 +160,9 @@ export class Cluster {
     for (const { host, node } of this.machines) {
       if (!node?.takesClients || node.isStopping || !node.agent.isConfirmed) return `${host} is not ready`;
       if (node.agent.current()?.epoch !== state.epoch) return `${host} has an old topology`;
+      const wanted = this.slots.flatMap(({ replicas }) => replicas.map(({ id }) => id));
+      if ([...node.machine.data.host.all()].some(({ replica }) => !wanted.includes(replica)))
+        return `${host} has a replica to drop`;
       if (node.openCount > 0) return `${host} owes a reply`;
       if (node.peering?.peers().some(({ isLinked }) => !isLinked)) return `${host} lacks a link`;
     }
