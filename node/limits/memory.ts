@@ -29,7 +29,10 @@ export interface MemoryBudget {
   readonly replyBytes: number;
 }
 
-/** Node itself and the program, young objects, and LevelDB without its buffers. */
+/**
+ * Node itself and the program, young objects, and LevelDB without its buffers. The HTTP thread's 12 MiB are left out, so that
+ * they do not lower the largest command. They count against `processBytes`, which is compared with what is measured.
+ */
 const RUNTIME_BYTES = 116 * MIB;
 const LEAST_WRITE_BUFFER_BYTES = 4 * MIB;
 const CACHE_BYTES_A_WRITE_BUFFER_BYTE = 16;
