@@ -37,7 +37,6 @@ export class Managers {
   lateShare = 0;
   /** Hosts whose requests and replies are dropped, while their pulse can be taken. */
   readonly unheard = new Set<string>();
-  readonly #listening = new Map<() => void, AbortSignal | undefined>();
   readonly #world: SimulatedWorld;
   readonly #network: Network;
   readonly #pulseOf: (node: TopologyNode) => Pulse;
@@ -97,24 +96,17 @@ export class Managers {
       call.signal?.throwIfAborted();
       const end = (reply?: ApiReply) => {
         timer.cancel();
-        this.#listening.delete(giveUp);
         call.signal?.removeEventListener("abort", giveUp);
         if (reply === undefined) reject(NO_ANSWER);
         else resolve({ status: reply.status, headers: {}, body: Buffer.from(JSON.stringify(reply.body)) });
       };
       const giveUp = () => end();
       const timer = caller.after(call.timeoutMs, giveUp);
-      this.#listening.set(giveUp, call.signal);
       call.signal?.addEventListener("abort", giveUp);
       this.#send({ from: caller.host, to: call.baseUrl.slice(SCHEME.length) }, call, (reply) =>
         caller.enter(() => end(reply)),
       );
     });
-  }
-
-  /** Node keeps a combined signal that has a listener for ever, and with it the whole run. */
-  close(): void {
-    for (const [listener, signal] of this.#listening) signal?.removeEventListener("abort", listener);
   }
 
   #send({ from, to }: { from: string; to: string }, request: Request, done: (reply?: ApiReply) => void): void {

@@ -20,6 +20,16 @@ export interface SeedResult {
 const realSetImmediate = setImmediate;
 const memory = process.memoryUsage();
 
+/** Node's own keeps a combined signal that has a listener for ever, and with it the whole run. */
+function combineSignals(signals: Iterable<AbortSignal>): AbortSignal {
+  const combined = new AbortController();
+  for (const signal of signals) {
+    if (signal.aborted) combined.abort(signal.reason);
+    else signal.addEventListener("abort", () => combined.abort(signal.reason));
+  }
+  return combined.signal;
+}
+
 export async function runSeed(seed: number, print?: (line: string) => void): Promise<SeedResult> {
   const before = process.cpuUsage();
   const world = new SimulatedWorld(seed, print);
@@ -33,6 +43,7 @@ export async function runSeed(seed: number, print?: (line: string) => void): Pro
   Object.assign(globalThis, { setImmediate: soon });
   Object.assign(net, { connect: cluster.network.connect, createServer: cluster.network.createServer });
   Object.assign(process, { memoryUsage: () => memory });
+  AbortSignal.any = combineSignals;
   Math.random = () => world.random.nextFloat();
   syncBuiltinESMExports();
   process.on("unhandledRejection", fail);
@@ -41,7 +52,6 @@ export async function runSeed(seed: number, print?: (line: string) => void): Pro
     .start()
     .then(() => play(cluster))
     .catch(fail);
-  cluster.managers.close();
   // Node tells of rejections that nobody has handled only when its own loop goes on.
   await new Promise((resolve) => realSetImmediate(resolve));
   process.off("unhandledRejection", fail);
