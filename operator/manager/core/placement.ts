@@ -166,6 +166,8 @@ export interface RepairInput extends PlacementInput {
   readonly isInSync: (replica: Replica) => boolean;
   /** A leader that the manager does not hear keeps its term, since its followers would leave it for the new one. */
   readonly isAlive?: (node: NodeId) => boolean;
+  /** Whether it may still have to set aside writes that a failover has lost. */
+  readonly mayHaveTail?: (slot: SlotAssignment, replica: Replica) => boolean;
   /** Whether the feature level allows new replicas to be marked as learners. */
   readonly marksLearners?: boolean;
 }
@@ -269,7 +271,8 @@ function removeSurplus(slot: SlotAssignment, context: RepairContext): SlotAssign
     left = keepReplicas(left, (replica) => replica !== next);
     surplus.push(next);
   }
-  if (!left.replicas.every(input.isInSync)) return slot;
+  if (!left.replicas.every(input.isInSync) || surplus.some((replica) => input.mayHaveTail?.(slot, replica)))
+    return slot;
   for (const { node } of surplus) {
     table.removeReplica(node);
     input.loads.removeReplica(node);

@@ -119,6 +119,11 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
   // A barred node may have died since its last report, so no other replica is given up for its sake.
   const isInSync = (replica: Replica) =>
     isReplicaInSync(replica, context) && !isBarred(state.settings.leases, replica.node);
+  // A draining node is not waited for: that is how a person gets rid of one that will not return.
+  const mayHaveTail = (slot: SlotAssignment, replica: Replica) =>
+    state.settings.leases?.bars[replica.node] !== undefined &&
+    state.nodes.get(replica.node)?.node.state === "active" &&
+    !(isInSync(replica) && context.positionOf(replica.id)?.term === slot.term);
   let assignments: Map<TableId, readonly SlotAssignment[]> | undefined;
   for (const [id, slots] of state.assignments) {
     const replicas = state.tables.get(id)?.table.replicas ?? 1;
@@ -135,6 +140,7 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       chooseLeader,
       reportedTerm,
       isInSync,
+      mayHaveTail,
       isAlive: context.isAlive,
       marksLearners: state.settings.featureLevel >= FAILOVER_LEVEL,
     });
