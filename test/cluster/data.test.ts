@@ -108,12 +108,19 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await place.ready("demo", ["default", "orders"]);
       await writeKeys(place);
     });
-    afterAll(() => place?.end());
+    // This part ends last, and its namespace goes with the stage.
 
-    test("a rolling update", IN_ORDER, async () => {
+    test("a rolling update, in which writers get no error reply", IN_ORDER, async () => {
+      await place.until("demo", { type: "FailoverEnabled", status: "True" });
+      const client = await place.client("demo");
+      const load = await client.load("update", { writers: 4, restMs: 10 });
       const before = await place.pods("node");
       await place.edit("demo", { nodes: { config: { cacheBytes: "65Mi" } } });
       await place.ready("demo");
+      const report = await load.stop();
+      expect(report.errorReplies).toEqual({});
+      expect(report.reconnects).toBeGreaterThanOrEqual(4);
+      expect(await client.check(report)).toMatchObject({ missing: [], doubledCount: 0 });
       const after = await place.pods("node");
       expect(after).toHaveLength(3);
       const kept = new Set(before.map(({ metadata }) => metadata.uid));

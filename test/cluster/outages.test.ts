@@ -1,7 +1,7 @@
 /**
  * Kubernetes nodes that are drained, cut off, lost for a while and lost for good while clients write: the status says what is
- * wrong and with which node, the cluster heals, and no acknowledged write is lost that another disk has. No node promotes a
- * follower of a leader that is away in this release, so clients wait for the slots that were led there.
+ * wrong and with which node, the cluster heals, and no acknowledged write is lost that another disk has. Followers take over,
+ * so every slot is served while the node is away.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -23,9 +23,17 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     return all.flat().filter(({ spec }) => spec.nodeName === node);
   };
   const claims = () => shop.namespace.claims();
+  /** So many keys meet every slot of the table. */
+  const pairs = Array.from({ length: 1000 }, (_, i) => [`probe:${i}`, "1"]).flat();
+  const allSlotsServe = () =>
+    waitFor(async () => (await shop.namespace.redis("demo", "mset", ...pairs)) === "OK", {
+      timeoutMs: 60_000,
+      what: "every slot to take writes",
+    });
   const isUnreachable = async (node: string): Promise<void> => {
     const { message } = await shop.namespace.until("demo", { status: "False", reason: "PodUnreachable" });
     expect(message).toContain(`the Kubernetes node ${node}`);
+    await allSlotsServe();
   };
 
   test("is drained: its pods wait for it, and serve again when it takes pods", async () => {
@@ -34,10 +42,11 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
       await shop.stage.kubectl(["drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=100s"]);
       const { message } = await shop.namespace.until("demo", { status: "False", reason: "PodUnschedulable" });
       expect(message).toMatch(/demo-(etcd|manager|nodes)-\d: .*nodes are available/);
+      await allSlotsServe();
       await shop.stage.kubectl(["uncordon", node]);
       await healed();
     });
-    expect(Object.keys(report.errors)).not.toEqual([]);
+    expect(report.errorReplies).toEqual({});
   }, 480_000);
 
   test("is cut off: the status says so, and all is well when it is back", async () => {
@@ -77,8 +86,8 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     const report = await shop.underLoad("before", healed);
     // A slot that holds nothing finds no leader where the managers' leader went with that disk (open-points).
     const login = ["--user", "orders", "--pass", "quick-start-only"];
-    const pairs = Array.from({ length: 400 }, (_, i) => [`order:${i}`, "1"]).flat();
-    expect(await shop.namespace.redis("demo", ...login, "mset", ...pairs)).toContain("OK");
+    const orders = Array.from({ length: 400 }, (_, i) => [`order:${i}`, "1"]).flat();
+    expect(await shop.namespace.redis("demo", ...login, "mset", ...orders)).toContain("OK");
     // The loss of a disk takes what no follower had yet: here they have all.
     await healed();
     await shop.stage.cluster.loseNode(node);

@@ -54,7 +54,7 @@ describe.runIf(hasKubernetes())("a rolling update", () => {
     expect(again.spec.nodeSelector).toBeUndefined();
     expect((await nodes()).get("demo-nodes-1")?.metadata.uid).toBe(before.get("demo-nodes-1")?.metadata.uid);
 
-    const load = client.load("goes-on", { seconds: 400 });
+    const load = await client.load("goes-on");
     await namespace.edit("demo", { nodes: { podTemplate: { nodeSelector: null, labels: { edition: "2" } } } });
     const repaired = await waitFor(
       async () => {
@@ -71,6 +71,7 @@ describe.runIf(hasKubernetes())("a rolling update", () => {
       expect(renewedAt >= repaired.metadata.creationTimestamp, name).toBe(true);
     }
     const report = await load.stop();
-    expect(await client.check(report)).toMatchObject({ missing: [], missingCount: 0 });
+    expect(await client.check(report)).toMatchObject({ missing: [], missingCount: 0, doubledCount: 0 });
+    expect(report.errorReplies).toEqual({});
   }, 480_000);
 });

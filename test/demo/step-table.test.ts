@@ -1,17 +1,43 @@
 import { expect, test } from "vitest";
-import { formatSteps } from "./step-table.ts";
+import { formatSteps, listBrokenPromises } from "./step-table.ts";
 
-const load = { counts: [30, 30], operations: 60, longestPauseMs: 12.4, longestWaitMs: 40.6, seconds: 2 };
+const load = {
+  counts: [30, 30],
+  operations: 60,
+  errors: {},
+  errorReplies: {},
+  reconnects: 3,
+  longestPauseMs: 12.4,
+  longestWaitMs: 40.6,
+  seconds: 2,
+};
+const calm = { name: "calm", seconds: 2, load, check: { checked: 60, missingCount: 0, doubledCount: 0 } };
+const kill = {
+  name: "kill",
+  seconds: 2,
+  load: { ...load, errorReplies: { "ERR outcome unknown: why": 2, "a|b": 1 } },
+  check: { checked: 60, missingCount: 2, doubledCount: 1 },
+};
 
 test("a row says what clients saw, or that nothing failed", () => {
-  const rows = formatSteps([
-    { name: "install", seconds: 3.21 },
-    { name: "calm", seconds: 2, load: { ...load, errors: {} }, checked: 60, missingCount: 0 },
-    { name: "kill", seconds: 2, load: { ...load, errors: { ECONNRESET: 2, "a|b": 1 } }, checked: 60, missingCount: 2 },
-  ]).split("\n");
+  const rows = formatSteps([{ name: "install", seconds: 3.21 }, calm, kill]).split("\n");
   expect(rows.slice(2)).toEqual([
     "| install | 3.2 |  |  |  |  |  |  |",
-    "| calm | 2.0 | 60 | 30 | none | 12 | 41 | 60 of 60 |",
-    "| kill | 2.0 | 60 | 30 | 2 × ECONNRESET, 1 × a/b | 12 | 41 | 58 of 60: 2 LOST |",
+    "| calm | 2.0 | 60 | none | 3 | 41 | 0 | 0 |",
+    "| kill | 2.0 | 60 | 2 × ERR outcome unknown, 1 × a/b | 3 | 41 | 2 | 1 |",
   ]);
+});
+
+test("a failure excuses an unknown outcome and nothing else", () => {
+  expect(listBrokenPromises(kill)).toContain("kill: 2 × ERR outcome unknown, 1 × a/b");
+  expect(listBrokenPromises({ ...kill, isFailure: true })).toEqual([
+    "kill: 1 × a/b",
+    "kill: 2 lost",
+    "kill: 1 doubled",
+  ]);
+});
+
+test("a pause breaks a promise only above the step's limit", () => {
+  expect(listBrokenPromises({ ...calm, pauseLimitMs: 41 })).toEqual([]);
+  expect(listBrokenPromises({ ...calm, pauseLimitMs: 40 })).toEqual(["calm: a write waited longer than 40 ms"]);
 });

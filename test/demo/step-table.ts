@@ -1,6 +1,6 @@
-/** The table that `make demo-kube` prints. */
+/** The table that `make demo-kube` prints, and the promises that its rows must keep. */
 
-import type { LoadReport } from "../kube/pod-load.ts";
+import type { CheckReport, LoadReport } from "../kube/pod-load.ts";
 
 export interface Step {
   readonly name: string;
@@ -8,12 +8,15 @@ export interface Step {
   /** What clients saw that wrote meanwhile. */
   readonly load?: LoadReport;
   /** Acknowledged writes that were read back after it. */
-  readonly checked?: number;
-  readonly missingCount?: number;
+  readonly check?: Omit<CheckReport, "missing">;
+  /** Whether something failed without warning. Writes that were under way may then have an unknown outcome. */
+  readonly isFailure?: boolean;
+  /** The longest that one write may wait. */
+  readonly pauseLimitMs?: number;
 }
 
 const HEAD = [
-  "| step | s | writes | per s | errors that clients saw | longest pause of all, ms | of one write, ms | read back |",
+  "| step | s | writes | error replies | reconnects | longest pause of a write, ms | lost | doubled |",
   "|---|---|---|---|---|---|---|---|",
 ];
 
@@ -22,19 +25,33 @@ export function formatSteps(steps: readonly Step[]): string {
   return [...HEAD, ...steps.map((step) => `| ${cellsOf(step).join(" | ")} |`)].join("\n");
 }
 
-function cellsOf({ name, seconds, load, checked, missingCount }: Step): string[] {
-  const back = checked === undefined ? "" : `${checked} of ${checked}`;
-  const lost = missingCount ? `${(checked ?? 0) - missingCount} of ${checked}: ${missingCount} LOST` : back;
-  if (!load) return [name, seconds.toFixed(1), "", "", "", "", "", lost];
-  const kinds = Object.entries(load.errors).map(([kind, count]) => `${count} × ${kind.replaceAll("|", "/")}`);
+function cellsOf({ name, seconds, load, check }: Step): (string | number)[] {
+  const seen = load
+    ? [formatErrors(Object.entries(load.errorReplies)) || "none", load.reconnects, load.longestWaitMs.toFixed(0)]
+    : ["", "", ""];
   return [
     name,
     seconds.toFixed(1),
-    `${load.operations}`,
-    (load.operations / load.seconds).toFixed(0),
-    kinds.join(", ") || "none",
-    load.longestPauseMs.toFixed(0),
-    load.longestWaitMs.toFixed(0),
-    lost,
+    check?.checked ?? "",
+    ...seen,
+    check?.missingCount ?? "",
+    check?.doubledCount ?? "",
   ];
+}
+
+function formatErrors(errors: readonly (readonly [kind: string, count: number])[]): string {
+  return errors.map(([kind, count]) => `${count} × ${kind.replace(/:.*/, "").replaceAll("|", "/")}`).join(", ");
+}
+
+/** A line for each promise that the step broke. */
+export function listBrokenPromises({ name, load, check, isFailure, pauseLimitMs = Infinity }: Step): string[] {
+  const broken: string[] = [];
+  const errors = Object.entries(load?.errorReplies ?? {}).filter(
+    ([kind]) => !(isFailure && kind.startsWith("ERR outcome unknown")),
+  );
+  if (errors.length > 0) broken.push(formatErrors(errors));
+  if (load && load.longestWaitMs > pauseLimitMs) broken.push(`a write waited longer than ${pauseLimitMs} ms`);
+  if (check?.missingCount) broken.push(`${check.missingCount} lost`);
+  if (check?.doubledCount) broken.push(`${check.doubledCount} doubled`);
+  return broken.map((text) => `${name}: ${text}`);
 }

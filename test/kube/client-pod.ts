@@ -7,8 +7,9 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import { waitFor } from "../support/wait-for.ts";
 import { PROGRAM_LAYOUT } from "./image-layout.ts";
-import type { CheckReport, LoadReport } from "./pod-load.ts";
+import type { CheckReport, LoadOptions, LoadReport } from "./pod-load.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const FOLDER = "/work";
@@ -67,12 +68,13 @@ export class ClientPod {
     return (await this.#exec([...program, ...args])).trim();
   }
 
-  /** Begins to write. @param run a name that was not used before. */
-  load(run: string, options: { readonly writers?: number; readonly seconds?: number } = {}): RunningLoad {
-    const { writers = 8, seconds = 120 } = options;
-    const ended = this.#run<LoadReport>("load", { run, writers, seconds });
+  /** Resolves when the first write is there. @param run a name that was not used before. */
+  async load(run: string, options: Partial<Pick<LoadOptions, "writers" | "restMs">> = {}): Promise<RunningLoad> {
+    const ended = this.#run<LoadReport>("load", { run, writers: 8, restMs: 0, seconds: 400, ...options });
     // It is asked for later.
     ended.catch(() => undefined);
+    const hasBegun = async () => (await this.redis("exists", `${run}:0:0`)) === "1";
+    await waitFor(hasBegun, { timeoutMs: 60_000, what: `the first write of ${run}` });
     return {
       stop: async () => {
         await this.#exec([PROGRAM_LAYOUT.node, "-e", `require("node:fs").writeFileSync("${FOLDER}/stop-${run}", "")`]);

@@ -2,22 +2,25 @@
  * A client's load, run inside a pod (client-pod.ts brings it there with ioredis): plain writes through one address, each
  * tried again until it is acknowledged, as an application would.
  *
- *   node pod-load.ts load '{"host":…,"port":…,"run":"r1","writers":8,"seconds":60}'   until /work/stop-r1 exists
+ *   node pod-load.ts load '{"host":…,"port":…,"run":"r1","writers":8,"restMs":0,"seconds":60}'   until /work/stop-r1 exists
  *   node pod-load.ts check '{"host":…,"port":…,"run":"r1","counts":[…]}'               reads back what was acknowledged
  *
- * Each prints one line of JSON: LoadReport or CheckReport. Key n of writer w in run r is `r:w:n`, its value says so.
+ * Each prints one line of JSON: LoadReport or CheckReport. Key n of writer w in run r is `r:w:n`. Each try appends a mark
+ * of its own to it, so a command that the cluster executed twice differs from one that the client sent again.
  * A connection that gives no answer for two seconds is given up and made anew.
  */
 
 import { existsSync } from "node:fs";
 import { setTimeout as pass } from "node:timers/promises";
-import { Redis } from "ioredis";
+import { Redis, ReplyError } from "ioredis";
 
 export interface LoadOptions {
   readonly host: string;
   readonly port: number;
   readonly run: string;
   readonly writers: number;
+  /** Each writer rests so long after a write. */
+  readonly restMs: number;
   /** It stops by itself after this. */
   readonly seconds: number;
 }
@@ -28,6 +31,9 @@ export interface LoadReport {
   readonly operations: number;
   /** How often a try failed, by what the client was told. */
   readonly errors: Readonly<Record<string, number>>;
+  /** Those of `errors` that a node sent. */
+  readonly errorReplies: Readonly<Record<string, number>>;
+  readonly reconnects: number;
   /** The longest time in which no write of any writer was acknowledged. */
   readonly longestPauseMs: number;
   /** The longest time from the first try of one write to its acknowledgement. */
@@ -40,6 +46,8 @@ export interface CheckReport {
   /** The first of those that are not there, or not as written. */
   readonly missing: readonly string[];
   readonly missingCount: number;
+  /** Keys to which one try was applied twice. */
+  readonly doubledCount: number;
 }
 
 const NO_ANSWER_MS = 2000;
@@ -75,6 +83,8 @@ async function load(options: LoadOptions): Promise<LoadReport> {
   const startMs = performance.now();
   const endMs = startMs + options.seconds * 1000;
   const errors: Record<string, number> = {};
+  const errorReplies: Record<string, number> = {};
+  let reconnects = 0;
   let lastAckMs = startMs;
   let longestPauseMs = 0;
   let longestWaitMs = 0;
@@ -85,20 +95,25 @@ async function load(options: LoadOptions): Promise<LoadReport> {
   const write = async (writer: number): Promise<number> => {
     const redis = connect(options);
     await new Promise((resolve) => redis.once("ready", resolve));
+    redis.on("ready", () => reconnects++);
     let count = 0;
+    let tries = 0;
     let sinceMs = performance.now();
     while (!isOver) {
       const key = keyOf(options.run, writer, count);
       try {
-        await redis.set(key, `value of ${key}`);
+        await redis.append(key, `${key}#${tries++} `);
         const nowMs = performance.now();
         longestPauseMs = Math.max(longestPauseMs, nowMs - lastAckMs);
         longestWaitMs = Math.max(longestWaitMs, nowMs - sinceMs);
-        lastAckMs = sinceMs = nowMs;
+        lastAckMs = nowMs;
         count++;
+        if (options.restMs > 0) await pass(options.restMs);
+        sinceMs = performance.now();
       } catch (error) {
         const kind = kindOf(error);
         errors[kind] = (errors[kind] ?? 0) + 1;
+        if (error instanceof ReplyError) errorReplies[kind] = (errorReplies[kind] ?? 0) + 1;
         if (kind === "no answer") redis.disconnect(true);
         await pass(RETRY_MS);
       }
@@ -115,6 +130,8 @@ async function load(options: LoadOptions): Promise<LoadReport> {
     counts,
     operations: counts.reduce((sum, count) => sum + count, 0),
     errors,
+    errorReplies,
+    reconnects,
     longestPauseMs: Math.max(longestPauseMs, nowMs - lastAckMs),
     longestWaitMs,
     seconds: (nowMs - startMs) / 1000,
@@ -127,14 +144,19 @@ async function check(options: LoadOptions & { readonly counts: readonly number[]
     Array.from({ length: count }, (_, index) => keyOf(options.run, writer, index)),
   );
   const missing: string[] = [];
+  let doubledCount = 0;
   const endMs = performance.now() + options.seconds * 1000;
   for (let from = 0; from < wanted.length; from += MGET_KEYS) {
     const keys = wanted.slice(from, from + MGET_KEYS);
     const values = await persist(() => redis.mget(keys), endMs);
-    missing.push(...keys.filter((key, i) => values[i] !== `value of ${key}`));
+    for (const [i, key] of keys.entries()) {
+      const marks = (values[i] ?? "").trimEnd().split(" ");
+      if (!marks.every((mark) => mark.startsWith(`${key}#`))) missing.push(key);
+      if (new Set(marks).size < marks.length) doubledCount++;
+    }
   }
   redis.disconnect();
-  return { checked: wanted.length, missing: missing.slice(0, 10), missingCount: missing.length };
+  return { checked: wanted.length, missing: missing.slice(0, 10), missingCount: missing.length, doubledCount };
 }
 
 async function persist<T>(ask: () => Promise<T>, endMs: number): Promise<T> {

@@ -69,10 +69,10 @@ export class Shop<S extends Stage = OwnStage> {
 
   /** Lets clients write while `act` does its work. Every write that was acknowledged is there at the end. */
   async underLoad(run: string, act: () => Promise<void>): Promise<FinishedLoad> {
-    const load = this.client.load(run, { seconds: 400 });
+    const load = await this.client.load(run);
     await act();
     const report = await load.stop();
-    expect(await this.client.check(report)).toMatchObject({ missing: [], missingCount: 0 });
+    expect(await this.client.check(report)).toMatchObject({ missing: [], missingCount: 0, doubledCount: 0 });
     expect(report.operations).toBeGreaterThan(0);
     return report;
   }

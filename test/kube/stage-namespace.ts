@@ -48,7 +48,7 @@ interface Custom extends KubeObject {
   readonly status?: {
     readonly observedGeneration?: number;
     readonly clusterID?: string;
-    readonly featureLevel?: string;
+    readonly managerLeader?: string;
     readonly epoch?: number;
     readonly conditions?: readonly Condition[];
   };
