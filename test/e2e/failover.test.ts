@@ -27,6 +27,11 @@ async function expectDone(...args: string[]): Promise<void> {
   expect(result, `pika ${args.join(" ")}: ${result.stderr}`).toMatchObject({ code: 0, stderr: "" });
 }
 
+/** `pika failover` waits three seconds for the followers, which a busy machine may exceed. */
+async function repeatUntilDone(...args: string[]): Promise<void> {
+  await expect.poll(() => pika(...args), PATIENT).toMatchObject({ code: 0, stderr: "" });
+}
+
 describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
   test("is restarted node by node under pipelined load without an error reply or a lost write", async () => {
     const restart = (name: string) => async () => {
@@ -38,14 +43,21 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
   });
 
   test("hands over by pika handover, and by pika failover of a slot whose leader lives", async () => {
-    const [node] = await cluster.byLeads();
-    const [key = ""] = await keysLedBy(node);
+    const [key = ""] = cluster.keys;
     const steps = async () => {
+      // From here on the even spread leaves this slot alone.
+      await repeatUntilDone("failover", "default/0");
+      const node = await waitFor(async () => {
+        const led = await Promise.all(cluster.nodes.map(keysLedBy));
+        const leaders = cluster.nodes.filter((_, index) => led[index]?.includes(key));
+        return leaders.length === 1 ? leaders[0] : undefined;
+      });
       await expectDone("handover", node);
       expect(await cluster.leadsOf(node)).toBe(0);
       await expectDone("handover", node, "--undo");
       await cluster.whenReady(3);
-      await expectDone("failover", `default/${cluster.keys.indexOf(key)}`, "--to", node);
+      expect(await keysLedBy(node)).not.toContain(key);
+      await repeatUntilDone("failover", "default/0", "--to", node);
       await expect.poll(() => keysLedBy(node), PATIENT).toContain(key);
     };
     expect(await cluster.underLoad([steps])).toEqual([]);
@@ -59,7 +71,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     await expect.poll(notes, PATIENT).toContain(`failover.mode is Manual: run \`pika failover ${node}\``);
     await waitFor(async () => !(await cluster.ask((client) => client.node(node))).isAlive);
     expect(await cluster.leadsOf(node)).toBeGreaterThan(0);
-    await expectDone("failover", node);
+    await repeatUntilDone("failover", node);
     await cluster.expectServed(other, "before the kill");
     await cluster.bringBack(node);
   });
@@ -77,7 +89,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     await expect.poll(notes, PATIENT).toContain(`pika failover ${node} --accept-data-loss`);
     const refused = await pika("failover", node);
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("--accept-data-loss") });
-    await waitFor(async () => (await pika("failover", node, "--accept-data-loss")).code === 0);
+    await repeatUntilDone("failover", node, "--accept-data-loss");
     await cluster.expectServed(others[0], "replicated");
     await cluster.bringBack(node);
     await cluster.expectServed(node, "replicated");

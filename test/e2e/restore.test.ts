@@ -86,12 +86,16 @@ test("a node whose volume was put back takes from the others what it lacks; what
   for (const table of tables) await fill(table, "now");
   await cluster.whenHeard("node-1");
   await cluster.restoreVolume("node-1", "copy");
-  const { notes } = await cluster.whenReady();
+  await cluster.whenReady();
   for (const node of [0, 1]) expect(await staleKeys("doubled", "now", node)).toEqual([]);
   // Half of its slots are there alone: they are as they were, for every client.
   const stale = await staleKeys("alone", "now", 0);
   expect(stale.length).toBeGreaterThan(0);
   expect(stale.length).toBeLessThan(KEYS.length);
   expect(await staleKeys("alone", "now", 1)).toEqual(stale);
-  expect(notes).toEqual([expect.stringMatching(/^node-1 came back with less than it had.*: alone: 4 slots$/)]);
+  // The note that it is away goes with the next reports of its peers.
+  const notes = async () => (await cluster.whenReady()).notes;
+  await expect
+    .poll(notes, { timeout: 30_000 })
+    .toEqual([expect.stringMatching(/^node-1 came back with less than it had.*: alone: 4 slots$/)]);
 }, 300_000);

@@ -29,6 +29,8 @@ export class VersionedCluster {
   /** Holds `secret`, `metadata` and a directory for each node. */
   readonly directory: string;
   readonly #members = new Map<string, Member>();
+  /** A node keeps them, because at another address it must wait until the manager takes its last start for dead. */
+  readonly #innerPorts = new Map<string, readonly [peer: number, http: number]>();
   readonly #clock = new SystemClock();
 
   constructor(directory: string) {
@@ -64,7 +66,8 @@ export class VersionedCluster {
 
   async #startNode(name: string, program: string, membership: readonly string[]): Promise<Member> {
     const port = this.#members.get(name)?.port ?? (await freePort());
-    const [peerPort, httpPort] = [await freePort(), await freePort()];
+    const [peerPort, httpPort] = this.#innerPorts.get(name) ?? [await freePort(), await freePort()];
+    this.#innerPorts.set(name, [peerPort, httpPort]);
     const ports = ["--port", `${port}`, "--peer-port", `${peerPort}`, "--http-port", `${httpPort}`];
     const own = ["--name", name, "--data-dir", join(this.directory, name), ...membership];
     return this.#start(name, { program, port }, ["node", ...ports, ...own]);
