@@ -178,6 +178,8 @@ export class Cluster {
     if (replica?.role !== "leader" || !plane?.replicas.lease.isHeld) return `slot ${index} is not led`;
     if (slot.successor !== undefined || slot.replicas.some(({ isLearner }) => isLearner))
       return `slot ${index} has a mark`;
+    const wantedCount = this.invariants.newest?.tables.get(replica.table)?.replicas;
+    if (slot.replicas.length !== wantedCount) return `slot ${index} has not ${wantedCount} replicas`;
     const inSync = peering?.followerLags().filter((lag) => lag.slot === index && lag.isInSync && lag.lagEntries === 0);
     return inSync?.length === slot.replicas.length - 1 ? undefined : `slot ${index} is not in sync`;
   }
