@@ -1,6 +1,7 @@
 /** `pika accept-loss`: lets the slots of a table whose data no node has any more start again empty. */
 
 import type { AcceptLossRequest, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import { atEpoch } from "./at-epoch.ts";
 import type { Output } from "./output.ts";
 
 export interface LossSource {
@@ -11,9 +12,13 @@ export interface LossSource {
 
 /** @throws the client's OperatingError where the step is refused. */
 export async function runAcceptLoss(source: LossSource, table: string, output: Output): Promise<void> {
-  const { epoch } = await source.status();
-  const { total, withLeader, lost } = (await source.table(table)).slots;
-  const isChanged = lost > 0 && (await source.acceptLoss(table, { expectedEpoch: epoch })).epoch !== epoch;
+  const { total, withLeader, lost, isChanged } = await atEpoch(source, async (expectedEpoch) => {
+    const { slots } = await source.table(table);
+    return {
+      ...slots,
+      isChanged: slots.lost > 0 && (await source.acceptLoss(table, { expectedEpoch })).epoch !== expectedEpoch,
+    };
+  });
   if (isChanged) output.line(`${lost} of ${total} slots of ${table} start again empty`);
   else output.line(`no slot of ${table} is known to be lost: nothing was changed`);
   const waiting = total - withLeader - (isChanged ? lost : 0);

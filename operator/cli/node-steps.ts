@@ -11,6 +11,7 @@ import type {
   StatusReply,
   TableHolding,
 } from "../../node/meta/manager-api.ts";
+import { atEpoch } from "./at-epoch.ts";
 import type { Output } from "./output.ts";
 
 export interface NodeStepSource {
@@ -29,9 +30,8 @@ export async function runDrain(
   options: { readonly node: string; readonly isCancelled: boolean },
   output: Output,
 ): Promise<void> {
-  const { epoch } = await source.status();
-  const request = { expectedEpoch: epoch, isDraining: !options.isCancelled, owner: OWNER };
-  const { node } = await source.drain(options.node, request);
+  const request = { isDraining: !options.isCancelled, owner: OWNER };
+  const { node } = await atEpoch(source, (expectedEpoch) => source.drain(options.node, { ...request, expectedEpoch }));
   if (options.isCancelled) {
     output.line(`${node.name} is active: it takes new replicas again`);
     return;
@@ -57,8 +57,9 @@ export async function runRetire(
 ): Promise<void> {
   // By its id, so that nobody else of that name is meant should the answer be lost.
   const { id } = await source.node(options.node);
-  const { epoch } = await source.status();
-  const { node } = await source.retire(id, { expectedEpoch: epoch, isForced: options.isForced });
+  const { node } = await atEpoch(source, (expectedEpoch) =>
+    source.retire(id, { expectedEpoch, isForced: options.isForced }),
+  );
   output.line(`${node.name} (${node.id}) is retired: it is no member any more`);
   output.line("should its disk come back, it sets its data aside there and joins as a new node");
 }

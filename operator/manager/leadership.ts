@@ -160,10 +160,14 @@ export class Leadership {
 
   /** For people: which failed nodes still lead slots, and what to do. */
   notes(state: ClusterState): string[] {
-    return this.#failed.flatMap((node) => {
+    if (this.#failed.length === 0) return [];
+    const view = this.viewOf(state);
+    // One may have come back since the last look.
+    const failed = this.#failed.filter((node) => view.isAbsent(node) || !view.isAlive(node));
+    return failed.flatMap((node) => {
       const name = state.nodes.get(node)?.node.name;
       const manual = isAutomatic(state) ? undefined : `failover.mode is Manual: run \`pika failover ${name}\``;
-      const obstacle = explainObstacle(state, { node }, this.viewOf(state)) ?? manual;
+      const obstacle = explainObstacle(state, { node }, view) ?? manual;
       return obstacle === undefined ? [] : [`${name} is away and still leads slots; ${obstacle}`];
     });
   }

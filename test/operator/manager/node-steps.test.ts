@@ -2,6 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
+import { atEpoch } from "../../../operator/cli/at-epoch.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { type Etcd, hasEtcd, startEtcd } from "../../support/etcd.ts";
 import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../support/managers.ts";
@@ -16,13 +17,12 @@ beforeAll(async () => {
 afterEach(() => play.stop());
 afterAll(() => etcd?.stop());
 
-const epochOf = async (client: ManagerClient): Promise<number> => (await client.status()).epoch;
 const drain = async (client: ManagerClient, node: string, isDraining = true) =>
-  client.drain(node, { expectedEpoch: await epochOf(client), isDraining, owner: "test" });
+  atEpoch(client, (expectedEpoch) => client.drain(node, { expectedEpoch, isDraining, owner: "test" }));
 /** Once the manager no longer hears of it. */
 const retire = async (client: ManagerClient, node: string) => {
   await waitFor(async () => !(await client.node(node)).isAlive);
-  return await client.retire(node, { expectedEpoch: await epochOf(client), isForced: false });
+  return await atEpoch(client, (expectedEpoch) => client.retire(node, { expectedEpoch, isForced: false }));
 };
 
 describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store", (kind) => {
@@ -53,8 +53,10 @@ describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store",
     await drain(client, "c");
 
     const { id } = await client.node("c");
-    const early = { expectedEpoch: await epochOf(client), isForced: false };
-    await expect(client.retire(id, early)).rejects.toMatchObject({ code: "NodeAlive" });
+    const early = { isForced: false };
+    await expect(
+      atEpoch(client, (expectedEpoch) => client.retire(id, { ...early, expectedEpoch })),
+    ).rejects.toMatchObject({ code: "NodeAlive" });
     await third.agent.stop();
     expect((await retire(client, id)).node).toMatchObject({ id, state: "retired" });
     expect((await retire(client, id)).node.state).toBe("retired");
@@ -88,9 +90,13 @@ describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store",
       code: "HoldsReplicas",
       message: expect.stringContaining("t: 4 replicas"),
     });
-    const forced = { expectedEpoch: await epochOf(client), isForced: true };
+    const forced = { isForced: true };
     // Who may still live is waited for longer.
-    const codeOfForced = () => client.retire("a", forced).then(() => "retired", codeOf);
+    const codeOfForced = () =>
+      atEpoch(client, (expectedEpoch) => client.retire("a", { ...forced, expectedEpoch })).then(
+        () => "retired",
+        codeOf,
+      );
     expect(await codeOfForced()).toBe("NodeAlive");
     const code = await waitFor(async () => [await codeOfForced()].find((each) => each !== "NodeAlive"));
     expect(code).toBe("HoldsReplicas");
