@@ -8,7 +8,7 @@
  *
  * Invariants
  * 1. Its taker is answered exactly once. What was executed here is answered after its turn is in the log.
- * 2. A write is sent again only where the peer has said that it did not execute it. The exception is a blocking command
+ * 2. A write is sent again only where the peer has said that it did not execute it. The exception is a blocking pop
  *    whose leader has ended, in a table where a failover may lose the last writes anyway.
  * 3. It waits for a leader or a link until a deadline. For room it waits without one, as a client of Redis does.
  *    A blocking command that a leader has given back waits as long as its own timeout says.
@@ -95,10 +95,8 @@ interface BlockingWait {
   readonly sinceMs: number;
   /** Runs once it has come back, since the next leader counts the whole timeout anew. */
   timer?: Timer;
-  /** The leader and term that it was sent to last. */
-  sentTo?: string | undefined;
-  /** Why that leader's answer did not come. */
-  lostWhy?: string | undefined;
+  /** The node that it was sent to last. */
+  sentTo?: NodeId;
   /** The reply that it gets if the peer hands it back: it was unblocked. */
   released?: Reply;
 }
@@ -261,10 +259,10 @@ export class OpenCall implements AskedCall {
   onLost(why: string): void {
     if (this.state !== "sent") return;
     const blocking = this.#blocking;
-    if (blocking !== undefined && this.#lane.world.routes.hasFailover && !needsFollowers(this.call)) {
-      blocking.lostWhy = why;
-      if (blocking.released === undefined) this.#comeBack();
-      else this.#answer(blocking.released);
+    if (blocking !== undefined && this.#lane.world.routes.hasFailover && mayPopAgain(this.call as CommandCall)) {
+      this.recall = undefined;
+      this.#keepTimeout(blocking);
+      this.#awaitTakeover(why, this.#lane.world.clock.monotonicMs());
     } else if (this.call.isWrite) {
       this.#mayHaveRun = true;
       this.fail(outcomeUnknownText(why));
@@ -304,7 +302,7 @@ export class OpenCall implements AskedCall {
     const { asker, routes } = lane.world;
     const peer = asker.find(node);
     if (peer?.hasRoomFor(this.call)) {
-      if (this.#blocking !== undefined && !this.#noteLeader(this.#blocking)) return;
+      if (this.#blocking !== undefined) this.#blocking.sentTo = node;
       this.epoch = routes.epoch;
       this.laneNumber = lane.wireNumber();
       this.#wasSentFirst = lane.window.count === 0;
@@ -314,14 +312,20 @@ export class OpenCall implements AskedCall {
     else asker.lookAgain(lane.suspend());
   }
 
-  /** False where the call has failed: only its link broke, and the leader, which lives, may have served it. */
-  #noteLeader(blocking: BlockingWait): boolean {
-    const { sentTo, lostWhy } = blocking;
-    blocking.sentTo = this.#lane.world.routes.table?.leadershipOf(this.call.table.id, this.call.slot);
-    blocking.lostWhy = undefined;
-    if (lostWhy === undefined || blocking.sentTo !== sentTo) return true;
-    this.fail(outcomeUnknownText(lostWhy));
-    return false;
+  /**
+   * The link of a blocked pop has broken. If its leader has ended, it goes on at the next one. A leader that lives may have
+   * served it, so even its timeout gives no nil before that is known.
+   */
+  #awaitTakeover(why: string, sinceMs: number): void {
+    if (this.state !== "sent") return;
+    const { routes, asker, clock } = this.#lane.world;
+    const { table, slot } = this.call;
+    const { sentTo, released } = this.#blocking as Required<BlockingWait>;
+    const hasLived = routes.table?.peerOf(table.id, slot) !== sentTo || asker.find(sentTo) !== undefined;
+    const isLate = released !== undefined && clock.monotonicMs() >= sinceMs + routes.waitMs;
+    if (released === HANDED_BACK || routes.takeoverEpoch(table.id, slot) > this.epoch) this.onRefused();
+    else if (hasLived || isLate) this.fail(outcomeUnknownText(why));
+    else asker.lookAgain(() => this.#awaitTakeover(why, sinceMs));
   }
 
   #awaitFollowers(): void {
@@ -418,6 +422,11 @@ export class OpenCall implements AskedCall {
     if (state === "done") this.#blocking?.timer?.cancel();
     this.#lane.onState(this, before);
   }
+}
+
+/** A move that was executed and is made again would move a second element. */
+function mayPopAgain(call: CommandCall): boolean {
+  return !needsFollowers(call) && !["blmove", "brpoplpush"].includes(call.shape.command.name);
 }
 
 function settlerOf(taker: ReplyTaker, reply: Reply, isOwn: boolean): Settle {

@@ -50,6 +50,8 @@ export class PeerRequests {
     const argv = forward.commands[0] as Argv;
     if (argv.count === 3 && argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "wait") {
       if (target.slot === LED_SLOTS && routes.hasFailover && forward.epoch !== routes.epoch) return undefined;
+      // A peer that is behind does not know whether the slot has lost writes since.
+      if (routes.hasFailover && forward.epoch < routes.epoch) return undefined;
       const [count, timeoutMs] = [Number(argv.text(1)), Number(argv.text(2))];
       return count >= 0 && timeoutMs >= 0 ? waits.callOf(target, routes.self, { count, timeoutMs }) : ERRORS.notInteger;
     }

@@ -56,6 +56,7 @@ export class ReplicaWaits {
     for (let asked = question; table.exists && !mayBeLost(); ) {
       const { epoch } = routes;
       const count = await this.#askLeaders(table, asked);
+      if (mayBeLost()) break;
       if (count >= asked.count || signal.aborted || !routes.hasFailover) return count;
       if (epoch === routes.epoch) {
         // A timer may fire a moment early.

@@ -194,6 +194,25 @@ describe("a failover", () => {
     await client.expect("-ERR outcome unknown", 30_000);
   });
 
+  test("that does not come gives no nil at the timeout of a pop whose link broke", async () => {
+    const client = (await start(1)).send("BLPOP b 1\r\n");
+    await arrived(1);
+    cluster.harness.links.hold("answers");
+    await cluster.clock.advanceAsync(1100);
+    cluster.harness.links.cut();
+    cluster.clock.advance(1);
+    await client.expect("-ERR outcome unknown", 30_000);
+  });
+
+  test.each(["BLMOVE b {b}1 LEFT LEFT 0", "BRPOPLPUSH b {b}1 0"])("does not make %s again", async (asked) => {
+    const client = (await start(1)).send(`${asked}\r\n`);
+    await arrived(1);
+    cluster.harness.topology.lag(0);
+    cluster.bar(0);
+    cluster.move(0, 2);
+    await client.expect("-ERR outcome unknown");
+  });
+
   test("is awaited by writes for a peer that misses heartbeats, until it answers one", async () => {
     const client = await start(1);
     const { asker } = cluster.node(1).calls;
