@@ -129,7 +129,7 @@ class SuccessorChoice {
   readonly #view: FailoverView;
   /** Members that are alive and that the others reach. */
   readonly #present: ReadonlySet<NodeId>;
-  /** Those of them that heard the leader about as long as anybody did. */
+  /** The present members whose last contact with the leader is close to the latest one that is known. */
   readonly #near: ReadonlySet<NodeId>;
   readonly #chosenCounts = new Map<NodeId, number>();
 
