@@ -312,7 +312,8 @@ export class DataPlane implements Service {
       lostWritesDirectory: paths.lostWrites,
       onLostWrites: (lost) => {
         this.lostEntryCount += lost.count;
-        logger.warn(lost, "entries that the new leader never had were set aside");
+        const fate = lost.path === undefined ? "are lost: the log no longer held them" : "were set aside";
+        logger.warn(lost, `entries that the new leader never had ${fate}`);
       },
     });
     shards.onLogFull = () => room.noteFull();

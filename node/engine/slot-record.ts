@@ -5,6 +5,7 @@
  *
  * version u8 (1) · flags u8 (0) · 0 u16 · crc u32 · replica u64 · generation u64 · index u64 · term u64 · nowMs u64 ·
  * key count u64 · next tree id u64 · bytes u64 · expiring count u64
+ * Version 2 goes on with (term u64 · index u64) for each term end. A record without any is written in version 1.
  *
  * Example: replica 2, generation 7, nothing applied, next tree 1 starts with
  * 01 00 0000 00000000 0000000000000002 0000000000000007 and goes on in zeros but for the next tree id.
@@ -15,7 +16,15 @@ import { readU32, readU64, writeU32, writeU64 } from "../base/bytes.ts";
 import { OperatingError } from "../base/errors.ts";
 
 const SLOT_RECORD_BYTES = 80;
-const VERSION = 1;
+const TERM_END_BYTES = 16;
+/** So many of a slot's last terms are remembered. */
+export const MAX_TERM_ENDS = 16;
+
+/** The last entry that a slot's history has of a term. */
+export interface TermEnd {
+  readonly term: number;
+  readonly index: number;
+}
 
 /** The last log entry that a state contains; {0, 0, 0} before the first. */
 export interface AppliedPosition {
@@ -37,11 +46,14 @@ export interface SlotRecord {
   readonly nextTreeId: number;
   /** Estimated bytes of keys and values of records and pages. */
   readonly sizeBytes: number;
+  /** Of the terms before the applied one, the oldest first. Kept from feature level 2 on. */
+  readonly termEnds?: readonly TermEnd[] | undefined;
 }
 
 export function encodeSlotRecord(record: SlotRecord): Buffer {
-  const out = Buffer.alloc(SLOT_RECORD_BYTES);
-  out[0] = VERSION;
+  const { termEnds = [] } = record;
+  const out = Buffer.alloc(SLOT_RECORD_BYTES + termEnds.length * TERM_END_BYTES);
+  out[0] = termEnds.length === 0 ? 1 : 2;
   writeU32(out, 4, record.applied.crc);
   let at = writeU64(out, 8, record.replica);
   at = writeU64(out, at, record.generation);
@@ -51,16 +63,18 @@ export function encodeSlotRecord(record: SlotRecord): Buffer {
   at = writeU64(out, at, record.keyCount);
   at = writeU64(out, at, record.nextTreeId);
   at = writeU64(out, at, record.sizeBytes);
-  writeU64(out, at, record.expiringCount);
+  at = writeU64(out, at, record.expiringCount);
+  for (const { term, index } of termEnds) at = writeU64(out, writeU64(out, at, term), index);
   return out;
 }
 
-/** @throws OperatingError StoreCorrupt where the bytes are no slot record of version 1. */
+/** @throws OperatingError StoreCorrupt where the bytes are no slot record of version 1 or 2. */
 export function decodeSlotRecord(buf: Buffer): SlotRecord {
-  if (buf.length !== SLOT_RECORD_BYTES || buf[0] !== VERSION) {
+  const length = (buf.length - SLOT_RECORD_BYTES) / TERM_END_BYTES;
+  if (length < 0 || !Number.isInteger(length) || buf[0] !== (length === 0 ? 1 : 2)) {
     throw new OperatingError(
       "StoreCorrupt",
-      `a slot record has version ${buf[0]} and ${buf.length} bytes; this program knows version ${VERSION} with ${SLOT_RECORD_BYTES} bytes: the data directory is damaged or was written by a newer version`,
+      `a slot record has version ${buf[0]} and ${buf.length} bytes; this program knows version 1 with ${SLOT_RECORD_BYTES} bytes and version 2 with more: the data directory is damaged or was written by a newer version`,
     );
   }
   return {
@@ -72,5 +86,12 @@ export function decodeSlotRecord(buf: Buffer): SlotRecord {
     nextTreeId: readU64(buf, 56),
     sizeBytes: readU64(buf, 64),
     expiringCount: readU64(buf, 72),
+    ...(length > 0 && {
+      termEnds: Array.from({ length }, (_, i) => readTermEnd(buf, SLOT_RECORD_BYTES + i * TERM_END_BYTES)),
+    }),
   };
+}
+
+function readTermEnd(buf: Buffer, at: number): TermEnd {
+  return { term: readU64(buf, at), index: readU64(buf, at + 8) };
 }

@@ -13,7 +13,7 @@ import type { HashKey } from "../base/hash.ts";
 import { FLAG_PARITY } from "./cache-entry.ts";
 import { type DirtyList, type EarlyWrites, KeyPack } from "./dirty-list.ts";
 import type { Generation } from "./key-codec.ts";
-import type { SlotRecord } from "./slot-record.ts";
+import { MAX_TERM_ENDS, type SlotRecord } from "./slot-record.ts";
 import type { TreeId } from "./transaction.ts";
 
 /** A slot's dirty set at one applied index, on its way to the database. */
@@ -57,6 +57,7 @@ export class SlotSpace {
   appliedIndex: number;
   appliedTerm: number;
   appliedCrc: number;
+  termEnds: SlotRecord["termEnds"];
   /** Never goes back. Milliseconds since 1970. */
   nowMs: number;
   keyCount: number;
@@ -109,6 +110,7 @@ export class SlotSpace {
     this.appliedIndex = record.applied.index;
     this.appliedTerm = record.applied.term;
     this.appliedCrc = record.applied.crc;
+    this.termEnds = record.termEnds;
     this.nowMs = record.nowMs;
     this.keyCount = record.keyCount;
     this.expiringCount = record.expiringCount;
@@ -134,6 +136,13 @@ export class SlotSpace {
     this.appliedCrc = crc;
   }
 
+  /** The entry that is applied next is of a later term. */
+  endTerm(): void {
+    this.termEnds = [...(this.termEnds ?? []), { term: this.appliedTerm, index: this.appliedIndex }].slice(
+      -MAX_TERM_ENDS,
+    );
+  }
+
   /** The slot's time goes on to `nowMs`, never back. */
   advanceTime(nowMs: number): void {
     if (nowMs > this.nowMs) this.nowMs = nowMs;
@@ -150,6 +159,7 @@ export class SlotSpace {
       expiringCount: this.expiringCount,
       nextTreeId: this.nextTreeId,
       sizeBytes: Math.max(0, this.sizeBytes),
+      termEnds: this.termEnds,
     };
   }
 
@@ -177,6 +187,7 @@ export class SlotSpace {
     this.appliedIndex = flushed.applied.index;
     this.appliedTerm = flushed.applied.term;
     this.appliedCrc = flushed.applied.crc;
+    this.termEnds = flushed.termEnds;
     this.nowMs = flushed.nowMs;
     this.keyCount = flushed.keyCount;
     this.expiringCount = flushed.expiringCount;

@@ -65,12 +65,11 @@ export class SnapshotReceiver {
 
   /** Resolves when it is installed, failed or cancelled, and nothing of it runs any more. */
   async run(): Promise<void> {
-    const { position, nowMs, keyCount, expiringCount, sizeBytes } = this.#begin;
     let sink: SnapshotSink | undefined;
     let isCommitted = false;
     let failure: string | undefined;
     try {
-      sink = await this.#log.installSnapshot({ position, nowMs, keyCount, expiringCount, sizeBytes });
+      sink = await this.#log.installSnapshot(this.#begin);
       failure = await this.#writeAll(sink);
       if (failure === undefined && !this.#isOver) {
         isCommitted = true;

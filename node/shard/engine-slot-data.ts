@@ -6,6 +6,7 @@ import type { OverlayTransaction } from "../engine/overlay-transaction.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
+import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import type { SlotData, SlotState, TransactionStamp } from "./slot-data.ts";
 
 export class EngineSlotData implements SlotData {
@@ -14,6 +15,7 @@ export class EngineSlotData implements SlotData {
   tx: OverlayTransaction = undefined as never;
   readonly #engine: Engine;
   #loading: Promise<void> = Promise.resolve();
+  #level = 1;
 
   constructor(engine: Engine, space: SlotSpace) {
     this.#engine = engine;
@@ -32,6 +34,10 @@ export class EngineSlotData implements SlotData {
     return this.space.sizeBytes;
   }
 
+  get termEnds(): SlotData["termEnds"] {
+    return this.space.termEnds;
+  }
+
   /** The state that the data is at. */
   get state(): SlotState {
     const { appliedIndex, appliedTerm, appliedCrc, nowMs } = this.space;
@@ -39,6 +45,7 @@ export class EngineSlotData implements SlotData {
   }
 
   begin(stamp: TransactionStamp): void {
+    this.#level = stamp.level;
     this.tx = this.#engine.begin(this.space, stamp.nowMs, stamp.seed);
     if (!stamp.mayMiss) this.tx.readSynchronously();
   }
@@ -54,6 +61,7 @@ export class EngineSlotData implements SlotData {
 
   commit(state: SlotState): void {
     const hasChanged = this.tx.commit();
+    if (state.term !== this.space.appliedTerm && (this.#level >= FAILOVER_LEVEL || this.termEnds)) this.space.endTerm();
     this.space.setApplied(state.index, state.term, state.crc);
     this.space.advanceTime(state.nowMs);
     if (!hasChanged) this.#engine.noteApplied(this.space);

@@ -5,6 +5,19 @@
 
 import type { FileSystem } from "../binlog/file-system.ts";
 import { frameRecord } from "../binlog/segment.ts";
+import type { TermEnd } from "../engine/slot-record.ts";
+
+/**
+ * The last index that two histories of a slot share; undefined if they remember no common term.
+ * One leader made all entries of a term, so two histories that both have the term agree as far as both have it.
+ */
+export function findLastShared(ours: readonly TermEnd[], theirs: readonly TermEnd[]): number | undefined {
+  for (const { term, index } of ours.toReversed()) {
+    const other = theirs.find((end) => end.term === term);
+    if (other !== undefined) return Math.min(index, other.index);
+  }
+  return undefined;
+}
 
 export interface LostWrites {
   readonly table: number;

@@ -9,6 +9,7 @@
  */
 
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
+import type { SlotRecord } from "../engine/slot-record.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 
 /** An entry's place in a slot's log; all 0 before the first. */
@@ -54,6 +55,7 @@ export interface SnapshotSource {
   readonly expiringCount: number;
   /** Estimated. */
   readonly sizeBytes: number;
+  readonly termEnds?: SlotRecord["termEnds"];
   /** The next entries, about `maxBytes` of them; none at the end. */
   next(maxBytes: number): Promise<readonly SnapshotEntry[]>;
   close(): Promise<void>;
@@ -75,6 +77,7 @@ export interface SnapshotState {
   /** Keys that have an expiry. */
   readonly expiringCount: number;
   readonly sizeBytes: number;
+  readonly termEnds?: SlotRecord["termEnds"];
 }
 
 /** What a leader's followers need of it. */

@@ -114,6 +114,7 @@ export class EngineSlotCopies implements SlotCopies {
 
 class EngineSnapshotSource implements SnapshotSource {
   readonly position;
+  readonly termEnds;
   readonly nowMs: number;
   readonly keyCount: number;
   readonly expiringCount: number;
@@ -123,6 +124,7 @@ class EngineSnapshotSource implements SnapshotSource {
 
   constructor(store: Store, snapshot: StoreSnapshot, record: SlotRecord | undefined) {
     this.position = record?.applied ?? { term: 0, index: 0, crc: 0 };
+    this.termEnds = record?.termEnds;
     this.nowMs = record?.nowMs ?? 0;
     this.keyCount = record?.keyCount ?? 0;
     this.expiringCount = record?.expiringCount ?? 0;
@@ -189,7 +191,7 @@ class EngineSnapshotSink implements SnapshotSink {
     assert(!this.#isEnded, "a snapshot is committed once");
     this.#isEnded = true;
     const shard = this.#shard;
-    const { position, nowMs, keyCount, expiringCount, sizeBytes } = this.#state;
+    const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds } = this.#state;
     const { engine, node } = this.#deps;
     const record = {
       replica: shard.log.replica,
@@ -200,6 +202,7 @@ class EngineSnapshotSink implements SnapshotSink {
       expiringCount,
       nextTreeId: this.#nextTreeId,
       sizeBytes,
+      termEnds,
     };
     await shard.whileIdle(async () => {
       let isLogged = false;

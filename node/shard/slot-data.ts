@@ -7,7 +7,7 @@
  * 2. After `commit` the data is the state behind the entry of that position, and no other.
  */
 
-import type { AppliedPosition } from "../engine/slot-record.ts";
+import type { AppliedPosition, SlotRecord } from "../engine/slot-record.ts";
 import { MISS, type Transaction, View } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
@@ -39,6 +39,7 @@ export interface SlotData {
   readonly nextExpiryMs: number;
   /** Keys and values, estimated. */
   readonly sizeBytes: number;
+  readonly termEnds?: SlotRecord["termEnds"];
   begin(stamp: TransactionStamp): void;
   /** Whether the transaction would change anything. */
   hasChanges(): boolean;

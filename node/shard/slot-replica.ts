@@ -21,7 +21,7 @@ import type { FileSystem } from "../binlog/file-system.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { DurableIndex } from "./durable-index.ts";
-import { writeLostWrites } from "./lost-writes.ts";
+import { findLastShared, writeLostWrites } from "./lost-writes.ts";
 import type {
   AppendResult,
   CutResult,
@@ -56,7 +56,8 @@ export interface SlotReplicaDeps {
     readonly table: TableId;
     readonly slot: number;
     readonly count: number;
-    readonly path: string;
+    /** Undefined where the log no longer held them. */
+    readonly path: string | undefined;
   }) => void;
 }
 
@@ -74,6 +75,8 @@ export class SlotReplica implements ReplicaLog {
   #ownTerm = 0;
   #isListening = false;
   #isExecuting = false;
+  /** A tail that was set aside and stays in the log until a snapshot replaces it. */
+  #aside: { readonly from: number; readonly lastCrc: number } | undefined;
 
   constructor(shard: SlotShard, deps: SlotReplicaDeps) {
     this.shard = shard;
@@ -241,20 +244,21 @@ export class SlotReplica implements ReplicaLog {
     assert(this.role !== "leader", "a leader's log is never cut");
     await this.#settle();
     const { index } = position;
-    const bodies = this.entriesFrom(index + 1, Number.POSITIVE_INFINITY);
-    if (bodies === undefined) return { kind: "needsSnapshot" };
-    if (bodies.length === 0) return { kind: "cut", lostCount: 0, path: undefined };
-    const path = this.#setAside(index + 1, bodies);
+    const lostCount = this.last.index - index;
+    if (lostCount <= 0) return { kind: "cut", lostCount: 0, path: undefined };
+    if (index + 1 < this.firstIndex) return { kind: "needsSnapshot" };
+    const path = this.#setAside(index + 1);
     const isCut = await this.shard.rewind(index, async () => {
       await this.shard.data.dropPagesAhead?.();
       // An entry that the log no longer holds is in the database, so the rewound data stand exactly at it.
       this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
       this.#durable.reset(index);
+      this.#aside = undefined;
       // `last` says the cut only from the next turn on, and nobody else may have a reason to end this one.
       this.#deps.shards.requestEnd();
       await this.#settle();
     });
-    return isCut ? { kind: "cut", lostCount: bodies.length, path } : { kind: "needsSnapshot" };
+    return isCut ? { kind: "cut", lostCount, path } : { kind: "needsSnapshot" };
   }
 
   onWritten(listener: () => void): () => void {
@@ -273,6 +277,14 @@ export class SlotReplica implements ReplicaLog {
 
   async installSnapshot(state: SnapshotState): Promise<SnapshotSink> {
     assert(this.role !== "leader", "a leader installs no snapshot");
+    if (state.termEnds !== undefined && this.shard.log.index > 0) {
+      await this.applyAll();
+      const shared = findLastShared(
+        [...(this.shard.data.termEnds ?? []), this.applied],
+        [...state.termEnds, state.position],
+      );
+      if (shared !== undefined) this.#setAside(shared + 1);
+    }
     const sink = await this.#deps.copies.install(this.shard, state);
     return {
       write: (entries) => sink.write(entries),
@@ -330,12 +342,19 @@ export class SlotReplica implements ReplicaLog {
     return crc32(body, 0, body.length);
   }
 
-  #setAside(firstIndex: number, bodies: readonly Buffer[]): string {
+  /** Counts the entries from an index on as lost, once, and writes those that the log still holds to a file. */
+  #setAside(from: number): string | undefined {
     const { files, lostWritesDirectory, onLostWrites } = this.#deps;
-    const { table, slot } = this;
-    const { term } = this.shard.log;
-    const path = writeLostWrites(files, lostWritesDirectory, { table, slot, firstIndex, term, bodies });
-    onLostWrites({ table, slot, count: bodies.length, path });
+    const { table, slot, last } = this;
+    const end = this.#aside?.lastCrc === last.crc ? this.#aside.from : last.index + 1;
+    if (from >= end) return undefined;
+    const firstIndex = Math.max(from, this.firstIndex);
+    const bodies =
+      this.entriesFrom(firstIndex, Number.POSITIVE_INFINITY)?.slice(0, Math.max(0, end - firstIndex)) ?? [];
+    const lost = { table, slot, firstIndex, term: last.term, bodies };
+    const path = bodies.length > 0 ? writeLostWrites(files, lostWritesDirectory, lost) : undefined;
+    this.#aside = { from, lastCrc: last.crc };
+    onLostWrites({ table, slot, count: end - from, path });
     return path;
   }
 }

@@ -30,6 +30,8 @@ export interface SnapshotBegin {
   /** Estimated. */
   readonly sizeBytes: number;
   readonly cause: SnapshotCause;
+  /** Where earlier terms ended. Slots have these only from feature level 2 on, at which every peer can read them. */
+  readonly termEnds?: readonly Omit<LogPosition, "crc">[] | undefined;
 }
 
 export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
@@ -41,6 +43,12 @@ export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
     out.u64(m.expiringCount);
     out.u64(m.sizeBytes);
     out.u8(CAUSES[m.cause]);
+    if (m.termEnds === undefined) return;
+    out.varint(m.termEnds.length);
+    for (const { term, index } of m.termEnds) {
+      out.u64(term);
+      out.u64(index);
+    }
   },
   read(input) {
     const term = input.u64();
@@ -51,7 +59,12 @@ export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
     const sizeBytes = input.u64();
     const cause = CAUSE_BY_NUMBER.get(input.u8());
     if (cause === undefined) throw protocolError("a snapshot of an unknown cause");
-    return { term, position, nowMs, keyCount, expiringCount, sizeBytes, cause };
+    const begin = { term, position, nowMs, keyCount, expiringCount, sizeBytes, cause };
+    if (input.remaining === 0) return begin;
+    return {
+      ...begin,
+      termEnds: Array.from({ length: input.count(16) }, () => ({ term: input.u64(), index: input.u64() })),
+    };
   },
 };
 

@@ -217,6 +217,8 @@ export class Cluster {
     if (lastValue.includes(token)) return;
     const files = this.machines.flatMap(({ data }) => [...data.disk.files.files]);
     const isSetAside = files.some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token));
-    if (!isSetAside && !forgotten.some((one) => one.machine === machine)) this.world.fail(`not set aside: ${text}`);
+    if (isSetAside || forgotten.some((one) => one.machine === machine)) return;
+    if (machine.droppedLogMs >= atMs && machine.hasCountedLoss) this.world.count("writes lost and only counted");
+    else this.world.fail(`not set aside: ${text}`);
   }
 }

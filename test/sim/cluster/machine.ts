@@ -41,6 +41,9 @@ export class Machine {
   kept: Topology | undefined;
   node: NodeProcess | undefined;
   maxDiskMs = 5;
+  /** When its log last went beyond the bound of what is kept for others. */
+  droppedLogMs = Number.NEGATIVE_INFINITY;
+  #hadCountedLoss = false;
 
   constructor(around: Surroundings, host: string) {
     this.around = around;
@@ -54,6 +57,10 @@ export class Machine {
     return delay(present(current, "a process that uses its disk"), random.nextBelow(this.maxDiskMs));
   };
 
+  get hasCountedLoss(): boolean {
+    return this.#hadCountedLoss || (this.node?.plane?.lostEntryCount ?? 0) > 0;
+  }
+
   start(): void {
     this.around.network.dark.delete(this.host);
     this.node ??= new NodeProcess(this);
@@ -62,6 +69,7 @@ export class Machine {
   crash(crash: Crash): void {
     const { network, world } = this.around;
     world.note(`${this.host} ends`, { crash });
+    this.#hadCountedLoss = this.hasCountedLoss;
     if (this.node) this.node.process.isAlive = false;
     this.node = undefined;
     if (crash !== "kill") network.dark.add(this.host);
