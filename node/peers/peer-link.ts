@@ -46,7 +46,7 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
   maxQueuedBytes: 64 * 1024 * 1024,
   maxLargeQueuedBytes: 16 * 1024 * 1024,
   maxBulkQueuedBytes: 2 * 1024 * 1024,
-  windowBytes: 1024 * 1024,
+  windowBytes: 256 * 1024,
   pingIntervalMs: 1000,
   maxSilentIntervals: 5,
   handshakeMs: 5000,

@@ -64,7 +64,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   it("writes more than a window while it is held, and tells of room for bulk again", async () => {
     const { far, acceptor } = await linked();
     acceptor.hold();
-    acceptor.send("binlogSync", 1, { term: 1, lastIndex: 1, entries: [Buffer.alloc(4 * windowBytes)] });
+    acceptor.send("binlogSync", 1, { term: 1, lastIndex: 1, entries: [Buffer.alloc(16 * windowBytes)] });
     expect([acceptor.hasBulkRoom, acceptor.hasRoom]).toEqual([false, true]);
     await waitFor(() => acceptor.queuedBytes === 0);
     expect([far.drainCount, far.closed]).toEqual([1, []]);
