@@ -12,7 +12,7 @@ export type GrantRequest = z.infer<typeof grantRequestSchema>;
 /** Counted from the sending of the request; 0: nothing is granted. */
 export const grantReplySchema = z.object({ grantMs: countSchema });
 
-/** Slots that are fenced together. More would make their pause longer, fewer would need more epochs. */
+/** Slots that are fenced at once, unless a table leads together. More would make their pause longer, fewer would need more epochs. */
 export const MAX_HANDED_SLOTS = 1024;
 
 /** `[table, slot, term]`. */
@@ -22,7 +22,7 @@ export type HandedSlot = z.infer<typeof handedSlotSchema>;
 /** The node has stopped leading these slots in these terms, and their successors have every entry. */
 export const steppedDownRequestSchema = z.object({
   ...callerSchema,
-  slots: z.array(handedSlotSchema).max(MAX_HANDED_SLOTS),
+  slots: z.array(handedSlotSchema).max(MAX_HANDED_SLOTS + 16_384),
 });
 export type SteppedDownRequest = z.infer<typeof steppedDownRequestSchema>;
 

@@ -6,6 +6,13 @@
 
 import { z } from "zod";
 import {
+  clusterPlacementSchema,
+  copyReportSchema,
+  moveSummarySchema,
+  slotLoadSchema,
+  tablePlacementSchema,
+} from "./moves-api.ts";
+import {
   clientRoutingSchema,
   clusterIdSchema,
   consistencySchema,
@@ -86,6 +93,8 @@ const nodeLoadSchema = z.object({
   connectedClients: countSchema,
   memoryBytes: countSchema,
   diskBytes: countSchema,
+  /** What its disk takes before writes are refused; absent: not known. */
+  roomBytes: countSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
   /** Log entries that it has set aside since its start, and when it last did, ms since 1970. */
@@ -131,6 +140,10 @@ export const heartbeatRequestSchema = z.object({
     .array(z.tuple([nodeIdSchema, countSchema]))
     .max(MAX_NODES)
     .optional(),
+  /** Of all slots that it leads and that have data or load. Sent with every full report, and every few seconds. */
+  slotLoads: z.array(slotLoadSchema).max(MAX_POSITIONS).optional(),
+  /** The copies that it is taking, or has failed to take. */
+  copies: z.array(copyReportSchema).max(MAX_POSITIONS).optional(),
 });
 export type HeartbeatRequest = z.infer<typeof heartbeatRequestSchema>;
 
@@ -182,6 +195,8 @@ export const clusterSpecSchema = z.object({
   featureLevel: z.int().min(1).optional(),
   /** Absent: Automatic, after two seconds. */
   failover: z.object({ mode: z.enum(["Automatic", "Manual"]), detectionSeconds: z.int().min(1).max(300) }).optional(),
+  /** Absent: DEFAULT_PLACEMENT. */
+  placement: clusterPlacementSchema.optional(),
 });
 export type ClusterSpec = z.infer<typeof clusterSpecSchema>;
 
@@ -206,6 +221,9 @@ export const tableSpecSchema = z.object({
   passwordHashes: passwordHashesSchema,
   /** Absent: 0. More needs feature level 2. */
   minInSyncReplicas: minInSyncSchema.optional(),
+  /** Absent: Spread, and anywhere. Anything else needs feature level 2. */
+  leaders: z.enum(["Spread", "Together"]).optional(),
+  placement: tablePlacementSchema.optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
 
@@ -230,6 +248,8 @@ const slotCountsSchema = z.object({
   lost: countSchema,
   /** Slots that are led and have fewer followers in sync than `minInSyncReplicas`; absent: none. */
   refusingWrites: countSchema.optional(),
+  /** Slots of which a replica is moving; absent: none. */
+  migrating: countSchema.optional(),
 });
 export type SlotCounts = z.infer<typeof slotCountsSchema>;
 
@@ -248,6 +268,8 @@ export const tableReplySchema = z.object({
   bytes: countSchema,
   /** Every slot has a leader that was heard of lately, and every follower is in sync. */
   isReady: z.boolean(),
+  /** Given where `leaders` is Together: whether all slots have the same nodes and one leader by now. */
+  isTogether: z.boolean().optional(),
   /** For people: what is being waited for, what will not happen by itself. */
   notes: z.array(z.string()),
   ...settlingSchema,
@@ -322,6 +344,8 @@ export const statusReplySchema = z.object({
     .optional(),
   /** For each failed node that still leads slots, what a person must do. These are among the notes, too. */
   failoverObstacles: z.array(z.string()).optional(),
+  /** Absent at feature level 1, where nothing moves, and while the manager is settling. */
+  moves: moveSummarySchema.optional(),
   /** The latest of the last hour. */
   incidents: z.array(incidentSchema).optional(),
   /** Why the metadata store takes no writes; absent while it does. */
@@ -372,8 +396,6 @@ export type NodeStepReply = z.infer<typeof nodeStepReplySchema>;
 
 export const acceptLossRequestSchema = z.object(stepSchema);
 export type AcceptLossRequest = z.infer<typeof acceptLossRequestSchema>;
-
-export const moveSlotRequestSchema = z.object({ ...stepSchema, from: nodeIdSchema, to: nodeIdSchema });
 
 /** A member of the metadata store says that its volume is empty. `volumeId`: 32 hex digits, made with the volume. */
 export const replaceMemberRequestSchema = z.object({ peerUrl: urlSchema, volumeId: startIdSchema });

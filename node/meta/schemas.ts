@@ -81,3 +81,8 @@ export const leaseRulesSchema = z.object({
   bars: z.record(startIdSchema, z.object({ epoch: countSchema, isLifted: z.boolean() })),
   detectionMs: countSchema,
 }) satisfies z.ZodType<LeaseRules>;
+
+export const copyLimitsSchema = z.object({
+  bandwidthMiBps: z.int().min(1).max(10_000),
+  maxConcurrentMoves: z.int().min(1).max(64),
+});

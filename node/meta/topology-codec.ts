@@ -13,6 +13,7 @@ import {
   clientRoutingSchema,
   clusterIdSchema,
   consistencySchema,
+  copyLimitsSchema,
   countSchema,
   gapsSchema,
   hostSchema,
@@ -58,6 +59,7 @@ export const topologyTableSchema = z.object({
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/, "must be 16 lower-case hex digits"),
   passwordHashes: passwordHashesSchema,
   minInSyncReplicas: minInSyncSchema.optional(),
+  leaders: z.literal("Together").optional(),
 }) satisfies z.ZodType<TopologyTable>;
 
 /** 16,384 slots × 15 replicas of the longest form, in base64. */
@@ -80,6 +82,7 @@ export const topologyDocumentSchema = z.object({
   assignments: z.record(z.string().regex(/^[1-9][0-9]{0,9}$/), assignmentTextSchema),
   history: topologyHistorySchema.optional(),
   leases: leaseRulesSchema.optional(),
+  copyLimits: copyLimitsSchema.optional(),
 });
 
 export type TopologyDocument = z.infer<typeof topologyDocumentSchema>;
@@ -102,6 +105,7 @@ export function encodeTopology(topology: Topology): TopologyDocument {
     assignments,
     ...(topology.history && { history: copyHistory(topology.history) }),
     ...(topology.leases && { leases: topology.leases }),
+    ...(topology.copyLimits && { copyLimits: topology.copyLimits }),
   };
 }
 
@@ -143,6 +147,7 @@ export function decodeTopology(data: unknown): Decoded<Topology> {
     managers: document.managers,
     history: document.history,
     leases: document.leases,
+    copyLimits: document.copyLimits,
   };
   return checkTopology(topology);
 }

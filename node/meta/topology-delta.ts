@@ -12,6 +12,7 @@ import { encodeAssignment, MAX_REPLICAS } from "./assignment-codec.ts";
 import type { NodeId, TableId } from "./ids.ts";
 import {
   clusterIdSchema,
+  copyLimitsSchema,
   countSchema,
   leaseRulesSchema,
   MAX_NODES,
@@ -72,6 +73,7 @@ export const topologyDeltaSchema = z.object({
   /** All of it, where any of it changed. */
   history: topologyHistorySchema.optional(),
   leases: leaseRulesSchema.optional(),
+  copyLimits: copyLimitsSchema.optional(),
 });
 
 export type TopologyDelta = z.infer<typeof topologyDeltaSchema>;
@@ -107,6 +109,7 @@ export function diffTopology(from: Topology, to: Topology): TopologyDelta {
   if (Object.keys(assignments).length > 0) delta.assignments = assignments;
   if (to.history !== undefined && !isSameData(from.history, to.history)) delta.history = copyHistory(to.history);
   if (to.leases !== undefined && !isSameData(from.leases, to.leases)) delta.leases = to.leases;
+  if (to.copyLimits !== undefined && !isSameData(from.copyLimits, to.copyLimits)) delta.copyLimits = to.copyLimits;
   return delta;
 }
 
@@ -179,6 +182,7 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
     managers: delta.managers ?? from.managers,
     history: delta.history ?? from.history,
     leases: delta.leases ?? from.leases,
+    copyLimits: delta.copyLimits ?? from.copyLimits,
   };
   // A large cluster changes in a few slots at a time; what was right before stays so unless nodes went.
   if (delta.removedNodes !== undefined) return checkTopology(topology);

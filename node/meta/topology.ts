@@ -43,6 +43,8 @@ export interface TopologyTable {
   readonly passwordHashes: readonly string[];
   /** The reply to a write waits until so many followers have its entry. Absent: 0. */
   readonly minInSyncReplicas?: number | undefined;
+  /** All slots are to have the same nodes and one leader. Absent: they are spread. */
+  readonly leaders?: "Together" | undefined;
 }
 
 export interface Replica {
@@ -50,6 +52,20 @@ export interface Replica {
   readonly node: NodeId;
   /** It was added to a slot that had data, and the manager has not seen it in sync yet. */
   readonly isLearner?: true;
+}
+
+/** A replica is on its way out (slot-moves.ts). */
+export interface SlotMove {
+  readonly from: ReplicaId;
+  /** The replica that takes its place; absent where the slot is to have one fewer. */
+  readonly to?: ReplicaId;
+}
+
+/** What the copies to learners may take. */
+export interface CopyLimits {
+  /** For all nodes together. */
+  readonly bandwidthMiBps: number;
+  readonly maxConcurrentMoves: number;
 }
 
 /** One slot's replication group. */
@@ -63,6 +79,7 @@ export interface SlotAssignment {
   readonly successor?: ReplicaId;
   /** A person chose the leader, so it leads even if it cannot hear the replicas that `minInSyncReplicas` asks for. */
   readonly acceptsLoss?: true;
+  readonly move?: SlotMove;
 }
 
 /** What tells a topology's history from others of the same cluster: a copy of the metadata may have been put back. */
@@ -91,4 +108,6 @@ export interface Topology {
   readonly history?: TopologyHistory | undefined;
   /** Absent at feature level 1, where leaders need no lease. */
   readonly leases?: LeaseRules | undefined;
+  /** Absent at feature level 1, which has no learners. */
+  readonly copyLimits?: CopyLimits | undefined;
 }

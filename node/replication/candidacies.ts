@@ -54,6 +54,7 @@ const LOOK_AT_IDLE_MS = 1000;
 interface Other {
   readonly node: NodeId;
   readonly isLearner: boolean;
+  readonly isJoining: boolean;
   standing: Standing | undefined;
   /** What was asked last, and when, monotonic ms; −Infinity: nothing, on the present link. */
   askedTerm: number;
@@ -162,7 +163,8 @@ export class Candidacies {
     return {
       ...wish,
       term: needsAll ? Math.max(log.term, wanted.term) + 1 : wanted.term,
-      others: wanted.others.map(({ node, isLearner = false }) => ({
+      others: wanted.others.map(({ id, node, isLearner = false }) => ({
+        isJoining: id === wanted.joining,
         node,
         isLearner,
         standing: undefined,
@@ -227,6 +229,7 @@ export class Candidacies {
         standing: other.standing,
         isGivenUp: other.isGivenUp,
         isLearner: other.isLearner,
+        isJoining: other.isJoining,
         isAwaited:
           !this.#deps.hasLeft(other.node) &&
           nowMs < (asker.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),

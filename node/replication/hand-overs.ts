@@ -6,11 +6,12 @@
  *    finds the mark at its start does not raise its own term, so a request that reaches the manager late is still true.
  * 2. A fence ends by itself at a deadline. After stepping down, only a new term gives the slot a leader.
  * 3. A fence begins only right after the manager has answered, so managers that are away cost no slot its leader.
+ * 4. Of a table whose slots lead together, all that are marked step down in one turn, or none does.
  */
 
 import { type Clock, delay, nextTurn } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
-import type { NodeId } from "../meta/ids.ts";
+import type { NodeId, TableId } from "../meta/ids.ts";
 import { type HandedSlot, MAX_HANDED_SLOTS } from "../meta/leadership-api.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { ApplyCalls } from "./apply-calls.ts";
@@ -90,7 +91,25 @@ export class HandOvers {
       const isKept = successor?.node === node && kept?.term === term && kept.successor === successor.id;
       return isKept && log !== undefined ? [{ ...wanted, log }] : [];
     });
-    return due.filter(this.#isLed).slice(0, MAX_HANDED_SLOTS);
+    const led = due.filter(this.#isLed);
+    const last = led[MAX_HANDED_SLOTS - 1]?.table;
+    return this.#wholeTables(
+      led.filter(({ table }, i) => i < MAX_HANDED_SLOTS || (table === last && this.#isTogether(table))),
+    );
+  }
+
+  #isTogether(table: TableId): boolean {
+    return this.#deps.manager.kept?.tables.get(table)?.leaders === "Together";
+  }
+
+  /** The slots, without those of tables that lead together and have further slots marked for the same node. */
+  #wholeTables(slots: readonly Handed[]): Handed[] {
+    const node = slots[0]?.successor?.node;
+    const countMarked = (table: TableId) =>
+      this.#marked.filter((one) => one.table === table && one.successor?.node === node).length;
+    return [...Map.groupBy(slots, ({ table }) => table)].flatMap(([table, its]) =>
+      this.#isTogether(table) && its.length < countMarked(table) ? [] : its,
+    );
   }
 
   readonly #isLed = ({ log, term }: Handed): boolean => !this.#isStopped && log.role === "leader" && log.term === term;
@@ -116,7 +135,7 @@ export class HandOvers {
     const whole = await this.#acknowledged(fenced, FENCE_MS);
     // Replies that wait for the same acknowledgements leave first.
     await nextTurn();
-    const left = whole.filter(this.#isLed);
+    const left = this.#wholeTables(whole.filter(this.#isLed));
     for (const { log, table, slot, term } of left) {
       leader.unlead(table, slot);
       log.becomeFollower(term);
@@ -135,7 +154,7 @@ export class HandOvers {
       (leader.countFollowersAt(target) ?? 0) >=
         Math.min(target.minInSync, leader.countFollowersAt({ ...target, index: 0 }) ?? 0);
     await waitForProgress(() => targets.every(hasAll), { timeoutMs }, { source: leader, clock });
-    return targets.filter(hasAll);
+    return this.#wholeTables(targets.filter(hasAll));
   }
 
   async #tell(node: NodeId, slots: readonly Handed[]): Promise<void> {

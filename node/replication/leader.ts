@@ -11,6 +11,8 @@
 
 import type { Logger } from "../base/log.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
+import { uncountedOf } from "../meta/slot-moves.ts";
+import type { Topology } from "../meta/topology.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type {
   BinlogSyncAck,
@@ -65,6 +67,7 @@ export class ReplicationLeader implements FollowerProgressSource {
   readonly #logger: Logger;
   readonly #epoch: () => number;
   readonly #host: ReplicaFinder;
+  readonly #topology: (() => Topology | undefined) | undefined;
   readonly #slots = new Map<number, LedSlot>();
   readonly #channels = new Map<Channel, Map<number, LeaderStream>>();
   /** The fetches among them, by slot. */
@@ -74,7 +77,13 @@ export class ReplicationLeader implements FollowerProgressSource {
   #isProgressDue = false;
 
   /** @param deps.epoch the epoch of the topology that this node goes by. */
-  constructor(deps: { readonly logger: Logger; readonly epoch: () => number; readonly host: ReplicaFinder }) {
+  constructor(deps: {
+    readonly logger: Logger;
+    readonly epoch: () => number;
+    readonly host: ReplicaFinder;
+    readonly topology?: () => Topology | undefined;
+  }) {
+    this.#topology = deps.topology;
     this.#host = deps.host;
     this.#logger = deps.logger;
     this.#epoch = deps.epoch;
@@ -171,9 +180,13 @@ export class ReplicationLeader implements FollowerProgressSource {
   countFollowersAt(target: WaitTarget, only?: ReplicaId): number | undefined {
     const slot = this.#slots.get(slotKey(target.table, target.slot));
     if (slot === undefined) return undefined;
+    // The manager counts on this from the moment that the node knows the epoch, which is before its roles are carried out.
+    const assignment = this.#topology?.()?.assignments.get(target.table)?.[target.slot];
+    const uncounted = assignment && uncountedOf(assignment);
     let count = 0;
     for (const { track, replica } of slot.followers.values()) {
-      if (only !== undefined && replica !== only) continue;
+      if (only === undefined ? replica === uncounted : replica !== only) continue;
+      if (assignment?.replicas.some(({ id }) => id === replica) === false) continue;
       if (track.mode === "streaming" && track.appendedIndex >= target.index) count++;
     }
     return count;

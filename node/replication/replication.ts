@@ -65,7 +65,7 @@ export class Replication {
     const recheck = () => this.roles.recheck();
     const shown = new ShownReplicas(source, host);
     const defer = queueMicrotask;
-    const leader = new ReplicationLeader({ logger, epoch, host: shown });
+    const leader = new ReplicationLeader({ logger, epoch, host: shown, topology: () => source.current() });
     const follower = new ReplicationFollower({ clock, logger, random, epoch, defer, onLost: deps.onLostWrites });
     const grants = new GrantAsker({ ...deps, lease: host.lease });
     const asker = new PositionAsker({ epoch, defer });

@@ -24,6 +24,8 @@ export interface OtherReplica {
   readonly isGivenUp: boolean;
   /** It may stand in for a lost replica whose entries it does not have yet. */
   readonly isLearner: boolean;
+  /** It is the target of a move, and no reply has counted on it yet. */
+  readonly isJoining?: boolean;
 }
 
 export interface CandidateView {
@@ -70,7 +72,9 @@ export function decideCandidacy(view: CandidateView): CandidateStep {
   return seenTerm >= term ? { kind: "yield" } : { kind: "lead" };
 }
 
-function hasHeardEnough({ others, minInSync }: CandidateView): boolean {
+function hasHeardEnough(view: CandidateView): boolean {
+  const { minInSync } = view;
+  const others = view.others.filter(({ isJoining }) => !isJoining);
   if (minInSync === 0 || others.every(({ standing }) => isFinal(standing))) return true;
   return others.filter(({ standing, isLearner }) => isLearner || standing?.kind !== "standing").length <= minInSync;
 }

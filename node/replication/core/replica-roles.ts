@@ -10,6 +10,7 @@
 
 import { isInGap } from "../../meta/gaps.ts";
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
+import { joiningOf } from "../../meta/slot-moves.ts";
 import type { Replica, Topology } from "../../meta/topology.ts";
 
 /** A replica that the topology places on this node. */
@@ -24,6 +25,8 @@ export interface WantedReplica {
   readonly others: readonly Replica[];
   /** The other replica that the slot is to be handed over to. */
   readonly successor: Replica | undefined;
+  /** See node/meta/slot-moves.ts. */
+  readonly joining?: ReplicaId | undefined;
   /** So many followers have each acknowledged write; 0 where a person has accepted a loss. */
   readonly minInSync: number;
 }
@@ -74,6 +77,7 @@ export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[
         leader: assignment.replicas[assignment.leader],
         others: assignment.replicas.filter((other) => other !== own),
         successor: assignment.replicas.find((other) => other !== own && other.id === assignment.successor),
+        joining: joiningOf(assignment),
         minInSync: assignment.acceptsLoss ? 0 : (topology.tables.get(table)?.minInSyncReplicas ?? 0),
       });
     }

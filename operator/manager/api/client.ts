@@ -41,6 +41,13 @@ import {
   type TableReply,
   tableReplySchema,
 } from "../../../node/meta/manager-api.ts";
+import {
+  type CancelReply,
+  cancelReplySchema,
+  type MoveSlotRequest,
+  type MovesReply,
+  movesReplySchema,
+} from "../../../node/meta/moves-api.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
@@ -116,6 +123,26 @@ export class ManagerClient {
   ): Promise<FailoverReply> {
     const path = "node" in target ? nodePath(target.node) : `${tablePath(target.table)}/slots/${target.slot}`;
     return this.#ask({ method: "POST", path: `${path}/failover`, body }, failoverReplySchema);
+  }
+
+  /** Changes nothing. */
+  moves(): Promise<MovesReply> {
+    return this.#ask({ method: "GET", path: "/v1/moves" }, movesReplySchema);
+  }
+
+  /** Has all of `moves` done, also after a cancellation or a failure. */
+  rebalance(): Promise<MovesReply> {
+    return this.#ask({ method: "POST", path: "/v1/moves/rebalance", body: {} }, movesReplySchema);
+  }
+
+  /** Takes moves back, and begins none until `rebalance`, a drain, or another placement is declared. */
+  cancelMoves(): Promise<CancelReply> {
+    return this.#ask({ method: "POST", path: "/v1/moves/cancel", body: {} }, cancelReplySchema);
+  }
+
+  /** Begins a move. A table whose slots lead together moves as a whole. */
+  moveSlot(table: string, slot: number, body: MoveSlotRequest): Promise<{ clusterId: string; epoch: number }> {
+    return this.#ask({ method: "POST", path: `${tablePath(table)}/slots/${slot}/move`, body }, changedSchema);
   }
 
   async tables(): Promise<readonly TableReply[]> {

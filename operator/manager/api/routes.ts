@@ -23,7 +23,6 @@ import {
   heartbeatReplySchema,
   heartbeatRequestSchema,
   MAX_POLL_MS,
-  moveSlotRequestSchema,
   nodeReplySchema,
   nodeStepReplySchema,
   putClusterRequestSchema,
@@ -40,6 +39,7 @@ import {
   tellTopologyRequestSchema,
   topologyReplySchema,
 } from "../../../node/meta/manager-api.ts";
+import { moveSlotRequestSchema } from "../../../node/meta/moves-api.ts";
 import { tableNameSchema } from "../../../node/meta/schemas.ts";
 import {
   answerCluster,

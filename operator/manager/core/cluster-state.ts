@@ -8,7 +8,9 @@ import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import type { ClusterSpec, TableSpec } from "../../../node/meta/manager-api.ts";
-import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
+import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/moves-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { CopyLimits, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
 
 export interface NodeRecord {
   readonly node: TopologyNode;
@@ -115,7 +117,17 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
     managers,
     history: { ...state.gaps, nextTable: state.counters.nextTableId },
     leases: state.settings.leases,
+    copyLimits: copyLimitsOf(state.settings),
   };
+}
+
+export function placementOf({ desired }: Settings): ClusterPlacement {
+  return desired?.spec.placement ?? DEFAULT_PLACEMENT;
+}
+
+export function copyLimitsOf(settings: Settings): CopyLimits | undefined {
+  const { bandwidthMiBps, maxConcurrentMoves } = placementOf(settings);
+  return settings.featureLevel < FAILOVER_LEVEL ? undefined : { bandwidthMiBps, maxConcurrentMoves };
 }
 
 /** Nodes that may be given new replicas, by name (`nodes-2` before `nodes-10`), then by id. */

@@ -7,7 +7,7 @@
 
 import { isSameData } from "../../../node/base/plain-data.ts";
 import { addGap, type Gaps } from "../../../node/meta/gaps.ts";
-import { type ClusterState, withoutTable } from "../core/cluster-state.ts";
+import { type ClusterState, copyLimitsOf, withoutTable } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";
 import { encodeRecord, encodeSettings } from "./records.ts";
@@ -154,7 +154,7 @@ function* tableChanges(current: StoredState, next: ClusterState, keys: MetadataK
 function visibleSettings({ settings }: ClusterState): string {
   const { adminPasswordHashes = [], nodeConfig = {} } = settings.desired?.spec ?? {};
   const config = Object.entries(nodeConfig).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  return JSON.stringify([settings.featureLevel, adminPasswordHashes, config, settings.leases]);
+  return JSON.stringify([settings.featureLevel, adminPasswordHashes, config, settings.leases, copyLimitsOf(settings)]);
 }
 
 function put(key: string, value: Buffer): MetadataWrite {
