@@ -1,4 +1,4 @@
-/** The metrics of failovers and hand-overs. Only the manager that leads counts, from its election on. */
+/** The metrics of failovers, hand-overs and moves. Only the manager that leads counts, from its election on. */
 
 import type { Metrics } from "../../node/base/metrics.ts";
 import { countAllSlots } from "./api/answers.ts";
@@ -21,6 +21,15 @@ export function observeFailovers(metrics: Metrics, current: () => LeaderSession 
     ({ incidents }) => incidents.missingEntryCount,
   );
   observe("hand_overs_total", "Slots that were handed over", ({ shown }) => shown.handedCount);
+  observe("moves_total", "Replicas that were moved or removed", ({ mover }) => mover.running.finishedCount);
+  observe("moves_failed_total", "Moves that were given up", ({ mover }) => mover.failed.count);
+  observe("moves_running_count", "Replicas that are moving", ({ mover }) => mover.summary?.running ?? 0);
+  observe("moves_pending_count", "Replicas that wait to move", ({ mover }) => mover.summary?.pending ?? 0);
+  observe(
+    "move_obstacles_count",
+    "Things that keep replicas from moving",
+    ({ mover }) => mover.summary?.obstacles.length ?? 0,
+  );
   observe(
     "failovers_blocked_count",
     "Failed nodes whose slots wait for them or for a person",

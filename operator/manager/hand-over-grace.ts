@@ -62,6 +62,7 @@ export class HandOverGrace implements Observations {
     const isHanded = successor !== undefined && slot.replicas[slot.leader]?.id === successor;
     const isGivenUp = successor !== undefined && slot.successor === undefined && slot.leader === before?.leader;
     if (isHanded) this.handedCount++;
+    if (before?.move !== undefined && slot.move === undefined) this.#excused.delete(before.move.from);
     const untilMs = this.#clock.monotonicMs() + GRACE_MS;
     for (const replica of slot.replicas) {
       if ((isBegun || isHanded || isGivenUp) && isReplicaInSync(replica, this)) {

@@ -39,6 +39,7 @@ import { LeadPauses } from "./lead-pauses.ts";
 import { type Failover, Leadership } from "./leadership.ts";
 import { LevelRaiser } from "./level-raiser.ts";
 import { MemberReplacer } from "./member-replacer.ts";
+import { Mover } from "./mover.ts";
 import type { TakePulse } from "./node-pulse.ts";
 import { Setbacks } from "./setbacks.ts";
 import type { MetadataKeys } from "./store/keys.ts";
@@ -102,6 +103,7 @@ export class LeaderSession {
   readonly members: MemberReplacer;
   readonly found: FoundTopologies;
   readonly leadership: Leadership;
+  readonly mover: Mover;
   readonly incidents: Incidents;
   /** What is observed, as the status shows it. */
   readonly shown: HandOverGrace;
@@ -112,6 +114,8 @@ export class LeaderSession {
   /** Since when nodes are answered. */
   #hearsSinceMs = Number.POSITIVE_INFINITY;
   #tick: Timer | undefined;
+  /** How long to rest after the last plan. */
+  #restMs = 0;
   #isClosed = false;
   /** Registrations under way by node and start. */
   readonly #registering = new Map<string, Promise<ApiReply>>();
@@ -155,6 +159,7 @@ export class LeaderSession {
         deps.onFailover?.(failover);
       },
     });
+    this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, viewOf: (state) => this.leadership.viewOf(state) });
   }
 
   /** The state as last committed; undefined until `load` is done. */
@@ -281,6 +286,7 @@ export class LeaderSession {
     const isMember = isCurrent && record.node.state !== "retired";
     const isComplete = isMember && this.heartbeats.heartbeat(request, nowMs);
     if (isMember) this.incidents.noteHeartbeat(record.node.name, request);
+    if (isMember && this.mover.noteHeartbeat(request, nowMs) && this.#restMs < TICK_MS) void this.plan();
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) this.leadership.lookSoon();
     const grantMs =
@@ -360,16 +366,21 @@ export class LeaderSession {
 
   /** Does what can be done now. Errors of the store are logged: the next tick tries again. */
   async plan(): Promise<void> {
+    const { clock } = this.#deps;
     try {
-      const nowMs = this.#deps.clock.monotonicMs();
-      await this.#executor.mutate((state) =>
-        planState(this.leadership.plan(this.#level.raise(state, nowMs), this.settlingReason === undefined), {
+      await this.#executor.mutate((state) => {
+        const startMs = clock.monotonicMs();
+        const isSettled = this.settlingReason === undefined;
+        const placed = planState(this.leadership.plan(this.#level.raise(state, startMs), isSettled), {
           ...this.observed,
-          nowMs: this.#deps.clock.wallMs(),
+          nowMs: clock.wallMs(),
           isFenced: this.leadership.fencesOf(state),
-          mayPlace: this.settlingReason === undefined,
-        }),
-      );
+          mayPlace: isSettled,
+        });
+        const next = this.mover.plan(state, placed, isSettled);
+        this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
+        return next;
+      });
     } catch (error) {
       this.#failed(error, "planning failed");
     }
@@ -408,12 +419,10 @@ export class LeaderSession {
     this.feed.publish(toTopology(state, this.#deps.managerUrls()));
   }
 
-  #tickLater(lastPlanMs = 0): void {
-    const { clock } = this.#deps;
-    this.#tick = clock.after(Math.max(TICK_MS, TICK_SHARE * lastPlanMs), () => {
-      const startMs = clock.monotonicMs();
+  #tickLater(): void {
+    this.#tick = this.#deps.clock.after(Math.max(TICK_MS, this.#restMs), () => {
       this.plan().then(() => {
-        if (!this.#isClosed) this.#tickLater(clock.monotonicMs() - startMs);
+        if (!this.#isClosed) this.#tickLater();
       });
     });
   }

@@ -50,6 +50,9 @@ function tableOf(question: Question, record: TableRecord, loads = question.sessi
   const load = loads.get(record.table.id) ?? NO_LOAD;
   const knownEpochOf = knownEpochs(session);
   const described = describeTable(state, record, { observed: session.shown, knownEpochOf, load, nowMs: wallMs });
+  for (const { table, text } of session.mover.summary?.obstacles ?? []) {
+    if (table === described.name) described.notes.push(text.replace(`table ${table}: `, ""));
+  }
   return { ...described, ...settling(session.settlingReason !== undefined) };
 }
 
@@ -202,6 +205,9 @@ export function answerStatus(question: Question): ApiReply {
   ] as const) {
     if (names.length > 0) notes.unshift(`${names.slice(0, 3).join(", ")}: not all ${what} are taken over yet`);
   }
+  notes.push(
+    ...(session.mover.summary?.obstacles ?? []).filter(({ table }) => table === undefined).map(({ text }) => text),
+  );
   const failoverObstacles = session.leadership.notes(state);
   notes.unshift(...failoverObstacles, ...session.found.notes(state), ...session.setbacks.notes(state, question.nowMs));
   if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL)
@@ -225,6 +231,7 @@ export function answerStatus(question: Question): ApiReply {
     slots: sumSlots(tables.map((table) => table.slots)),
     behind,
     failoverObstacles,
+    moves: session.mover.summary,
     incidents: session.incidents.recent,
     ...(session.storeFault === undefined ? {} : { storeFault: session.storeFault }),
     isReady:
@@ -261,6 +268,7 @@ function sumSlots(counts: readonly SlotCounts[]): SlotCounts {
     sum.withLeader += count.withLeader;
     sum.underReplicated += count.underReplicated;
     sum.lost += count.lost;
+    if (count.migrating) sum.migrating = (sum.migrating ?? 0) + count.migrating;
     if (count.refusingWrites) sum.refusingWrites = (sum.refusingWrites ?? 0) + count.refusingWrites;
   }
   return sum;

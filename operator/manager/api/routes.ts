@@ -39,7 +39,7 @@ import {
   tellTopologyRequestSchema,
   topologyReplySchema,
 } from "../../../node/meta/manager-api.ts";
-import { moveSlotRequestSchema } from "../../../node/meta/moves-api.ts";
+import { cancelReplySchema, moveSlotRequestSchema, movesReplySchema } from "../../../node/meta/moves-api.ts";
 import { tableNameSchema } from "../../../node/meta/schemas.ts";
 import {
   answerCluster,
@@ -53,6 +53,7 @@ import {
 } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { answerHandOver, answerNodeFailover, answerSlotFailover } from "./leadership-steps.ts";
+import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "./move-steps.ts";
 import { answerDrain, answerRetire } from "./node-steps.ts";
 
 /** One call, checked: the path's parameters and the decoded query and body. */
@@ -102,20 +103,6 @@ function route<Q = undefined, B = undefined>(spec: RouteSpec<Q, B>): Route {
         return fault("BadRequest", `body${body.path === "" ? "" : `, ${body.path}`}: ${body.message}`, body.path);
       return spec.run(call, query.value, body.value);
     },
-  };
-}
-
-/** A step whose shape is settled and which is not built. */
-function notBuilt(path: string, what: string, body: z.ZodType): Route {
-  const reason = `${what} is not built yet; it comes with a later release`;
-  return {
-    method: "POST",
-    path,
-    summary: `Not built yet: ${what}.`,
-    query: undefined,
-    body,
-    reply: changedReplySchema,
-    run: () => fault("NotBuilt", reason),
   };
 }
 
@@ -241,7 +228,8 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/nodes/{node}/drain",
-    summary: "A node gets no new replicas from now on, or gets them again. What it holds stays there.",
+    summary:
+      "A node gets no new replicas from now on, or gets them again. From feature level 2 on, what it holds moves away.",
     body: drainRequestSchema,
     reply: nodeStepReplySchema,
     run: (call, _query, body) => answerDrain(call, call.params.node ?? "", body),
@@ -306,7 +294,35 @@ export const ROUTES: readonly Route[] = [
     reply: failoverReplySchema,
     run: (call, _query, body) => answerSlotFailover(call, call.params, body),
   }),
-  notBuilt("/v1/tables/{name}/slots/{slot}/move", "moving a slot", moveSlotRequestSchema),
+  route({
+    method: "POST",
+    path: "/v1/tables/{name}/slots/{slot}/move",
+    summary: "A replica of a slot, or of a whole table that leads together, begins to move to another node.",
+    body: moveSlotRequestSchema,
+    reply: changedReplySchema,
+    run: (call, _query, body) => answerMoveSlot(call, call.params, body),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/moves",
+    summary: "The moves that run, and those that a rebalance would add.",
+    reply: movesReplySchema,
+    run: answerMoves,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/moves/rebalance",
+    summary: "All planned moves are done, also those that were cancelled or have failed.",
+    reply: movesReplySchema,
+    run: answerRebalance,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/moves/cancel",
+    summary: "Moves are taken back. None begins until a rebalance, a drain or another declared placement.",
+    reply: cancelReplySchema,
+    run: answerCancel,
+  }),
 ];
 
 async function answerTopology(call: Call, query: z.infer<typeof topologyQuery>): Promise<ApiReply> {

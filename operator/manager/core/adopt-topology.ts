@@ -172,8 +172,16 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
 }
 
 function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionInput): TableRecord {
-  const { slots, replicas, consistency, clientRouting, passwordHashes, minInSyncReplicas } = table;
-  const spec = { minInSyncReplicas, slots, replicas, consistency, clientRouting, passwordHashes: [...passwordHashes] };
+  const { slots, replicas, consistency, clientRouting, passwordHashes, minInSyncReplicas, leaders } = table;
+  const spec = {
+    leaders,
+    minInSyncReplicas,
+    slots,
+    replicas,
+    consistency,
+    clientRouting,
+    passwordHashes: [...passwordHashes],
+  };
   return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, table };
 }
 
@@ -216,7 +224,7 @@ function renewTable(
 
 /** As the newest topology has the table; its owner states it again where that is not what they want. */
 function withWish(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
-  const { clientRouting, passwordHashes, replicas, minInSyncReplicas } = table;
+  const { clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders } = table;
   const isSameReplicas = own.spec.replicas === null || own.table.replicas === replicas;
   return {
     ...own,
@@ -224,11 +232,12 @@ function withWish(own: TableRecord, table: TopologyTable, found: Topology): Tabl
     spec: {
       ...own.spec,
       minInSyncReplicas,
+      leaders,
       clientRouting,
       passwordHashes: [...passwordHashes],
       replicas: isSameReplicas ? own.spec.replicas : replicas,
     },
-    table: { ...own.table, clientRouting, passwordHashes, replicas, minInSyncReplicas },
+    table: { ...own.table, clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders },
   };
 }
 

@@ -48,6 +48,14 @@ export interface Settings {
   readonly credentialsEpoch?: number | undefined;
   /** From feature level 2 on. */
   readonly leases?: LeaseRules | undefined;
+  readonly moves?: MoveSettings | undefined;
+}
+
+interface MoveSettings {
+  /** A person's last word, until the cluster is balanced. */
+  readonly wish?: "rebalance" | "cancel" | undefined;
+  /** The most moves that were open at once since the cluster was last at rest. */
+  readonly total?: number | undefined;
 }
 
 export interface Counters {
@@ -123,6 +131,19 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
 
 export function placementOf({ desired }: Settings): ClusterPlacement {
   return desired?.spec.placement ?? DEFAULT_PLACEMENT;
+}
+
+export function withMoves(state: ClusterState, change: MoveSettings): ClusterState {
+  const before = state.settings.moves ?? {};
+  const moves = { ...before, ...change };
+  return moves.wish === before.wish && moves.total === before.total
+    ? state
+    : { ...state, settings: { ...state.settings, moves } };
+}
+
+/** A cancellation ends when somebody declares another placement. */
+export function resumeMoves(state: ClusterState): ClusterState {
+  return state.settings.moves?.wish === "cancel" ? withMoves(state, { wish: undefined }) : state;
 }
 
 export function copyLimitsOf(settings: Settings): CopyLimits | undefined {

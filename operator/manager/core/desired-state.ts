@@ -18,12 +18,13 @@ import {
   type ClusterState,
   findTable,
   type Intent,
+  resumeMoves,
   type TableRecord,
   usableNodes,
   withEntry,
   withoutTable,
 } from "./cluster-state.ts";
-import { defaultReplicas, wantedReplicas } from "./plan.ts";
+import { defaultReplicas, findLaterField, wantedReplicas } from "./plan.ts";
 
 export interface DesiredFault {
   readonly code: "GenerationTooOld" | "OtherOwner" | "Immutable" | "NotSupported" | "NotFound";
@@ -79,7 +80,9 @@ export function putCluster(state: ClusterState, request: PutClusterRequest): Des
     configEpoch: isConfigKept ? settings.configEpoch : comingEpoch(state),
     credentialsEpoch: isAdminKept ? settings.credentialsEpoch : comingEpoch(state),
   };
-  return { ok: true, state: { ...state, settings: next } };
+  const isPlacedAlike = before?.nodes === spec.nodes && isSameData(before.placement, spec.placement);
+  const changed = { ...state, settings: next };
+  return { ok: true, state: isPlacedAlike ? changed : resumeMoves(changed) };
 }
 
 /** That of the transaction which a single visible change becomes (store/state-diff.ts). */
@@ -120,9 +123,11 @@ export function putTable(state: ClusterState, input: PutTableInput): DesiredResu
     return refuse("NotSupported", "consistent tables are not built yet; use Asynchronous", "spec.consistency");
   }
   const minInSyncReplicas = spec.minInSyncReplicas || undefined;
-  if (minInSyncReplicas !== undefined && state.settings.featureLevel < FAILOVER_LEVEL && state.assignments.size > 0) {
-    const text = `minInSyncReplicas needs feature level ${FAILOVER_LEVEL}: wait until all processes are upgraded and the level has risen`;
-    return refuse("NotSupported", text, "spec.minInSyncReplicas");
+  const leaders = spec.leaders === "Together" ? spec.leaders : undefined;
+  const field = findLaterField(state, spec);
+  if (field !== undefined && state.assignments.size > 0) {
+    const text = `${field} needs feature level ${FAILOVER_LEVEL}: wait until all processes are upgraded and the level has risen`;
+    return refuse("NotSupported", text, `spec.${field}`);
   }
   const current = findTable(state, name);
   if (current === undefined) return createTable(state, input);
@@ -136,19 +141,33 @@ export function putTable(state: ClusterState, input: PutTableInput): DesiredResu
   // An equal one stays the same object: nodes need not hear of it.
   const isSeenAlike =
     isAsBefore &&
+    leaders === current.table.leaders &&
     spec.clientRouting === current.table.clientRouting &&
     minInSyncReplicas === current.table.minInSyncReplicas;
   const table = isSeenAlike
     ? current.table
-    : { ...current.table, clientRouting: spec.clientRouting, passwordHashes: spec.passwordHashes, minInSyncReplicas };
+    : {
+        ...current.table,
+        clientRouting: spec.clientRouting,
+        passwordHashes: spec.passwordHashes,
+        minInSyncReplicas,
+        leaders,
+      };
   const isSameWish = owner === current.owner && generation === current.generation;
+  const isPlacedAlike =
+    spec.replicas === current.spec.replicas &&
+    leaders === current.table.leaders &&
+    isSameData(spec.placement, current.spec.placement);
   // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
-  if (isSameWish && isSeenAlike && spec.replicas === current.spec.replicas) return { ok: true, state };
+  if (isSameWish && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
   const record: TableRecord = { ...current, owner, generation, spec, table, credentialsEpoch };
   const full = (spec.replicas ?? 0) > current.table.replicas ? roomFault(state, record) : undefined;
   if (full) return { ok: false, fault: full };
-  return { ok: true, state: { ...state, tables: withEntry(state.tables, table.id, record) } };
+  return {
+    ok: true,
+    state: { ...(isPlacedAlike ? state : resumeMoves(state)), tables: withEntry(state.tables, table.id, record) },
+  };
 }
 
 function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: PutTableInput): DesiredResult {
@@ -171,6 +190,7 @@ function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: Pu
       hashSeed,
       passwordHashes: spec.passwordHashes,
       minInSyncReplicas: spec.minInSyncReplicas || undefined,
+      leaders: spec.leaders === "Together" ? spec.leaders : undefined,
     },
   };
   const full = roomFault(state, record);

@@ -2,17 +2,19 @@
  * Takes slots from a leader without its help: bar it → wait until it is fenced → promote followers → lift the bar. Pure.
  * Each call takes one step from what is stored, so the next manager goes on where this one stopped.
  * Invariants: only a fenced node is replaced; a node is barred only if some slot gains a leader by it; a replica in the middle
- * of a copy never leads.
+ * of a copy never leads; slots that lead together get one successor, or none.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
+import { joiningOf } from "../../../node/meta/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds } from "./cluster-state.ts";
 import { canBeFenced, isFenced, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { isReplicaInSync } from "./plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
+import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "./together.ts";
 import { heardByMs } from "./witnesses.ts";
 
 /** A node that is to be replaced. */
@@ -73,7 +75,8 @@ function replace(state: ClusterState, replacement: Replacement, view: FailoverVi
 export function slotsToReplace(state: ClusterState, { node, only }: Replacement): PlacedSlot[] {
   const isIts = (slot: SlotAssignment) => formerLeaderOf(state, slot) === node;
   return findSlots(state, isIts).filter(
-    ({ table, index }) => only === undefined || (only.table === table && only.index === index),
+    ({ table, index }) =>
+      only === undefined || (only.table === table && (only.index === index || wantsTogether(state, table))),
   );
 }
 
@@ -132,6 +135,10 @@ class SuccessorChoice {
   /** The present members whose last contact with the leader is close to the latest one that is known. */
   readonly #near: ReadonlySet<NodeId>;
   readonly #chosenCounts = new Map<NodeId, number>();
+  readonly #groups = new Map<
+    SlotAssignment,
+    { readonly slots: Group; readonly nodes: readonly NodeId[]; chosen?: NodeId | undefined }
+  >();
 
   constructor(state: ClusterState, replacement: Replacement, view: FailoverView) {
     const { node } = replacement;
@@ -148,9 +155,24 @@ class SuccessorChoice {
     this.#view = view;
     this.#present = new Set(nodes);
     this.#near = new Set(nodes.filter((other) => heardMs(other) >= lastMs - slackMs));
+    for (const slots of groupSlots(state, slotsToReplace(state, replacement))) this.#addGroup(slots);
   }
 
-  eligible({ table, slot }: PlacedSlot): Replica[] {
+  eligible({ slot }: PlacedSlot): readonly NodeId[] {
+    return this.#groups.get(slot)?.nodes ?? [];
+  }
+
+  #addGroup(slots: Group): void {
+    const group = { slots, nodes: commonNodes(slots, (placed) => this.#fitting(placed)) };
+    // Where no node has all the slots, a person who accepts a loss gets each of them back by itself.
+    const isSplit = group.nodes.length === 0 && slots.length > 1 && this.#replacement.acceptsLoss;
+    for (const placed of slots) {
+      if (isSplit) this.#addGroup([placed]);
+      else this.#groups.set(placed.slot, group);
+    }
+  }
+
+  #fitting({ table, slot }: PlacedSlot): Replica[] {
     const { to, acceptsLoss } = this.#replacement;
     const isHeard = ({ id, node }: Replica) =>
       this.#present.has(node) && (this.#view.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
@@ -159,23 +181,32 @@ class SuccessorChoice {
     if (acceptsLoss) return wanted;
     // The leader and minInSync followers have each acknowledged write, and one of them must be heard.
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
-    if (minInSync > 0 && slot.replicas.length - heard.filter(({ isLearner }) => !isLearner).length > minInSync)
-      return [];
+    const counted = slot.replicas.filter(({ id }) => id !== joiningOf(slot));
+    if (minInSync > 0 && counted.length - heard.filter(({ isLearner }) => !isLearner).length > minInSync) return [];
     return wanted.filter((replica) => this.#isReady(slot, replica));
   }
 
   /** The one that has most, among those that have reported since the bar. It fetches what another has more before it leads. */
-  choose(placed: PlacedSlot): Replica | undefined {
+  choose({ slot }: PlacedSlot): Replica | undefined {
+    const group = this.#groups.get(slot);
+    if (group !== undefined) group.chosen ??= this.#chooseNode(group.slots, group.nodes);
+    return replicaOn(slot, group?.chosen);
+  }
+
+  #chooseNode(slots: Group, nodes: readonly NodeId[]): NodeId | undefined {
     const view = this.#view;
-    const hasPromised = ({ node }: Replica) =>
-      Number.isFinite(promiseOf(this.#state, { node: this.#replacement.node, by: node }, view));
-    const isRelieved = ({ node }: Replica) => Number(this.#state.nodes.get(node)?.isRelieved === true);
-    const indexOf = ({ id }: Replica) => view.positionOf(id)?.index ?? 0;
-    const countOf = ({ node }: Replica) => this.#chosenCounts.get(node) ?? 0;
-    const [chosen] = this.eligible(placed)
+    const hasPromised = (by: NodeId) =>
+      Number.isFinite(promiseOf(this.#state, { node: this.#replacement.node, by }, view));
+    const isRelieved = (node: NodeId) => Number(this.#state.nodes.get(node)?.isRelieved === true);
+    const indexOf = (node: NodeId) =>
+      slots
+        .flatMap(({ slot }) => replicaOn(slot, node) ?? [])
+        .reduce((sum, { id }) => sum + (view.positionOf(id)?.index ?? 0), 0);
+    const countOf = (node: NodeId) => this.#chosenCounts.get(node) ?? 0;
+    const [chosen] = nodes
       .filter(hasPromised)
       .toSorted((a, b) => indexOf(b) - indexOf(a) || isRelieved(a) - isRelieved(b) || countOf(a) - countOf(b));
-    if (chosen !== undefined) this.#chosenCounts.set(chosen.node, countOf(chosen) + 1);
+    if (chosen !== undefined) this.#chosenCounts.set(chosen, countOf(chosen) + slots.length);
     return chosen;
   }
 

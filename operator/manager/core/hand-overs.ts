@@ -15,6 +15,7 @@ import type { NodeReports } from "./leases.ts";
 import { isReplicaInSync, loadsOf } from "./plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
 import { isLed } from "./status.ts";
+import { changeGroups, commonNodes, handingTo, nodeOf } from "./together.ts";
 import { isTroubled } from "./witnesses.ts";
 
 /** Which nodes and replicas may be handed a slot now. */
@@ -48,7 +49,7 @@ function mayTake(state: ClusterState, node: NodeId, view: FailoverView): boolean
   return isWilling && view.isAlive(node) && !view.isAbsent(node);
 }
 
-function isInSyncNow(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
+export function isInSyncNow(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
   return isReplicaInSync(replica, observed) && observed.positionOf(replica.id)?.term === slot.term;
 }
 
@@ -61,34 +62,19 @@ export function nameSuccessors(
   if (wish.slots.length === 0) return state;
   const takers = new Takers(state, view);
   const loads = loadsOf(state);
-  const isDraining = ({ node }: Replica) => Number(state.nodes.get(node)?.node.state === "draining");
-  return changeSlots(state, wish.slots, ({ slot }) => {
-    const [chosen] = takers
-      .of(slot)
-      .filter(({ node }) => wish.to === undefined || node === wish.to)
-      .toSorted((a, b) => isDraining(a) - isDraining(b) || loads.leaders(a.node) - loads.leaders(b.node));
-    if (chosen !== undefined) loads.addReplica(chosen.node, true);
-    return chosen && { ...slot, successor: chosen.id };
+  return changeGroups(state, wish.slots, (group) => {
+    const [{ slot }] = group;
+    const isGoing = (node: NodeId) =>
+      Number(state.nodes.get(node)?.node.state === "draining" || node === nodeOf(slot, slot.move?.from));
+    const [chosen] = commonNodes(group, (placed) => takers.of(placed.slot))
+      .filter((node) => wish.to === undefined || node === wish.to)
+      .toSorted((a, b) => isGoing(a) - isGoing(b) || loads.leaders(a) - loads.leaders(b));
+    if (chosen !== undefined) for (const _ of group) loads.addReplica(chosen, true);
+    return chosen && handingTo(chosen);
   });
 }
 
-/** A draining node gives back the slots that it was not placed to lead. They would keep it from going (plan.ts, `defaultReplicas`). */
-function handBack(state: ClusterState, view: FailoverView): ClusterState {
-  const draining = memberIds(state).filter((node) => state.nodes.get(node)?.node.state === "draining");
-  if (draining.length === 0) return state;
-  const takers = new Takers(state, view);
-  return changeSlots(
-    state,
-    draining.flatMap((node) => slotsLedBy(state, node)),
-    ({ slot }) => {
-      const first = takers.of(slot).find((replica) => replica === slot.replicas[0] && !draining.includes(replica.node));
-      return first && { ...slot, successor: first.id };
-    },
-  );
-}
-
-export function planRelief(before: ClusterState, view: FailoverView): ClusterState {
-  const state = handBack(before, view);
+export function planRelief(state: ClusterState, view: FailoverView): ClusterState {
   const relieved = memberIds(state).filter((node) => state.nodes.get(node)?.isRelieved);
   return nameSuccessors(state, { slots: relieved.flatMap((node) => slotsLedBy(state, node)) }, view);
 }
@@ -136,14 +122,12 @@ export function cancelHandOvers(
 ): ClusterState {
   // A leader that the manager does not reach would go on in the old term without its followers.
   const isCutOff = (node: NodeId | undefined) => node !== undefined && !view.isAlive(node) && !isRetired(state, node);
-  const failed = findSlots(
-    state,
-    (slot) =>
-      slot.successor !== undefined &&
-      !isCutOff(leaderNodeOf(slot)) &&
-      (isOverdue(slot) || !hasSuccessor(state, slot, view)),
+  const marked = findSlots(state, (slot) => slot.successor !== undefined && !isCutOff(leaderNodeOf(slot)));
+  return changeGroups(state, marked, (group) =>
+    group.some(({ slot }) => isOverdue(slot) || !hasSuccessor(state, slot, view))
+      ? (slot) => ledBy(slot, slot.replicas[slot.leader]?.id, view)
+      : undefined,
   );
-  return changeSlots(state, failed, ({ slot }) => ledBy(slot, slot.replicas[slot.leader]?.id, view));
 }
 
 function hasSuccessor(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
@@ -154,16 +138,18 @@ function hasSuccessor(state: ClusterState, slot: SlotAssignment, view: FailoverV
 
 /** Learners that are in sync are learners no more, and a loss that was accepted is forgotten once the slot is led. */
 export function settleMarks(state: ClusterState, observed: Observations): ClusterState {
-  const isGrown = (slot: SlotAssignment, replica: Replica) =>
-    replica.isLearner === true && isInSyncNow(slot, replica, observed);
-  const isDue = (slot: SlotAssignment) =>
-    slot.acceptsLoss === true || slot.replicas.some((replica) => isGrown(slot, replica));
-  const due = findSlots(state, (slot) => isDue(slot) && isLed(slot, observed));
-  return changeSlots(state, due, ({ slot }) => {
-    const { acceptsLoss: _, ...kept } = slot;
-    return {
-      ...kept,
-      replicas: slot.replicas.map((one) => (isGrown(slot, one) ? { id: one.id, node: one.node } : one)),
+  const marked = findSlots(
+    state,
+    (slot) => slot.acceptsLoss === true || slot.replicas.some(({ isLearner }) => isLearner),
+  );
+  return changeGroups(state, marked, (group) => {
+    if (!group.every(({ slot }) => isLed(slot, observed))) return undefined;
+    const inSync = commonNodes(group, ({ slot }) => slot.replicas.filter((one) => isInSyncNow(slot, one, observed)));
+    const isGrown = ({ node, isLearner }: Replica) => isLearner === true && inSync.includes(node);
+    return (slot) => {
+      const { acceptsLoss, ...kept } = slot;
+      if (!acceptsLoss && !slot.replicas.some(isGrown)) return slot;
+      return { ...kept, replicas: slot.replicas.map((one) => (isGrown(one) ? { id: one.id, node: one.node } : one)) };
     };
   });
 }

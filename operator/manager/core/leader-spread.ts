@@ -4,12 +4,13 @@
  * and a cluster that is even is left alone.
  */
 
-import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { Takers } from "./hand-overs.ts";
 import { changeSlots, leaderNodeOf, type PlacedSlot } from "./slot-changes.ts";
+import { commonNodes, handingTo, haveSameNodes, wantsTogether } from "./together.ts";
 
 /** A node is handed its share once it has been ready for so long, so that one which keeps failing takes no slots with it. */
 export const STEADY_MS = 10_000;
@@ -31,13 +32,18 @@ export function spreadLeaders(
   );
   const chosen: PlacedSlot[] = [];
   for (const { table, slots, counts } of tables) {
+    if (wantsTogether(state, table)) {
+      chosen.push(...leadTogether({ table, slots, counts }, { totals, takers, isLeftAlone }));
+      continue;
+    }
     if (spanOf(counts, nodes) < 2 && spanOf(totals, nodes) < 2) continue;
     const taken = new Set<number>();
     // A slot's first replica led it when it was placed. Going back to those keeps the ranges of CLUSTER SLOTS whole.
     for (const isFirstOnly of [true, false]) {
       for (const [index, slot] of slots.entries()) {
         const from = slot.replicas[slot.leader];
-        if (from === undefined || !totals.has(from.node) || taken.has(index) || isLeftAlone(from.id)) continue;
+        if (from === undefined || slot.move || !totals.has(from.node) || taken.has(index) || isLeftAlone(from.id))
+          continue;
         const isWanted = (to: Replica) =>
           totals.has(to.node) && !isLeftAlone(to.id) && (!isFirstOnly || to === slot.replicas[0]);
         const gain = (within: Counts, to: Replica) => (within.get(from.node) ?? 0) - (within.get(to.node) ?? 0);
@@ -55,6 +61,42 @@ export function spreadLeaders(
     }
   }
   return changeSlots(state, chosen, ({ slot }) => ({ ...slot }));
+}
+
+/** Gathers the leaders of a table whose slots have the same nodes, or hands all of them to a node that leads far less. */
+function leadTogether(
+  {
+    table,
+    slots,
+    counts,
+  }: { readonly table: TableId; readonly slots: readonly SlotAssignment[]; readonly counts: Counts },
+  {
+    totals,
+    takers,
+    isLeftAlone,
+  }: { readonly totals: Counts; readonly takers: Takers; readonly isLeftAlone: (replica: ReplicaId) => boolean },
+): PlacedSlot[] {
+  if (!haveSameNodes(slots) || slots.some(({ move, successor }) => move ?? successor)) return [];
+  const placed = slots.map((slot, index) => ({ table, index, slot }));
+  const othersOf = (node: NodeId | undefined) =>
+    (totals.get(node) ?? Number.MAX_SAFE_INTEGER) - (counts.get(node) ?? 0);
+  const [to] = commonNodes(placed, ({ slot }) => [
+    ...takers.of(slot),
+    ...slot.replicas.slice(slot.leader, slot.leader + 1),
+  ])
+    .filter((node) => takers.nodes.has(node))
+    .toSorted((a, b) => othersOf(a) - othersOf(b));
+  if (to === undefined) return [];
+  if (counts.size === 1) {
+    const [from] = counts.keys();
+    const isGain = totals.has(from) && othersOf(from) - othersOf(to) > slots.length / 2;
+    if (!isGain || slots.some(({ replicas }) => replicas.some(({ id }) => isLeftAlone(id)))) return [];
+  }
+  for (const [node, count] of counts) if (totals.has(node)) add(totals, node, -count);
+  if (totals.has(to)) add(totals, to, slots.length);
+  return placed
+    .filter(({ slot }) => leaderNodeOf(slot) !== to)
+    .map((one) => ({ ...one, slot: handingTo(to)(one.slot) }));
 }
 
 /** A slot that is being handed over counts for its successor. */

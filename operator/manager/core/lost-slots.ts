@@ -10,6 +10,7 @@ import { type ClusterState, findTable, isRetired, type Observations, usableNodes
 import { epochFault, refuse, type StepResult } from "./node-steps.ts";
 import { placeTable, ReplicaIdSource } from "./placement.ts";
 import { chooseSuccessor, highestTerm, isKnownEmpty, loadsOf } from "./plan.ts";
+import { ledBy } from "./slot-changes.ts";
 
 /**
  * Whether the slot's data were on retired nodes alone: it has no other replica, or only empty ones that may not lead.
@@ -43,7 +44,9 @@ export function acceptLoss(
     if (!isLost(state, slot, observed)) return slot;
     const term = Math.max(slot.term, highestTerm(slot, observed)) + 1;
     const leader = slot.replicas.findIndex(({ node }) => !isRetired(state, node));
-    return leader >= 0 ? { ...slot, leader, term } : { ...present(placeTable(1, placement)[0], "a slot"), term };
+    return leader >= 0
+      ? ledBy(slot, slot.replicas[leader]?.id, observed)
+      : { ...present(placeTable(1, placement)[0], "a slot"), term };
   });
   const assignments = withEntry(state.assignments, table.id, restarted);
   return { ok: true, state: { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } } };

@@ -8,11 +8,26 @@
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { DrainRequest, RetireRequest } from "../../../node/meta/manager-api.ts";
 import type { TopologyNode } from "../../../node/meta/topology.ts";
-import { type ClusterState, findNode, type NodeRecord, type Observations, withEntry } from "./cluster-state.ts";
+import {
+  type ClusterState,
+  findNode,
+  type NodeRecord,
+  type Observations,
+  resumeMoves,
+  withEntry,
+} from "./cluster-state.ts";
 import { holdingsOf, slotsWithoutSuccessor, unsafeHoldings } from "./holdings.ts";
+import { cancelMoves } from "./move-marks.ts";
 
 export interface StepFault {
-  readonly code: "NotFound" | "EpochChanged" | "NodeRetired" | "NodeAlive" | "NotDraining" | "HoldsReplicas";
+  readonly code:
+    | "NotFound"
+    | "EpochChanged"
+    | "NodeRetired"
+    | "NodeAlive"
+    | "NotDraining"
+    | "HoldsReplicas"
+    | "MoveRefused";
   readonly message: string;
 }
 
@@ -37,7 +52,7 @@ export function epochFault(state: ClusterState, expectedEpoch: number): StepResu
   return refuse("EpochChanged", message);
 }
 
-/** A draining node gets no new replicas and keeps what it has. */
+/** A draining node gets no new replicas, and the plan of moves takes away what it has. */
 export function drainNode(state: ClusterState, idOrName: string, request: DrainRequest): StepResult {
   const record = findNode(state, idOrName);
   if (record === undefined) return notFound(idOrName);
@@ -46,7 +61,8 @@ export function drainNode(state: ClusterState, idOrName: string, request: DrainR
   const wanted = request.isDraining ? "draining" : "active";
   if (node.state === wanted) return { ok: true, state };
   const drainedBy = request.isDraining ? request.owner : undefined;
-  return epochFault(state, request.expectedEpoch) ?? change(state, record, { state: wanted, drainedBy });
+  const moving = request.isDraining ? resumeMoves(state) : cancelMoves(state, node.id);
+  return epochFault(state, request.expectedEpoch) ?? change(moving, record, { state: wanted, drainedBy });
 }
 
 /** A retired node is no member any more: when it comes back it sets its data aside and joins as a new one. */

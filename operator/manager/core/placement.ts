@@ -69,11 +69,14 @@ export interface PlacementInput {
   /** Over all tables that are placed; what is placed here is added to it. */
   readonly loads: NodeLoads;
   readonly ids: ReplicaIdSource;
+  /** All slots get the same nodes. A missing replica then goes to the first of `nodes` that has none. */
+  readonly isTogether?: boolean;
 }
 
 /** A whole new table: every slot with a leader in term 1. */
 export function placeTable(slotCount: number, input: PlacementInput): readonly SlotAssignment[] {
   assert(input.nodes.length > 0, "a table is placed on at least one node");
+  if (input.isTogether) return placeTogether(slotCount, input);
   const quotas = leaderQuotas(slotCount, input);
   const table = new NodeLoads();
   for (const [i, node] of input.nodes.entries()) {
@@ -103,6 +106,14 @@ export function placeTable(slotCount: number, input: PlacementInput): readonly S
   }));
   input.loads.add(slots);
   return slots;
+}
+
+function placeTogether(slotCount: number, input: PlacementInput): readonly SlotAssignment[] {
+  const first = present(placeTable(1, { ...input, isTogether: false })[0], "a slot");
+  const alike = () => ({ ...first, replicas: first.replicas.map(({ node }) => ({ id: input.ids.take(), node })) });
+  const others = Array.from({ length: slotCount - 1 }, alike);
+  input.loads.add(others);
+  return [first, ...others];
 }
 
 /** How many slots each node leads: even, the rest to those that lead the fewest of all tables. */
@@ -166,10 +177,8 @@ export interface RepairInput extends PlacementInput {
   readonly isInSync: (replica: Replica) => boolean;
   /** A leader that the manager does not hear keeps its term, since its followers would leave it for the new one. */
   readonly isAlive?: (node: NodeId) => boolean;
-  /** Whether it may still have to set aside writes that a failover has lost. */
-  readonly mayHaveTail?: (slot: SlotAssignment, replica: Replica) => boolean;
-  /** Whether the feature level allows new replicas to be marked as learners. */
-  readonly marksLearners?: boolean;
+  /** Whether the feature level has moves. New replicas are then learners, and surplus ones are left to the plan of moves. */
+  readonly hasMoves?: boolean;
 }
 
 /**
@@ -224,22 +233,36 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
     const chosen = input.chooseLeader(slot);
     // Until a leader may be chosen the group stays as it is: a lost replica is replaced together with its leadership.
     if (chosen === -1) return slot.leader === -1 ? slot : { ...slot, leader: -1 };
-    led = { ...slot, leader: chosen, term: Math.max(slot.term, input.reportedTerm(slot)) + 1 };
+    const replicas = slot.replicas.map((one, i) =>
+      i === chosen && one.id === slot.move?.to ? { id: one.id, node: one.node } : one,
+    );
+    led = { ...slot, replicas, leader: chosen, term: Math.max(slot.term, input.reportedTerm(slot)) + 1 };
   } else if (input.reportedTerm(slot) > slot.term && input.isAlive?.(leader.node) !== false) {
     // A replica has seen a later term (metadata of an old copy): it would follow nobody in this one.
     led = { ...slot, term: input.reportedTerm(slot) + 1 };
   }
   if (hasGone) led = keepReplicas(led, (replica) => input.isMember(replica.node));
-  const wanted = Math.min(input.replicas, input.nodes.length);
-  if (led.replicas.length > input.replicas) return removeSurplus(led, context);
+  const wanted = input.hasMoves
+    ? input.replicas + Number(led.move?.to !== undefined)
+    : Math.min(input.replicas, input.nodes.length);
+  if (!input.hasMoves && led.replicas.length > input.replicas) return removeSurplus(led, context);
   if (led.replicas.length < wanted) return addMissing(led, wanted, context);
   return led;
 }
 
-function keepReplicas(slot: SlotAssignment, isKept: (replica: Replica) => boolean): SlotAssignment {
-  const leader = present(slot.replicas[slot.leader], "a slot's leader");
+/** A move ends with either of its replicas. */
+export function keepReplicas({ move, ...slot }: SlotAssignment, isKept: (replica: Replica) => boolean): SlotAssignment {
+  const leader = slot.replicas[slot.leader];
   const replicas = slot.replicas.filter(isKept);
-  return { ...slot, replicas, leader: replicas.indexOf(leader) };
+  const goesOn = slot.replicas.every(
+    (replica) => isKept(replica) || (replica.id !== move?.from && replica.id !== move?.to),
+  );
+  return {
+    ...slot,
+    replicas,
+    leader: leader === undefined ? -1 : replicas.indexOf(leader),
+    ...(move && goesOn && { move }),
+  };
 }
 
 function addMissing(slot: SlotAssignment, wanted: number, context: RepairContext): SlotAssignment {
@@ -247,10 +270,12 @@ function addMissing(slot: SlotAssignment, wanted: number, context: RepairContext
   const group = slot.replicas.map(({ node }) => node);
   const replicas = [...slot.replicas];
   while (group.length < wanted) {
-    const chosen = chooseNode(group, { nodes: input.nodes, loads: input.loads, table, rotation: slotIndex });
+    const chosen = input.isTogether
+      ? input.nodes.find(({ id }) => !group.includes(id))?.id
+      : chooseNode(group, { nodes: input.nodes, loads: input.loads, table, rotation: slotIndex });
     if (chosen === undefined) break;
     group.push(chosen);
-    replicas.push({ id: input.ids.take(), node: chosen, ...(input.marksLearners && { isLearner: true }) });
+    replicas.push({ id: input.ids.take(), node: chosen, ...(input.hasMoves && { isLearner: true }) });
     table.addReplica(chosen, false);
     input.loads.addReplica(chosen, false);
   }
@@ -271,8 +296,7 @@ function removeSurplus(slot: SlotAssignment, context: RepairContext): SlotAssign
     left = keepReplicas(left, (replica) => replica !== next);
     surplus.push(next);
   }
-  if (!left.replicas.every(input.isInSync) || surplus.some((replica) => input.mayHaveTail?.(slot, replica)))
-    return slot;
+  if (!left.replicas.every(input.isInSync)) return slot;
   for (const { node } of surplus) {
     table.removeReplica(node);
     input.loads.removeReplica(node);

@@ -4,9 +4,9 @@
  * lost answer goes on where it stopped.
  */
 
+import { present } from "../../../node/base/assert.ts";
 import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
@@ -19,6 +19,7 @@ import {
   usableNodes,
 } from "./cluster-state.ts";
 import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement.ts";
+import { chooseHome, isAllowed } from "./table-nodes.ts";
 
 export interface PlanContext extends Observations {
   /** Milliseconds since 1970. */
@@ -47,21 +48,26 @@ export function wantedReplicas({ spec }: TableRecord, byDefault: number): number
 }
 
 /**
- * Replicas of a table that does not say how many: two where there are two nodes. One that is to go and leads slots counts:
- * nothing takes them from it, so it may stay for long, and the second replicas would be gone for nothing.
- * So does one that was placed as a leader, or a restart of it would decide whether a scale-in goes on.
+ * Replicas of a table that does not say how many: two where there are two nodes. A draining node counts while it cannot go, or the
+ * second replicas would be gone for nothing. Without moves that is one which leads slots, and with them one which another table needs.
  */
 export function defaultReplicas(state: ClusterState): number {
-  const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
-  const leads = members.some(({ node }) => node.state === "draining") ? listLeaders(state) : undefined;
-  const nodes = members.filter(({ node }) => node.state === "active" || leads?.has(node.id)).length;
-  return Math.min(2, Math.max(state.settings.desired?.spec.nodes ?? 1, nodes));
+  const members = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "retired");
+  const draining = members.filter((node) => node.state === "draining");
+  let count = members.length - draining.length;
+  if (draining.length > 0 && state.settings.featureLevel < FAILOVER_LEVEL) {
+    const leaders = listLeaders(state);
+    count += draining.filter(({ id }) => leaders.has(id)).length;
+  } else if (draining.length > 0 && count < 2) {
+    const isBlocking = (record: TableRecord) =>
+      members.filter((node) => isAllowed(record, node)).length < (record.spec.replicas ?? 1);
+    if (state.tables.values().some(isBlocking)) count = members.length;
+  }
+  return Math.min(2, Math.max(state.settings.desired?.spec.nodes ?? 1, count));
 }
 
 function listLeaders({ assignments }: ClusterState): ReadonlySet<NodeId | undefined> {
-  return new Set(
-    [...assignments.values()].flat().flatMap(({ replicas, leader }) => [replicas[leader]?.node, replicas[0]?.node]),
-  );
+  return new Set([...assignments.values()].flat().flatMap(({ replicas, leader }) => replicas[leader]?.node));
 }
 
 function resolveReplicas(state: ClusterState): ClusterState {
@@ -76,6 +82,13 @@ function resolveReplicas(state: ClusterState): ClusterState {
   return tables === undefined ? state : { ...state, tables };
 }
 
+/** A field of the spec that needs a higher feature level than the cluster has. */
+export function findLaterField(state: ClusterState, spec: TableRecord["spec"]): string | undefined {
+  if (state.settings.featureLevel >= FAILOVER_LEVEL) return undefined;
+  if (spec.minInSyncReplicas) return "minInSyncReplicas";
+  return spec.leaders === "Together" ? "leaders" : spec.placement && "placement";
+}
+
 /** Why a table is not placed yet; undefined when it may be. */
 export function placementObstacle(state: ClusterState, record: TableRecord, nowMs: number): string | undefined {
   const count = usableNodes(state).length;
@@ -83,8 +96,12 @@ export function placementObstacle(state: ClusterState, record: TableRecord, nowM
   const draining = [...state.nodes.values()].filter(({ node }) => node.state === "draining").length;
   const others = draining > 0 ? `; ${draining} are draining and take nothing` : "";
   if (count === 0) return `waits for nodes: none of ${expected} has registered${others}`;
-  if (record.table.minInSyncReplicas && state.settings.featureLevel < FAILOVER_LEVEL) {
-    return `waits for feature level ${FAILOVER_LEVEL}, which minInSyncReplicas needs; ${count} of ${expected} nodes have registered`;
+  const field = findLaterField(state, record.spec);
+  if (field !== undefined) {
+    return `waits for feature level ${FAILOVER_LEVEL}, which ${field} needs; ${count} of ${expected} nodes have registered`;
+  }
+  if (!state.nodes.values().some(({ node }) => isAllowed(record, node))) {
+    return `waits for nodes: its placement allows none of the ${count} that there are; name their zones or names in it`;
   }
   if (count >= expected || nowMs - record.createdMs >= PLACEMENT_WAIT_MS) return undefined;
   return `waits for nodes: ${count} of ${expected} have registered${others}`;
@@ -100,8 +117,19 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
   const loads = loadsOf(state);
   const ids = new ReplicaIdSource(state.counters.nextReplicaId);
   const assignments = new Map(state.assignments);
-  for (const { table } of waiting.toSorted((a, b) => a.table.id - b.table.id)) {
-    assignments.set(table.id, placeTable(table.slots, { nodes, replicas: table.replicas, loads, ids }));
+  for (const record of waiting.toSorted((a, b) => a.table.id - b.table.id)) {
+    const { table } = record;
+    const allowed = nodes.filter((node) => isAllowed(record, node));
+    assignments.set(
+      table.id,
+      placeTable(table.slots, {
+        nodes: allowed,
+        replicas: table.replicas,
+        loads,
+        ids,
+        isTogether: table.leaders === "Together",
+      }),
+    );
   }
   return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
 }
@@ -116,33 +144,33 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       ? chooseSuccessor(slot, isMember, context)
       : -1;
   const reportedTerm = (slot: SlotAssignment) => highestTerm(slot, context);
-  // A barred node may have died since its last report, so no other replica is given up for its sake.
-  const isInSync = (replica: Replica) =>
-    isReplicaInSync(replica, context) && !isBarred(state.settings.leases, replica.node);
-  // A draining node is not waited for: that is how a person gets rid of one that will not return.
-  const mayHaveTail = (slot: SlotAssignment, replica: Replica) =>
-    state.settings.leases?.bars[replica.node] !== undefined &&
-    state.nodes.get(replica.node)?.node.state === "active" &&
-    !(isInSync(replica) && context.positionOf(replica.id)?.term === slot.term);
+  const isInSync = (replica: Replica) => isReplicaInSync(replica, context);
+  const countLoads = (): NodeLoads => {
+    loads ??= loadsOf(state);
+    return loads;
+  };
   let assignments: Map<TableId, readonly SlotAssignment[]> | undefined;
   for (const [id, slots] of state.assignments) {
-    const replicas = state.tables.get(id)?.table.replicas ?? 1;
+    const record = present(state.tables.get(id), "a placed table");
+    const { replicas, leaders } = record.table;
+    const isTogether = leaders === "Together";
+    const allowed = nodes.filter((node) => isAllowed(record, node));
+    const loadOf = (node: NodeId) => countLoads().replicas(node);
     const repaired = repairTable(slots, {
-      nodes,
+      nodes: isTogether ? chooseHome(slots, allowed.length, { nodes: allowed, loadOf }) : allowed,
       replicas,
+      isTogether,
       // Counted only where something must be placed.
       get loads() {
-        loads ??= loadsOf(state);
-        return loads;
+        return countLoads();
       },
       ids,
       isMember,
-      chooseLeader,
+      chooseLeader: isTogether ? onOneNode(chooseLeader, context) : chooseLeader,
       reportedTerm,
       isInSync,
-      mayHaveTail,
       isAlive: context.isAlive,
-      marksLearners: state.settings.featureLevel >= FAILOVER_LEVEL,
+      hasMoves: state.settings.featureLevel >= FAILOVER_LEVEL,
     });
     if (repaired === slots) continue;
     assignments ??= new Map(state.assignments);
@@ -150,6 +178,17 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
   }
   if (assignments === undefined) return state;
   return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
+}
+
+/** The node that was chosen for the first slot leads all that it can. It fetches what another replica has more. */
+function onOneNode(choose: (slot: SlotAssignment) => number, observed: Observations): (slot: SlotAssignment) => number {
+  let first: NodeId | undefined;
+  return (slot) => {
+    const best = choose(slot);
+    first ??= slot.replicas[best]?.node;
+    const there = best < 0 ? -1 : chooseSuccessor(slot, (node) => node === first, observed);
+    return there < 0 ? best : there;
+  };
 }
 
 /**

@@ -46,11 +46,12 @@ export function changeSlots(
   return changed.size === 0 ? state : { ...state, assignments: new Map([...state.assignments, ...changed]) };
 }
 
-/** The slot in a new term, without the marks of the old one. A `leader` that is undefined leaves it without one. */
+/** The slot in a new term, without the marks of the old one; a move goes on. A `leader` that is undefined leaves it without one. */
 export function ledBy(slot: SlotAssignment, leader: ReplicaId | undefined, observed: Observations): SlotAssignment {
   return {
     term: Math.max(slot.term, highestTerm(slot, observed)) + 1,
     leader: slot.replicas.findIndex(({ id }) => id === leader),
     replicas: slot.replicas.map((replica) => (replica.id === leader ? { id: leader, node: replica.node } : replica)),
+    ...(slot.move && { move: slot.move }),
   };
 }

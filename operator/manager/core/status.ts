@@ -5,11 +5,14 @@
 
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { RestartSafetyReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { uncountedOf } from "../../../node/meta/slot-moves.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
 import { nameBeforeLoss } from "./adopt-topology.ts";
 import { type ClusterState, type Observations, type TableRecord, usableNodes } from "./cluster-state.ts";
 import { isLost } from "./lost-slots.ts";
 import { isReplicaInSync, placementObstacle } from "./plan.ts";
+import { areTogether } from "./together.ts";
 
 /** Blockers listed in one answer; all are counted. */
 const MAX_BLOCKERS = 100;
@@ -22,6 +25,7 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
   for (const slot of slots) {
     if (isLed(slot, observed)) counts.withLeader++;
     if (isLost(state, slot, observed)) counts.lost++;
+    if (slot.move !== undefined) counts.migrating = (counts.migrating ?? 0) + 1;
     const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isReplicaInSync(replica, observed));
     if (inSync.length < record.table.replicas) counts.underReplicated++;
     if (inSync.length <= (record.table.minInSyncReplicas ?? 0) && isLed(slot, observed))
@@ -125,6 +129,9 @@ export function describeTable(
     keys: input.load.keys,
     bytes: input.load.bytes,
     isReady: slots.withLeader === slots.total && slots.underReplicated === 0,
+    ...(record.table.leaders === "Together" && {
+      isTogether: areTogether(state.assignments.get(record.table.id) ?? []),
+    }),
     notes: tableNotes(state, record, { slots, nowMs: input.nowMs }),
   };
 }
@@ -145,7 +152,9 @@ function tableNotes(
     );
   }
   const usable = usableNodes(state).length;
-  if (placed !== undefined && record.table.replicas > usable) {
+  // At a later level the plan of moves tells of these.
+  const isFixed = placed !== undefined && state.settings.featureLevel < FAILOVER_LEVEL;
+  if (isFixed && record.table.replicas > usable) {
     notes.push(`wants ${record.table.replicas} replicas of each slot, but there are ${usable} nodes`);
   }
   if (input.slots.lost > 0) {
@@ -154,9 +163,9 @@ function tableNotes(
         `\`pika accept-loss ${record.table.name}\` lets them start again empty`,
     );
   }
-  if (placed !== undefined && nodesWithout(state, placed) > 0) {
+  if (isFixed && nodesWithout(state, placed) > 0) {
     notes.push(
-      `nodes without a replica of it: ${nodesWithout(state, placed)}; existing data is not moved to new nodes in this release`,
+      `nodes without a replica of it: ${nodesWithout(state, placed)}; existing data is not moved to new nodes before feature level ${FAILOVER_LEVEL}`,
     );
   }
   return notes;
@@ -196,7 +205,8 @@ function restartBlocker(
   const others = slot.replicas.filter((replica) => replica.node !== node);
   if (others.length === 0) return "its only replica is on this node";
   const inSync = others.filter((replica) => isReplicaInSync(replica, observed)).length;
-  if (minInSync > 0 && inSync <= minInSync) return "fewer followers than minInSyncReplicas would be left";
+  const counted = others.filter((replica) => replica.id !== uncountedOf(slot) && isReplicaInSync(replica, observed));
+  if (minInSync > 0 && counted.length <= minInSync) return "fewer followers than minInSyncReplicas would be left";
   const leader = slot.replicas[slot.leader];
   // One that is alive and still takes over what this node has would go on without it.
   if (leader?.node !== node && isLed(slot, observed)) return undefined;

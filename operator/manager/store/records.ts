@@ -39,6 +39,7 @@ const RECORDS = {
     configEpoch: countSchema.optional(),
     credentialsEpoch: countSchema.optional(),
     leases: leaseRulesSchema.optional(),
+    moves: z.object({ wish: z.enum(["rebalance", "cancel"]).optional(), total: countSchema.optional() }).optional(),
   }),
   node: z.object({
     node: topologyNodeSchema,

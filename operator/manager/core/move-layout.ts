@@ -1,0 +1,171 @@
+/**
+ * The planner's working copy of where replicas are, in flat arrays, since it may have millions of them. Running moves count as done.
+ * Nodes are numbers here. A unit is what moves as one: a slot, or a whole table whose slots lead together.
+ */
+
+import { present } from "../../../node/base/assert.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
+import { type ClusterState, type TableRecord, usableNodes } from "./cluster-state.ts";
+import { chooseHome, isAllowed } from "./table-nodes.ts";
+import { haveSameNodes } from "./together.ts";
+
+/** By slot number. */
+export interface SlotLoads {
+  readonly bytes: Float64Array;
+  readonly opsPerSecond: Float64Array;
+}
+
+export interface MoveView {
+  isUp(node: NodeId): boolean;
+  /** What may still be copied to the node; Infinity where that is not known. */
+  roomOf(node: NodeId): number;
+  loadsOf(table: TableId): SlotLoads | undefined;
+  /** Whether a move of the slot to that node has failed. */
+  isShunned(table: TableId, slot: number, to: NodeId): boolean;
+  /** Whether a person has placed the slot, so that it does not move for evenness. */
+  isPinned(table: TableId, slot: number): boolean;
+}
+
+export const NO_NODE = -1;
+/** So many bytes, or commands a second, weigh as much as an empty slot. Differences below that are noise. */
+const UNIT_BYTES = 16 * 1024 * 1024;
+const UNIT_OPS = 1000;
+/** A slot weighs more than the others of its table from this multiple of their mean on. */
+const HEAVY_FROM = 1.5;
+
+export function at(values: ArrayLike<number>, index: number): number {
+  return values[index] as number;
+}
+
+export class Fleet {
+  readonly view: MoveView;
+  /** Those that take replicas come first, by name. */
+  readonly nodes: readonly TopologyNode[];
+  readonly numbers: ReadonlyMap<NodeId, number>;
+  readonly zones: readonly number[];
+  readonly isUp: readonly boolean[];
+  readonly rooms: Float64Array;
+  /** What each holds of all tables, as the sum of `TableLayout.sizeOf`. */
+  readonly totals: Float64Array;
+
+  constructor(state: ClusterState, view: MoveView) {
+    const others = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "active");
+    this.view = view;
+    this.nodes = [...usableNodes(state), ...others];
+    this.numbers = new Map(this.nodes.map(({ id }, number) => [id, number]));
+    const zones = [...new Set(this.nodes.map(({ zone }) => zone))];
+    this.zones = this.nodes.map(({ zone }) => zones.indexOf(zone));
+    this.isUp = this.nodes.map(({ id }) => view.isUp(id));
+    this.rooms = Float64Array.from(this.nodes, ({ id }) => view.roomOf(id));
+    this.totals = new Float64Array(this.nodes.length);
+  }
+
+  node(number: number): TopologyNode {
+    return present(this.nodes[number], "a node of the plan");
+  }
+}
+
+export class TableLayout {
+  readonly record: TableRecord;
+  readonly slots: readonly SlotAssignment[];
+  readonly unitCount: number;
+  readonly slotsPerUnit: number;
+  /** Cell `unit * width + i` has the node of the unit's replica i, or NO_NODE. */
+  readonly cells: Int32Array;
+  readonly width: number;
+  /** 1 for the cells that move in this plan, or are moving already. */
+  readonly moved: Uint8Array;
+  readonly #fleet: Fleet;
+  readonly #loads: SlotLoads | undefined;
+  readonly #meanBytes: number;
+  readonly #meanOps: number;
+
+  /** Adds the table to the fleet's totals. */
+  constructor(fleet: Fleet, record: TableRecord, slots: readonly SlotAssignment[]) {
+    this.record = record;
+    this.slots = slots;
+    this.#fleet = fleet;
+    this.unitCount = record.table.leaders === "Together" && haveSameNodes(slots) ? 1 : slots.length;
+    this.slotsPerUnit = slots.length / this.unitCount;
+    this.width = slots.reduce((most, { replicas }) => Math.max(most, replicas.length), 0);
+    this.cells = new Int32Array(this.unitCount * this.width).fill(NO_NODE);
+    this.moved = new Uint8Array(this.cells.length);
+    this.#loads = fleet.view.loadsOf(record.table.id);
+    this.#meanBytes = sumOf(this.#loads?.bytes) / this.unitCount;
+    this.#meanOps = sumOf(this.#loads?.opsPerSecond) / this.unitCount;
+    for (let unit = 0; unit < this.unitCount; unit++) this.#read(unit);
+  }
+
+  /** By node number. */
+  listAllowed(): boolean[] {
+    const { nodes, totals, numbers } = this.#fleet;
+    const { record } = this;
+    const allowed = nodes.map((node) => isAllowed(record, node));
+    if (record.table.leaders !== "Together" || this.unitCount === 1) return allowed;
+    const loadOf = (node: NodeId) => at(totals, numbers.get(node) ?? 0);
+    const home = chooseHome(this.slots, record.table.replicas, { nodes: nodes.filter((_, i) => allowed[i]), loadOf });
+    return nodes.map((node) => home.includes(node));
+  }
+
+  bytesOf(unit: number): number {
+    return this.unitCount === 1 ? this.#meanBytes : (this.#loads?.bytes[unit] ?? 0);
+  }
+
+  /** Against the other units of the table; most weigh 1. */
+  weightOf(unit: number): number {
+    const byBytes = this.bytesOf(unit) / Math.max(this.#meanBytes, UNIT_BYTES);
+    const byOps = this.#opsOf(unit) / Math.max(this.#meanOps, UNIT_OPS);
+    return 1 + Math.max(0, Math.max(byBytes, byOps) - HEAVY_FROM);
+  }
+
+  /** Against the units of all tables. */
+  sizeOf(unit: number): number {
+    return this.slotsPerUnit + Math.floor(this.bytesOf(unit) / UNIT_BYTES + this.#opsOf(unit) / UNIT_OPS);
+  }
+
+  unitOf(cell: number): number {
+    return Math.floor(cell / this.width);
+  }
+
+  holds(unit: number, node: number): boolean {
+    for (let i = 0; i < this.width; i++) if (this.cells[unit * this.width + i] === node) return true;
+    return false;
+  }
+
+  /** How many of the cell's fellow replicas are in the zone. */
+  countInZone(cell: number, zone: number): number {
+    const first = cell - (cell % this.width);
+    let count = 0;
+    for (let other = first; other < first + this.width; other++) {
+      const node = this.cells[other] as number;
+      if (other !== cell && node !== NO_NODE && this.#fleet.zones[node] === zone) count++;
+    }
+    return count;
+  }
+
+  #opsOf(unit: number): number {
+    return this.unitCount === 1 ? this.#meanOps : (this.#loads?.opsPerSecond[unit] ?? 0);
+  }
+
+  #read(unit: number): void {
+    const { numbers, totals } = this.#fleet;
+    const { replicas, move } = this.slots[unit] as SlotAssignment;
+    const size = this.sizeOf(unit);
+    let cell = unit * this.width - 1;
+    for (const { id, node } of replicas) {
+      const number = numbers.get(node);
+      cell++;
+      if (id === move?.from || number === undefined) continue;
+      this.cells[cell] = number;
+      if (id === move?.to) this.moved[cell] = 1;
+      totals[number] = at(totals, number) + size;
+    }
+  }
+}
+
+function sumOf(values: Float64Array | undefined): number {
+  let sum = 0;
+  for (const value of values ?? []) sum += value;
+  return sum;
+}

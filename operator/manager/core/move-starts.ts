@@ -1,0 +1,97 @@
+/** Which planned moves begin now. Pure. */
+
+import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { Obstacle } from "../../../node/meta/moves-api.ts";
+import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import { type ClusterState, placementOf } from "./cluster-state.ts";
+import type { FailoverView } from "./failover.ts";
+import { isInSyncNow, Takers } from "./hand-overs.ts";
+import type { MoveView } from "./move-layout.ts";
+import { findMoving, slotsOf, stageOf } from "./move-marks.ts";
+import { listNames } from "./plan-moves.ts";
+import { leaderNodeOf } from "./slot-changes.ts";
+import { isLed } from "./status.ts";
+import type { PlannedMove } from "./table-balance.ts";
+import { groupSlots, nodeOf, replicaOn } from "./together.ts";
+
+/** A smaller move counts by its share of this, or a table of many small slots would spend its time on epochs. */
+const WHOLE_MOVE_BYTES = 64 * 1024 * 1024;
+const LEAST_SHARE = 1 / 64;
+/** Removals copy nothing, so this is their only limit. */
+const MAX_STARTS = 4096;
+
+function shareOf(bytes: number, slotCount: number): number {
+  return Math.min(1, Math.max(bytes / WHOLE_MOVE_BYTES, slotCount * LEAST_SHARE));
+}
+
+export function chooseStarts(
+  state: ClusterState,
+  moves: readonly PlannedMove[],
+  view: FailoverView & MoveView,
+): PlannedMove[] {
+  if (moves.length === 0) return [];
+  const takers = new Takers(state, view).nodes;
+  // A copy that waits for a node holds up no other.
+  const isCopying = (slot: SlotAssignment) =>
+    stageOf(slot) === "copying" &&
+    [nodeOf(slot, slot.move?.to), leaderNodeOf(slot)].every((node) => node && view.isUp(node));
+  let room = placementOf(state.settings).maxConcurrentMoves;
+  for (const group of groupSlots(
+    state,
+    findMoving(state).filter(({ slot }) => isCopying(slot)),
+  )) {
+    room -= shareOf(
+      group.reduce((sum, { table, index }) => sum + (view.loadsOf(table)?.bytes[index] ?? 0), 0),
+      group.length,
+    );
+  }
+  const starts: PlannedMove[] = [];
+  const seen = new Set<string>();
+  for (const move of moves) {
+    if (starts.length === MAX_STARTS || (room <= 0 && !move.isNeeded)) break;
+    const share = move.to === undefined ? 0 : shareOf(move.bytes, move.slotCount);
+    const key = `${move.table}/${move.slot}`;
+    const isFirst = !seen.has(key);
+    seen.add(key);
+    if (!isFirst || (move.to !== undefined && (share > room || !takers.has(move.to)))) continue;
+    if (!slotsOf(state, move).every(({ slot }) => mayBegin(slot, move, view))) continue;
+    starts.push(move);
+    room -= share;
+  }
+  return starts;
+}
+
+export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: FailoverView): boolean {
+  if (slot.move !== undefined || slot.successor !== undefined || !isLed(slot, view) || !replicaOn(slot, from))
+    return false;
+  if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
+  // Those that are away or behind go first, so several of them must not wait for each other.
+  return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
+}
+
+/** The moves that wait for a node: the slot's leader, a copy's target, or a replica that may have writes to set aside. */
+export function explainWaits(state: ClusterState, planned: readonly PlannedMove[], view: MoveView): Obstacle[] {
+  const away = new Set<NodeId | undefined>();
+  const kept = new Set<NodeId | undefined>();
+  const down = new Set<NodeId | undefined>(state.nodes.keys().filter((node) => !view.isUp(node)));
+  const look = (from: NodeId | undefined, needed: NodeId | undefined): void => {
+    if (!down.has(needed)) return;
+    away.add(needed);
+    kept.add(from);
+  };
+  for (const { table, slot, from } of planned) {
+    const assignment = state.assignments.get(table)?.[slot];
+    if (assignment !== undefined) look(from, leaderNodeOf(assignment));
+  }
+  for (const { slot } of findMoving(state)) {
+    const from = nodeOf(slot, slot.move?.from);
+    const mayHaveTail = stageOf(slot) === "removing" && state.settings.leases?.bars[from ?? ""] !== undefined;
+    for (const needed of [leaderNodeOf(slot), nodeOf(slot, slot.move?.to), mayHaveTail && from])
+      if (needed) look(from, needed);
+  }
+  const namesOf = (nodes: typeof away) =>
+    [...nodes].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
+  const text = `moves wait for nodes that are away (${listNames(namesOf(away))}): bring them back, or run \`pika retire NODE --force\``;
+  return away.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }];
+}

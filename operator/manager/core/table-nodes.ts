@@ -1,0 +1,33 @@
+/** Which nodes a table may be on. Pure. */
+
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
+import type { TableRecord } from "./cluster-state.ts";
+
+export function isAllowed({ spec }: TableRecord, node: TopologyNode | undefined): boolean {
+  const allows = (list: readonly string[] | undefined, name: string) => !list?.length || list.includes(name);
+  return (
+    node?.state === "active" && allows(spec.placement?.zones, node.zone) && allows(spec.placement?.nodes, node.name)
+  );
+}
+
+/**
+ * Where the slots of a table that is to lead together gather: on the nodes that hold most of it, in as many zones as there are.
+ * Each move towards them confirms the choice.
+ */
+export function chooseHome(
+  slots: readonly SlotAssignment[],
+  count: number,
+  from: { readonly nodes: readonly TopologyNode[]; readonly loadOf: (node: NodeId) => number },
+): TopologyNode[] {
+  const held = new Map<NodeId, number>();
+  for (const { replicas, move } of slots) {
+    for (const { id, node } of replicas) if (id !== move?.from) held.set(node, (held.get(node) ?? 0) + 1);
+  }
+  const ranked = from.nodes.toSorted(
+    (a, b) => (held.get(b.id) ?? 0) - (held.get(a.id) ?? 0) || from.loadOf(a.id) - from.loadOf(b.id),
+  );
+  const zones = [...Map.groupBy(ranked, ({ zone }) => zone).values()];
+  const rankInZone = new Map(zones.flatMap((nodes) => nodes.map((node, rank) => [node, rank] as const)));
+  return ranked.sort((a, b) => (rankInZone.get(a) ?? 0) - (rankInZone.get(b) ?? 0)).slice(0, count);
+}

@@ -1,0 +1,64 @@
+/** A move that a person asks for. Pure. What the next plan would have to take back is refused. */
+
+import type { MoveSlotRequest } from "../../../node/meta/moves-api.ts";
+import type { ClusterState } from "./cluster-state.ts";
+import type { FailoverView } from "./failover.ts";
+import type { MoveView } from "./move-layout.ts";
+import { beginMoves, slotsOf } from "./move-marks.ts";
+import { mayBegin } from "./move-starts.ts";
+import { epochFault, refuse, type StepResult } from "./node-steps.ts";
+import { explainRoom } from "./plan-moves.ts";
+import type { PlannedMove } from "./table-balance.ts";
+import { isAllowed } from "./table-nodes.ts";
+import { nodeOf, replicaOn } from "./together.ts";
+
+export function beginWishedMove(
+  state: ClusterState,
+  wish: MoveSlotRequest & Pick<PlannedMove, "table" | "slot" | "slotCount">,
+  view: FailoverView & MoveView,
+): StepResult {
+  const [from, to] = [state.nodes.get(wish.from)?.node, state.nodes.get(wish.to)?.node];
+  const record = state.tables.get(wish.table);
+  if (record === undefined) return refuse("NotFound", "the table was deleted");
+  if (from === undefined || to === undefined)
+    return refuse("NotFound", `there is no node ${from ? wish.to : wish.from}`);
+  const bytes =
+    view
+      .loadsOf(wish.table)
+      ?.bytes.subarray(wish.slot, wish.slot + wish.slotCount)
+      .reduce((a, b) => a + b, 0) ?? 0;
+  const move = { ...wish, bytes, isNeeded: false };
+  const slots = slotsOf(state, move).map(({ slot }) => slot);
+  // The caller may not have had its answer.
+  if (slots.every((slot) => nodeOf(slot, slot.move?.from) === from.id && nodeOf(slot, slot.move?.to) === to.id))
+    return { ok: true, state };
+  const crowdOf = (zone: string) =>
+    slots[0]?.replicas.filter(({ node }) => node !== from.id && state.nodes.get(node)?.node.zone === zone).length ?? 0;
+  const faults: readonly (readonly [isSo: boolean, text: string])[] = [
+    [slots.some((slot) => slot.move), "it is moving already: wait for that, or run `pika cancel`"],
+    [slots.some((slot) => !replicaOn(slot, from.id)), `${from.name} has no replica of it`],
+    [
+      slots.some((slot) => replicaOn(slot, to.id)),
+      `${to.name} has a replica already: \`pika failover\` with --to lets that one lead`,
+    ],
+    [to.state !== "active", `${to.name} is ${to.state}: choose another node`],
+    [!isAllowed(record, to), `the table's placement does not allow ${to.name}: change that, or choose another node`],
+    [!view.isUp(to.id), `${to.name} is away: bring it back, or choose another node`],
+    [
+      crowdOf(to.zone) > crowdOf(from.zone),
+      `zone ${to.zone} has a replica already: move that one, or choose another zone`,
+    ],
+    [
+      bytes >= view.roomOf(to.id),
+      `${explainRoom(to.name, view.roomOf(to.id), bytes)}: enlarge its volume, or choose another node`,
+    ],
+    [slots.some((slot) => !mayBegin(slot, move, view)), "its leader is away or changing: try again when it is led"],
+  ];
+  const text = faults.find(([isSo]) => isSo)?.[1];
+  const what =
+    wish.slotCount > 1
+      ? `table ${record.table.name}, whose slots lead together,`
+      : `slot ${record.table.name}/${wish.slot}`;
+  if (text !== undefined) return refuse("MoveRefused", `${what} cannot move: ${text}`);
+  return epochFault(state, wish.expectedEpoch) ?? { ok: true, state: beginMoves(state, [move]) };
+}

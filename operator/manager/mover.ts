@@ -1,0 +1,212 @@
+/**
+ * Where replicas are, as a leading manager decides it: gives the pure planner what it needs of time and memory, begins its moves,
+ * and says how far they are. All that must outlive this manager is in the metadata.
+ */
+
+import type { Clock } from "../../node/base/clock.ts";
+import type { Logger } from "../../node/base/log.ts";
+import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
+import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../node/meta/manager-api.ts";
+import type { CopyReport, MoveSummary, Obstacle } from "../../node/meta/moves-api.ts";
+import { joiningOf } from "../../node/meta/slot-moves.ts";
+import type { Replica } from "../../node/meta/topology.ts";
+import { type ClusterState, placementOf, usableNodes, withMoves } from "./core/cluster-state.ts";
+import type { FailoverView } from "./core/failover.ts";
+import type { MoveView } from "./core/move-layout.ts";
+import { beginMoves, findMoving } from "./core/move-marks.ts";
+import { chooseStarts, explainWaits } from "./core/move-starts.ts";
+import { PLACEMENT_WAIT_MS } from "./core/plan.ts";
+import { type MovePlan, planMoves } from "./core/plan-moves.ts";
+import { findSlots, type PlacedSlot } from "./core/slot-changes.ts";
+import type { PlannedMove } from "./core/table-balance.ts";
+import { FailedMoves, MAX_FAILURES } from "./failed-moves.ts";
+import type { HeartbeatBook } from "./heartbeats.ts";
+import { RunningMoves } from "./running-moves.ts";
+import { SlotLoadBook } from "./slot-load-book.ts";
+
+export interface MoverDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly heartbeats: HeartbeatBook;
+  readonly viewOf: (state: ClusterState) => FailoverView;
+}
+
+/** Moves leave this share of a node's disk to its own growth. */
+const SPARE_SHARE = 0.1;
+/** For so long a slot that a person has moved does not move for evenness. */
+const PINNED_MS = 60 * 60 * 1000;
+const MAX_OBSTACLES = 20;
+
+export class Mover {
+  /** As of the last plan; undefined while none can be made. */
+  summary: MoveSummary | undefined;
+  readonly failed = new FailedMoves();
+  readonly running: RunningMoves;
+  readonly #deps: MoverDeps;
+  readonly #loads = new SlotLoadBook();
+  readonly #copies = new Map<NodeId, ReadonlyMap<ReplicaId, CopyReport>>();
+  readonly #pinnedMs = new Map<string, number>();
+  /** Targets of moves that were not in sync at the last plan. */
+  #awaited = new Set<ReplicaId>();
+  /** Since when other nodes are there than the spec asks for, and which. */
+  #unsettled = { key: "", sinceMs: 0 };
+
+  constructor(deps: MoverDeps) {
+    this.#deps = deps;
+    this.running = new RunningMoves({
+      electedMs: deps.clock.monotonicMs(),
+      copyOf: (replica) => this.#copyOf(replica),
+      onFailed: (move) => {
+        deps.logger.warn({ ...move }, "a move was given up");
+        this.failed.add(move);
+      },
+    });
+  }
+
+  /** Says whether a copy has ended, so that the next one could begin. */
+  noteHeartbeat(request: HeartbeatRequest, nowMs: number): boolean {
+    this.#loads.note(request, nowMs);
+    this.#copies.set(request.nodeId, new Map(request.copies?.map((copy) => [copy.replica, copy])));
+    return (
+      request.positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && this.#awaited.delete(id)).length > 0
+    );
+  }
+
+  pin(table: TableId, slot: number): void {
+    this.#pinnedMs.set(`${table}/${slot}`, this.#deps.clock.monotonicMs());
+  }
+
+  /** A person wants everything tried anew. */
+  forget(): void {
+    this.failed.clear();
+    this.#pinnedMs.clear();
+  }
+
+  viewOf(state: ClusterState): FailoverView & MoveView {
+    const view = this.#deps.viewOf(state);
+    const incoming = new Map<NodeId, number>();
+    for (const placed of findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner))) {
+      for (const replica of placed.slot.replicas) {
+        incoming.set(
+          replica.node,
+          (incoming.get(replica.node) ?? 0) + this.bytesOf(placed) - this.copiedBytesOf(placed, replica.id),
+        );
+      }
+    }
+    return {
+      ...view,
+      isUp: (node) => view.isAlive(node) && !view.isAbsent(node),
+      roomOf: (node) => {
+        const { roomBytes = Number.POSITIVE_INFINITY, diskBytes = 0 } = this.#deps.heartbeats.of(node)?.load ?? {};
+        return (1 - SPARE_SHARE) * roomBytes - SPARE_SHARE * diskBytes - (incoming.get(node) ?? 0);
+      },
+      loadsOf: (table) => this.#loads.of(table),
+      isShunned: (table, slot, to) => this.failed.isShunned(table, slot, to),
+      isPinned: (table, slot) => this.#pinnedMs.size > 0 && this.#pinnedMs.has(`${table}/${slot}`),
+    };
+  }
+
+  bytesOf({ table, index }: PlacedSlot): number {
+    return this.#loads.of(table)?.bytes[index] ?? 0;
+  }
+
+  /** How much of the slot a replica has; all, unless it is a learner. */
+  copiedBytesOf(placed: PlacedSlot, replica: ReplicaId | undefined): number {
+    const learner = placed.slot.replicas.find(({ id, isLearner }) => isLearner && id === replica);
+    if (learner === undefined || this.#isInSync(learner.id)) return this.bytesOf(placed);
+    return Math.min(this.bytesOf(placed), this.#copyOf(learner)?.copiedBytes ?? 0);
+  }
+
+  /** @param planned what the other plans have made of `committed`. @param isSettled all nodes that live have been heard. */
+  plan(committed: ClusterState, planned: ClusterState, isSettled: boolean): ClusterState {
+    this.summary = undefined;
+    if (planned.settings.leases === undefined || !isSettled) return planned;
+    this.#loads.read(committed);
+    const view = this.viewOf(planned);
+    this.failed.forgetOld(planned, view.nowMs);
+    for (const [key, ms] of this.#pinnedMs) if (view.nowMs - ms >= PINNED_MS) this.#pinnedMs.delete(key);
+    this.running.watch(committed, view);
+    const state = this.running.advance(planned, view);
+    const plan = planMoves(state, view);
+    const { wish } = state.settings.moves ?? {};
+    const isEvening = wish === "rebalance" || placementOf(state.settings).rebalance === "Automatic";
+    const due = wish === "cancel" ? [] : plan.moves.filter(({ isNeeded }) => isNeeded || isEvening);
+    const isPatient = this.#expectsNodes(state, view) && wish !== "rebalance";
+    const starts = new Set(chooseStarts(state, isPatient ? due.filter(({ isNeeded }) => isNeeded) : due, view));
+    const pending = due.filter((move) => !starts.has(move));
+    return this.#summarize(beginMoves(state, [...starts]), { ...plan, pending }, view);
+  }
+
+  /** Whether nodes are about to come or go. What is evened out before that would move twice. */
+  #expectsNodes(state: ClusterState, view: FailoverView & MoveView): boolean {
+    const nodes = usableNodes(state);
+    const upCount = nodes.filter(({ id }) => view.isUp(id) && this.#deps.heartbeats.of(id)?.isReady).length;
+    const wantedCount = state.settings.desired?.spec.nodes ?? nodes.length;
+    const drainingCount = [...state.nodes.values()].filter(({ node }) => node.state === "draining").length;
+    const isAsWanted = upCount === nodes.length && upCount <= wantedCount && wantedCount <= upCount + drainingCount;
+    const key = isAsWanted ? "" : `${nodes.length} of ${wantedCount}`;
+    if (key !== this.#unsettled.key) this.#unsettled = { key, sinceMs: view.nowMs };
+    return !isAsWanted && view.nowMs - this.#unsettled.sinceMs < PLACEMENT_WAIT_MS;
+  }
+
+  /** Gives the state with the count that progress is measured against. */
+  #summarize(
+    state: ClusterState,
+    plan: MovePlan & { readonly pending: readonly PlannedMove[] },
+    view: MoveView,
+  ): ClusterState {
+    const moving = findMoving(state);
+    const pending = plan.pending.reduce((sum, { slotCount }) => sum + slotCount, 0);
+    let bytes = plan.pending.reduce((sum, move) => sum + move.bytes, 0);
+    let left = pending;
+    for (const placed of moving) {
+      const missingBytes = this.bytesOf(placed) - this.copiedBytesOf(placed, placed.slot.move?.to);
+      bytes += missingBytes;
+      if (joiningOf(placed.slot) !== undefined) left += (missingBytes + 1) / (this.bytesOf(placed) + 1);
+    }
+    this.#awaited = new Set(moving.flatMap(({ slot }) => joiningOf(slot) ?? []).filter((id) => !this.#isInSync(id)));
+    const { wish, total: before = 0 } = state.settings.moves ?? {};
+    const total = moving.length + pending === 0 ? undefined : Math.max(before, moving.length + pending);
+    const isBalanced = moving.length + plan.moves.length === 0;
+    const obstacles = [
+      ...(wish === "cancel" ? explainCancelled(state, plan.moves) : []),
+      ...this.failed.explain(state),
+      ...this.#explainCopies(state),
+      ...plan.obstacles,
+      ...explainWaits(state, plan.pending, view),
+    ].slice(0, MAX_OBSTACLES);
+    const percent = total === undefined ? 100 : Math.min(95, 5 * Math.floor(20 * (1 - left / total)));
+    this.summary = { running: moving.length, pending, bytes, percent, isBalanced, obstacles };
+    // A cancellation outlasts a node that is away for a moment, although nothing is planned for that one meanwhile.
+    const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
+    return withMoves(state, { total, wish: isOver ? undefined : wish });
+  }
+
+  /** Copies that belong to no move go on trying, since their slots lack a replica. */
+  #explainCopies(state: ClusterState): Obstacle[] {
+    return usableNodes(state).flatMap(({ id, name }) => {
+      const failing = [...(this.#copies.get(id)?.values() ?? [])].filter(
+        ({ failure }) => (failure?.count ?? 0) >= MAX_FAILURES,
+      );
+      const text = `${name} keeps failing to copy ${failing.length} slots (${failing[0]?.failure?.reason}): mend that, or run \`pika drain ${name}\``;
+      return failing.length === 0 ? [] : [{ reason: "MoveFailed", text, nodes: [] }];
+    });
+  }
+
+  #copyOf({ id, node }: Replica): CopyReport | undefined {
+    return this.#copies.get(node)?.get(id);
+  }
+
+  #isInSync(replica: ReplicaId): boolean {
+    return this.#deps.heartbeats.positionOf(replica)?.state === REPLICA_IN_SYNC;
+  }
+}
+
+function explainCancelled(state: ClusterState, moves: readonly PlannedMove[]): Obstacle[] {
+  const count = moves.reduce((sum, { slotCount }) => sum + slotCount, 0);
+  const kept = new Set(moves.filter(({ isNeeded }) => isNeeded).map(({ from }) => from));
+  const nodes = [...kept].flatMap((node) => state.nodes.get(node)?.node.name ?? []);
+  return count === 0
+    ? []
+    : [{ reason: "Cancelled", text: `${count} moves were cancelled: \`pika rebalance\` takes them up again`, nodes }];
+}

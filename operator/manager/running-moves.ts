@@ -1,0 +1,154 @@
+/**
+ * Takes the moves that have begun from stage to stage, or back (docs/decisions/0032-moves.md).
+ * What it remembers only delays a step, so a new manager can do without it.
+ */
+
+import { present } from "../../node/base/assert.ts";
+import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
+import { isBarred } from "../../node/meta/lease-rules.ts";
+import type { CopyReport } from "../../node/meta/moves-api.ts";
+import type { Replica, SlotAssignment } from "../../node/meta/topology.ts";
+import type { ClusterState } from "./core/cluster-state.ts";
+import type { FailoverView } from "./core/failover.ts";
+import { isInSyncNow, nameSuccessors } from "./core/hand-overs.ts";
+import { findMoving, finishMove, stageOf, undoMove } from "./core/move-marks.ts";
+import { leaderNodeOf, type PlacedSlot } from "./core/slot-changes.ts";
+import { isLed } from "./core/status.ts";
+import { isAllowed } from "./core/table-nodes.ts";
+import { changeGroups, type Group, nodeOf, type SlotChange } from "./core/together.ts";
+import { type FailedMove, MAX_FAILURES } from "./failed-moves.ts";
+
+export interface RunningMovesDeps {
+  readonly electedMs: number;
+  readonly copyOf: (replica: Replica) => CopyReport | undefined;
+  readonly onFailed: (move: FailedMove) => void;
+}
+
+/** For so long a move waits for a node that is away. */
+const AWAY_MS = 5 * 60 * 1000;
+/** The old replica stays so much longer, in which time the new one has synced its log under `fsync: everysec`. */
+const LINGER_MS = 1200;
+
+interface Progress {
+  readonly term: number;
+  /** Terms in which a hand-over was under way. */
+  readonly handOverTerms: Set<number>;
+  /** An epoch in which the move was at its removal. */
+  epoch?: number;
+  /** Where the leader's log ended once it knew that epoch. No later reply has counted on the replica that goes. */
+  index?: number | undefined;
+  sinceMs?: number;
+}
+
+export class RunningMoves {
+  finishedCount = 0;
+  readonly #deps: RunningMovesDeps;
+  /** By the replica that goes. */
+  #progress = new Map<ReplicaId | undefined, Progress>();
+
+  constructor(deps: RunningMovesDeps) {
+    this.#deps = deps;
+  }
+
+  /** @param state as it is committed. */
+  watch(state: ClusterState, view: FailoverView): void {
+    const known = this.#progress;
+    this.#progress = new Map();
+    for (const { slot } of findMoving(state)) {
+      const { term, move } = slot;
+      const before = known.get(move?.from);
+      const progress: Progress =
+        before?.term === term ? before : { term, handOverTerms: before?.handOverTerms ?? new Set() };
+      this.#progress.set(move?.from, progress);
+      if (stageOf(slot) === "handingOver" && slot.successor !== undefined) progress.handOverTerms.add(term);
+      const leader = slot.replicas[slot.leader];
+      if (stageOf(slot) !== "removing" || leader === undefined) continue;
+      progress.epoch ??= state.epoch;
+      progress.sinceMs ??= view.nowMs;
+      const isKnown = isLed(slot, view) && (view.reportOf(leader.node)?.keptEpoch ?? 0) >= progress.epoch;
+      if (isKnown) progress.index ??= view.positionOf(leader.id)?.index;
+    }
+  }
+
+  advance(before: ClusterState, view: FailoverView): ClusterState {
+    const moving = findMoving(before);
+    if (moving.length === 0) return before;
+    const state = changeGroups(before, moving, (group) => this.#decide(before, group, view));
+    return nameSuccessors(
+      state,
+      { slots: findMoving(state).filter(({ slot }) => stageOf(slot) === "handingOver") },
+      view,
+    );
+  }
+
+  #decide(state: ClusterState, group: Group, view: FailoverView): SlotChange | undefined {
+    if (group.some(({ slot }) => slot.successor !== undefined || slot.leader < 0)) return undefined;
+    const [{ table, index, slot }] = group;
+    const record = present(state.tables.get(table), "a table");
+    const from = present(nodeOf(slot, slot.move?.from), "the node that a replica leaves");
+    const to = nodeOf(slot, slot.move?.to);
+    if (to === undefined) {
+      // Where one that was to stay has gone away, the next plan removes that one.
+      const isOtherAway =
+        view.isAlive(from) &&
+        isAllowed(record, state.nodes.get(from)?.node) &&
+        slot.replicas.some(({ node }) => !view.isAlive(node));
+      if (slot.replicas.length <= record.table.replicas || isOtherAway) return undoMove;
+    } else if (to !== leaderNodeOf(slot)) {
+      const reason = group.map((placed) => this.#failureOf(placed.slot)).find((text) => text !== undefined);
+      if (reason !== undefined) this.#deps.onFailed({ table, slot: index, from, to, reason, atMs: view.nowMs });
+      const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
+      if (reason !== undefined || isUnwanted || this.#isLongAway(to, view)) return undoMove;
+    }
+    if (!group.every((placed) => this.#mayRemove(state, placed, view))) return undefined;
+    this.finishedCount += group.length;
+    return finishMove;
+  }
+
+  #failureOf(slot: SlotAssignment): string | undefined {
+    const handOverCount = this.#progress.get(slot.move?.from)?.handOverTerms.size ?? 0;
+    if (stageOf(slot) === "handingOver" && handOverCount >= MAX_FAILURES)
+      return "no follower caught up for the hand-over";
+    const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
+    const failure = learner && this.#deps.copyOf(learner)?.failure;
+    return failure !== undefined && failure.count >= MAX_FAILURES ? failure.reason : undefined;
+  }
+
+  #mayRemove(state: ClusterState, { table, slot }: PlacedSlot, view: FailoverView): boolean {
+    const { term, index, sinceMs = view.nowMs } = this.#progress.get(slot.move?.from) ?? {};
+    if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
+      return false;
+    // A node that is absent or barred may have died since its last report.
+    const hasAll = (replica: Replica) =>
+      isInSyncNow(slot, replica, view) &&
+      (view.positionOf(replica.id)?.index ?? 0) >= index &&
+      !view.isAbsent(replica.node) &&
+      !isBarred(state.settings.leases, replica.node);
+    const whole = slot.replicas
+      .filter((replica) => replica.id !== slot.move?.from && hasAll(replica))
+      .map(({ id }) => id);
+    const { replicas = 1, minInSyncReplicas = 0 } = state.tables.get(table)?.table ?? {};
+    const needed = [slot.replicas[slot.leader]?.id, slot.move?.to].filter((id) => id !== undefined);
+    const neededCount =
+      slot.move?.to === undefined ? replicas : Math.min(minInSyncReplicas + 1, slot.replicas.length - 1);
+    return (
+      whole.length >= neededCount && needed.every((id) => whole.includes(id)) && !this.#mayHaveTail(state, slot, view)
+    );
+  }
+
+  /** Whether the replica that goes may still have to set aside writes that a failover has lost. */
+  #mayHaveTail(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
+    const from = present(
+      slot.replicas.find(({ id }) => id === slot.move?.from),
+      "the replica that goes",
+    );
+    if (state.settings.leases?.bars[from.node] === undefined || from.isLearner || isInSyncNow(slot, from, view))
+      return false;
+    const waitedMs = view.nowMs - (this.#progress.get(from.id)?.sinceMs ?? view.nowMs);
+    return waitedMs < AWAY_MS && !this.#isLongAway(from.node, view);
+  }
+
+  #isLongAway(node: NodeId, view: FailoverView): boolean {
+    return view.nowMs - (view.reportOf(node)?.lastHeardMs ?? this.#deps.electedMs) >= AWAY_MS;
+  }
+}
