@@ -301,7 +301,7 @@ export class DataPlane implements Service {
     });
     const shards = new Shards(node);
     const { engine } = this;
-    const copies: SlotCopies = new EngineSlotCopies({ engine, store, node, shards });
+    const copies: SlotCopies = new EngineSlotCopies({ engine, store, node, shards, room });
     const host = new SlotHost({
       engine,
       node,

@@ -56,6 +56,8 @@ export class SlotLog {
   crc = 0;
   /** Of the entries that this node makes while it leads. */
   leadTerm = 0;
+  /** Of all entries since the start, also those that were taken back. */
+  appendedBytes = 0;
   ranges: SlotRange[] = [];
   /** The turn that last touched it; its state before that turn is in the `saved` fields. */
   turn = 0;

@@ -295,6 +295,7 @@ export class LogWriter {
     chunk.view.setUint32(at + 4, crc);
     chunk.length = end;
     this.#turnRecordCount++;
+    log.appendedBytes += end - start;
     log.advance(chunk.segment, chunk.baseOffset + at);
     log.term = this.#header.term;
     log.crc = crc;
@@ -318,6 +319,7 @@ export class LogWriter {
     this.#outside.push({ segment, offset, pieces, body: head.length === sizeBytes ? head : undefined });
     this.#chunk = this.#deps.tail.open(segment, offset + RECORD_HEADER_BYTES + sizeBytes, 0);
     this.#turnRecordCount++;
+    log.appendedBytes += sizeBytes;
     log.advance(segment, offset);
     log.term = this.#header.term;
     log.crc = crc;

@@ -246,14 +246,17 @@ export class LevelStore implements Store {
       ...(snapshot instanceof LevelStoreSnapshot ? { snapshot: snapshot.handle } : {}),
     });
     return {
-      next: (count) =>
+      next: (count, maxBytes = Number.POSITIVE_INFINITY) =>
         this.#convert("reading a range", async () => {
           const entries: StoreEntry[] = [];
           // The library ends a slice early when it has HIGH_WATER_BYTES.
-          while (entries.length < count) {
+          for (let sizeBytes = 0; entries.length < count && sizeBytes < maxBytes; ) {
             const slice = await iterator.nextv(count - entries.length);
             if (slice.length === 0) break;
-            for (const [key, value] of slice) entries.push({ key, value });
+            for (const [key, value] of slice) {
+              entries.push({ key, value });
+              sizeBytes += value.length;
+            }
           }
           return entries;
         }),

@@ -175,12 +175,13 @@ export class MemoryStore implements Store {
     const entries = entriesOf(snapshot instanceof MemorySnapshot ? snapshot.data : this.#data, range);
     let at = 0;
     return {
-      next: async (count) => {
+      next: async (count, maxBytes = Number.POSITIVE_INFINITY) => {
         await this.faults.delayRead?.();
         checkOpen();
-        const slice = entries.slice(at, at + count);
-        at += slice.length;
-        return slice;
+        const from = at;
+        const end = Math.min(entries.length, at + count);
+        for (let sizeBytes = 0; at < end && sizeBytes < maxBytes; at++) sizeBytes += entries[at]?.value.length ?? 0;
+        return entries.slice(from, at);
       },
       close: async () => {},
     };

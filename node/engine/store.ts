@@ -38,8 +38,8 @@ export interface StoreSnapshot {
 
 /** Reads a range in slices. Must be closed. */
 export interface StoreIterator {
-  /** The `count` next entries; fewer only at the end. */
-  next(count: number): Promise<readonly StoreEntry[]>;
+  /** The `count` next entries; fewer only at the end, or where their values have `maxBytes` already. */
+  next(count: number, maxBytes?: number): Promise<readonly StoreEntry[]>;
   close(): Promise<void>;
 }
 

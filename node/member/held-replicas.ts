@@ -1,6 +1,6 @@
 /**
  * Whether the replicas that a node held at its start are back: leading and serving, or following and in sync.
- * The node is not ready before that. Replicas that were added later, or dropped since, do not matter.
+ * The node is not ready before that. Learners, and replicas that were added later or dropped since, do not matter.
  */
 
 import { type Clock, delay } from "../base/clock.ts";
@@ -33,7 +33,7 @@ export class HeldReplicas {
     const undialled = peering.peers().filter(({ wasTried }) => !wasTried);
     if (undialled.length > 0) return `the links to ${undialled.map(({ name }) => name).join(", ")}`;
     const inSync = new Set<ReplicaId>();
-    for (const { replica, isInSync } of peering.following()) if (isInSync) inSync.add(replica);
+    for (const { replica, isInSync, isLearner } of peering.following()) if (isInSync || isLearner) inSync.add(replica);
     const isAway = (one: SlotReplica) => this.#missing.has(one.replica) && !isBack(one, inSync);
     const away = [...host.all()].filter(isAway);
     this.#missing = new Set(away.map(({ replica }) => replica));

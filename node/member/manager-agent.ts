@@ -58,6 +58,8 @@ export interface NodeReport {
   peers(): readonly PeerReport[];
   /** See HeartbeatRequest. */
   promises(kept: Topology | undefined): [NodeId, number][];
+  /** What the manager plans and watches moves by. */
+  moves?(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies">;
   /** Whether clients are served. */
   isReady(): boolean;
 }
@@ -106,7 +108,7 @@ export class ManagerAgent implements Service, TopologySource {
   readonly #startId = randomHex(16);
   readonly #stopping = new AbortController();
   readonly #listeners = new Set<() => void>();
-  readonly #sent = new Map<ReplicaId, ReplicaPosition>();
+  #sent = new Map<ReplicaId, ReplicaPosition>();
   #loops: Promise<unknown> = Promise.resolve();
   #clusterId: ClusterId | undefined;
   #topology: Topology | undefined;
@@ -248,14 +250,13 @@ export class ManagerAgent implements Service, TopologySource {
       isFull,
       positions,
       load: report.load(),
+      ...report.moves?.(isFull),
       peers: [...report.peers()],
       keptEpoch: kept?.epoch ?? 0,
       promises: report.promises(kept),
       secretIds: secretsOf(this.#options.secret).map(secretIdOf),
       ...(this.#displaced.length > 0 && { displacedTables: [...this.#displaced] }),
     };
-    // Until the answer nobody knows what the manager has: where none comes they are told again, as they are then.
-    for (const [replica] of positions) this.#sent.delete(replica);
     // At feature level 1 a manager may lead that does not know `sequence`, and would take a late copy for news.
     const isHedged = (this.#topology?.featureLevel ?? 1) > 1;
     const reply = await this.ask("POST", "/v1/nodes/heartbeat", {
@@ -281,11 +282,14 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   #changedPositions(isFull: boolean): ReplicaPosition[] {
-    if (isFull) this.#sent.clear();
+    const before = isFull ? undefined : this.#sent;
+    // Until the answer nobody knows what the manager has of those that changed. They are left out, like dropped replicas.
+    this.#sent = new Map();
     const changed: ReplicaPosition[] = [];
     for (const position of this.#deps.report.positions()) {
-      const sent = this.#sent.get(position[0]);
+      const sent = before?.get(position[0]);
       if (sent === undefined || sent.some((value, i) => value !== position[i])) changed.push(position);
+      else this.#sent.set(position[0], sent);
     }
     return changed;
   }

@@ -6,6 +6,7 @@ import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import {
+  type HeartbeatRequest,
   type NodeLoad,
   type PeerReport,
   REPLICA_CATCHING_UP,
@@ -19,6 +20,10 @@ import type { Topology } from "../meta/topology.ts";
 import type { FollowingStatus } from "../replication/follower.ts";
 import type { NodeReport } from "./manager-agent.ts";
 import type { Peering } from "./peering.ts";
+import { SlotLoads } from "./slot-loads.ts";
+
+/** A learner is not in sync while it has more entries than this to execute: a hand-over would have to wait for them. */
+const LEARNER_LAG_ENTRIES = 20_000;
 
 /** A follower may take over if it was in sync at most so long before its leader was last heard. */
 const ORPHAN_LAG_MS = 2000;
@@ -42,6 +47,7 @@ export class NodeReporter implements NodeReport {
   readonly #sources: ReportSources;
   /** Since when each peer has no link. */
   readonly #silentSince = new Map<NodeId, number>();
+  readonly #loads = new SlotLoads();
   #lostSeen = { entries: 0, sinceMs: 0 };
   #lostTold: NodeLoad["lostWrites"];
 
@@ -73,8 +79,11 @@ export class NodeReporter implements NodeReport {
     }
   }
 
-  #stateOf({ state, isInSync, leader, wholeMs, unledSinceMs }: FollowingStatus): number {
-    if (isInSync) return REPLICA_IN_SYNC;
+  #stateOf(status: FollowingStatus): number {
+    const { state, isInSync, keepsUp, leader, wholeMs, unledSinceMs } = status;
+    if (isInSync || (keepsUp && this.#sources.featureLevel() >= FAILOVER_LEVEL)) {
+      return status.isLearner && status.lagEntries > LEARNER_LAG_ENTRIES ? REPLICA_CATCHING_UP : REPLICA_IN_SYNC;
+    }
     if (state === "copying") return REPLICA_COPYING;
     const heardMs = this.#sources.peering()?.replication.grants.heardMs(leader) ?? Number.POSITIVE_INFINITY;
     // A node that answers and does not lead makes no entries that this replica could lack.
@@ -86,6 +95,15 @@ export class NodeReporter implements NodeReport {
 
   promises(kept: Topology | undefined): [NodeId, number][] {
     return this.#sources.peering()?.replication.granter.promises(kept) ?? [];
+  }
+
+  moves(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies"> {
+    const { plane, peering, clock, featureLevel } = this.#sources;
+    if (featureLevel() < FAILOVER_LEVEL) return {};
+    return {
+      slotLoads: this.#loads.report([...(plane()?.replicas.all() ?? [])], clock.monotonicMs(), isFull),
+      copies: peering()?.replication.follower.copies() ?? [],
+    };
   }
 
   load(): NodeLoad {
@@ -106,6 +124,7 @@ export class NodeReporter implements NodeReport {
       connectedClients: server()?.clients.count ?? 0,
       memoryBytes: measureMemory().rss,
       diskBytes: this.#sources.diskBytes(),
+      roomBytes: data?.room.roomBytes,
       tables: [...tables].map(([table, { keys, bytes }]) => [table, keys, bytes]),
       lostWrites: this.#lostWrites(data?.lostEntryCount ?? 0),
     };

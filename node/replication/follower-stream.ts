@@ -22,6 +22,7 @@ import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, LogPosition, StreamAck } from "../wire/binlog-sync.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
+import { CopyProgress, LOG_OUTRUN } from "./core/copy-progress.ts";
 import { progressOf } from "./core/follower-track.ts";
 import { type ProbeBounds, resolveProbe, UNPROBED } from "./core/log-comparison.ts";
 import { viewLog } from "./log-view.ts";
@@ -33,6 +34,10 @@ const WINDOW_BYTES = 1024 * 1024;
 const STEPPED_FROM_BYTES = 2 * 1024 * 1024;
 /** Soon at first (the leader learns of its role in these moments), then at most every two seconds. */
 const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
+/** A learner whose copy failed waits as after so many attempts, so that a moment's trouble does not count three times. */
+const FAILED_COPY_ATTEMPTS = 6;
+/** Under steady writes some entries are always on their way. A follower keeps up while it lacks none older than this. */
+const KEEP_UP_MS = 500;
 
 export type FollowerState = "away" | "opening" | "streaming" | "probing" | "cutting" | "copying" | "waiting";
 
@@ -44,6 +49,9 @@ export interface FollowerStreamHost {
   readonly epoch: () => number;
   /** Entries were set aside because the leader does not have them. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
+  readonly isLearner: (log: ReplicaLog) => boolean;
+  /** A learner has caught up. */
+  readonly onLearned: () => void;
   /** The replica has all that its leader is known to have, and that is about to change. */
   noteWhole(log: ReplicaLog): void;
   /** Gives the stream an id on the channel and takes its messages there. */
@@ -55,6 +63,7 @@ export interface FollowerStreamHost {
 
 export class FollowerStream {
   readonly log: ReplicaLog;
+  readonly copy = new CopyProgress();
   readonly #host: FollowerStreamHost;
   /** The other side does not lead: this replica is about to, and fetches what that one has more. */
   readonly isFetch: boolean;
@@ -67,6 +76,13 @@ export class FollowerStream {
   leaderLastIndex = -1;
   /** The last index that was sent on the present stream: entries of an earlier one may still be on their way to the file. */
   #sentIndex = 0;
+  /** An end of the leader's log that this log has yet to reach, and when it was told. */
+  #goal: { readonly index: number; readonly toldMs: number } | undefined;
+  /** When the last goal that was reached on this stream had been told. */
+  #reachedMs = Number.NEGATIVE_INFINITY;
+  #hasCaughtUp = false;
+  /** A snapshot came over this link, and the replica has not caught up since. */
+  #isBehindCopy = false;
   #state: FollowerState = "away";
   #channel: Channel | undefined;
   #term: number;
@@ -102,6 +118,15 @@ export class FollowerStream {
     return this.#state === "streaming" && this.leaderLastIndex >= 0 && this.log.last.index >= this.leaderLastIndex;
   }
 
+  /** Has what the leader had a moment ago. */
+  get keepsUp(): boolean {
+    return this.#state === "streaming" && this.#host.clock.monotonicMs() - this.#reachedMs <= KEEP_UP_MS;
+  }
+
+  get isLearner(): boolean {
+    return !this.isFetch && this.#host.isLearner(this.log);
+  }
+
   /** Entries that the leader is known to have and this replica has not applied. */
   get lagEntries(): number {
     return Math.max(0, this.leaderLastIndex - this.log.applied.index);
@@ -125,6 +150,7 @@ export class FollowerStream {
   disconnected(): void {
     this.#leaveStream();
     this.#channel = undefined;
+    this.#isBehindCopy = false;
     this.#state = "away";
   }
 
@@ -149,8 +175,32 @@ export class FollowerStream {
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
     if (entries.length === 0 && this.isInSync) this.#attempts = 0;
+    if (!this.#hasCaughtUp && this.isLearner && !this.#admitCopied(entries)) return;
+    this.#goal ??= { index: message.lastIndex, toldMs: this.#host.clock.monotonicMs() };
+    this.#checkGoal();
     if ((entries.at(-1)?.length ?? 0) > STEPPED_FROM_BYTES) void this.#prepareAndAppend(entries);
     else this.#append(entries);
+  }
+
+  /** Counts entries that a learner catches up with. False where its disk has no room for them. */
+  #admitCopied(entries: readonly Buffer[]): boolean {
+    const sizeBytes = entries.reduce((sum, { length }) => sum + length, 0);
+    const refusal = this.log.refuseCopy(sizeBytes);
+    if (refusal === undefined) this.copy.copiedBytes += sizeBytes;
+    else this.#giveCopyUp(refusal);
+    return refusal === undefined;
+  }
+
+  #checkGoal(): void {
+    if (this.#goal !== undefined && this.log.last.index >= this.#goal.index) {
+      this.#reachedMs = this.#goal.toldMs;
+      this.#goal = undefined;
+    }
+    if (this.#hasCaughtUp || !(this.isInSync || this.keepsUp)) return;
+    this.#hasCaughtUp = true;
+    this.#isBehindCopy = false;
+    this.copy.failure = undefined;
+    if (this.isLearner) this.#host.onLearned();
   }
 
   /** A large entry ends its message, so only the last one needs steps. */
@@ -211,22 +261,28 @@ export class FollowerStream {
     this.#host.logger.info({ table, slot, cause: message.cause, index: message.position.index }, "taking a snapshot");
     this.unledSinceMs = undefined;
     this.#state = "copying";
+    if (this.#isBehindCopy) {
+      this.#host.logger.warn({ table, slot, reason: LOG_OUTRUN }, "the last snapshot was in vain");
+      this.copy.fail(LOG_OUTRUN);
+    }
+    this.#isBehindCopy = false;
+    this.copy.copiedBytes = 0;
     const stream = this.id;
     const receiver = new SnapshotReceiver(this.log, message, {
+      refuse: (sizeBytes) => (this.isLearner ? this.log.refuseCopy(sizeBytes) : undefined),
+      onCopied: (sizeBytes) => {
+        this.copy.copiedBytes += sizeBytes;
+      },
       onTaken: (chunkCount) => this.#channel?.send("snapshotAck", stream, { chunkCount }),
       onCommitted: () => {
         this.#wantsSnapshot = false;
       },
       onInstalled: () => {
         this.#host.logger.info({ table, slot, index: message.position.index }, "snapshot installed");
+        this.#isBehindCopy = true;
         this.#reopen();
       },
-      onFailed: (reason) => {
-        this.#host.logger.warn({ table, slot, reason }, "snapshot failed; it is asked for again");
-        this.#channel?.send("snapshotAbort", stream, { text: reason });
-        this.#leaveStream();
-        this.#retryLater();
-      },
+      onFailed: (reason) => this.#giveCopyUp(reason),
     });
     this.#receiver = receiver;
     this.#occupy(() => receiver.run());
@@ -244,6 +300,19 @@ export class FollowerStream {
     if (this.#state === "away" || this.#state === "waiting") return;
     const { table, slot } = this.log;
     this.#host.logger.warn({ table, slot, reason }, "the leader could not make a snapshot");
+    this.#retryCopy(reason);
+  }
+
+  #giveCopyUp(reason: string): void {
+    const { table, slot } = this.log;
+    this.#host.logger.warn({ table, slot, reason }, "a copy failed; it is asked for again");
+    this.#channel?.send("snapshotAbort", this.id, { text: reason });
+    this.#retryCopy(reason);
+  }
+
+  #retryCopy(reason: string): void {
+    this.copy.fail(reason);
+    if (this.isLearner) this.#attempts = Math.max(this.#attempts, FAILED_COPY_ATTEMPTS);
     this.#leaveStream();
     this.#retryLater();
   }
@@ -261,6 +330,9 @@ export class FollowerStream {
     this.#state = "opening";
     this.#bounds = UNPROBED;
     this.leaderLastIndex = -1;
+    this.#goal = undefined;
+    this.#reachedMs = Number.NEGATIVE_INFINITY;
+    this.#hasCaughtUp = false;
     this.id = this.#host.register(this, channel);
     const { table, slot, replica, last } = this.log;
     this.#sentIndex = last.index;
@@ -342,6 +414,7 @@ export class FollowerStream {
       this.#closeAndRetry();
       return;
     }
+    this.#checkGoal();
     this.#attempts = 0;
     this.#host.acknowledge(this, this.#channel);
   }

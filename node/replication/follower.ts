@@ -10,6 +10,7 @@
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
+import type { CopyReport } from "../meta/moves-api.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../wire/binlog-sync.ts";
 import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../wire/snapshot.ts";
@@ -26,6 +27,10 @@ export interface ReplicationFollowerDeps {
   readonly defer: (run: () => void) => void;
   /** Entries were set aside because the leader does not have them; `path` is the file. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
+  /** Absent: no replica is a learner. */
+  readonly isLearner?: (log: ReplicaLog) => boolean;
+  /** A learner has caught up. */
+  readonly onLearned?: () => void;
 }
 
 /** How far one following replica is. */
@@ -36,6 +41,9 @@ export interface FollowingStatus {
   readonly leader: NodeId;
   readonly state: FollowerState;
   readonly isInSync: boolean;
+  /** See FollowerStream. */
+  readonly keepsUp: boolean;
+  readonly isLearner: boolean;
   /** Entries that the leader is known to have and this replica has not applied. */
   readonly lagEntries: number;
   /** For one that is not in sync: when it last was, with any leader, monotonic ms; −Infinity: not since the start. */
@@ -84,6 +92,8 @@ export class ReplicationFollower {
   constructor(deps: ReplicationFollowerDeps) {
     this.#deps = deps;
     this.#host = {
+      isLearner: () => false,
+      onLearned: () => {},
       ...deps,
       noteWhole: (log) => this.noteWhole(log),
       register: (stream, channel) => this.#register(stream, channel),
@@ -184,12 +194,37 @@ export class ReplicationFollower {
     for (const { node, followed } of this.#peers.values()) {
       for (const stream of followed.values()) {
         const { table, slot, replica } = stream.log;
-        const { state, isInSync, lagEntries, unledSinceMs } = stream;
+        const { state, isInSync, keepsUp, isLearner, lagEntries, unledSinceMs } = stream;
         const wholeMs = this.#wholeMs.get(stream.log) ?? Number.NEGATIVE_INFINITY;
-        statuses.push({ table, slot, replica, leader: node, state, isInSync, lagEntries, wholeMs, unledSinceMs });
+        statuses.push({
+          table,
+          slot,
+          replica,
+          leader: node,
+          state,
+          isInSync,
+          keepsUp,
+          isLearner,
+          lagEntries,
+          wholeMs,
+          unledSinceMs,
+        });
       }
     }
     return statuses;
+  }
+
+  /** The learners that have begun their copies, or have failed to. */
+  copies(): CopyReport[] {
+    const copies: CopyReport[] = [];
+    for (const { followed } of this.#peers.values()) {
+      for (const stream of followed.values()) {
+        const { copiedBytes, failure } = stream.copy;
+        const hasNews = copiedBytes > 0 || failure !== undefined;
+        if (hasNews && stream.isLearner) copies.push({ replica: stream.log.replica, copiedBytes, failure });
+      }
+    }
+    return copies;
   }
 
   async stop(): Promise<void> {

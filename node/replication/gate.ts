@@ -1,7 +1,7 @@
 /** Lets a bounded number of tasks run at once; the others wait their turn, first come first served. */
 
 export class Gate {
-  readonly #limit: number;
+  #limit: number;
   #running = 0;
   #waiting: (() => void)[] = [];
 
@@ -9,22 +9,29 @@ export class Gate {
     this.#limit = limit;
   }
 
+  /** Tasks that run beyond a lowered limit go on. */
+  setLimit(limit: number): void {
+    this.#limit = limit;
+    this.#admit();
+  }
+
   /** Runs `task` when its turn has come; gives what it gives. */
   async run<T>(task: () => Promise<T>): Promise<T> {
-    if (this.#running >= this.#limit) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      this.#waiting.push(resolve);
-      await promise;
-    } else {
-      this.#running++;
-    }
+    if (this.#running >= this.#limit) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else this.#running++;
     try {
       return await task();
     } finally {
-      // The place goes to the next one directly, so that nobody slips in between.
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#running--;
-      else next();
+      this.#running--;
+      this.#admit();
+    }
+  }
+
+  /** A place is taken before its task wakes, so that nobody slips in between. */
+  #admit(): void {
+    while (this.#running < this.#limit && this.#waiting.length > 0) {
+      this.#running++;
+      this.#waiting.shift()?.();
     }
   }
 }

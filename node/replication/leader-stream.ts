@@ -14,6 +14,7 @@ import type {
 } from "../wire/binlog-sync.ts";
 import type { SnapshotCause } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
+import type { CopyThrottle } from "./copy-throttle.ts";
 import type { FollowerTrack } from "./core/follower-track.ts";
 import { compareLogs, probePositions } from "./core/log-comparison.ts";
 import type { Gate } from "./gate.ts";
@@ -34,6 +35,8 @@ export interface LeaderStreamOptions {
   readonly epoch: number;
   readonly track: FollowerTrack;
   readonly snapshots: Gate;
+  /** What limits a learner until it has caught up. */
+  readonly learner?: { readonly copies: Gate; readonly throttle: CopyThrottle } | undefined;
   /** The track has changed: what the slot must keep for its followers may have, too. */
   readonly onProgress: () => void;
 }
@@ -43,6 +46,12 @@ export class LeaderStream {
   #windowBytes = 0;
   #sender: SnapshotSender | undefined;
   #isClosed = false;
+  /**
+   * While a learner catches up: up to which of the log's `appendedBytes` it has used them. As many bytes as are newly written
+   * pass beside the throttle, so it catches up however fast clients write.
+   */
+  #usedBytes: number | undefined;
+  #isQueued = false;
   /** The next entry is large, and the log is reading it in steps. */
   #isLoading = false;
   readonly #onLoading = (loaded: Promise<void>): void => {
@@ -105,21 +114,46 @@ export class LeaderStream {
 
   /** Sends what there is, as far as window and link have room. */
   pump(): void {
-    const { channel, log, track, term, id } = this.#options;
+    const { log, learner } = this.#options;
     this.#sender?.wake();
-    while (!this.#isClosed && track.mode === "streaming" && track.sentIndex < log.last.index) {
-      if (this.#isLoading || track.roomBytes === 0 || !channel.hasBulkRoom) return;
-      const entries = log.entriesFrom(track.sentIndex + 1, Math.min(MESSAGE_BYTES, track.roomBytes), this.#onLoading);
-      if (entries === undefined) {
-        this.#copy("logGone");
-        return;
-      }
-      if (entries.length === 0) return;
-      let sizeBytes = 0;
-      for (const entry of entries) sizeBytes += entry.length;
-      channel.send("binlogSync", id, { term, lastIndex: log.last.index, entries });
-      track.sent(entries.length, sizeBytes);
+    while (this.#canSend() && (this.#usedBytes === undefined || this.#usedBytes < log.appendedBytes)) {
+      const sizeBytes = this.#sendEntries();
+      if (sizeBytes === 0) return;
+      if (this.#usedBytes !== undefined) this.#usedBytes += sizeBytes;
     }
+    if (this.#usedBytes === undefined || this.#isQueued || !this.#canSend()) return;
+    this.#isQueued = true;
+    learner?.throttle.enqueue(() => this.#sendThrottled());
+  }
+
+  #canSend(): boolean {
+    const { channel, log, track } = this.#options;
+    if (this.#isClosed || this.#isLoading || track.mode !== "streaming") return false;
+    return track.sentIndex < log.last.index && track.roomBytes > 0 && channel.hasBulkRoom;
+  }
+
+  /** The learner's turn at the throttle. */
+  #sendThrottled(): number {
+    const sizeBytes = this.#canSend() ? this.#sendEntries() : 0;
+    this.#isQueued = false;
+    if (sizeBytes > 0) this.pump();
+    return sizeBytes;
+  }
+
+  /** Sends one message, and returns the bytes of its entries. */
+  #sendEntries(): number {
+    const { channel, log, track, term, id } = this.#options;
+    const entries = log.entriesFrom(track.sentIndex + 1, Math.min(MESSAGE_BYTES, track.roomBytes), this.#onLoading);
+    if (entries === undefined) this.#copy("logGone");
+    if (entries === undefined || entries.length === 0) return 0;
+    let sizeBytes = 0;
+    for (const entry of entries) sizeBytes += entry.length;
+    const lastIndex = log.last.index;
+    const isAll = track.sentIndex + entries.length === lastIndex;
+    channel.send("binlogSync", id, { term, lastIndex, entries });
+    track.sent(entries.length, sizeBytes, isAll);
+    if (isAll) this.#usedBytes = undefined;
+    return sizeBytes;
   }
 
   /** False where the follower claims what it was not sent. */
@@ -160,6 +194,7 @@ export class LeaderStream {
   #stream(last: LogPosition): void {
     const { channel, id, log, track, term, onProgress } = this.#options;
     track.begin(last.index, this.#windowBytes);
+    if (this.#options.learner !== undefined) this.#usedBytes = log.appendedBytes;
     channel.send("binlogSync", id, { term, lastIndex: log.last.index, entries: [] });
     if (last.index >= log.last.index) track.hasCaughtUp = true;
     onProgress();
@@ -173,10 +208,11 @@ export class LeaderStream {
 
   #copy(cause: SnapshotCause): void {
     const { channel, id, log, track, term, snapshots, onProgress } = this.#options;
+    const learner = track.hasCaughtUp ? undefined : this.#options.learner;
     track.become("copying");
-    const sender = new SnapshotSender(log, { channel, stream: id, term, cause });
+    const sender = new SnapshotSender(log, { channel, stream: id, term, cause, throttle: learner?.throttle });
     this.#sender = sender;
-    void snapshots.run(() =>
+    void (learner?.copies ?? snapshots).run(() =>
       sender.run((index) => {
         if (this.#isClosed) return;
         // The log behind the snapshot is kept for the stream that the follower opens after it.

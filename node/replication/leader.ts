@@ -9,6 +9,7 @@
  *    (a fetch), and to nobody else; a link has one such stream a slot, so it has no more than this node has replicas.
  */
 
+import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
 import { uncountedOf } from "../meta/slot-moves.ts";
@@ -24,7 +25,9 @@ import type {
 import { protocolError } from "../wire/protocol-error.ts";
 import type { SnapshotAbort, SnapshotAck } from "../wire/snapshot.ts";
 import { type Channel, slotKey } from "./channel.ts";
+import { CopyThrottle } from "./copy-throttle.ts";
 import { type FollowerMode, FollowerTrack, progressOf } from "./core/follower-track.ts";
+import { isLearnerIn } from "./core/learners.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";
 import type { FollowerProgressSource, WaitTarget } from "./follower-waits.ts";
 import { Gate } from "./gate.ts";
@@ -33,6 +36,8 @@ import type { ReplicaFinder } from "./shown-replicas.ts";
 
 /** Snapshots sent at once: each reads the database and fills a window; more would only share the same disk and link. */
 const MAX_SNAPSHOTS = 4;
+/** The copy of a smaller slot to a learner does not count as one of `maxConcurrentMoves`, and waits for none of them. */
+const LARGE_SLOT_BYTES = 64 * 1024 * 1024;
 
 /** How far one follower of a led slot is. */
 export interface FollowerLag {
@@ -73,11 +78,16 @@ export class ReplicationLeader implements FollowerProgressSource {
   /** The fetches among them, by slot. */
   readonly #fetches = new Map<Channel, Map<number, LeaderStream>>();
   readonly #snapshots = new Gate(MAX_SNAPSHOTS);
+  /** Copies to learners are throttled, so no other snapshot may have to wait behind them. */
+  readonly #smallCopies = new Gate(MAX_SNAPSHOTS);
+  readonly #largeCopies = new Gate(MAX_SNAPSHOTS);
+  readonly #throttle: CopyThrottle;
   readonly #progressListeners = new Set<() => void>();
   #isProgressDue = false;
 
   /** @param deps.epoch the epoch of the topology that this node goes by. */
   constructor(deps: {
+    readonly clock: Clock;
     readonly logger: Logger;
     readonly epoch: () => number;
     readonly host: ReplicaFinder;
@@ -85,6 +95,7 @@ export class ReplicationLeader implements FollowerProgressSource {
   }) {
     this.#topology = deps.topology;
     this.#host = deps.host;
+    this.#throttle = new CopyThrottle(deps.clock, () => deps.topology?.());
     this.#logger = deps.logger;
     this.#epoch = deps.epoch;
   }
@@ -130,6 +141,7 @@ export class ReplicationLeader implements FollowerProgressSource {
 
   /** This node leads a slot in a term from now on, or its followers have changed. */
   lead(wanted: WantedReplica, log: ReplicaLog): void {
+    this.#largeCopies.setLimit(this.#topology?.()?.copyLimits?.maxConcurrentMoves ?? MAX_SNAPSHOTS);
     const key = slotKey(wanted.table, wanted.slot);
     const before = this.#slots.get(key);
     if (before !== undefined && before.term === wanted.term && before.log === log) {
@@ -242,6 +254,9 @@ export class ReplicationLeader implements FollowerProgressSource {
     }
     const follower = slot.followers.get(message.replica as ReplicaId) as Follower;
     follower.stream?.close();
+    const placement = { table: slot.log.table, slot: slot.log.slot, replica: follower.replica };
+    const isLearner = isLearnerIn(this.#topology?.(), placement);
+    const copies = slot.log.sizeBytes < LARGE_SLOT_BYTES ? this.#smallCopies : this.#largeCopies;
     const stream = new LeaderStream({
       id,
       channel,
@@ -251,6 +266,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       epoch: this.#epoch(),
       track: follower.track,
       snapshots: this.#snapshots,
+      learner: isLearner ? { copies, throttle: this.#throttle } : undefined,
       onProgress: () => {
         if (follower.track.mode === "away" && follower.stream === stream) {
           follower.stream = undefined;

@@ -11,6 +11,7 @@ import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import { ApplyCalls } from "./apply-calls.ts";
 import { Candidacies } from "./candidacies.ts";
+import { isLearnerIn } from "./core/learners.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";
 import { ReplicationFollower } from "./follower.ts";
 import { waitForProgress } from "./follower-waits.ts";
@@ -41,6 +42,8 @@ export interface ReplicationDeps {
 
 /** New roles are reported after this time, by which their streams are open. */
 const REPORT_ROLES_MS = 60;
+/** Learners that catch up within this time share a heartbeat. */
+const REPORT_LEARNERS_MS = 20;
 /** How long a node that stops waits for its followers to acknowledge its last entries. */
 const LAST_ENTRIES_MS = 1000;
 
@@ -58,6 +61,7 @@ export class Replication {
   #led: readonly WantedReplica[] = [];
   #subscriptions: (() => void)[] = [];
   #report: Timer | undefined;
+  #learnersReport: Timer | undefined;
 
   constructor(deps: ReplicationDeps) {
     const { clock, logger, random, source, host } = deps;
@@ -65,8 +69,17 @@ export class Replication {
     const recheck = () => this.roles.recheck();
     const shown = new ShownReplicas(source, host);
     const defer = queueMicrotask;
-    const leader = new ReplicationLeader({ logger, epoch, host: shown, topology: () => source.current() });
-    const follower = new ReplicationFollower({ clock, logger, random, epoch, defer, onLost: deps.onLostWrites });
+    const leader = new ReplicationLeader({ clock, logger, epoch, host: shown, topology: () => source.current() });
+    const follower = new ReplicationFollower({
+      clock,
+      logger,
+      random,
+      epoch,
+      defer,
+      onLost: deps.onLostWrites,
+      isLearner: (log) => isLearnerIn(source.current(), log),
+      onLearned: () => this.#reportLearners(),
+    });
     const grants = new GrantAsker({ ...deps, lease: host.lease });
     const asker = new PositionAsker({ epoch, defer });
     const hasLeft = (node: NodeId) => grants.hasLeft(node);
@@ -136,6 +149,7 @@ export class Replication {
     this.#report?.cancel();
     await this.#answerer.stop();
     await this.follower.stop();
+    this.#learnersReport?.cancel();
   }
 
   readonly #carriedOut = (led: readonly WantedReplica[], epoch: number): void => {
@@ -147,6 +161,13 @@ export class Replication {
     this.#report?.cancel();
     this.#report = clock.after(REPORT_ROLES_MS, () => manager.hurry());
   };
+
+  #reportLearners(): void {
+    this.#learnersReport ??= this.#deps.clock.after(REPORT_LEARNERS_MS, () => {
+      this.#learnersReport = undefined;
+      this.#deps.manager.hurry();
+    });
+  }
 
   #noteKept(): void {
     const { manager } = this.#deps;

@@ -6,12 +6,15 @@
 
 import { messageOf } from "../base/errors.ts";
 import type { ReplicaLog, SnapshotSink } from "../shard/replica-log.ts";
-import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../wire/snapshot.ts";
+import { type SnapshotBegin, type SnapshotChunk, type SnapshotEnd, sizeOfEntries } from "../wire/snapshot.ts";
 
 /** Chunks that may wait here: the sender's window and one to spare; more is a broken sender. */
 const MAX_WAITING_CHUNKS = 32;
 
 export interface SnapshotReceiverEvents {
+  /** Why so many more bytes may not be written; undefined if they may. */
+  refuse(sizeBytes: number): string | undefined;
+  onCopied(sizeBytes: number): void;
   /** So many chunks are written. */
   onTaken(chunkCount: number): void;
   /** The slot's state is the snapshot now, also where it was cancelled meanwhile. */
@@ -92,11 +95,17 @@ export class SnapshotReceiver {
 
   /** Writes chunks until the end was told; gives what is wrong with them, if anything is. */
   async #writeAll(sink: SnapshotSink): Promise<string | undefined> {
+    const lack = this.#events.refuse(this.#begin.sizeBytes);
+    if (lack !== undefined) return lack;
     for (;;) {
       const chunk = this.#waiting.shift();
       if (this.#isOver) return undefined;
       if (chunk !== undefined) {
+        const sizeBytes = sizeOfEntries(chunk.entries);
+        const refusal = this.#events.refuse(sizeBytes);
+        if (refusal !== undefined) return refusal;
         await sink.write(chunk.entries);
+        this.#events.onCopied(sizeBytes);
         this.#entryCount += chunk.entries.length;
         this.#writtenCount++;
         if (!this.#isOver) this.#events.onTaken(this.#writtenCount);

@@ -6,8 +6,9 @@
 
 import { messageOf } from "../base/errors.ts";
 import type { ReplicaLog, SnapshotSource } from "../shard/replica-log.ts";
-import type { SnapshotCause } from "../wire/snapshot.ts";
+import { type SnapshotCause, sizeOfEntries } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
+import type { CopyThrottle } from "./copy-throttle.ts";
 
 /** Bytes of one chunk: small beside a link's queue, large beside its header. */
 const CHUNK_BYTES = 256 * 1024;
@@ -19,6 +20,7 @@ export interface SnapshotTarget {
   readonly stream: number;
   readonly term: number;
   readonly cause: SnapshotCause;
+  readonly throttle: CopyThrottle | undefined;
 }
 
 export class SnapshotSender {
@@ -93,6 +95,7 @@ export class SnapshotSender {
     let entryCount = 0;
     for (;;) {
       const entries = await source.next(CHUNK_BYTES);
+      await this.#pay(sizeOfEntries(entries));
       if (!(await this.#room())) return false;
       if (entries.length === 0) break;
       entryCount += entries.length;
@@ -100,6 +103,17 @@ export class SnapshotSender {
     }
     channel.send("snapshotEnd", stream, { chunkCount: this.#sentCount, entryCount });
     return true;
+  }
+
+  async #pay(sizeBytes: number): Promise<void> {
+    const { throttle } = this.#target;
+    if (throttle === undefined || sizeBytes === 0) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    throttle.enqueue(() => {
+      resolve();
+      return this.#isWanted() ? sizeBytes : 0;
+    });
+    await promise;
   }
 
   /** Waits until a chunk may be sent; false when the snapshot is not wanted any more. */

@@ -15,6 +15,8 @@ const MIB = 1024 * 1024;
 const OPEN_BYTES = 48 * MIB;
 /** The reserve takes no more than this share of a disk. */
 const RESERVE_SHARE = 1 / 16;
+/** Copies leave this much room to clients, or the reserve's share of a small disk. */
+const COPY_MARGIN_BYTES = 256 * MIB;
 
 /** What LevelDB needs to compact, and the log to go on, while nobody may write. */
 function defaultWatermarkBytes(diskBytes: number): number {
@@ -39,6 +41,8 @@ export class DiskRoom {
   readonly #clock: Clock;
   #reserve: DiskReserve | undefined;
   #hasRoom = true;
+  /** Writes are refused where less than this is available. */
+  #floorBytes = 0;
   #error: string | undefined;
   #timer: Timer | undefined;
 
@@ -72,6 +76,19 @@ export class DiskRoom {
     return this.#hasRoom;
   }
 
+  /** What the disk takes before writes are refused. */
+  get roomBytes(): number {
+    return this.#hasRoom ? Math.max(0, Math.floor(this.availableBytes - this.#floorBytes)) : 0;
+  }
+
+  /** Why a copy may not write so much more; undefined if it may. It measures anew, since a copy fills a disk quickly. */
+  refuseCopy(sizeBytes: number): string | undefined {
+    this.#measure();
+    const marginBytes = Math.min(COPY_MARGIN_BYTES, this.sizeBytes * RESERVE_SHARE);
+    if (this.roomBytes >= sizeBytes + marginBytes) return undefined;
+    return `the target's disk has room for ${toMib(this.roomBytes)} MiB, but the copy needs ${Math.ceil(sizeBytes / MIB)} MiB and must leave ${toMib(marginBytes)} MiB to clients: enlarge the disk`;
+  }
+
   /** The error text for commands that need room; undefined while there is some. */
   refuse(): string | undefined {
     return this.#error;
@@ -90,7 +107,7 @@ export class DiskRoom {
     return this.#hasRoom || this.availableBytes >= OPEN_BYTES;
   }
 
-  #check(): void {
+  #measure(): void {
     try {
       const { availableBytes, sizeBytes } = this.#files.room(this.#options.directory);
       this.availableBytes = availableBytes;
@@ -98,11 +115,16 @@ export class DiskRoom {
     } catch {
       // A disk that does not answer once says nothing of its room: what was measured last holds.
     }
+  }
+
+  #check(): void {
+    this.#measure();
     const { availableBytes, sizeBytes } = this;
     const wantedBytes = this.watermarkBytes ?? defaultWatermarkBytes(sizeBytes);
     const targetBytes = this.#reserveTargetBytes(sizeBytes);
     const lackingBytes = Math.max(0, targetBytes - (this.#reserve?.heldBytes ?? targetBytes));
-    this.#hasRoom = availableBytes >= wantedBytes + lackingBytes;
+    this.#floorBytes = wantedBytes + lackingBytes;
+    this.#hasRoom = availableBytes >= this.#floorBytes;
     if (this.#hasRoom) {
       this.#error = undefined;
       this.#reserve?.grow(targetBytes);

@@ -109,6 +109,8 @@ export interface ReplicaLog {
   readonly applied: LogPosition;
   /** The lowest index that the log still holds; `last.index + 1` where it holds none. */
   readonly firstIndex: number;
+  /** Grows by the size of each new entry. */
+  readonly appendedBytes: number;
 
   /** The last promise made; a replica may have come to know a higher term since. Undefined: none. */
   readonly promised: Promised | undefined;
@@ -164,6 +166,10 @@ export interface ReplicaLog {
   /** The highest index that is durable. */
   readonly durableIndex: number;
 
+  /** Keys and values of the slot, estimated. */
+  readonly sizeBytes: number;
+  /** Why the disk cannot take so much more of a copy without harm to clients; undefined if it can. */
+  refuseCopy(sizeBytes: number): string | undefined;
   openSnapshot(): Promise<SnapshotSource>;
   installSnapshot(state: SnapshotState): Promise<SnapshotSink>;
   /** A digest of the slot's logical contents at `applied`, the same on all replicas whatever their layout. Hex. */

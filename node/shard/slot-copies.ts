@@ -30,6 +30,7 @@ import { decodeSlotRecord, type SlotRecord } from "../engine/slot-record.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { Store, StoreIterator, StoreSnapshot } from "../engine/store.ts";
 import { ReplyWriter } from "../resp/reply.ts";
+import type { DiskRoom } from "./disk-room.ts";
 import type { SnapshotEntry, SnapshotSink, SnapshotSource, SnapshotState } from "./replica-log.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
@@ -49,6 +50,7 @@ export interface SlotCopiesDeps {
   readonly store: Store;
   readonly node: ShardNode;
   readonly shards: Shards;
+  readonly room: DiskRoom;
 }
 
 export class EngineSlotCopies implements SlotCopies {
@@ -56,6 +58,10 @@ export class EngineSlotCopies implements SlotCopies {
 
   constructor(deps: SlotCopiesDeps) {
     this.#deps = deps;
+  }
+
+  refuse(sizeBytes: number): string | undefined {
+    return this.#deps.room.refuseCopy(sizeBytes);
   }
 
   /** @throws OperatingError StoreFull, when what is dirty cannot be flushed. */
@@ -136,7 +142,7 @@ class EngineSnapshotSource implements SnapshotSource {
   async next(maxBytes: number): Promise<readonly SnapshotEntry[]> {
     const found: SnapshotEntry[] = [];
     for (let sizeBytes = 0; sizeBytes < maxBytes; ) {
-      const entries = (await this.#iterator?.next(READ_ENTRIES)) ?? [];
+      const entries = (await this.#iterator?.next(READ_ENTRIES, maxBytes - sizeBytes)) ?? [];
       if (entries.length === 0) break;
       for (const { key, value } of entries) {
         found.push({ key: key.subarray(GENERATION_BYTES), value });

@@ -40,6 +40,7 @@ import type { SlotShard } from "./slot-shard.ts";
 
 /** Reads and replaces the data of a slot as a whole. */
 export interface SlotCopies {
+  refuse(sizeBytes: number): string | undefined;
   open(shard: SlotShard): Promise<SnapshotSource>;
   install(shard: SlotShard, state: SnapshotState): Promise<SnapshotSink>;
   digest(shard: SlotShard): Promise<string>;
@@ -119,6 +120,10 @@ export class SlotReplica implements ReplicaLog {
 
   get firstIndex(): number {
     return this.shard.log.firstIndex();
+  }
+
+  get appendedBytes(): number {
+    return this.shard.log.appendedBytes;
   }
 
   get durableIndex(): number {
@@ -269,6 +274,14 @@ export class SlotReplica implements ReplicaLog {
   async whenDurable(): Promise<void> {
     await this.#settle();
     await this.#deps.node.log.syncer.sync();
+  }
+
+  get sizeBytes(): number {
+    return Math.max(0, this.shard.data.sizeBytes);
+  }
+
+  refuseCopy(sizeBytes: number): string | undefined {
+    return this.#deps.copies.refuse(sizeBytes);
   }
 
   openSnapshot(): Promise<SnapshotSource> {

@@ -55,6 +55,8 @@ export class SlotShard implements SlotExecutor, RunHost {
   copiesNeedFrom = Number.POSITIVE_INFINITY;
   followersAcknowledged = Number.POSITIVE_INFINITY;
   interruptionCount = 0;
+  /** Commands executed for clients since the slot's load was last measured. */
+  commandCount = 0;
   isClosed = false;
   readonly #node: ShardNode;
   /** Made when someone watches for the first time. */
@@ -132,6 +134,7 @@ export class SlotShard implements SlotExecutor, RunHost {
     }
     reply.end();
     this.#missCount = 0;
+    this.commandCount++;
     if (traits.countsLookups) node.countLookups();
     if (hasChanges) this.#commit();
     else this.data.rollback();
@@ -178,6 +181,7 @@ export class SlotShard implements SlotExecutor, RunHost {
     }
     reply.end();
     this.#missCount = 0;
+    this.commandCount += batch.length;
     node.countLookups();
     if (hasChanges) this.#commit();
     else this.data.rollback();

@@ -73,6 +73,10 @@ export interface SnapshotEntry {
   readonly value: Buffer;
 }
 
+export function sizeOfEntries(entries: readonly SnapshotEntry[]): number {
+  return entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+}
+
 export interface SnapshotChunk {
   /** From 0, without a gap. */
   readonly number: number;

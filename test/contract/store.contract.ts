@@ -96,6 +96,15 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await iterator.close();
     });
 
+    test("a slice with a bound of bytes ends at the value that reaches it", async () => {
+      const large = "x".repeat(300_000);
+      await put(store, { a: large, b: large, c: large });
+      const iterator = store.iterate({ gte: bytes("a"), lt: bytes("z") });
+      expect((await iterator.next(10, 400_000)).length).toBe(2);
+      expect((await iterator.next(10, 1)).length).toBe(1);
+      await iterator.close();
+    });
+
     test("a snapshot and an iterator see one moment", async () => {
       await put(store, { a: "1", b: "1" });
       const snapshot = store.snapshot();

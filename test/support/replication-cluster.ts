@@ -15,8 +15,9 @@ import { delay } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
-import type { SlotAssignment, Topology } from "../../node/meta/topology.ts";
+import type { CopyLimits, SlotAssignment, Topology } from "../../node/meta/topology.ts";
 import { Candidacies } from "../../node/replication/candidacies.ts";
+import { isLearnerIn } from "../../node/replication/core/learners.ts";
 import { ReplicationFollower } from "../../node/replication/follower.ts";
 import { ReplicationLeader } from "../../node/replication/leader.ts";
 import { PositionAnswerer } from "../../node/replication/position-answerer.ts";
@@ -77,8 +78,17 @@ class Process {
       },
     };
     const defer = queueMicrotask;
-    this.leader = new ReplicationLeader({ logger, epoch, host });
-    this.follower = new ReplicationFollower({ clock, logger, random, epoch, defer, onLost: () => {} });
+    this.leader = new ReplicationLeader({ clock, logger, epoch, host, topology: source.current });
+    this.follower = new ReplicationFollower({
+      clock,
+      logger,
+      random,
+      epoch,
+      defer,
+      onLost: () => {},
+      isLearner: (log) => isLearnerIn(this.topology, log),
+      onLearned: () => cluster.learnedCount++,
+    });
     const { leader, follower } = this;
     const onChange = () => this.roles.recheck();
     this.#asker = new PositionAsker({ epoch, defer });
@@ -130,6 +140,10 @@ export class SimulatedCluster {
   epoch = 1;
   assignments: SlotAssignment[];
   areManagersUp = true;
+  /** With these the cluster is at feature level 2. */
+  copyLimits: CopyLimits | undefined;
+  /** How often a learner has caught up. */
+  learnedCount = 0;
   /** The topology that each node has on disk. */
   readonly #persisted: (Topology | undefined)[] = new Array(NODE_COUNT).fill(undefined);
   /** Every entry ever made, by slot, term and index. */
@@ -160,7 +174,8 @@ export class SimulatedCluster {
       assignments: new Map([[TABLE, this.assignments]]),
       adminPasswordHashes: [],
       nodeConfig: {},
-      featureLevel: 1,
+      featureLevel: this.copyLimits === undefined ? 1 : 2,
+      copyLimits: this.copyLimits,
       managers: [],
     };
   }
@@ -169,13 +184,14 @@ export class SimulatedCluster {
   elect(slot: number, leader: number): void {
     if (!this.areManagersUp) return;
     this.#raise(slot, leader);
-    this.#publish();
+    this.publish();
   }
 
   async startNode(node: number): Promise<void> {
     const known = this.#persisted[node];
     if (!this.areManagersUp && known === undefined) return;
-    await this.machine(node).start();
+    const { featureLevel } = this.topology;
+    await this.machine(node).start({ level: () => featureLevel });
     this.#watch(node);
     const isRestart = known !== undefined;
     const topology = this.areManagersUp ? this.topology : (known as Topology);
@@ -192,7 +208,7 @@ export class SimulatedCluster {
     if (process === undefined) return;
     for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.assignments[slot]?.leader === node) this.#raise(slot, node);
     process.isConfirmed = true;
-    this.#publish();
+    this.publish();
   }
 
   /** Managers come back: those that they do not know register. */
@@ -200,14 +216,14 @@ export class SimulatedCluster {
     if (this.areManagersUp) return;
     this.areManagersUp = true;
     for (const [node, process] of this.processes.entries()) if (process?.isConfirmed === false) this.register(node);
-    this.#publish();
+    this.publish();
   }
 
   /** Restores the disk of a node that is down from before its replicas were made; its next start gets new terms. */
   loseDisk(node: number): void {
     this.#persisted[node] = undefined;
     for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.assignments[slot]?.leader === node) this.#raise(slot, node);
-    this.#publish();
+    this.publish();
     this.machine(node).disk = new TestDisk();
   }
 
@@ -320,7 +336,7 @@ export class SimulatedCluster {
     this.assignments = this.assignments.with(slot, { ...old, leader, term: Math.max(old.term, ...seen) + 1 });
   }
 
-  #publish(): void {
+  publish(): void {
     this.epoch++;
     for (const [node, process] of this.processes.entries()) {
       if (process === undefined) continue;

@@ -109,7 +109,7 @@ export class TestShards {
     const log = this.log.slot(TABLE, slot, REPLICA);
     const shard = new SlotShard(this.node, log, { data, state: data.state });
     this.shards.add(shard);
-    const copies = { open: refuse, install: refuse, digest: refuse };
+    const copies = { open: refuse, install: refuse, digest: refuse, refuse: () => undefined };
     return new SlotReplica(shard, {
       node: this.node,
       shards: this.shards,

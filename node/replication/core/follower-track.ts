@@ -17,6 +17,8 @@ export type FollowerMode =
 interface Sent {
   readonly lastIndex: number;
   readonly sizeBytes: number;
+  /** The leader's log ended there when it was sent. */
+  readonly wasAll: boolean;
 }
 
 export class FollowerTrack {
@@ -26,7 +28,7 @@ export class FollowerTrack {
   /** The highest index that its log has; kept when the stream ends. */
   appendedIndex = 0;
   durableIndex = 0;
-  /** Has had everything at some moment of the present stream. */
+  /** Has everything that the leader had at some moment of the present stream. */
   hasCaughtUp = false;
   /** Index of the snapshot that is being sent, or from which it is catching up; 0: none. */
   #copyIndex = 0;
@@ -78,9 +80,9 @@ export class FollowerTrack {
     this.#copyIndex = index;
   }
 
-  sent(count: number, sizeBytes: number): void {
+  sent(count: number, sizeBytes: number, wasAll = false): void {
     this.sentIndex += count;
-    this.#onTheWay.push({ lastIndex: this.sentIndex, sizeBytes });
+    this.#onTheWay.push({ lastIndex: this.sentIndex, sizeBytes, wasAll });
     this.#onTheWayBytes += sizeBytes;
   }
 
@@ -94,6 +96,8 @@ export class FollowerTrack {
     this.durableIndex = Math.max(this.durableIndex, durableIndex);
     while (this.#onTheWay[0] !== undefined && this.#onTheWay[0].lastIndex <= appendedIndex) {
       this.#onTheWayBytes -= this.#onTheWay[0].sizeBytes;
+      // Under steady writes the log has always grown by the time that an acknowledgement comes.
+      if (this.#onTheWay[0].wasAll) this.hasCaughtUp = true;
       this.#onTheWay.shift();
     }
     if (this.appendedIndex >= leaderLastIndex) this.hasCaughtUp = true;

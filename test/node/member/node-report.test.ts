@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { NodeReporter, type ReportSources } from "../../../node/member/node-report.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 test("a replica that is being dropped is not reported", async () => {
   const machine = await ReplicaMachine.withReplicas(2);
@@ -8,4 +9,25 @@ test("a replica that is being dropped is not reported", async () => {
   const dropped = machine.host.drop([machine.replica(0)]);
   expect([...reporter.positions()].map(([id]) => id)).toEqual([2]);
   await dropped;
+});
+
+test("slots' loads are told every five seconds, with a full report, and when the node leads others", async () => {
+  const machine = await ReplicaMachine.withReplicas(3);
+  const clock = new VirtualClock();
+  const sources = { clock, plane: () => machine.plane, peering: () => undefined, featureLevel: () => 2 };
+  const reporter = new NodeReporter(sources as unknown as ReportSources);
+  for (const slot of [0, 1]) await machine.replica(slot).becomeLeader(1);
+  expect(reporter.moves(false)).toEqual({ slotLoads: [], copies: [] });
+  machine.write(0, 100);
+  const { sizeBytes } = machine.replica(0);
+  expect(reporter.moves(false).slotLoads).toBeUndefined();
+  clock.advance(5000);
+  expect(reporter.moves(false).slotLoads).toEqual([[1, sizeBytes, 20]]);
+  expect(reporter.moves(true).slotLoads).toEqual([[1, sizeBytes, 20]]);
+  clock.advance(5000);
+  expect(reporter.moves(false).slotLoads).toEqual([[1, sizeBytes, 0]]);
+  machine.replica(0).becomeFollower(2);
+  expect(reporter.moves(false).slotLoads).toEqual([]);
+  sources.featureLevel = () => 1;
+  expect(reporter.moves(true)).toEqual({});
 });

@@ -55,6 +55,8 @@ beforeEach(async () => {
       logger: silentLogger,
       random: () => 0.5,
       epoch: () => 1,
+      isLearner: () => false,
+      onLearned: () => {},
       noteWhole: () => {},
       onLost: () => {},
       register: () => ++streamCount,

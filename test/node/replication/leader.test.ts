@@ -7,13 +7,14 @@ import type { Channel } from "../../../node/replication/channel.ts";
 import { ReplicationLeader } from "../../../node/replication/leader.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const TABLE = tableId(1);
 
 async function asked(slotCount: number) {
   const { host } = await ReplicaMachine.withReplicas(slotCount);
   for (const replica of host.all()) replica.becomeFollower(1);
-  const leader = new ReplicationLeader({ logger: silentLogger, epoch: () => 1, host });
+  const leader = new ReplicationLeader({ clock: new VirtualClock(), logger: silentLogger, epoch: () => 1, host });
   const sent: { readonly name: string; readonly id: number }[] = [];
   const send = (name: string, id: number) => sent.push({ name, id });
   const channel = { peer: nodeIdOf(2), isOpen: true, hasBulkRoom: true, send, sendUrgent: send } as Channel;

@@ -1,0 +1,36 @@
+/** The sizes and command rates of the slots that a node leads, by which the manager plans moves. */
+
+import type { ReplicaId } from "../meta/ids.ts";
+import type { HeartbeatRequest } from "../meta/manager-api.ts";
+import type { SlotReplica } from "../shard/slot-replica.ts";
+
+const PERIOD_MS = 5000;
+
+export class SlotLoads {
+  /** Commands a second in the last whole period. */
+  readonly #rates = new Map<ReplicaId, number>();
+  #measuredMs = Number.NEGATIVE_INFINITY;
+  #told: readonly ReplicaId[] = [];
+
+  /** Undefined where nothing is due. A change of leaders is told at once, or the manager would take their slots for empty. */
+  report(replicas: readonly SlotReplica[], nowMs: number, isFull: boolean): HeartbeatRequest["slotLoads"] {
+    const led = replicas.filter(({ role }) => role === "leader");
+    const isSame = led.length === this.#told.length && led.every(({ replica }, i) => replica === this.#told[i]);
+    if (nowMs - this.#measuredMs >= PERIOD_MS) this.#measure(replicas, nowMs);
+    else if (isSame && !isFull) return undefined;
+    this.#told = led.map(({ replica }) => replica);
+    return led
+      .map(({ replica, sizeBytes }): [ReplicaId, number, number] => [replica, sizeBytes, this.#rates.get(replica) ?? 0])
+      .filter(([, sizeBytes, rate]) => sizeBytes > 0 || rate > 0);
+  }
+
+  #measure(replicas: readonly SlotReplica[], nowMs: number): void {
+    const seconds = (nowMs - this.#measuredMs) / 1000;
+    this.#measuredMs = nowMs;
+    this.#rates.clear();
+    for (const { replica, shard } of replicas) {
+      if (shard.commandCount > 0) this.#rates.set(replica, Math.round(shard.commandCount / seconds));
+      shard.commandCount = 0;
+    }
+  }
+}

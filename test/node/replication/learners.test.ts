@@ -1,0 +1,108 @@
+/** Copies to learners in virtual time: their limits, and what they report. */
+
+import { describe, expect, test } from "vitest";
+import { CopyProgress } from "../../../node/replication/core/copy-progress.ts";
+import { shareOfBandwidth } from "../../../node/replication/core/learners.ts";
+import { LearnerCluster, MIB, TARGET } from "../../support/learner-cluster.ts";
+
+describe.each(["snapshot", "log"])("a copy by %s", (way) => {
+  async function startFilled(...sizesMib: number[]): Promise<LearnerCluster> {
+    const cluster = await LearnerCluster.start();
+    // Followers that are away keep the log.
+    if (way === "log") for (const slot of sizesMib.keys()) cluster.addReplica(slot);
+    await cluster.crashNode(TARGET, "kill");
+    for (const [slot, sizeMib] of sizesMib.entries()) await cluster.fill(slot, sizeMib * MIB);
+    if (way === "snapshot") {
+      await cluster.dropLogs();
+      for (const slot of sizesMib.keys()) cluster.addReplica(slot);
+    }
+    await cluster.startNode(TARGET);
+    cluster.connect();
+    return cluster;
+  }
+
+  test("shares the bandwidth with others, and follows a change of it", async () => {
+    const cluster = await startFilled(3, 3);
+    await cluster.pass(2000);
+    expect(cluster.copiedBytes).toBeLessThan(2.3 * MIB);
+    expect(cluster.target.copies().map(({ copiedBytes }) => copiedBytes > 0.6 * MIB)).toEqual([true, true]);
+    expect(cluster.learnedCount).toBe(0);
+    cluster.copyLimits = { bandwidthMiBps: 100, maxConcurrentMoves: 1 };
+    cluster.publish();
+    await cluster.pass(1500);
+    expect(cluster.learnedCount).toBe(2);
+    expect(await cluster.agrees(0)).toBe(true);
+    expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 2);
+  });
+
+  test("catches up with writes that are faster than the limit, and then counts as in sync on both sides", async () => {
+    const cluster = await startFilled(1);
+    for (let ms = 0; ms < 5000; ms += 5) {
+      await cluster.fill(0, 8192);
+      if (ms < 4500) continue;
+      expect(cluster.target.statuses()).toMatchObject([{ keepsUp: true }]);
+      expect(cluster.processes[0]?.leader.lags().filter(({ isInSync }) => !isInSync)).toEqual([]);
+    }
+  });
+
+  test("ends before the target refuses its clients, says why, and goes on when there is room", async () => {
+    const cluster = await startFilled(2);
+    const { disk, plane } = cluster.machine(TARGET);
+    await cluster.passUntil(() => cluster.copiedBytes > 0);
+    disk.files.freeBytes = 200.5 * MIB;
+    await cluster.passUntil(() => cluster.target.copies()[0]?.failure?.count === 3);
+    expect(cluster.target.copies()[0]?.failure?.reason).toContain("has room for 200 MiB");
+    expect(plane.room.refuse()).toBeUndefined();
+    disk.files.freeBytes = Number.POSITIVE_INFINITY;
+    expect(await cluster.agrees(0)).toBe(true);
+    expect(cluster.target.copies()[0]?.failure).toBeUndefined();
+  });
+});
+
+test("large copies wait for maxConcurrentMoves, and a follower's copy waits for nothing", async () => {
+  const cluster = await LearnerCluster.start();
+  for (const slot of [0, 1, 2]) {
+    await cluster.fill(slot, 3 * MIB);
+    Object.defineProperty(cluster.replica(slot, 0), "sizeBytes", { value: 64 * MIB });
+  }
+  await cluster.dropLogs();
+  cluster.addReplica(0);
+  cluster.addReplica(1);
+  cluster.addReplica(2, {});
+  await cluster.pass(1500);
+  const states = () => cluster.target.statuses().map(({ state }) => state);
+  expect(states()).toEqual(["copying", "opening", "streaming"]);
+  cluster.copyLimits = { bandwidthMiBps: 1, maxConcurrentMoves: 2 };
+  cluster.publish();
+  await cluster.pass(300);
+  expect(states()).toEqual(["copying", "copying", "streaming"]);
+});
+
+test("the source's failures are reported by the target", async () => {
+  const cluster = await LearnerCluster.start();
+  await cluster.fill(0, 8192);
+  await cluster.dropLogs();
+  cluster.replica(0, 0).openSnapshot = () => Promise.reject(new Error("unreadable"));
+  cluster.addReplica(0);
+  await cluster.passUntil(() => cluster.target.copies()[0]?.failure?.count === 3);
+  expect(cluster.target.copies()[0]?.failure?.reason).toBe("unreadable");
+});
+
+test("failures count up while only their numbers differ", () => {
+  const progress = new CopyProgress();
+  const counts = ["7 MiB left", "12 MiB left", "unreadable"].map((reason) => {
+    progress.fail(reason);
+    return progress.failure?.count;
+  });
+  expect(counts).toEqual([1, 2, 1]);
+});
+
+test("the nodes that lead slots with learners share the bandwidth", async () => {
+  const cluster = await LearnerCluster.start();
+  cluster.elect(2, 1);
+  cluster.addReplica(0);
+  cluster.addReplica(1);
+  expect(shareOfBandwidth(cluster.topology)).toBe(MIB);
+  cluster.addReplica(2);
+  expect(shareOfBandwidth(cluster.topology)).toBe(MIB / 2);
+});
