@@ -154,16 +154,18 @@ const placement = z
     rebalance: z
       .enum(["Automatic", "Manual"])
       .default("Automatic")
-      .describe("Whether slots move by themselves when nodes come. In this release none do."),
-    maxConcurrentMoves: z.int().min(1).max(64).default(2).describe("Slots that move at once. Not in this release."),
-    bandwidthMiBps: z
+      .describe(
+        "Whether replicas move by themselves to even out the nodes, or wait for `pika rebalance`. Drains and a table's placement move them in both modes.",
+      ),
+    maxConcurrentMoves: z
       .int()
       .min(1)
-      .max(10_000)
-      .default(50)
-      .describe("Limit of all moves together, in MiB a second. Not in this release."),
+      .max(64)
+      .default(2)
+      .describe("Slots that are copied at once. One of less than 64 MiB counts as a fraction."),
+    bandwidthMiBps: z.int().min(1).max(10_000).default(50).describe("Limit of all moves together, in MiB a second."),
   })
-  .describe("Where slots are and how they move.");
+  .describe("When and how fast replicas move. Needs feature level 2.");
 
 const failover = z
   .strictObject({

@@ -69,13 +69,31 @@ export const tableSpec = z
       })
       .optional()
       .describe("Limits of the table."),
+    leaders: z
+      .enum(["Spread", "Together"])
+      .optional()
+      .describe(
+        "Spread: the slots lead on all nodes. Together: all are on the same nodes and have one leader. It can be changed; absent: Spread. Together needs feature level 2.",
+      ),
     placement: z
       .strictObject({
-        zones: z.array(z.string().max(63)).max(16).meta(ATOMIC_LIST).optional().describe("Zones that may hold it."),
-        nodes: z.array(z.string().max(63)).max(256).meta(ATOMIC_LIST).optional().describe("Nodes that may hold it."),
+        zones: z
+          .array(z.string().max(63))
+          .max(16)
+          .meta(ATOMIC_LIST)
+          .optional()
+          .describe("Zones that may hold it; empty: all."),
+        nodes: z
+          .array(z.string().max(63))
+          .max(256)
+          .meta(ATOMIC_LIST)
+          .optional()
+          .describe("Nodes that may hold it, by the names of their pods; empty: all."),
       })
       .optional()
-      .describe("Where its slots may be; absent: anywhere."),
+      .describe(
+        "Where its slots may be: on nodes that both lists allow. Replicas move when it changes. Absent: anywhere. Needs feature level 2.",
+      ),
     deletionPolicy: z
       .enum(["Retain", "Delete"])
       .default("Retain")

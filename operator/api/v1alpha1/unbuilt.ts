@@ -6,6 +6,7 @@ import { failoverOf } from "./failover.ts";
 import { isKnownLevel } from "./held-level.ts";
 import type { clusterSpec } from "./pika-cluster.ts";
 import type { tableSpec } from "./pika-table.ts";
+import { clusterPlacementOf } from "./placement.ts";
 
 export interface Unbuilt {
   /** Of the field, below `spec`. */
@@ -18,7 +19,7 @@ export interface Unbuilt {
 type Row = readonly [field: string, isAsked: boolean, reason: string];
 
 export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt[] {
-  const { tls, featureLevel, service, placement } = spec;
+  const { tls, featureLevel, service } = spec;
   return asked([
     ["tls.mode", tls.mode !== "Disabled", "this release has no TLS for clients; use Disabled"],
     ["tls.secretRef", tls.secretRef !== undefined, NO_TLS],
@@ -33,24 +34,20 @@ export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt
       service.announce !== undefined,
       "this release announces nodes by their own names; leave it out",
     ],
-    ["placement.rebalance", placement.rebalance !== "Automatic", NO_MOVES],
-    ["placement.maxConcurrentMoves", placement.maxConcurrentMoves !== 2, NO_MOVES],
-    ["placement.bandwidthMiBps", placement.bandwidthMiBps !== 50, NO_MOVES],
+    ["placement", featureLevel === "1" && clusterPlacementOf(spec).placement !== undefined, LEVEL_IS_HELD],
     ["failover", featureLevel === "1" && failoverOf(spec).failover !== undefined, LEVEL_IS_HELD],
   ]);
 }
 
 export function findUnbuiltOfTable(spec: z.infer<typeof tableSpec>): Unbuilt[] {
-  const { consistency, quota, placement } = spec;
+  const { consistency, quota } = spec;
   return asked([
     ["consistency", consistency === "Consistent", "this release has Asynchronous tables only"],
     ["quota", quota !== undefined, "this release has no quotas; leave it out"],
-    ["placement", placement !== undefined, "this release places replicas on all nodes; leave it out"],
   ]);
 }
 
 const NO_TLS = "this release has no TLS for clients; leave it out";
-const NO_MOVES = "this release moves no slots; leave it out";
 export const LEVEL_IS_HELD = `it needs feature level ${FAILOVER_LEVEL}, and spec.featureLevel holds the cluster at 1; leave one of them out`;
 
 function asked(rows: readonly Row[]): Unbuilt[] {

@@ -9,6 +9,7 @@ import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { failoverOf } from "../../api/v1alpha1/failover.ts";
 import { HELD_LEVEL_SINCE, heldLevelOf } from "../../api/v1alpha1/held-level.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../api/v1alpha1/node-config.ts";
+import { clusterPlacementOf } from "../../api/v1alpha1/placement.ts";
 import { etcdReplicas } from "../../resources/addresses.ts";
 import { certificateNames } from "../../resources/certificates.ts";
 import { MEMORY_LIMITED, nameOf, QUOTA_SIZE, type Role } from "../../resources/child-names.ts";
@@ -252,14 +253,14 @@ function planDesired(
   const owner = live.metadata.uid ?? "";
   const generation = live.metadata.generation ?? 0;
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
-  // A manager that drops the field would be told again and again.
-  const failover = (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? failoverOf(spec) : {};
+  // A manager that drops these fields would be told again and again.
+  const newer = (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(spec) : {};
   const wanted = {
     nodes: spec.nodes.replicas,
     adminPasswordHashes: [hashPassword(password)],
     nodeConfig: liveConfigOf(spec.nodes.config, settings.nodeOptions),
     ...level,
-    ...failover,
+    ...newer,
   };
   const known = manager.cluster;
   if (known.clusterId !== clusterId) return undefined;
@@ -269,10 +270,15 @@ function planDesired(
     known.spec?.nodes === wanted.nodes &&
     known.spec.featureLevel === level.featureLevel &&
     isSameData(known.spec.failover, wanted.failover) &&
+    isSameData(known.spec.placement, wanted.placement) &&
     known.spec.adminPasswordHashes.length === 1 &&
     known.spec.adminPasswordHashes[0] === wanted.adminPasswordHashes[0] &&
     isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
   return isKnown ? undefined : { owner, generation, adopt: known.clusterId, spec: wanted };
+}
+
+function levelTwoFields(spec: ClusterObservation["spec"]) {
+  return { ...failoverOf(spec), ...clusterPlacementOf(spec) };
 }
 
 interface Judged {
@@ -369,5 +375,6 @@ function judgeSlots({ manager, spec }: ClusterObservation): TaskResult {
 
 function judgeLevel({ manager, spec }: ClusterObservation): TaskResult {
   const isTooLow = manager.kind === "Leads" && manager.status.featureLevel < FAILOVER_LEVEL;
-  return isTooLow && failoverOf(spec).failover ? waitForLevel("spec.failover", FAILOVER_LEVEL) : COMPLETE;
+  const [field] = Object.keys(levelTwoFields(spec));
+  return isTooLow && field ? waitForLevel(`spec.${field}`, FAILOVER_LEVEL) : COMPLETE;
 }

@@ -4,8 +4,9 @@ import type { PutTableRequest, TableReply } from "../../../node/meta/manager-api
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
+import { tablePlacementOf } from "../../api/v1alpha1/placement.ts";
 import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
-import { findUnbuiltOfTable } from "../../api/v1alpha1/unbuilt.ts";
+import { findUnbuiltOfTable, LEVEL_IS_HELD } from "../../api/v1alpha1/unbuilt.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { SUSPENDED } from "./conditions.ts";
@@ -45,9 +46,8 @@ export function planTable(observation: TableObservation, hashPassword: (password
       known,
     };
   }
-  if (observation.spec.minInSyncReplicas && Number(observation.cluster.status.featureLevel ?? 1) < FAILOVER_LEVEL) {
-    return { unfinished: waitForLevel("spec.minInSyncReplicas", FAILOVER_LEVEL), desired: undefined, known };
-  }
+  const tooLow = judgeLevel(observation);
+  if (tooLow) return { unfinished: tooLow, desired: undefined, known };
   const request = requestOf(observation, hashPassword);
   if (known && isSaid(known, request)) return { unfinished: judge(known), desired: undefined, known };
   const frozen = known && known.spec.slots !== request.spec.slots;
@@ -56,6 +56,19 @@ export function planTable(observation: TableObservation, hashPassword: (password
     return { unfinished: fail("Immutable", message), desired: undefined, known };
   }
   return { unfinished: retry("Applying", "the manager is being told what is wanted"), desired: request, known };
+}
+
+function levelTwoFields(spec: TableObservation["spec"]) {
+  return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
+}
+
+function judgeLevel({ spec, cluster }: TableObservation): Unfinished | undefined {
+  const [field] = Object.keys(levelTwoFields(spec));
+  if (field === undefined || Number(cluster?.status?.featureLevel ?? 1) >= FAILOVER_LEVEL) return undefined;
+  const isHeld = clusterSpec.safeParse(cluster?.spec).data?.featureLevel === "1";
+  return isHeld
+    ? fail("NotSupported", `spec.${field}: ${LEVEL_IS_HELD}`)
+    : waitForLevel(`spec.${field}`, FAILOVER_LEVEL);
 }
 
 /** That a cluster is resumed comes as an event. */
@@ -145,7 +158,7 @@ function requestOf(observation: TableObservation, hashPassword: (password: strin
       consistency: spec.consistency,
       clientRouting: spec.clientRouting,
       passwordHashes: text === undefined ? [] : [hashPassword(text)],
-      ...minInSyncOf(spec),
+      ...levelTwoFields(spec),
     },
   };
 }

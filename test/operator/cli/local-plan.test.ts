@@ -91,10 +91,6 @@ describe("planLocalCluster", () => {
     ],
     [cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, quota: {maxBytes: 1Gi}}"), "spec.quota: not supported"],
     [
-      cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, placement: {zones: [a]}}"),
-      "spec.placement: not supported",
-    ],
-    [
       cluster("{nodes: {replicas: 2}}") + table("{clusterRef: {name: demo}, replicas: 3}"),
       "is 3; the cluster has 2 nodes",
     ],

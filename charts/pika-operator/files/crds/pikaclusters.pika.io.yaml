@@ -814,24 +814,24 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                 placement:
                   type: object
-                  description: Where slots are and how they move.
+                  description: When and how fast replicas move. Needs feature level 2.
                   properties:
                     rebalance:
                       type: string
-                      description: Whether slots move by themselves when nodes come. In this release none do.
+                      description: Whether replicas move by themselves to even out the nodes, or wait for `pika rebalance`. Drains and a table's placement move them in both modes.
                       enum:
                         - Automatic
                         - Manual
                       default: Automatic
                     maxConcurrentMoves:
                       type: integer
-                      description: Slots that move at once. Not in this release.
+                      description: Slots that are copied at once. One of less than 64 MiB counts as a fraction.
                       minimum: 1
                       maximum: 64
                       default: 2
                     bandwidthMiBps:
                       type: integer
-                      description: Limit of all moves together, in MiB a second. Not in this release.
+                      description: Limit of all moves together, in MiB a second.
                       minimum: 1
                       maximum: 10000
                       default: 50

@@ -199,13 +199,19 @@ spec:
                       description: Commands a second.
                       minimum: 1
                       maximum: 9007199254740991
+                leaders:
+                  type: string
+                  description: "Spread: the slots lead on all nodes. Together: all are on the same nodes and have one leader. It can be changed; absent: Spread. Together needs feature level 2."
+                  enum:
+                    - Spread
+                    - Together
                 placement:
                   type: object
-                  description: "Where its slots may be; absent: anywhere."
+                  description: "Where its slots may be: on nodes that both lists allow. Replicas move when it changes. Absent: anywhere. Needs feature level 2."
                   properties:
                     zones:
                       type: array
-                      description: Zones that may hold it.
+                      description: "Zones that may hold it; empty: all."
                       maxItems: 16
                       x-kubernetes-list-type: atomic
                       items:
@@ -213,7 +219,7 @@ spec:
                         maxLength: 63
                     nodes:
                       type: array
-                      description: Nodes that may hold it.
+                      description: "Nodes that may hold it, by the names of their pods; empty: all."
                       maxItems: 256
                       x-kubernetes-list-type: atomic
                       items:

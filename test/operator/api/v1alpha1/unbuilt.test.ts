@@ -23,9 +23,9 @@ test.each([
   [{ featureLevel: "0.1" }, "featureLevel"],
   [{ featureLevel: "3" }, "featureLevel"],
   [{ service: { announce: {} } }, "service.announce"],
-  [{ placement: { rebalance: "Manual" } }, "placement.rebalance"],
-  [{ placement: { maxConcurrentMoves: 3 } }, "placement.maxConcurrentMoves"],
-  [{ placement: { bandwidthMiBps: 100 } }, "placement.bandwidthMiBps"],
+  [{ featureLevel: "1", placement: { rebalance: "Manual" } }, "placement"],
+  [{ featureLevel: "1", placement: { maxConcurrentMoves: 3 } }, "placement"],
+  [{ featureLevel: "1", placement: { bandwidthMiBps: 100 } }, "placement"],
   [{ featureLevel: "1", failover: { mode: "Manual" } }, "failover"],
   [{ featureLevel: "1", failover: { detectionSeconds: 30 } }, "failover"],
 ])("a cluster that asks for what is not built is told the field: %j", (spec, field) => {
@@ -35,7 +35,6 @@ test.each([
 test.each([
   [{ consistency: "Consistent" }, "consistency"],
   [{ quota: {} }, "quota"],
-  [{ placement: {} }, "placement"],
 ])("a table, too: %j", (spec, field) => {
   expect(ofTable(spec)).toEqual([field]);
 });

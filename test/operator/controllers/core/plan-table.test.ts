@@ -234,3 +234,16 @@ test("minInSyncReplicas waits for level 2 for any time, and is not stalled then 
   expect(plan(observation).desired?.spec.minInSyncReplicas).toBe(1);
   expect(plan(observeTable({ minInSyncReplicas: 0 })).desired?.spec).not.toHaveProperty("minInSyncReplicas");
 });
+
+test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])("%j is told from level 2 on", (spec) => {
+  const at = (featureLevel: string, held = "") => {
+    const { live: cluster } = observe({ nodes: {}, featureLevel: held });
+    return plan(observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } }));
+  };
+  expect(at("1")).toMatchObject({ desired: undefined, unfinished: { reason: "WaitingForFeatureLevel" } });
+  expect(at("1", "1").unfinished).toMatchObject({
+    kind: "Fail",
+    message: expect.stringMatching(/^spec.(leaders|placement): .* holds the cluster at 1/),
+  });
+  expect(at("2").desired?.spec).toMatchObject(spec);
+});

@@ -1,0 +1,9 @@
+import { expect, test } from "vitest";
+import { clusterSpec } from "../../../../operator/api/v1alpha1/pika-cluster.ts";
+import { clusterPlacementOf, tablePlacementOf } from "../../../../operator/api/v1alpha1/placement.ts";
+
+test("defaults are left out, also where a spec spells them out", () => {
+  expect(clusterPlacementOf(clusterSpec.parse({ nodes: {} }))).toStrictEqual({});
+  expect(tablePlacementOf({ leaders: "Spread", placement: { zones: [], nodes: [] } })).toStrictEqual({});
+  expect(tablePlacementOf({ placement: { zones: [], nodes: ["n"] } })).toStrictEqual({ placement: { nodes: ["n"] } });
+});
