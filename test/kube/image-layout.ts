@@ -6,8 +6,17 @@
 /** Nobody in particular: the image runs as a user that is not root, and over a read-only root. */
 export const USER = 65532;
 
-const ENTRYPOINT = ["/usr/local/bin/node", "--max-semi-space-size=16", "/app/bin/pika-start.js"] as const;
-const [NODE, FLAG, MAIN] = ENTRYPOINT;
+const MAIN = "/app/bin/pika-start.js";
+const ENTRYPOINT = [
+  "/usr/local/bin/node",
+  "--max-semi-space-size=16",
+  "--no-parallel-scavenge",
+  "--no-parallel-compaction",
+  "--no-parallel-marking",
+  "--no-parallel-pointer-update",
+  MAIN,
+] as const;
+const [NODE, FLAG] = ENTRYPOINT;
 
 export const PROGRAM_LAYOUT = {
   /** Node 26, alone. */
