@@ -7,17 +7,25 @@
 
 import { copyRange } from "./bytes.ts";
 
+/** A typed array is dear to make, so the offsets of short-lived copies are cut from a common one, as Buffer's pool does for bytes. */
+const POOL_LENGTH = 2048;
+const MAX_POOLED_ARGUMENTS = 32;
+let pool = new Int32Array(POOL_LENGTH);
+let pooledLength = 0;
+
 export class Argv {
   buf: Buffer;
   /** Number of arguments, the command's name included. */
   count: number;
-  /** Argument i is `buf[offsets[2i], offsets[2i+1])`. Longer than 2·count: the room is reused. */
+  /** Start and end of each argument, from `base` on. Longer than that: the room is reused. */
   offsets: Int32Array;
+  /** 0, except in a copy by `shared`. */
+  base = 0;
 
-  constructor(buf: Buffer = Buffer.alloc(0), capacity = 16) {
+  constructor(buf: Buffer = Buffer.alloc(0), capacity: number | Int32Array = 16) {
     this.buf = buf;
     this.count = 0;
-    this.offsets = new Int32Array(2 * capacity);
+    this.offsets = typeof capacity === "number" ? new Int32Array(2 * capacity) : capacity;
   }
 
   /** Forgets all arguments and takes `buf` as the buffer of those to come. */
@@ -40,11 +48,11 @@ export class Argv {
   }
 
   start(index: number): number {
-    return this.offsets[2 * index] as number;
+    return this.offsets[this.base + 2 * index] as number;
   }
 
   end(index: number): number {
-    return this.offsets[2 * index + 1] as number;
+    return this.offsets[this.base + 2 * index + 1] as number;
   }
 
   lengthOf(index: number): number {
@@ -64,8 +72,9 @@ export class Argv {
   /** Bytes of all arguments together. */
   sizeBytes(): number {
     let total = 0;
-    const { offsets } = this;
-    for (let at = 2 * this.count; at > 0; at -= 2) total += (offsets[at - 1] as number) - (offsets[at - 2] as number);
+    const { offsets, base } = this;
+    for (let at = base + 2 * this.count; at > base; at -= 2)
+      total += (offsets[at - 1] as number) - (offsets[at - 2] as number);
     return total;
   }
 
@@ -84,12 +93,22 @@ export class Argv {
 
   /**
    * A copy of the ranges, which keeps the whole buffer alive: for what is kept for a short time, of arguments whose
-   * buffer nobody writes to again, as those of the decoder.
+   * buffer nobody writes to again, as those of the decoder. Nothing may be pushed to the copy.
    */
   shared(): Argv {
-    const copy = new Argv(this.buf, Math.max(1, this.count));
-    copy.count = this.count;
-    for (let at = 0; at < 2 * this.count; at++) copy.offsets[at] = this.offsets[at] as number;
+    const { count, offsets, base } = this;
+    const isPooled = count <= MAX_POOLED_ARGUMENTS;
+    if (isPooled && pooledLength + 2 * count > POOL_LENGTH) {
+      pool = new Int32Array(POOL_LENGTH);
+      pooledLength = 0;
+    }
+    const copy = new Argv(this.buf, isPooled ? pool : count);
+    copy.count = count;
+    if (isPooled) {
+      copy.base = pooledLength;
+      pooledLength += 2 * count;
+    }
+    for (let at = 0; at < 2 * count; at++) copy.offsets[copy.base + at] = offsets[base + at] as number;
     return copy;
   }
 

@@ -95,13 +95,13 @@ export function readHeader(view: DataView, at: number, header: EntryHeader): voi
 export function writeCommand(out: Output, at: number, argv: Argv): number {
   const { buf, view } = out;
   const source = argv.buf;
-  const offsets = argv.offsets;
+  const { offsets, base } = argv;
   const count = argv.count;
   view.setUint32(at, count);
   let to = at + 4;
   for (let i = 0; i < count; i++) {
-    const start = offsets[2 * i] as number;
-    const end = offsets[2 * i + 1] as number;
+    const start = offsets[base + 2 * i] as number;
+    const end = offsets[base + 2 * i + 1] as number;
     view.setUint32(to, end - start);
     to += 4;
     if (end - start <= SMALL_COPY_BYTES) {

@@ -49,7 +49,6 @@ import {
   type RunningTask,
   type SlotCall,
 } from "./slot-call.ts";
-import { borrowCopy, giveBack } from "./spare-argvs.ts";
 import type { Settle, Turn } from "./turn.ts";
 
 export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
@@ -129,7 +128,7 @@ export class OpenCall implements AskedCall {
 
   constructor(call: SlotCall, lane: CallLane, firstAttempt: FirstAttempt) {
     // A blocked command may wait for hours, and must not keep the whole buffer that it came in.
-    if (call.kind === "command") call.argv = call.shape.isBlocking ? call.argv.own() : borrowCopy(call.argv);
+    if (call.kind === "command") call.argv = call.shape.isBlocking ? call.argv.own() : call.argv.shared();
     if (isBlocking(call)) this.#blocking = { sinceMs: lane.world.clock.monotonicMs() };
     this.call = call;
     this.epoch = lane.world.routes.epoch;
@@ -226,14 +225,11 @@ export class OpenCall implements AskedCall {
 
   onReply(buf: Buffer, start: number, end: number): void {
     if (this.state !== "sent") return;
-    // An earlier call that comes back is compared with the keys of this one.
-    const wasOldest = this.#lane.isOldest(this);
     this.#noteReply(end - start);
     this.#become("done");
     const taker = this.#taker as ReplyTaker;
     if (taker.answerRange !== undefined) taker.answerRange(buf, start, end);
     else taker.answer([Buffer.from(buf.subarray(start, end))]);
-    if (wasOldest && this.call.kind === "command") giveBack(this.call.argv);
   }
 
   onLongReply(reply: Reply): void {

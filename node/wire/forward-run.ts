@@ -54,7 +54,7 @@ export function writeRunCommand(body: ByteWriter, slot: number, argv: Argv): voi
 
 const readLanes: number[] = [];
 const readSlots: number[] = [];
-const readArgvs: Argv[] = [];
+let scratch = new Argv();
 
 export const forwardRunCodec: MessageCodec<ForwardRun> = {
   write(out, m) {
@@ -72,30 +72,29 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
     const count = input.count(4);
     if (count === 0 || count > MAX_RUN_COMMANDS) throw protocolError(`a run of ${count} forwards`);
     const lanes = flags & FLAG_LANES ? readLanes : undefined;
+    const commands: Argv[] = [];
     for (let i = 0; i < count; i++) {
       if (lanes !== undefined) lanes[i] = input.u32();
-      readCommand(input, i);
+      readSlots[i] = input.u16();
+      commands.push(readCommand(input));
     }
     const protocol = flags & FLAG_RESP3 ? 3 : 2;
-    return { table, epoch, protocol, count, lanes, slots: readSlots, commands: readArgvs, body: undefined };
+    return { table, epoch, protocol, count, lanes, slots: readSlots, commands, body: undefined };
   },
 };
 
-function readCommand(input: ByteReader, index: number): void {
-  readSlots[index] = input.u16();
+function readCommand(input: ByteReader): Argv {
   const count = input.count(1);
   if (count === 0) throw protocolError("a forward of a command without a name");
-  let argv = readArgvs[index];
-  if (argv === undefined || argv.offsets.length > 64) {
-    argv = new Argv(input.buf, 4);
-    readArgvs[index] = argv;
-  }
+  if (scratch.offsets.length > 64) scratch = new Argv();
+  const argv = scratch;
   argv.reset(input.buf);
   for (let i = 0; i < count; i++) {
     const size = input.byteLength();
     argv.push(input.at, input.at + size);
     input.at += size;
   }
+  return argv.shared();
 }
 
 /** The replies to the commands `first` and on of a run: one behind the other from `buf[start]` on. */

@@ -35,3 +35,14 @@ test("shared() keeps its arguments when the one it was taken from gets others", 
   expect(shared.buf).toBe(argv.buf);
   expect([shared.text(0), shared.text(2), shared.count]).toEqual(["SET", "v", 3]);
 });
+
+test("shared copies keep their own ranges, however many there are and however long", () => {
+  const parts = Array.from({ length: 300 }, (_, i) => Array.from({ length: 1 + (i % 40) }, (_, j) => `${i * j}`));
+  const copies = parts.map((one) =>
+    Argv.of(...one)
+      .shared()
+      .shared(),
+  );
+  expect(copies.map((copy) => Array.from({ length: copy.count }, (_, i) => copy.text(i)))).toEqual(parts);
+  expect(copies.map((copy) => copy.sizeBytes())).toEqual(parts.map((one) => one.join("").length));
+});
