@@ -270,6 +270,8 @@ export const tableReplySchema = z.object({
   isReady: z.boolean(),
   /** Given where `leaders` is Together: whether all slots have the same nodes and one leader by now. */
   isTogether: z.boolean().optional(),
+  /** Given once a table with a `placement` is placed: its replicas on nodes that this does not allow. */
+  misplaced: countSchema.optional(),
   /** For people: what is being waited for, what will not happen by itself. */
   notes: z.array(z.string()),
   ...settlingSchema,

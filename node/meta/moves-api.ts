@@ -62,6 +62,8 @@ export const moveSummarySchema = z.object({
   bytes: countSchema,
   /** Of all moves since the cluster was last at rest, in steps of 5; 100 at rest. */
   percent: countSchema,
+  /** When a copy last got further, ms since 1970; absent if this manager has seen none. */
+  progressedMs: countSchema.optional(),
   /** Nothing moves, and `pika rebalance` would move nothing. */
   isBalanced: z.boolean(),
   obstacles: z.array(obstacleSchema),

@@ -50,6 +50,7 @@ export class Mover {
   #awaited = new Set<ReplicaId>();
   /** Since when other nodes are there than the spec asks for, and which. */
   #unsettled = { key: "", sinceMs: 0 };
+  #progressedMs: number | undefined;
 
   constructor(deps: MoverDeps) {
     this.#deps = deps;
@@ -66,6 +67,10 @@ export class Mover {
   /** Says whether a copy has ended, so that the next one could begin. */
   noteHeartbeat(request: HeartbeatRequest, nowMs: number): boolean {
     this.#loads.note(request, nowMs);
+    const isFurther = ({ replica, copiedBytes, failure }: CopyReport) =>
+      (failure?.count ?? 0) < MAX_FAILURES &&
+      copiedBytes > (this.#copies.get(request.nodeId)?.get(replica)?.copiedBytes ?? 0);
+    if (request.copies?.some(isFurther)) this.#progressedMs = Math.round(this.#deps.clock.wallMs());
     this.#copies.set(request.nodeId, new Map(request.copies?.map((copy) => [copy.replica, copy])));
     return (
       request.positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && this.#awaited.delete(id)).length > 0
@@ -176,7 +181,15 @@ export class Mover {
       ...explainWaits(state, plan.pending, view),
     ].slice(0, MAX_OBSTACLES);
     const percent = total === undefined ? 100 : Math.min(95, 5 * Math.floor(20 * (1 - left / total)));
-    this.summary = { running: moving.length, pending, bytes, percent, isBalanced, obstacles };
+    this.summary = {
+      running: moving.length,
+      pending,
+      bytes,
+      percent,
+      isBalanced,
+      obstacles,
+      progressedMs: this.#progressedMs,
+    };
     // A cancellation outlasts a node that is away for a moment, although nothing is planned for that one meanwhile.
     const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
     return withMoves(state, { total, wish: isOver ? undefined : wish });

@@ -12,6 +12,7 @@ import { nameBeforeLoss } from "./adopt-topology.ts";
 import { type ClusterState, type Observations, type TableRecord, usableNodes } from "./cluster-state.ts";
 import { isLost } from "./lost-slots.ts";
 import { isReplicaInSync, placementObstacle } from "./plan.ts";
+import { isInPlacement } from "./table-nodes.ts";
 import { areTogether } from "./together.ts";
 
 /** Blockers listed in one answer; all are counted. */
@@ -132,8 +133,15 @@ export function describeTable(
     ...(record.table.leaders === "Together" && {
       isTogether: areTogether(state.assignments.get(record.table.id) ?? []),
     }),
+    ...(record.spec.placement && { misplaced: countMisplaced(state, record) }),
     notes: tableNotes(state, record, { slots, nowMs: input.nowMs }),
   };
+}
+
+function countMisplaced(state: ClusterState, record: TableRecord): number | undefined {
+  const outside = new Set([...state.nodes].filter(([, { node }]) => !isInPlacement(record, node)).map(([id]) => id));
+  const slots = state.assignments.get(record.table.id);
+  return slots?.flatMap(({ replicas }) => replicas.filter(({ node }) => outside.has(node))).length;
 }
 
 function tableNotes(

@@ -4,11 +4,13 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
 import type { TableRecord } from "./cluster-state.ts";
 
-export function isAllowed({ spec }: TableRecord, node: TopologyNode | undefined): boolean {
+export function isAllowed(record: TableRecord, node: TopologyNode | undefined): boolean {
+  return node?.state === "active" && isInPlacement(record, node);
+}
+
+export function isInPlacement({ spec }: TableRecord, node: TopologyNode): boolean {
   const allows = (list: readonly string[] | undefined, name: string) => !list?.length || list.includes(name);
-  return (
-    node?.state === "active" && allows(spec.placement?.zones, node.zone) && allows(spec.placement?.nodes, node.name)
-  );
+  return allows(spec.placement?.zones, node.zone) && allows(spec.placement?.nodes, node.name);
 }
 
 /**
