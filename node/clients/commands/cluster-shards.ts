@@ -3,6 +3,7 @@
  * Here every slot has replicas of its own, so a node may lead some slots and follow in others. Clients take a node for a
  * master or for a replica of one master, and what CLUSTER SLOTS, SHARDS, NODES and REPLICAS say must agree. So a node that
  * leads a slot is a master and nothing else, and one that only follows is a replica of the node that it follows in most slots.
+ * A learner has only a part of the data, and a retired node is gone, so neither counts as following.
  */
 
 import { redisSlotRange } from "../../meta/slot.ts";
@@ -51,7 +52,10 @@ export function shardsOf(session: Session): readonly ClusterShard[] {
 
 function membersOf({ nodes }: Topology, { replicas, leader }: SlotAssignment) {
   const found = replicas.map((replica) => nodes.get(replica.node));
-  const followers = found.filter((node, i): node is TopologyNode => node !== undefined && i !== leader);
+  const followers = found.filter(
+    (node, i): node is TopologyNode =>
+      node !== undefined && node.state !== "retired" && i !== leader && !replicas[i]?.isLearner,
+  );
   return { leader: found[leader], followers };
 }
 

@@ -6,11 +6,11 @@ import { type ReplicaId, tableId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../../node/meta/topology.ts";
 import { Harness } from "../../../support/server-harness.ts";
 
-/** Leader, then followers, of each of eight slots: node 2 follows only, node 3 holds nothing. */
+/** Leader, then followers, of each of eight slots: node 2 follows only, node 3 is a learner. */
 const HOLDERS = [
   [0, 1, 2],
   [0, 2, 1],
-  [0, 2],
+  [0, 2, 3],
   [1, 0],
   [1, 0],
   [0, 1, 2],
@@ -40,6 +40,7 @@ beforeAll(async () => {
     const replicas = holders.map((holder, i) => ({
       id: (8 * i + slot + 1) as ReplicaId,
       node: (known[holder] as TopologyNode).id,
+      ...(holder === 3 && { isLearner: true as const }),
     }));
     return { term: 1, leader: 0, replicas };
   });
