@@ -45,6 +45,7 @@ export class ChaosCluster {
   readonly #options: ChaosClusterOptions;
   readonly #children = new Map<string, Child>();
   readonly #disks = new Map<string, SmallDisk>();
+  readonly #drained: string[] = [];
 
   constructor(options: ChaosClusterOptions) {
     this.#options = options;
@@ -89,9 +90,23 @@ export class ChaosCluster {
     present(this.#disks.get(node), "a small disk").fillTo(0);
   }
 
+  async drain(node: string): Promise<void> {
+    this.#drained.push(node);
+    await this.#setDraining(node, true);
+  }
+
+  /** Waits until no replica moves. */
+  async whenAtRest(): Promise<void> {
+    await patiently(async () => {
+      const { moves } = await this.client.status();
+      return moves?.running === 0 && moves.pending === 0;
+    }, "the moves to end");
+  }
+
   /** Ends every fault. */
   async heal(): Promise<void> {
     await this.network.heal();
+    for (const node of this.#drained.splice(0)) await this.#setDraining(node, false);
     for (const disk of this.#disks.values()) disk.makeRoom();
     for (const child of this.#children.values()) child.signal("SIGCONT");
     for (const name of this.#all.filter((one) => !this.#children.has(one))) {
@@ -156,6 +171,13 @@ export class ChaosCluster {
     await this.end(this.#all, "SIGKILL");
     for (const disk of this.#disks.values()) disk.remove();
     rmSync(this.directory, { recursive: true });
+  }
+
+  #setDraining(node: string, isDraining: boolean): Promise<unknown> {
+    const { client } = this;
+    return patiently(async () =>
+      client.drain(node, { expectedEpoch: (await client.status()).epoch, isDraining, owner: "chaos" }),
+    );
   }
 
   #checkRunning(): void {

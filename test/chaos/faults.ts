@@ -39,6 +39,12 @@ export const FAULTS = {
     begin: (cluster, { node }) => cluster.end([node], "SIGTERM"),
   },
   "hand-over": { what: "hand-over", hits: [], isLossless: true, begin: handOver },
+  drain: {
+    what: "node drained, and the drain lifted",
+    hits: [],
+    isLossless: true,
+    begin: (cluster, { node }) => cluster.drain(node),
+  },
   hang: { what: "node hangs", hits: ["node"], begin: (cluster, { node }) => cluster.freeze([node]) },
   disk: { what: "disk full", hits: [], mayBlock: true, begin: (cluster, { node }) => cluster.fillDisk(node) },
   cut: { what: "node cut off", hits: ["node"], begin: ({ network }, { node }) => network.cut([node]) },

@@ -116,6 +116,8 @@ try {
   const episodes: Episode[] = [];
   for (const fault of schedule()) episodes.push(await suffer(fault));
   await load.stop();
+  // Until here the moves that follow a drain have run on into the next faults.
+  await cluster.whenAtRest();
   const findings = await examine(episodes);
   report.push(formatEpisodes(findings));
   violations = [...findViolations(findings), ...(await findDifferingReplicas())];
