@@ -1,7 +1,7 @@
 /**
- * `pika apply -f FILE…`: gives a running local cluster new manifests (more nodes, tables, replicas), as kubectl would.
+ * `pika apply -f FILE…`: gives a running local cluster new manifests (nodes, tables, replicas), as kubectl would.
  * Checks them first, hands them to the supervising `pika up`, and waits until they are true.
- * Refuses what would lose data or is not built: fewer nodes, other slot counts, tables left out are kept.
+ * Refuses other slot counts, and fewer nodes at feature level 1. Tables that are left out are kept.
  */
 
 import { type Clock, delay } from "../../node/base/clock.ts";
@@ -12,7 +12,7 @@ import { readManifest } from "../api/v1alpha1/manifest.ts";
 import { longestApplyMs } from "./local-cluster.ts";
 import type { LocalPlan } from "./local-plan.ts";
 import { readFiles } from "./manifest-files.ts";
-import type { Output } from "./output.ts";
+import { formatCount, type Output } from "./output.ts";
 import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
 
@@ -30,7 +30,7 @@ export interface ApplyDeps {
 
 /** @throws OperatingError that says what is wrong with the manifest, or why it did not become true. */
 export async function runApply(
-  options: { readonly files: readonly string[]; readonly dataDir: string },
+  options: { readonly files: readonly string[]; readonly dataDir: string; readonly waits: boolean },
   deps: ApplyDeps,
 ): Promise<void> {
   const files = readFiles(options.files);
@@ -51,17 +51,17 @@ export async function runApply(
   state.writeManifest(files);
   process.kill(record.supervisor.pid, "SIGHUP");
   const deadlineMs = longestApplyMs(draft.tables.length) + GRACE_MS;
-  await untilApplied(state, { generation: record.generation, deadlineMs }, deps);
+  await untilApplied(state, { generation: record.generation, deadlineMs, waits: options.waits }, deps);
   const plan = planManifest(manifest, { portBase: record.portBase, hasEtcd: true, nodeOptions });
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan)) deps.output.line(line);
 }
 
 function refuseUnbuilt(plan: LocalPlan, record: ClusterRecord): void {
-  if (plan.nodes.length < record.nodes.length) {
+  if (plan.heldLevel.featureLevel === 1 && plan.nodes.length < record.nodes.length) {
     throw new OperatingError(
       "NotSupported",
-      `spec.nodes.replicas: ${record.nodes.length} → ${plan.nodes.length} is not supported: this release does not move what nodes hold`,
+      `spec.nodes.replicas: ${record.nodes.length} → ${plan.nodes.length} is not supported: spec.featureLevel holds the cluster at 1, where nothing moves`,
     );
   }
 }
@@ -70,11 +70,11 @@ function refuseUnbuilt(plan: LocalPlan, record: ClusterRecord): void {
 function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
   const lines: string[] = [];
   const added = plan.nodes.length - record.nodes.length;
-  if (added > 0) {
-    lines.push(
-      `${added} more node${added === 1 ? "" : "s"}: new tables and replicas are placed there; ` +
-        "the data of existing tables stay where they are in this release",
-    );
+  if (added > 0) lines.push(`${formatCount(added, "more node")}: ${describeGrowth(plan)}`);
+  if (added < 0) {
+    const names = record.nodes.slice(added).map(({ name }) => name);
+    const data = plan.onScaleIn === "Delete" ? "deleted" : "kept";
+    lines.push(`${names.join(", ")} will be drained, stopped and retired; data directories are ${data}`);
   }
   const changed = new Set(
     [...Object.entries(plan.startFlags), ...Object.entries(record.startFlags)].map(([flag]) => flag),
@@ -90,17 +90,34 @@ function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
   return lines;
 }
 
+function describeGrowth({ heldLevel, placement }: LocalPlan): string {
+  if (heldLevel.featureLevel === 1) return "at feature level 1 only new tables and replicas are placed there";
+  return `replicas move there ${placement.placement?.rebalance === "Manual" ? "with `pika rebalance`" : "until the nodes are even"}`;
+}
+
+/** The deadline is for getting ready. Moves take as long as their data need. */
 async function untilApplied(
   state: StateDirectory,
-  { generation, deadlineMs }: { readonly generation: number; readonly deadlineMs: number },
+  {
+    generation,
+    deadlineMs,
+    waits,
+  }: { readonly generation: number; readonly deadlineMs: number; readonly waits: boolean },
   deps: ApplyDeps,
 ): Promise<void> {
-  const endMs = deps.clock.monotonicMs() + deadlineMs;
+  let endMs = deps.clock.monotonicMs() + deadlineMs;
   let told = "";
   while (deps.clock.monotonicMs() < endMs) {
     const record = state.readRecord();
-    if (!record) throw new OperatingError("NotRunning", "the cluster was stopped meanwhile");
-    if (record.generation > generation && record.phase === "ready") {
+    if (!record || !isRunning(record.supervisor))
+      throw new OperatingError("NotRunning", "the cluster was stopped meanwhile");
+    const moves = record.generation > generation && record.phase === "ready" && waits ? record.moves : undefined;
+    if (moves?.obstacle !== undefined) {
+      deps.output.status("");
+      throw new OperatingError("MovesBlocked", moves.obstacle);
+    }
+    if (moves) endMs = deps.clock.monotonicMs() + deadlineMs;
+    else if (record.generation > generation && record.phase === "ready") {
       deps.output.status("");
       for (const note of record.message.split("\n").filter((line) => line !== "")) deps.output.line(`note: ${note}`);
       return;
@@ -112,7 +129,7 @@ async function untilApplied(
       told = record.message;
       if (told !== "") deps.output.line(describeWaiting(told));
     }
-    deps.output.status((record.generation > generation && record.progress) || "applying");
+    deps.output.status(moves?.text || (record.generation > generation && record.progress) || "applying");
     await delay(deps.clock, POLL_MS, deps.signal);
   }
   throw new OperatingError(

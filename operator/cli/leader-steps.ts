@@ -1,17 +1,12 @@
 /** `pika failover` and `pika handover`: a person changes who leads. Both fail if a slot stays where it was. */
 
-import { type Clock, delay } from "../../node/base/clock.ts";
-import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { delay } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
-import type { Output } from "./output.ts";
+import { PATIENCE_MS, POLL_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
+import { formatCount } from "./output.ts";
 
 export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver" | "handOver">;
-
-interface StepDeps {
-  readonly output: Output;
-  readonly clock: Clock;
-  readonly signal: AbortSignal;
-}
 
 interface FailoverOptions {
   readonly target: Parameters<ManagerClient["failOver"]>[0];
@@ -19,11 +14,6 @@ interface FailoverOptions {
   readonly to?: string | undefined;
   readonly acceptsDataLoss: boolean;
 }
-
-/** This covers an election and the new manager's wait for a dead node, or a hand-over that is given up. */
-const PATIENCE_MS = 20_000;
-const POLL_MS = 100;
-const PASSING: ReadonlySet<string | undefined> = new Set(["EpochChanged", "ManagerSettling", "NoLeader"]);
 
 /** @throws OperatingError `SlotsLeft` with the manager's reason, or the client's error. */
 export async function runFailover(source: LeaderStepSource, options: FailoverOptions, deps: StepDeps): Promise<void> {
@@ -34,7 +24,7 @@ export async function runFailover(source: LeaderStepSource, options: FailoverOpt
     return await source.failOver(target, { expectedEpoch: epoch, to, acceptsDataLoss });
   });
   const what = (count: number) =>
-    "node" in target ? `${slots(count)} of ${target.node}` : `slot ${target.table}/${target.slot}`;
+    "node" in target ? `${formatCount(count, "slot")} of ${target.node}` : `slot ${target.table}/${target.slot}`;
   if (moved > 0) deps.output.line(`${what(moved)} got a new leader`);
   if (left > 0) throw new OperatingError("SlotsLeft", `${what(left)} got no new leader: ${reason}`);
   if (moved === 0)
@@ -68,20 +58,5 @@ export async function runHandOver(
   ];
   const { isAlive } = await source.node(node);
   const why = isAlive ? reasons.join("; ") : `it is silent, so use \`pika failover ${node}\``;
-  throw new OperatingError("SlotsLeft", `${node} still leads ${slots(pending + kept)}: ${why}`);
-}
-
-function slots(count: number): string {
-  return count === 1 ? "1 slot" : `${count} slots`;
-}
-
-/** Epochs change and managers are elected just when people need these steps, so such refusals are tried again. */
-async function untilAnswered<T>({ clock, signal }: StepDeps, ask: () => Promise<T>): Promise<T> {
-  for (const untilMs = clock.monotonicMs() + PATIENCE_MS; ; await delay(clock, POLL_MS, signal)) {
-    try {
-      return await ask();
-    } catch (error) {
-      if (!PASSING.has(codeOf(error)) || clock.monotonicMs() >= untilMs) throw error;
-    }
-  }
+  throw new OperatingError("SlotsLeft", `${node} still leads ${formatCount(pending + kept, "slot")}: ${why}`);
 }

@@ -3,11 +3,12 @@
  * Flow of `apply`: start the processes that are missing → tell the manager the desired state → wait until every slot
  * has a leader and every follower is in sync. Each step is idempotent, so a newer plan simply starts over. The manager is
  * told of tables only where it has them otherwise: each table that is put is planned and stored.
+ * `settle` follows: it waits for the moves, and takes out the nodes that leave.
  */
 
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../node/base/clock.ts";
-import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type {
   ClusterReply,
   PutClusterRequest,
@@ -15,20 +16,25 @@ import type {
   StatusReply,
   TableReply,
 } from "../../node/meta/manager-api.ts";
+import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
 import { minInSyncOf } from "../api/v1alpha1/failover.ts";
+import { tablePlacementOf } from "../api/v1alpha1/placement.ts";
 import type { LocalPlan, LocalTable } from "./local-plan.ts";
+import { findMembers, type ScalingDeps, shrink, steerDrains } from "./local-scaling.ts";
+import { describeMoves, isAtRest, MOVES_POLL_MS, Standstill } from "./move-wait.ts";
+import type { ClusterRecord } from "./state-directory.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
 
 /** What is asked of the manager; the API's client fits. */
-export interface ManagerPort {
+export type ManagerPort = ScalingDeps["manager"] & {
+  moves(): Promise<Pick<MovesReply, "count">>;
   cluster(): Promise<Pick<ClusterReply, "generation">>;
   putCluster(request: PutClusterRequest): Promise<unknown>;
-  tables(): Promise<readonly Pick<TableReply, "name" | "owner" | "spec">[]>;
+  tables(): Promise<readonly Pick<TableReply, "name" | "owner" | "spec" | "isTogether">[]>;
   putTable(name: string, request: PutTableRequest): Promise<unknown>;
-  status(): Promise<StatusReply>;
-}
+};
 
-export interface LocalClusterDeps {
+export interface LocalClusterDeps extends ScalingDeps {
   readonly supervisor: Supervisor;
   readonly manager: ManagerPort;
   readonly clock: Clock;
@@ -55,6 +61,8 @@ const STALLED_MS = 60_000;
 export const STORE_DEADLINE_MS = 600_000;
 /** What each table adds to the longest time: it is stored, planned and given its slots. */
 const TABLE_MS = 1000;
+/** The manager has planned again within this time. */
+const REPLAN_MS = 3000;
 
 /** So many tables are put one after the other: they are made in the order of the manifests. */
 const FEW_TABLES = 32;
@@ -165,11 +173,79 @@ export class LocalCluster {
           nodeConfig: plan.liveConfig,
           ...plan.heldLevel,
           ...plan.failover,
+          ...plan.placement,
         },
       }),
     );
+    await this.#untilAccepted(patience, () => steerDrains(plan, this.#deps));
+    await this.#changeZones(patience, plan);
     await this.#putTables(patience, { tables: plan.tables, owner, generation });
     return await this.#untilReady(patience, plan.tables.length);
+  }
+
+  /**
+   * Resolves when nothing moves and no node is left over. An obstacle is told and does not end it, since a person may remove
+   * that without new manifests. @throws only the signal's reason.
+   */
+  async settle(
+    plan: LocalPlan,
+    tell: (moves: NonNullable<ClusterRecord["moves"]>) => void,
+    signal: AbortSignal,
+  ): Promise<StatusReply> {
+    const { manager, clock } = this.#deps;
+    const standstill = new Standstill(clock);
+    let quietMs = 0;
+    for (let answeredMs = clock.monotonicMs(); ; await delay(clock, MOVES_POLL_MS, signal)) {
+      try {
+        const isShrunk = await shrink(plan, this.#deps);
+        const status = await manager.status();
+        const { moves } = status;
+        answeredMs = clock.monotonicMs();
+        // Moves that a person has cancelled are no failure of the manifests, unless they keep a node from leaving.
+        const matters = ({ reason }: { readonly reason: string }) => reason !== "Cancelled" || !isShrunk;
+        const isMoved = moves ? isAtRest(moves) && !moves.obstacles.some(matters) : !status.isSettling;
+        const isQuiet = isShrunk && isMoved && (moves === undefined || (await this.#isInPlace(plan, moves)));
+        quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
+        // The status is of the manager's last plan, whereas the list of moves is made anew.
+        if (isQuiet && (!moves?.isBalanced || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
+          return status;
+        const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
+        const text = moves && !isMoved ? `moves: ${describeMoves(moves)}` : rest;
+        tell({ text, obstacle: moves && standstill.explain(moves, matters) });
+      } catch (error) {
+        const isStalled = clock.monotonicMs() - answeredMs >= STALLED_MS;
+        tell({
+          text: codeOf(error) === "NodeAlive" ? LEAVING : messageOf(error),
+          obstacle: isStalled ? messageOf(error) : undefined,
+        });
+      }
+    }
+  }
+
+  /** No move is planned to a node that its peers have not found yet, and the hand-overs of a table that gathers are no moves. */
+  async #isInPlace(plan: LocalPlan, { isBalanced }: MoveSummary): Promise<boolean> {
+    const members = await findMembers(plan, this.#deps);
+    const unreached = new Set(members.flatMap(({ unreachablePeers }) => unreachablePeers));
+    if (members.some(({ id }) => unreached.has(id))) return false;
+    return !isBalanced || (await this.#deps.manager.tables()).every(({ isTogether }) => isTogether !== false);
+  }
+
+  /** A local zone is only a flag, so a node changes it by a restart: one at a time, each in a cluster that is ready. */
+  async #changeZones(patience: Patience, plan: LocalPlan): Promise<void> {
+    const { supervisor, specify } = this.#deps;
+    const findMisplaced = async () => {
+      const members = await this.#untilAccepted(patience, () => findMembers(plan, this.#deps));
+      return plan.nodes.filter((node) => members.some(({ name, zone }) => name === node.name && zone !== node.zone));
+    };
+    for (const node of await findMisplaced()) {
+      await this.#untilReady(patience, 0);
+      patience.signal.throwIfAborted();
+      if (!(await findMisplaced()).includes(node)) continue;
+      await supervisor.remove(`node-${node.index}`);
+      supervisor.ensure(specify(plan));
+      patience.begin();
+      while ((await findMisplaced()).includes(node)) await patience.wait(`${node.name} restarts to change its zone`);
+    }
   }
 
   async #putTables(
@@ -205,7 +281,15 @@ export class LocalCluster {
   #specOf(table: LocalTable): PutTableRequest["spec"] {
     const { slots, replicas, clientRouting, password } = table;
     const passwordHashes = this.#hashesOf(password);
-    return { slots, replicas, consistency: "Asynchronous", clientRouting, passwordHashes, ...minInSyncOf(table) };
+    return {
+      slots,
+      replicas,
+      consistency: "Asynchronous",
+      clientRouting,
+      passwordHashes,
+      ...minInSyncOf(table),
+      ...tablePlacementOf(table),
+    };
   }
 
   #hashesOf(password: string): string[] {
@@ -245,16 +329,18 @@ export class LocalCluster {
   }
 }
 
-/** The manager is starting, has no leader, or cannot reach its store: asked again until the deadline. */
-const PASSING = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable"]);
+/** The manager is starting, has no leader, cannot reach its store, or has changed the epoch: asked again until the deadline. */
+const PASSING = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "EpochChanged"]);
+const LEAVING = "waiting for nodes to leave";
 
 /** One line for people: nodes and slots, and what is being waited for. */
 export function describeProgress(status: StatusReply): string {
   const { nodes, slots, tables } = status;
   const notes = status.notes.length > 0 ? ` · ${status.notes.join("; ")}` : "";
+  const moves = status.moves && !isAtRest(status.moves) ? ` · moves: ${describeMoves(status.moves)}` : "";
   const inSync = slots.total - slots.underReplicated;
   return (
     `nodes ${nodes.ready}/${nodes.desired} ready · tables ${tables.ready}/${tables.total} ready · ` +
-    `slots ${slots.withLeader}/${slots.total} with a leader, ${inSync}/${slots.total} in sync${notes}`
+    `slots ${slots.withLeader}/${slots.total} with a leader, ${inSync}/${slots.total} in sync${moves}${notes}`
   );
 }

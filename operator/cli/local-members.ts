@@ -1,6 +1,6 @@
 /**
  * The nodes that a local cluster had when it was stopped, by the newest topology that one of them keeps. `pika up` starts all
- * of them, also where the manifests want fewer: nothing moves their data away in this release.
+ * of them, also where the manifests want fewer: they are needed until their data have moved.
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";

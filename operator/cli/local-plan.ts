@@ -14,6 +14,7 @@ import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifes
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../api/v1alpha1/node-config.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
+import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.ts";
 import { findPasswordFault, secretValue } from "../api/v1alpha1/secret.ts";
 import { findUnbuiltOfCluster, findUnbuiltOfTable, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
 
@@ -27,7 +28,7 @@ export interface LocalNode {
   readonly httpPort: number;
 }
 
-export interface LocalTable {
+export interface LocalTable extends ReturnType<typeof tablePlacementOf> {
   readonly name: string;
   readonly slots: number;
   readonly replicas: number;
@@ -40,6 +41,9 @@ export interface LocalTable {
 export interface LocalPlan {
   readonly cluster: string;
   readonly nodes: readonly LocalNode[];
+  /** Members beyond the wanted number. They run until their replicas have moved. */
+  readonly leaving: readonly LocalNode[];
+  readonly onScaleIn: "Retain" | "Delete";
   readonly managerPorts: readonly number[];
   /** Of `spec.nodes.config`: what nodes are started with, by flag, and what they take over while they run. */
   readonly startFlags: Readonly<Record<string, string>>;
@@ -47,6 +51,7 @@ export interface LocalPlan {
   /** Above which the feature level does not rise. */
   readonly heldLevel: ReturnType<typeof heldLevelOf>;
   readonly failover: ReturnType<typeof failoverOf>;
+  readonly placement: ReturnType<typeof clusterPlacementOf>;
   readonly tables: readonly LocalTable[];
   /** "" for none: as in a Redis without a password, the default table's connections are administrators. */
   readonly adminPassword: string;
@@ -64,7 +69,7 @@ export interface LocalPlanOptions {
   readonly hasEtcd: boolean;
   /** What `spec.nodes.config` may have. */
   readonly nodeOptions: OptionTable;
-  /** How many nodes the cluster of that name has already: all of them run. */
+  /** How many nodes the cluster of that name has already. */
   readonly countMembers?: (cluster: string) => number;
 }
 
@@ -125,20 +130,27 @@ function assemble(
   }
   const wantedCount = spec.nodes.replicas;
   const nodeCount = Math.max(wantedCount, options.countMembers?.(cluster.metadata.name) ?? 0);
+  const all = Array.from({ length: nodeCount }, (_, index) => planNode(cluster, index, options.portBase));
+  const nodes = spec.featureLevel === "1" ? all : all.slice(0, wantedCount);
   if (nodeCount > wantedCount) {
-    notices.push(
-      `spec.nodes.replicas is ${wantedCount}, and the cluster has ${nodeCount} nodes: all of them run, since this release does not move what they hold`,
-    );
+    const fate =
+      nodes === all
+        ? "all of them run, since nothing moves at feature level 1"
+        : "the last ones leave once their replicas have moved";
+    notices.push(`spec.nodes.replicas is ${wantedCount}, and the cluster has ${nodeCount} nodes: ${fate}`);
   }
   notices.push(...kubernetesOnly(cluster).map((field) => `${field} means nothing outside Kubernetes and is left out`));
   return {
     cluster: cluster.metadata.name,
-    nodes: Array.from({ length: nodeCount }, (_, index) => planNode(cluster, index, options.portBase)),
+    nodes,
+    leaving: all.slice(nodes.length),
+    onScaleIn: spec.nodes.storage.onScaleIn,
     managerPorts: Array.from({ length: managerCount }, (_, index) => options.portBase + index),
     startFlags: startFlagsOf(spec.nodes.config, options.nodeOptions),
     liveConfig: liveConfigOf(spec.nodes.config, options.nodeOptions),
     heldLevel: heldLevelOf(spec),
     failover: failoverOf(spec),
+    placement: clusterPlacementOf(spec),
     tables,
     adminPassword: options.adminPassword,
     notices,
@@ -227,6 +239,12 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       `is ${replicas}; the cluster has ${cluster.spec.nodes.replicas} nodes, one replica each at most`,
     );
   }
+  const placed = tablePlacementOf(spec);
+  if (cluster.spec.featureLevel === "1")
+    for (const field of Object.keys(placed)) report([field], `not supported: ${LEVEL_IS_HELD}`);
+  const allowed = placed.placement && countAllowed(cluster, placed.placement);
+  if (allowed !== undefined && allowed < replicas)
+    report(["placement"], `allows ${allowed} of the ${cluster.spec.nodes.replicas} nodes, and replicas is ${replicas}`);
   const { minInSyncReplicas = 0 } = spec;
   if (minInSyncReplicas >= replicas) {
     report(
@@ -247,8 +265,21 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   const { slots, clientRouting } = spec;
   return {
     ok: true,
-    table: { name: nameOfTable(located.object), slots, replicas, clientRouting, password, ...minInSyncOf(spec) },
+    table: {
+      name: nameOfTable(located.object),
+      slots,
+      replicas,
+      clientRouting,
+      password,
+      ...minInSyncOf(spec),
+      ...placed,
+    },
   };
+}
+
+function countAllowed(cluster: PikaCluster, { zones, nodes }: NonNullable<LocalTable["placement"]>): number {
+  const all = Array.from({ length: cluster.spec.nodes.replicas }, (_, index) => planNode(cluster, index, 0));
+  return all.filter(({ zone, name }) => (zones?.includes(zone) ?? true) && (nodes?.includes(name) ?? true)).length;
 }
 
 interface SecretRef {

@@ -15,7 +15,11 @@ export const HIGHEST_BASE = 64_000;
 export async function refuseBusyPorts(plan: LocalPlan, portBase: number): Promise<void> {
   const ports = [
     ...plan.managerPorts,
-    ...plan.nodes.flatMap(({ clientPort, peerPort, httpPort }) => [clientPort, peerPort, httpPort]),
+    ...[...plan.nodes, ...plan.leaving].flatMap(({ clientPort, peerPort, httpPort }) => [
+      clientPort,
+      peerPort,
+      httpPort,
+    ]),
   ];
   const busy = await findBusy(ports);
   if (busy === undefined) return;

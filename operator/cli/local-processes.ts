@@ -23,9 +23,10 @@ export function specifyProcesses(
     const identity = ["--prefix", `/pika/local/${plan.cluster}`, "--secret-file", state.secretFile];
     return { name, group: MANAGER_GROUP, args: ["manager", ...flags, ...store, ...identity] };
   });
-  const memoryBytes = shareMemory(measurePlace().memoryBytes, plan.nodes.length);
+  const all = [...plan.nodes, ...plan.leaving];
+  const memoryBytes = shareMemory(measurePlace().memoryBytes, all.length);
   const memory = "memory-bytes" in plan.startFlags ? [] : ["--memory-bytes", `${memoryBytes}`];
-  const nodes = plan.nodes.map((node) => {
+  const nodes = all.map((node) => {
     const name = `node-${node.index}`;
     const ports = [
       "--port",

@@ -15,6 +15,7 @@ import { runDown } from "./down.ts";
 import { type LeaderStepSource, runFailover, runHandOver } from "./leader-steps.ts";
 import { localNotes } from "./local-notes.ts";
 import { HIGHEST_BASE } from "./local-ports.ts";
+import { type MoveStepSource, runCancel, runMove, runRebalance } from "./move-steps.ts";
 import { type NodeStepSource, runDrain, runRetire } from "./node-steps.ts";
 import type { Output } from "./output.ts";
 import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./state-directory.ts";
@@ -37,7 +38,9 @@ export interface ProgramDeps extends UpDeps {
   readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly processes: readonly ProcessVerb[];
-  readonly connectManagers: (access: ManagerAccess) => StatusSource & NodeStepSource & LossSource & LeaderStepSource;
+  readonly connectManagers: (
+    access: ManagerAccess,
+  ) => StatusSource & NodeStepSource & LossSource & LeaderStepSource & MoveStepSource;
   /** Tells the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
   readonly reportLostWrites: (
     paths: readonly string[],
@@ -62,6 +65,9 @@ export function createProgram(deps: ProgramDeps): Command {
   addStatus(program, deps);
   addFailover(program, deps);
   addHandOver(program, deps);
+  addRebalance(program, deps);
+  addMove(program, deps);
+  addCancel(program, deps);
   addDrain(program, deps);
   addRetire(program, deps);
   addAcceptLoss(program, deps);
@@ -97,6 +103,8 @@ const files = () =>
     "manifests: YAML, several documents a file; - for standard input",
   ).makeOptionMandatory();
 const dataDir = () => new Option("--data-dir <dir>", "where local clusters keep their data").default(DEFAULT_DATA_DIR);
+const noWait = () => new Option("--no-wait", "do not wait for replicas to move");
+const clusterName = () => new Option("--cluster <name>", "a local cluster; needed where several run");
 
 interface UpFlags {
   readonly file: string[];
@@ -130,11 +138,12 @@ function addUp(program: Command, deps: ProgramDeps): void {
 function addApply(program: Command, deps: ProgramDeps): void {
   program
     .command("apply")
-    .description("change the running local cluster: more nodes, tables, replicas")
+    .description("change the running local cluster: more or fewer nodes, tables, replicas, placement")
     .addOption(files())
     .addOption(dataDir())
-    .action((flags: { file: string[]; dataDir: string }) =>
-      runApply({ files: flags.file, dataDir: flags.dataDir }, deps),
+    .addOption(noWait())
+    .action((flags: { file: string[]; dataDir: string; wait: boolean }) =>
+      runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait }, deps),
     );
 }
 
@@ -204,11 +213,14 @@ interface FailoverFlags extends ClusterFlags {
   readonly acceptDataLoss?: boolean;
 }
 
-function parseTarget(text: string) {
-  if (/^[^/]+$/.test(text)) return { node: text };
+function readSlot(text: string, allowed: string) {
   const [, table, slot] = /^([^/]+)\/(\d{1,5})$/.exec(text) ?? [];
-  if (table === undefined) throw new InvalidArgumentError("a node, or a slot such as orders/3, is allowed.");
+  if (table === undefined) throw new InvalidArgumentError(`${allowed} is allowed.`);
   return { table, slot: Number(slot) };
+}
+
+function parseTarget(text: string) {
+  return /^[^/]+$/.test(text) ? { node: text } : readSlot(text, "a node, or a slot such as orders/3,");
 }
 
 function addFailover(program: Command, deps: ProgramDeps): void {
@@ -217,7 +229,7 @@ function addFailover(program: Command, deps: ProgramDeps): void {
       .command("failover")
       .description("let followers take over a slot, or all that a node leads; a leader that can be reached hands over")
       .argument("<target>", "TABLE/SLOT, or the name or id of a node", parseTarget)
-      .option("--cluster <name>", "a local cluster; needed where several run")
+      .addOption(clusterName())
       .option("--to <node>", "only followers on this node take over")
       .option(
         "--accept-data-loss",
@@ -238,7 +250,7 @@ function addHandOver(program: Command, deps: ProgramDeps): void {
       .command("handover")
       .description("let a node hand over what it leads, without loss; it is handed nothing until its next start")
       .argument("<node>", "name or id")
-      .option("--cluster <name>", "a local cluster; needed where several run")
+      .addOption(clusterName())
       .option("--undo", "let it lead its share again"),
   ).action((node: string, flags: ClusterFlags & { readonly cluster?: string; readonly undo?: boolean }) =>
     runHandOver(
@@ -249,8 +261,64 @@ function addHandOver(program: Command, deps: ProgramDeps): void {
   );
 }
 
-interface DrainFlags extends ClusterFlags {
+interface MovesFlags extends ClusterFlags {
   readonly cluster?: string;
+  readonly wait: boolean;
+}
+
+function addRebalance(program: Command, deps: ProgramDeps): void {
+  addClusterOptions(
+    program
+      .command("rebalance")
+      .description("move replicas until the nodes are even; takes up moves that were cancelled or have failed")
+      .addOption(clusterName())
+      .option("--dry-run", "show the moves that run and those that it would add, and change nothing")
+      .addOption(noWait())
+      .addOption(
+        new Option("-o, --output <format>", "json: the plan alone, without waiting")
+          .choices(["text", "json"])
+          .default("text"),
+      ),
+  ).action((flags: MovesFlags & StatusFlags & { readonly dryRun?: boolean }) =>
+    runRebalance(
+      deps.connectManagers(findManagers(flags.cluster, flags)),
+      { isDryRun: flags.dryRun ?? false, isJson: flags.output === "json", waits: flags.wait },
+      deps,
+    ),
+  );
+}
+
+function addMove(program: Command, deps: ProgramDeps): void {
+  addClusterOptions(
+    program
+      .command("move")
+      .description("move one replica of a slot to another node; a table whose slots lead together moves as a whole")
+      .argument("<slot>", "TABLE/SLOT", (text) => readSlot(text, "a slot such as orders/3"))
+      .requiredOption("--to <node>", "name or id of the node that gets it")
+      .option("--from <node>", "the node that gives it up (default: the slot's leader)")
+      .addOption(clusterName())
+      .addOption(noWait()),
+  ).action((slot: ReturnType<typeof readSlot>, flags: MovesFlags & { readonly to: string; readonly from?: string }) =>
+    runMove(
+      deps.connectManagers(findManagers(flags.cluster, flags)),
+      { ...slot, from: flags.from, to: flags.to, waits: flags.wait },
+      deps,
+    ),
+  );
+}
+
+function addCancel(program: Command, deps: ProgramDeps): void {
+  addClusterOptions(
+    program
+      .command("cancel")
+      .description("take back the moves that run, and begin no others until `pika rebalance`")
+      .addOption(clusterName()),
+  ).action((flags: ClusterFlags & { readonly cluster?: string }) =>
+    runCancel(deps.connectManagers(findManagers(flags.cluster, flags)), deps),
+  );
+}
+
+interface DrainFlags extends MovesFlags {
   readonly cancel?: boolean;
 }
 
@@ -258,15 +326,16 @@ function addDrain(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("drain")
-      .description("give a node no new replicas; what it holds stays there in this release")
+      .description("move all replicas off a node, and give it no new ones")
       .argument("<node>", "name or id")
-      .option("--cluster <name>", "a local cluster; needed where several run")
-      .option("--cancel", "let it take replicas again"),
+      .addOption(clusterName())
+      .option("--cancel", "let it take replicas again")
+      .addOption(noWait()),
   ).action((node: string, flags: DrainFlags) =>
     runDrain(
       deps.connectManagers(findManagers(flags.cluster, flags)),
-      { node, isCancelled: flags.cancel ?? false },
-      deps.output,
+      { node, isCancelled: flags.cancel ?? false, waits: flags.wait },
+      deps,
     ),
   );
 }
@@ -280,16 +349,12 @@ function addRetire(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("retire")
-      .description("take a node out for ever that was drained, holds nothing and is stopped")
+      .description("take a node out for ever that is drained and stopped; waits for its last replicas to move")
       .argument("<node>", "name or id")
-      .option("--cluster <name>", "a local cluster; needed where several run")
+      .addOption(clusterName())
       .option("--force", "it is gone for good: all that it holds must be in sync on other nodes"),
   ).action((node: string, flags: RetireFlags) =>
-    runRetire(
-      deps.connectManagers(findManagers(flags.cluster, flags)),
-      { node, isForced: flags.force ?? false },
-      deps.output,
-    ),
+    runRetire(deps.connectManagers(findManagers(flags.cluster, flags)), { node, isForced: flags.force ?? false }, deps),
   );
 }
 
@@ -299,7 +364,7 @@ function addAcceptLoss(program: Command, deps: ProgramDeps): void {
       .command("accept-loss")
       .description("let the slots of a table whose data no node has any more start again empty")
       .argument("<table>")
-      .option("--cluster <name>", "a local cluster; needed where several run"),
+      .addOption(clusterName()),
   ).action((table: string, flags: ClusterFlags & { readonly cluster?: string }) =>
     runAcceptLoss(deps.connectManagers(findManagers(flags.cluster, flags)), table, deps.output),
   );

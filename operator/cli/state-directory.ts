@@ -37,6 +37,8 @@ const clusterRecord = z.object({
   message: z.string(),
   /** How far it is with that, for people; a moment old. */
   progress: z.string().optional(),
+  /** While it is ready and replicas still move or nodes leave: how far that is, and what has brought it to a stop. */
+  moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
   /** How processes ended that nobody had told to, the last time of each. */
   exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string() })).optional(),
 });
@@ -85,6 +87,10 @@ export class StateDirectory {
   /** Data directory of one process: `node-0`. */
   dataOf(process: string): string {
     return join(this.path, process);
+  }
+
+  removeDataOf(process: string): void {
+    rmSync(this.dataOf(process), { recursive: true, force: true });
   }
 
   /** The record, or undefined where no cluster was started here. */

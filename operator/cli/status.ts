@@ -3,6 +3,7 @@
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import { findFragility } from "../api/v1alpha1/failover.ts";
+import { describeMoves } from "./move-wait.ts";
 import { formatBytes, type Output } from "./output.ts";
 
 export interface StatusSource {
@@ -33,6 +34,7 @@ export async function runStatus(
   output.line(
     `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
   );
+  if (status.moves) output.line(`moves     ${describeMoves(status.moves)}`);
   const effect = status.featureLevel < FAILOVER_LEVEL ? "no failover yet" : "with failover; no way back to 0.1.0";
   output.line(`features  level ${status.featureLevel}: ${effect}`);
   output.line();
@@ -41,9 +43,15 @@ export async function runStatus(
     nodes.map(nodeRow),
   );
   output.line();
-  output.table(["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE"], tables.map(tableRow));
+  output.table(
+    ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING"],
+    tables.map(tableRow),
+  );
+  const obstacles = status.moves?.obstacles.map(({ text }) => text) ?? [];
+  for (const text of obstacles) output.line(`obstacle: ${text}`);
   // Those of the tables are among them.
-  for (const note of [...status.notes, ...(options.localNotes ?? [])]) output.line(`note: ${note}`);
+  const notes = status.notes.filter((note) => !obstacles.includes(note));
+  for (const note of [...notes, ...(options.localNotes ?? [])]) output.line(`note: ${note}`);
   for (const [cost, its] of Map.groupBy(tables, (table) => findFragility(table)?.message)) {
     if (cost !== undefined) output.line(`risk: ${its.map(({ name }) => name).join(", ")}: ${cost}`);
   }
@@ -80,5 +88,7 @@ function tableRow(table: TableReply): string[] {
     table.spec.passwordHashes.length > 0 ? "yes" : "no",
     `${table.keys}`,
     formatBytes(table.bytes),
+    table.isTogether === undefined ? "spread" : table.isTogether ? "together" : "gathering",
+    `${table.slots.migrating ?? 0}`,
   ];
 }

@@ -52,7 +52,8 @@ interface Managed {
   startedAtMs: number;
   attempt: number;
   restart: Timer | undefined;
-  isStopping: boolean;
+  /** Set once it is told to end. */
+  ended: Promise<void> | undefined;
 }
 
 export class Supervisor {
@@ -85,11 +86,23 @@ export class Supervisor {
         startedAtMs: 0,
         attempt: 0,
         restart: undefined,
-        isStopping: false,
+        ended: undefined,
       };
       this.#processes.set(spec.name, managed);
       this.#start(managed);
     }
+  }
+
+  /** The processes that it keeps running, also those that are between two starts. */
+  names(): string[] {
+    return [...this.#processes.keys()];
+  }
+
+  /** Ends one process, if it has that. Once this has resolved, `ensure` would start it anew. */
+  async remove(name: string): Promise<void> {
+    const managed = this.#processes.get(name);
+    if (managed) await this.#end(managed);
+    this.#processes.delete(name);
   }
 
   /** Ends all processes, the highest group first, each group at once. Idempotent. */
@@ -117,7 +130,7 @@ export class Supervisor {
     this.#deps.events.onStart(managed.spec.name, child.pid);
     void child.exited.then((exit) => {
       managed.child = undefined;
-      if (!managed.isStopping) this.#startAgain(managed, describeExit(exit));
+      if (!managed.ended) this.#startAgain(managed, describeExit(exit));
     });
   }
 
@@ -130,8 +143,12 @@ export class Supervisor {
     managed.restart = this.#deps.clock.after(waitMs, () => this.#start(managed));
   }
 
-  async #end(managed: Managed): Promise<void> {
-    managed.isStopping = true;
+  #end(managed: Managed): Promise<void> {
+    managed.ended ??= this.#terminate(managed);
+    return managed.ended;
+  }
+
+  async #terminate(managed: Managed): Promise<void> {
     managed.restart?.cancel();
     const { child } = managed;
     if (!child) return;

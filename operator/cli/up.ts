@@ -4,6 +4,7 @@
  * Refuses a bad manifest before anything starts, a second supervisor of the same cluster, and ports in use.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { OptionTable } from "../../node/base/options.ts";
@@ -119,11 +120,13 @@ class UpRun {
   #phase: ClusterRecord["phase"] = "starting";
   #message = "";
   #progress = "";
+  #moves: ClusterRecord["moves"];
   /** How each process ended last, by its name. */
   readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
   #progressToldMs = 0;
   /** Aborts the running `apply` when a newer manifest comes. */
   #applying = new AbortController();
+  #applied = Promise.resolve();
 
   constructor({ options, deps, state, plan }: UpRunOptions) {
     this.#options = options;
@@ -152,6 +155,7 @@ class UpRun {
       clock: deps.clock,
       hashPassword: deps.hashPassword,
       specify: (wanted) => specifyProcesses(wanted, { state, etcd: options.etcd }),
+      removeData: (name) => state.removeDataOf(name),
     });
   }
 
@@ -159,7 +163,7 @@ class UpRun {
     const { signal, output } = this.#deps;
     this.#deps.onReload(() => this.#reload());
     try {
-      await this.#apply();
+      this.#beginApply();
       while (!signal.aborted) {
         await delay(this.#deps.clock, STATUS_MS, signal);
         await this.#showStatus();
@@ -175,39 +179,54 @@ class UpRun {
     }
   }
 
-  async #apply(): Promise<void> {
-    const { output } = this.#deps;
-    const controller = new AbortController();
-    this.#applying = controller;
-    const generation = this.#generation;
-    const abort = () => controller.abort(new OperatingError("Stopped", "stopped"));
-    this.#deps.signal.addEventListener("abort", abort, { once: true });
-    for (const notice of this.#plan.notices) output.line(`note: ${notice}`);
+  /** The last plan ends first, or it might retire a node that this one has just started. */
+  #beginApply(): void {
+    this.#applying.abort(new OperatingError("Superseded", "a newer manifest came"));
+    this.#applying = new AbortController();
+    const signal = AbortSignal.any([this.#applying.signal, this.#deps.signal]);
+    const wish = { plan: this.#plan, generation: this.#generation, signal };
+    this.#moves = undefined;
     this.#setPhase("starting", "");
+    this.#applied = this.#applied.then(() => this.#apply(wish));
+  }
+
+  async #apply(wish: {
+    readonly plan: LocalPlan;
+    readonly generation: number;
+    readonly signal: AbortSignal;
+  }): Promise<void> {
+    const { output } = this.#deps;
+    const { plan, generation, signal } = wish;
+    if (signal.aborted) return;
+    for (const notice of plan.notices) output.line(`note: ${notice}`);
+    const noteMoves = (moves: ClusterRecord["moves"], notes: readonly string[] = []) => {
+      if (signal.aborted || isDeepStrictEqual(moves, this.#moves)) return;
+      if (moves?.obstacle && moves.obstacle !== this.#moves?.obstacle) output.line(`obstacle: ${moves.obstacle}`);
+      this.#moves = moves;
+      this.#setPhase("ready", notes.join("\n"), generation);
+    };
     try {
       const status = await this.#cluster.apply({
-        plan: this.#plan,
-        generation,
-        signal: controller.signal,
+        ...wish,
         onProgress: ({ text, fault }) => this.#showProgress(text, fault, generation),
       });
       output.status("");
       for (const note of status.notes) output.line(`note: ${note}`);
-      for (const line of describeReady(this.#plan)) output.line(line);
-      this.#setPhase("ready", status.notes.join("\n"), generation);
+      for (const line of describeReady(plan)) output.line(line);
+      noteMoves({ text: "applying" });
+      noteMoves(undefined, (await this.#cluster.settle(plan, noteMoves, signal)).notes);
     } catch (error) {
-      if (controller.signal.aborted) return;
+      if (signal.aborted) return;
       output.status("");
       output.line(`error: ${messageOf(error)}`);
       this.#setPhase("failed", messageOf(error), generation);
-    } finally {
-      this.#deps.signal.removeEventListener("abort", abort);
     }
   }
 
   /** A fault is a line of its own, once, as a status line may have no room for it; others read it in the record. */
   #showProgress(text: string, fault: string | undefined, generation: number): void {
-    const { output } = this.#deps;
+    const { output, signal } = this.#deps;
+    if (signal.aborted) return;
     const told = fault ?? "";
     if (this.#message !== told) {
       if (told !== "") output.line(describeWaiting(told));
@@ -233,8 +252,7 @@ class UpRun {
       return;
     }
     output.line("applying new manifests");
-    this.#applying.abort(new OperatingError("Superseded", "a newer manifest came"));
-    void this.#apply();
+    this.#beginApply();
   }
 
   async #showStatus(): Promise<void> {
@@ -284,6 +302,7 @@ class UpRun {
       phase: this.#phase,
       message: this.#message,
       progress: this.#progress,
+      moves: this.#moves,
       exits: [...this.#exits.values()],
     };
   }

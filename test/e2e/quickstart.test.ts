@@ -179,7 +179,7 @@ describe("the quickstart cluster", () => {
     }
   }, 120_000);
 
-  test("apply adds a node and a table; existing data stay where they are, and that is said", async () => {
+  test("apply adds a node and a table; the new node gets its share", async () => {
     const file = cluster.write(
       "more.yaml",
       `apiVersion: pika.io/v1alpha1
@@ -200,17 +200,28 @@ spec: {clusterRef: {name: demo}, slots: 8, replicas: 4}
     );
     const applied = await cluster.apply(file);
     expect(applied).toMatchObject({ code: 0 });
-    expect(applied.stdout).toContain("the data of existing tables stay where they are");
+    expect(applied.stdout).toContain("1 more node: replicas move there");
+    expect(await cluster.keysLedBy(3, 1)).toHaveLength(1);
     expect(applied.stdout).toContain("table orders is not in the manifests: it is kept");
     expect(await client(3, { username: "wide", password: "" }).set("k", "of wide")).toBe("OK");
     expect(await client(3).get("cli:0")).toBe("x");
   }, 120_000);
 
-  test("a second up, a bad manifest and fewer nodes are refused with the reason", async () => {
-    expect((await cluster.up(QUICKSTART)).stderr).toContain("already runs");
+  test("a node that a table needs does not leave, also after a restart, and the higher number takes its drain back", async () => {
     const fewer = await cluster.apply(QUICKSTART);
-    expect(fewer.code).toBe(1);
-    expect(fewer.stderr).toContain("4 → 3 is not supported");
+    expect(fewer).toMatchObject({ code: 1, stderr: expect.stringMatching(/table wide: .*4 replicas.*demo-nodes-3/) });
+    await cluster.down();
+    expect(await cluster.up(QUICKSTART)).toMatchObject({ code: 0 });
+    expect((await cluster.status()).stdout).toMatch(/demo-nodes-3 .* draining/);
+    expect(await cluster.pika("apply", "-f", join(cluster.dataDir, "more.yaml"), "--no-wait")).toMatchObject({
+      code: 0,
+    });
+    expect((await cluster.status()).stdout).not.toContain("draining");
+    expect(await client(3).get("cli:0")).toBe("x");
+  }, 240_000);
+
+  test("a second up and a bad manifest are refused with the reason", async () => {
+    expect((await cluster.up(QUICKSTART)).stderr).toContain("already runs");
     const bad = cluster.write(
       "bad.yaml",
       "apiVersion: pika.io/v1alpha1\nkind: PikaCluster\nmetadata: {name: demo}\nspec:\n  nodes: {replicas: x}\n",

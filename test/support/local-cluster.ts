@@ -11,6 +11,7 @@ import { SystemClock } from "../../node/base/clock.ts";
 import type { StatusReply } from "../../node/meta/manager-api.ts";
 import { type ClusterRecord, StateDirectory } from "../../operator/cli/state-directory.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
+import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { freeBlock } from "./free-port.ts";
 import { waitFor } from "./wait-for.ts";
 
@@ -79,17 +80,20 @@ export class LocalClusterProcess {
     return pika(["status", "--data-dir", this.dataDir, ...extra]);
   }
 
+  /** Runs another verb on this cluster. */
+  pika(...args: readonly string[]): Promise<CommandResult> {
+    return pika([...args, "--data-dir", this.dataDir]);
+  }
+
+  /** The caller closes it. */
+  connect(): ManagerClient {
+    return connectManagers({ urls: this.record.managers, secretFile: this.#state.secretFile }, new SystemClock());
+  }
+
   /** What the managers say now, without a process for it. */
-  async ask(): Promise<StatusReply> {
-    const client = connectManagers(
-      { urls: this.record.managers, secretFile: this.#state.secretFile },
-      new SystemClock(),
-    );
-    try {
-      return await client.status();
-    } finally {
-      client.close();
-    }
+  ask(): Promise<StatusReply> {
+    const client = this.connect();
+    return client.status().finally(() => client.close());
   }
 
   /** Resolves once every slot has its leader and all followers are in sync. */

@@ -48,6 +48,8 @@ import {
   type MovesReply,
   movesReplySchema,
 } from "../../../node/meta/moves-api.ts";
+import type { Topology } from "../../../node/meta/topology.ts";
+import { decodeTopology } from "../../../node/meta/topology-codec.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
@@ -123,6 +125,13 @@ export class ManagerClient {
   ): Promise<FailoverReply> {
     const path = "node" in target ? nodePath(target.node) : `${tablePath(target.table)}/slots/${target.slot}`;
     return this.#ask({ method: "POST", path: `${path}/failover`, body }, failoverReplySchema);
+  }
+
+  async topology(): Promise<Topology> {
+    const whole = await this.#ask({ method: "GET", path: "/v1/topology?from=0" }, z.object({ topology: z.unknown() }));
+    const decoded = decodeTopology(whole.topology);
+    if (decoded.ok) return decoded.value;
+    throw new OperatingError("BadReply", "the manager's topology cannot be read by this version of the program");
   }
 
   /** Changes nothing. */

@@ -53,7 +53,7 @@ test("where the supervisor was killed, the processes that still run are named, w
     signal: new AbortController().signal,
     nodeOptions,
   };
-  const applied = () => runApply({ files: [file], dataDir: root }, deps);
+  const applied = () => runApply({ files: [file], dataDir: root, waits: true }, deps);
   await expect(applied()).rejects.toThrow(new RegExp(`node-0 \\(${pid}\\); end them with .pika down`));
   child.kill("SIGKILL");
   await once(child, "exit");

@@ -9,6 +9,9 @@ import { settle, VirtualClock } from "../../support/virtual-clock.ts";
 const plan: LocalPlan = {
   cluster: "demo",
   nodes: [],
+  leaving: [],
+  onScaleIn: "Retain",
+  placement: {},
   managerPorts: [9200],
   startFlags: {},
   heldLevel: {},
@@ -44,11 +47,16 @@ function setUp(manager: Partial<ManagerPort>, clock = new VirtualClock(), tables
     supervisor,
     clock,
     hashPassword: (password) => `hash of ${password}`,
+    removeData: () => expect.unreachable(),
     specify: () => [{ name: "node-0", group: 1, args: [] }],
     manager: {
       putCluster: async (request) =>
         void calls.push(`cluster ${request.generation} ${JSON.stringify(request.spec.nodeConfig)}`),
       cluster: async () => ({ generation: 0 }),
+      nodes: async () => [],
+      moves: async () => ({ count: 0 }),
+      drain: () => expect.unreachable(),
+      retire: () => expect.unreachable(),
       tables: async () => [],
       putTable: async (name, request) => void calls.push(`table ${name} ${request.spec.passwordHashes.join()}`),
       status: async () => statusOf(true),

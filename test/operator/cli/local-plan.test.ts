@@ -91,6 +91,10 @@ describe("planLocalCluster", () => {
     ],
     [cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, quota: {maxBytes: 1Gi}}"), "spec.quota: not supported"],
     [
+      cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, placement: {zones: [a]}}"),
+      "spec.placement: allows 0 of the 3 nodes, and replicas is 2",
+    ],
+    [
       cluster("{nodes: {replicas: 2}}") + table("{clusterRef: {name: demo}, replicas: 3}"),
       "is 3; the cluster has 2 nodes",
     ],
@@ -141,4 +145,25 @@ test("failover and minInSyncReplicas are planned, or refused where they cannot b
     "must be below replicas, which is 1",
   );
   expect(problemsOf(cluster("{nodes: {}, featureLevel: '1'}") + careful).join()).toContain("needs feature level 2");
+});
+
+test("placement and leaders are planned, and refused at feature level 1", () => {
+  const placed = table("{clusterRef: {name: demo}, leaders: Together, placement: {zones: [a]}}");
+  const zoned = "nodes: {zones: [{name: a}, {name: b}]}";
+  expect(plan(cluster(`{${zoned}, placement: {rebalance: Manual}}`) + placed)).toMatchObject({
+    placement: { placement: { rebalance: "Manual" } },
+    tables: [{ leaders: "Together", placement: { zones: ["a"] } }],
+  });
+  expect(problemsOf(cluster(`{${zoned}, featureLevel: '1'}`) + placed).join()).toMatch(
+    /spec.leaders: .* level 2.*spec.placement: /,
+  );
+});
+
+test.each([
+  ["", 2, 2],
+  ["1", 4, 0],
+])("of four members at feature level %j, with two wanted, %i stay and %i leave", (level, stay, leave) => {
+  const manifest = readManifest([{ name: "f", text: cluster(`{nodes: {replicas: 2}, featureLevel: '${level}'}`) }]);
+  const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });
+  expect(result.ok && [result.plan.nodes.length, result.plan.leaving.length]).toEqual([stay, leave]);
 });

@@ -5,6 +5,7 @@ import { Output } from "../../../operator/cli/output.ts";
 import { createProgram } from "../../../operator/cli/program.ts";
 
 const clock = new SystemClock();
+const { signal } = new AbortController();
 const node = { id: "a".repeat(32), name: "demo-nodes-2", replicas: 0, leads: 0, tables: [] as object[] };
 
 function source(over: object = {}) {
@@ -14,7 +15,7 @@ function source(over: object = {}) {
     return { node: { ...node, ...over } };
   };
   const answers = {
-    status: async () => ({ epoch: 7 }),
+    status: async () => ({ epoch: 7, featureLevel: 1 }),
     node: async () => node,
     drain: say("drain"),
     retire: say("retire"),
@@ -28,15 +29,15 @@ function screen() {
   return { output, text: () => texts.join("") };
 }
 
-test("drain says what stays on the node, by table", async () => {
+test("at feature level 1 drain says what stays on the node, by table", async () => {
   const tables = [{ table: "orders", replicas: 21, leads: 10, only: 3 }];
   const { source: holder, asked } = source({ replicas: 21, leads: 10, tables });
   const { output, text } = screen();
-  await runDrain(holder, { node: "demo-nodes-2", isCancelled: false }, output);
+  await runDrain(holder, { node: "demo-nodes-2", isCancelled: false, waits: true }, { output, clock, signal });
   expect(asked).toEqual([["drain", "demo-nodes-2", { expectedEpoch: 7, isDraining: true, owner: "cli" }]]);
   expect(text()).toBe(
     "demo-nodes-2 is draining: it gets no new replicas\n" +
-      "it holds 21 replicas and leads 10 slots; this release does not move them:\n" +
+      "it holds 21 replicas and leads 10 slots; they stay until feature level 2:\n" +
       "TABLE   REPLICAS  LEADS  NOWHERE ELSE\n" +
       "orders  21        10     3\n",
   );
@@ -45,9 +46,9 @@ test("drain says what stays on the node, by table", async () => {
 test("drain of an empty node, cancelled and retired, in words", async () => {
   const empty = source();
   const { output, text } = screen();
-  await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: false }, output);
-  await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: true }, output);
-  await runRetire(empty.source, { node: "demo-nodes-2", isForced: true }, output);
+  await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: false, waits: true }, { output, clock, signal });
+  await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: true, waits: true }, { output, clock, signal });
+  await runRetire(empty.source, { node: "demo-nodes-2", isForced: true }, { output, clock, signal });
   expect(text()).toContain("it holds nothing: once it is stopped it can be retired");
   expect(text()).toContain("demo-nodes-2 is active");
   expect(text()).toContain(`demo-nodes-2 (${node.id}) is retired`);

@@ -48,3 +48,12 @@ test("tells of relieved and barred nodes, of what a restart costs, and of failov
     /no way back.*silent,relieved,barred.*risk: t: each slot has one replica.*event: followers took over/s,
   );
 });
+
+test("tells of moves, and of each obstacle once", async () => {
+  const obstacles = [{ reason: "NoRoom", text: "n is full", nodes: [] }];
+  const moves = { running: 2, pending: 5, bytes: 3e9, percent: 40, isBalanced: false, obstacles };
+  const lines = await print({ moves, notes: ["n is full"] }, {}, { isTogether: false });
+  expect(lines).toContainEqual(["moves", "40 % done, 2 running, 5 to come, 3.0 GB to copy"]);
+  expect(lines.flat().filter((line) => line.includes("is full"))).toEqual(["obstacle: n is full"]);
+  expect(lines.find(([name]) => name === "t")).toContain("gathering");
+});

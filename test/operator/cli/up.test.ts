@@ -37,6 +37,10 @@ async function start() {
   const manager: ManagerPort = {
     cluster: async () => ({ generation: 0 }),
     putCluster: async () => undefined,
+    nodes: async () => [],
+    moves: async () => ({ count: 0 }),
+    drain: () => expect.unreachable(),
+    retire: () => expect.unreachable(),
     tables: async () => [],
     putTable: async () => undefined,
     status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 0 } }) as never,

@@ -1,0 +1,238 @@
+/** A local cluster grows, shrinks and changes its placement, and its clients notice nothing. */
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { Cluster, Redis } from "ioredis";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { delay, SystemClock } from "../../node/base/clock.ts";
+import type { ManagerClient } from "../../operator/manager/api/client.ts";
+import { LocalClusterProcess } from "../support/local-cluster.ts";
+
+const PATIENT = { timeout: 90_000 };
+const PACE_MS = 20;
+/** One hash tag for each of eight slots, in their order. */
+const TAGS = ["aa", "b", "ad", "c", "ac", "d", "ab", "a"];
+const FIELDS = Array.from({ length: 300 }, (_, i) => `field ${i}`).sort();
+const EXPIRY_MS = 4e12;
+const FOLLOWERS = { default: 1, single: 0 };
+const clock = new SystemClock();
+
+let cluster: LocalClusterProcess;
+let manager: ManagerClient;
+const open: { disconnect(): void }[] = [];
+
+function manifest({ nodes = 3, zones = "", placement = "", ofDefault = "" }): string {
+  const object = (kind: string, name: string, spec: string) =>
+    `{apiVersion: pika.io/v1alpha1, kind: ${kind}, metadata: {name: ${name}}, spec: {${spec}}}`;
+  const table = (name: string, spec: string) => object("PikaTable", name, `clusterRef: {name: c}, slots: 8, ${spec}`);
+  const ofNodes = `nodes: {replicas: ${nodes}, zones: [${zones}], storage: {onScaleIn: Delete}}`;
+  const objects = [
+    // A busy machine must not pass for a failed node. A killed process is noticed at once all the same.
+    object("PikaCluster", "c", `${ofNodes}, placement: {${placement}}, failover: {detectionSeconds: 30}`),
+    table("default", ofDefault),
+    table("single", "replicas: 1"),
+    table("smart", "clientRouting: Redirect, minInSyncReplicas: 1"),
+  ];
+  return cluster.write("cluster.yaml", objects.join("\n---\n"));
+}
+
+async function pika(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await cluster.pika(...args);
+  expect(code, stdout + stderr).toBe(0);
+  return stdout;
+}
+
+const apply = (options: Parameters<typeof manifest>[0]) => pika("apply", "-f", manifest(options));
+
+/** It never connects again, so a broken connection fails the test. */
+function connect(node: number, username = "default"): Redis {
+  const redis = new Redis({
+    host: "127.0.0.1",
+    port: cluster.clientPort(node),
+    username,
+    password: "any",
+    retryStrategy: () => null,
+  });
+  open.push(redis.on("error", () => {}));
+  return redis;
+}
+
+/** For each slot the numbers of its nodes, the leader first. */
+async function holdersOf(table: string): Promise<number[][]> {
+  const { tables, assignments, nodes } = await manager.topology();
+  const slots = [...assignments].find(([id]) => tables.get(id)?.name === table)?.[1] ?? [];
+  return slots.map(({ replicas, leader }) => {
+    const numbers = replicas.map(({ node }) => Number(nodes.get(node)?.name.at(-1)));
+    return [...numbers.splice(leader, 1), ...numbers];
+  });
+}
+
+const leadersOf = async (table: string) => [...new Set((await holdersOf(table)).map(([leader]) => leader))];
+const nodesOf = async (table: string) => [...new Set((await holdersOf(table)).flat())].sort();
+
+/** Repeats each round while `change` runs, and once after it. */
+async function during(rounds: readonly (() => Promise<void>)[], change: () => Promise<void>): Promise<void> {
+  let isOver = false;
+  const repeat = async (round: () => Promise<void>) => {
+    while (!isOver) await round().then(() => delay(clock, PACE_MS));
+    await round();
+  };
+  const changed = change().finally(() => {
+    isOver = true;
+  });
+  await Promise.all([changed, ...rounds.map(repeat)]);
+}
+
+/** Counts up in every slot. Each reply shows that no earlier write was lost or doubled. */
+function counter(redis: Redis | Cluster): () => Promise<void> {
+  let count = 0;
+  return async () => {
+    count++;
+    assert.deepEqual(
+      await Promise.all(TAGS.map((tag) => redis.incr(`{${tag}}count`))),
+      TAGS.map(() => count),
+    );
+  };
+}
+
+/** An EXEC after WATCH may answer nil at a hand-over, and then has done nothing. */
+function transactor(redis: Redis, followers: number): () => Promise<void> {
+  const counts = TAGS.map(() => 0);
+  let turn = 0;
+  return async () => {
+    const slot = turn++ % TAGS.length;
+    const [key, count] = [`{${TAGS[slot]}}pairs`, counts[slot] ?? 0];
+    await redis.watch(key);
+    const addTwo = () => redis.multi().incr(key).incr(key).exec();
+    const replies = (await addTwo()) ?? (await addTwo());
+    assert.deepEqual(replies?.flat(), [null, count + 1, null, count + 2]);
+    counts[slot] = count + 2;
+    assert((await redis.wait(followers, 0)) >= followers);
+  };
+}
+
+/** Fills a table, and gives a round that finds each key once, in every way. */
+async function census(redis: Redis): Promise<() => Promise<void>> {
+  for (const tag of TAGS) {
+    await redis.mset(`{${tag}}count`, 0, `{${tag}}pairs`, 0);
+    await redis.hset(`{${tag}}hash`, ...FIELDS.flatMap((field) => [field, "v"]));
+    await redis.pexpireat(`{${tag}}hash`, EXPIRY_MS);
+  }
+  const keys = TAGS.flatMap((tag) => ["count", "pairs", "hash"].map((name) => `{${tag}}${name}`)).sort();
+  return async () => {
+    assert.equal(await redis.dbsize(), keys.length);
+    assert.deepEqual((await redis.keys("*")).sort(), keys);
+    assert.deepEqual((await redis.scanStream().toArray()).flat().sort(), keys);
+  };
+}
+
+/** Begins a blocked pop, a WATCH and an HSCAN in a slot, and gives the function that ends them. */
+async function straddle(table: keyof typeof FOLLOWERS, tag: string): Promise<() => Promise<void>> {
+  const [waiter, redis] = [connect(0, table), connect(1, table)];
+  const [queue, hash] = [`{${tag}}queue`, `{${tag}}hash`];
+  const popped = waiter.blpop(queue, 0).catch(String);
+  await redis.pexpireat(hash, EXPIRY_MS + 1);
+  await redis.watch(`{${tag}}count`);
+  const [cursor, first] = await redis.hscan(hash, 0, "COUNT", 20);
+  expect(cursor).not.toBe("0");
+  return async () => {
+    expect(await redis.wait(FOLLOWERS[table], 0)).toBe(FOLLOWERS[table]);
+    expect(await redis.multi().del(hash).exec()).toBeNull();
+    const [, rest] = await redis.hscan(hash, cursor, "COUNT", 1000);
+    expect([...first, ...rest].filter((text) => text !== "v").sort()).toEqual(FIELDS);
+    expect(await redis.pexpiretime(hash)).toBe(EXPIRY_MS + 1);
+    await redis.rpush(queue, "job");
+    expect(await popped).toEqual([queue, "job"]);
+  };
+}
+
+const rounds: (() => Promise<void>)[] = [];
+
+beforeAll(async () => {
+  cluster = await LocalClusterProcess.create("c", 5);
+  expect(await cluster.up(manifest({}))).toMatchObject({ code: 0, stderr: "" });
+  manager = cluster.connect();
+  for (const [table, followers] of Object.entries(FOLLOWERS))
+    rounds.push(await census(connect(0, table)), counter(connect(1, table)), transactor(connect(2, table), followers));
+  // Two nodes send a client to each other until both know of a hand-over, which takes a while on a busy machine.
+  const smart = new Cluster([{ host: "127.0.0.1", port: cluster.clientPort(0) }], {
+    redisOptions: { username: "smart", password: "any" },
+    retryDelayOnMoved: 20,
+    maxRedirections: 1000,
+  });
+  open.push(smart);
+  rounds.push(counter(smart));
+}, 120_000);
+
+afterAll(async () => {
+  for (const one of open) one.disconnect();
+  manager?.close();
+  await cluster.remove();
+}, 60_000);
+
+describe("a local cluster", { timeout: 240_000 }, () => {
+  test.each([5, 3])("goes to %i nodes without an error, a lost or a doubled write", async (nodes) => {
+    const ends = await Promise.all(TAGS.flatMap((tag) => [straddle("default", tag), straddle("single", tag)]));
+    await during(rounds, async () => void (await apply({ nodes })));
+    await Promise.all(ends.map((end) => end()));
+    for (const table of ["default", "single", "smart"])
+      expect(await nodesOf(table)).toEqual([0, 1, 2, 3, 4].slice(0, nodes));
+    expect(await manager.status()).toMatchObject({ nodes: { registered: nodes }, moves: { isBalanced: true } });
+    expect(cluster.record.children).toHaveLength(1 + nodes);
+    expect(existsSync(cluster.dataOf("node-4"))).toBe(nodes === 5);
+    await expect.poll(() => connect(2).info("keyspace"), PATIENT).toContain("keys=24,expires=8");
+  });
+
+  test("gathers a table on one leader, gives it one successor after a kill, and spreads it again", async () => {
+    await during(rounds, async () => void (await apply({ ofDefault: "leaders: Together" })));
+    const holders = await holdersOf("default");
+    const [leader = -1, follower = -1] = holders[0] ?? [];
+    expect(holders).toEqual(TAGS.map(() => [leader, follower]));
+    const redis = connect(follower);
+    const read = () => redis.mget(TAGS.map((tag) => `{${tag}}count`));
+    const counts = await read();
+    expect(await redis.wait(1, 0)).toBe(1);
+    await cluster.ready();
+    // The supervisor would bring the node back before it is replaced.
+    const { pid } = cluster.record.supervisor;
+    process.kill(pid, "SIGSTOP");
+    try {
+      process.kill(cluster.pidOf(`node-${leader}`) as number, "SIGKILL");
+      await expect.poll(() => leadersOf("default"), PATIENT).not.toEqual([leader]);
+      expect(await leadersOf("default")).toEqual([follower]);
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+    await apply({});
+    expect(await nodesOf("default")).toEqual([0, 1, 2]);
+    await expect.poll(() => leadersOf("default"), PATIENT).toHaveLength(3);
+    expect(await read()).toEqual(counts);
+  });
+
+  test("takes a move back at pika cancel, and makes one by pika move", async () => {
+    const redis = connect(0, "single");
+    const value = randomBytes(1024 * 1024);
+    await apply({ placement: "rebalance: Manual, bandwidthMiBps: 1" });
+    // At this bandwidth the copy would take more than a minute.
+    for (let i = 0; i < 64; i++) await redis.rpush(`{${TAGS[0]}}large`, value);
+    const before = await holdersOf("single");
+    const to = ((before[0]?.[0] ?? 0) + 1) % 3;
+    await pika("move", "single/0", "--to", `c-nodes-${to}`, "--no-wait");
+    expect(await pika("rebalance", "--dry-run")).toMatch(/single\/0 .* copying/);
+    expect(await pika("cancel")).toContain("1 move cancelled");
+    expect(await holdersOf("single")).toEqual(before);
+    await apply({ placement: "rebalance: Manual, bandwidthMiBps: 500" });
+    const readLong = async () =>
+      assert.deepEqual(await redis.lrangeBuffer(`{${TAGS[0]}}large`, 60, -1), Array(4).fill(value));
+    await during([readLong], async () => void (await pika("move", "single/0", "--to", `c-nodes-${to}`)));
+    expect((await holdersOf("single"))[0]).toEqual([to]);
+    await redis.del(`{${TAGS[0]}}large`);
+  });
+
+  test("gets zones, and keeps a table in one of them", async () => {
+    await apply({ zones: "{name: a}, {name: b}", ofDefault: "placement: {zones: [a]}" });
+    expect(await nodesOf("default")).toEqual([0, 2]);
+    expect(await connect(1).dbsize()).toBe(24);
+  });
+});
