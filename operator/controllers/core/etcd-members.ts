@@ -19,12 +19,26 @@ interface LostMember {
 /** Members that wait because their data are gone. */
 function lostMembers(observation: ClusterObservation): LostMember[] {
   return podsOf(observation, "etcd").flatMap((pod) => {
-    const { state, lastState } = memberStatus(pod) ?? {};
-    // It ended well: the member was exchanged.
-    if (state?.terminated?.exitCode === 0) return [];
-    const report = decodeReport((state?.terminated ?? lastState?.terminated)?.message ?? "");
-    return report === undefined ? [] : [{ pod: pod.metadata.name ?? "", message: report.message }];
+    const message = whyLost(pod, observation.nowMs);
+    return message === undefined ? [] : [{ pod: pod.metadata.name ?? "", message }];
   });
+}
+
+/** Over a volume that has data the first container ends within a second or two. */
+const ASKING_MS = 30_000;
+
+function whyLost(pod: Pod, nowMs: number): string | undefined {
+  const { state, lastState, restartCount = 0 } = memberStatus(pod) ?? {};
+  // It ended well: the member was exchanged.
+  if (state?.terminated?.exitCode === 0) return undefined;
+  const ended = state?.terminated ?? lastState?.terminated;
+  const report = decodeReport(ended?.message ?? "");
+  if (report) return report.message;
+  // The report is made once, and Kubernetes may lose it: a kill or a reboot overwrites it, and the kubelet collects the
+  // ended container if its successor is created but not started yet. That the successor keeps running then tells the same.
+  const hasFailed = restartCount > 0 && ended?.exitCode !== 0;
+  const isAsking = hasFailed && nowMs - Date.parse(state?.running?.startedAt ?? "") >= ASKING_MS;
+  return isAsking ? `the log of its container ${MEMBER_CONTAINER} says what it waits for` : undefined;
 }
 
 function memberStatus(pod: Pod) {
@@ -69,7 +83,7 @@ export function judgeStore(observation: ClusterObservation): TaskResult {
   return COMPLETE;
 }
 
-/** What a manager ended with that found metadata which it must not work on. */
+/** What a manager ended with that found metadata which it must not work on. It does so at each start, so lost words come again. */
 function refusalOf(observation: ClusterObservation) {
   for (const { status } of podsOf(observation, "manager")) {
     for (const { state, lastState } of status?.containerStatuses ?? []) {

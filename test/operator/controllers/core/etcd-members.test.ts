@@ -4,16 +4,34 @@ import { planCluster } from "../../../../operator/controllers/core/plan-cluster.
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
 import { metadataLostText, wrongClusterText } from "../../../../operator/manager/core/store-refusal.ts";
 import { encodeReport } from "../../../../operator/manager/member/member-report.ts";
-import { base64, hashPassword, leads, observe, readyPods, settings } from "../../../support/cluster-observations.ts";
+import {
+  base64,
+  hashPassword,
+  leads,
+  NOW_MS,
+  observe,
+  readyPods,
+  settings,
+} from "../../../support/cluster-observations.ts";
 
 const REPORT = encodeReport({ code: "VolumeLost", message: "the volume is empty", volumeId: "0".repeat(32) });
 
-/** `+` ready, `l` waits with a report, `L` ended with one just now, `x` exchanged and on its way, `c` crashes on its volume. */
+/**
+ * `+` ready, `l` waits with a report, `L` ended with one just now, `x` exchanged and on its way, `c` crashes on its volume.
+ * Without a report: `g` it was collected, `k` a kill overwrote it, `s` started again just now, `f` a slow first start, `r` a slow
+ * start after a reboot.
+ */
 function pod(state: string, index: number): Pod {
   const [made] = readyPods("etcd", index + 1).slice(-1);
   if (made === undefined || state === "+") return made as Pod;
   const ended = (exitCode: number, message?: string) => ({ terminated: { exitCode, message } });
+  const running = (forMs: number) => ({ running: { startedAt: new Date(NOW_MS - forMs).toISOString() } });
   const member = {
+    g: { state: running(30_000), lastState: {}, restartCount: 1 },
+    k: { state: running(30_000), lastState: ended(137), restartCount: 2 },
+    s: { state: running(5000), lastState: {}, restartCount: 1 },
+    f: { state: running(60_000), lastState: {}, restartCount: 0 },
+    r: { state: running(60_000), lastState: ended(0), restartCount: 1 },
     l: { state: { running: {} }, lastState: ended(1, REPORT) },
     L: { state: ended(1, REPORT), lastState: {} },
     x: { state: ended(0), lastState: ended(1, REPORT) },
@@ -62,6 +80,10 @@ describe("members of the cluster's etcd", () => {
       "EtcdQuorumLost",
       /2 of 3 .*\(demo-etcd-0, demo-etcd-1\).* keep data-demo-etcd-2, data-demo-nodes-\*/,
     ],
+    ["g++", "Wait", "EtcdMemberLost", /demo-etcd-0 lost its volume .*the log of its container member/],
+    ["g+l", "Fail", "EtcdQuorumLost", /demo-etcd-0, demo-etcd-2/],
+    ["k+g", "Fail", "EtcdQuorumLost", /demo-etcd-0, demo-etcd-2/],
+    ["sfr", "Wait", "EtcdUnavailable", /0 of 3/],
     ["lx+", "Wait", "EtcdMemberLost", /demo-etcd-0/],
     ["l", "Fail", "EtcdQuorumLost", /1 of 1 .*keep data-demo-nodes-\*/],
   ])("%s: %s %s", (states, kind, reason, message) => {
