@@ -31,7 +31,8 @@ const IMAGE = "test/image/**/*.test.ts";
 // Workers, and the programs that tests start, keep what Node compiled in the same place as bin/pika does.
 process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, "node_modules/.cache/pika");
 
-const ON_WHOLE_KUBERNETES = { testTimeout: 180_000, hookTimeout: 240_000, fileParallelism: false };
+/** Well above the deadline of a wait, which says what it found where these would not. */
+const ON_WHOLE_KUBERNETES = { testTimeout: 480_000, hookTimeout: 480_000, fileParallelism: false };
 
 function project(name: string, options: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration {
   // Node runs the sources itself, as it does in a checkout. Vite would transform each file and turn each use of an import into a call.

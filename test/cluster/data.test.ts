@@ -11,10 +11,9 @@ import type { KubeObject } from "../kube/kube-api.ts";
 import { Stage, SYSTEM } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
 import { sayNotRun } from "../support/not-run.ts";
-import { waitFor } from "../support/wait-for.ts";
 
 /** The parts wait more than they work, and run side by side; the tests of each build on each other. */
-const IN_ORDER = { concurrent: false, timeout: 400_000 };
+const IN_ORDER = { concurrent: false };
 const KEYS = Array.from({ length: 200 }, (_, i) => `key:${i}`);
 const API = "pika.io/v1alpha1";
 
@@ -132,21 +131,20 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       "a hand that scales the StatefulSet while no operator runs: all nodes are back, with their data",
       IN_ORDER,
       async () => {
-        const system = ["-n", stage.namespaceOf(SYSTEM)];
+        const system = new StageNamespace(stage, SYSTEM);
         const setOperators = (count: number) =>
-          stage.kubectl([...system, "scale", "deployment/pika-operator", `--replicas=${count}`]);
+          system.kubectl(["scale", "deployment/pika-operator", `--replicas=${count}`]);
         const path = `/apis/apps/v1/namespaces/${place.name}/statefulsets/demo-nodes`;
         await setOperators(0);
-        const operators = ["pod", "-l", "app.kubernetes.io/name=pika-operator"];
-        await stage.kubectl([...system, "wait", "--for=delete", "--timeout=60s", ...operators]);
+        await system.podsGone("app.kubernetes.io/name=pika-operator");
         await place.kubectl(["scale", "statefulset/demo-nodes", "--replicas=1"]);
-        await place.kubectl(["wait", "--for=delete", "--timeout=90s", "pod/demo-nodes-1", "pod/demo-nodes-2"]);
+        await place.wait("two nodes to go", async () => (await place.pods("node")).length === 1);
         await setOperators(1);
         const isBack = async () => {
           const { spec, status } = await stage.get<StatefulSet>(path);
           return spec.replicas === 3 && status.readyReplicas === 3;
         };
-        await waitFor(isBack, { timeoutMs: 120_000, what: "three nodes" });
+        await place.wait("three nodes", isBack);
         await place.ready("demo");
         await checkKeys(place);
       },
@@ -166,7 +164,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         const own = (await place.claims()).filter(({ metadata }) => metadata.name.startsWith("data-demo-nodes-"));
         return own.length === 3 && own.every(({ status }) => status.capacity?.storage === "11Gi");
       };
-      await waitFor(areGrown, { timeoutMs: 60_000, what: "the volumes to grow" });
+      await place.wait("the volumes to grow", areGrown);
       await place.ready("demo");
       expect((await place.pods("node")).map(({ metadata }) => metadata.uid)).toEqual(before);
       await checkKeys(place);
@@ -174,7 +172,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
 
     test("a suspension", IN_ORDER, async () => {
       await place.edit("demo", { suspend: true });
-      await place.kubectl(["wait", "--for=delete", "--timeout=90s", "pod", "-l", "pika.io/cluster=demo"]);
+      await place.podsGone("pika.io/cluster=demo");
       await place.edit("demo", { suspend: false });
       await place.ready("demo");
       await checkKeys(place);
@@ -183,10 +181,10 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     test("the PikaCluster that is deleted and made again", IN_ORDER, async () => {
       const idOf = () => place.kubectl(["get", "pikacluster/demo", "-o", "jsonpath={.status.clusterID}"]);
       const id = await idOf();
-      await place.kubectl(["delete", "pikacluster/demo", "--timeout=60s"]);
-      await place.kubectl(["wait", "--for=delete", "--timeout=90s", "pod", "-l", "pika.io/cluster=demo"]);
+      await place.kubectl(["delete", "pikacluster/demo", "--timeout=200s"]);
+      await place.podsGone("pika.io/cluster=demo");
       await place.applyExample("quickstart.yaml");
-      await waitFor(async () => (await idOf()) === id, { timeoutMs: 120_000, what: "the same id" });
+      await place.wait("the same id", async () => (await idOf()) === id);
       await place.ready("demo");
       await checkKeys(place);
     });
@@ -200,13 +198,13 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         await place.ready("demo");
         const volumes = (await place.claims()).map(({ spec }) => `pv/${spec.volumeName}`);
         expect(volumes).toHaveLength(6);
-        await place.kubectl(["delete", "pikacluster/demo", "--timeout=60s"]);
+        await place.kubectl(["delete", "pikacluster/demo", "--timeout=200s"]);
         const isGone = async () => (await place.claims()).length === 0;
-        await waitFor(isGone, { timeoutMs: 120_000, what: "the claims to go" });
-        await place.kubectl(["wait", "--for=delete", "--timeout=60s", ...volumes]);
+        await place.wait("the claims to go", isGone);
+        await place.kubectl(["wait", "--for=delete", "--timeout=200s", ...volumes]);
         await place.applyExample("quickstart.yaml");
         const isAnother = async () => ![undefined, clusterID].includes((await place.status("demo")).clusterID);
-        await waitFor(isAnother, { timeoutMs: 120_000, what: "another id" });
+        await place.wait("another id", isAnother);
         await place.ready("demo", ["default", "orders"]);
         await place.reachable("demo");
         expect(await place.redis("demo", "dbsize")).toBe("0");
@@ -259,7 +257,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         await place.ready("demo");
         const { "data-demo-nodes-4": _, ...left } = all;
         const isGone = async () => Object.keys(await volumesOf(place)).length === 4;
-        await waitFor(isGone, { timeoutMs: 60_000, what: "one volume to go" });
+        await place.wait("one volume to go", isGone);
         expect(await volumesOf(place)).toEqual(left);
         await place.edit("demo", { suspend: true });
         await place.until("demo", { status: "True", reason: "Suspended" });
@@ -280,7 +278,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         await own().loseDisks([`${place.name}/demo-nodes-1`]);
         await place.startedAgain(pod);
         const isNew = async () => ![old, ""].includes(await idOf("demo-nodes-1").catch(() => ""));
-        await waitFor(isNew, { timeoutMs: 120_000, what: "another node in that pod" });
+        await place.wait("another node in that pod", isNew);
         await place.ready("demo");
         await checkKeys(place);
       },
@@ -306,8 +304,8 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await own().loseDisks(pods.map((pod) => `${place.name}/${pod}`));
       await place.kubectl(["delete", "pod", ...pods, "--grace-period=0", "--force", "--wait=false"]);
     };
-    const areReady = (...pods: readonly string[]) =>
-      place.kubectl(["wait", "--for=condition=Ready", "--timeout=100s", ...pods.map((pod) => `pod/${pod}`)]);
+    const areReady = async (): Promise<boolean> =>
+      (await place.pods("etcd")).filter(({ status }) => status.containerStatuses?.[0]?.ready).length === 3;
 
     test("loses the volume of one member: it is exchanged, nobody helps, nothing is lost", IN_ORDER, async () => {
       const before = await place.status("demo");
@@ -326,7 +324,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
 
     test("has two members killed at one moment, amid a change: they go on over their volumes", IN_ORDER, async () => {
       const pods = ["demo-etcd-0", "demo-etcd-2"];
-      await waitFor(() => areReady(...pods, "demo-etcd-1"), { timeoutMs: 100_000, what: "three members" });
+      await place.wait("three members", areReady);
       const before = await Promise.all(pods.map((pod) => place.pod(pod)));
       const spec = { clusterRef: { name: "demo" }, slots: 8, replicas: 2 };
       await place.apply({ apiVersion: API, kind: "PikaTable", metadata: { name: "amid" }, spec });
@@ -356,7 +354,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         const uid = await uidOf("demo-etcd-0");
         await place.kubectl(["delete", "pod", "demo-etcd-0", "--wait=false"]);
         const isNew = async () => ![undefined, uid].includes(await uidOf("demo-etcd-0"));
-        await waitFor(isNew, { timeoutMs: 120_000, what: "another pod demo-etcd-0" });
+        await place.wait("another pod demo-etcd-0", isNew);
         await place.until("demo", lost);
         expect(await redis("get", "kept")).toBe("without metadata");
       },

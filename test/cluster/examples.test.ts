@@ -11,6 +11,7 @@ import { hasCluster } from "../kube/cluster-needs.ts";
 import { IMAGES, PROGRAM_LAYOUT } from "../kube/image-layout.ts";
 import type { Pod } from "../kube/network-policies.ts";
 import { type OwnStage, Stage } from "../kube/stage.ts";
+import { StageNamespace } from "../kube/stage-namespace.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 
@@ -22,32 +23,37 @@ const SMALLER: Readonly<Record<string, unknown>> = {
   cacheBytes: "32Mi",
 };
 
-/** Pings a cluster through its Service until it answers, ten times for a second each, and says what came. */
-const PING = (host: string): string => `
+/** Pings a cluster through its Service until it answers or was silent for so many seconds, and says what came. */
+const PING = (host: string, seconds: number): string => `
 const { connect } = require("node:net");
 const ping = () => new Promise((resolve) => {
   const socket = connect(6379, "${host}", () => socket.write("PING\\r\\n"));
   const end = (text) => { resolve(text); socket.destroy(); clearTimeout(timer); };
-  const timer = setTimeout(() => end("no answer"), 1000);
+  let failure;
+  const timer = setTimeout(() => end(failure ?? "no answer"), 1000);
   socket.once("data", (data) => end(data.toString().trim()));
-  socket.once("error", (error) => end(error.message));
+  socket.once("error", (error) => { failure = error.message; });
 });
 (async () => {
   let said = "";
-  for (let i = 0; i < 10 && !said.startsWith("+"); i++) said = await ping();
+  for (let i = 0; i < ${seconds} && !said.startsWith("+"); i++) said = await ping();
   console.log(said);
 })();`;
 
-/** Connects to ports of a cluster's managers for three seconds each, and says at which it came through. */
+/** Tries the managers' port for metrics until it is open, then their API's for three seconds, and says what came. */
 const REACH = (host: string): string => `
 const { connect } = require("node:net");
 const reach = (port) => new Promise((resolve) => {
   const socket = connect(port, "${host}", () => end(port + " open"));
   const end = (text) => { resolve(text); socket.destroy(); clearTimeout(timer); };
   const timer = setTimeout(() => end(port + " barred"), 3000);
-  socket.once("error", (error) => end(error.message));
+  socket.once("error", (error) => setTimeout(end, 1000, error.message));
 });
-Promise.all([reach(9230), reach(9231)]).then((found) => console.log(found.join(", ")));`;
+(async () => {
+  let metrics = "";
+  for (let i = 0; i < 50 && !metrics.endsWith("open"); i++) metrics = await reach(9231);
+  console.log(await reach(9230) + ", " + metrics);
+})();`;
 
 describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => {
   let stage: OwnStage;
@@ -86,15 +92,7 @@ describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => 
   test("the example of three zones has a node in each, smaller", async () => {
     await stage.createNamespace("zoned");
     await applySmaller("zoned", "three-zones.yaml");
-    await cluster.kubectl(
-      "-n",
-      "zoned",
-      "wait",
-      "--for=condition=Ready",
-      "--timeout=100s",
-      "pikacluster/zoned",
-      "pikatable/default",
-    );
+    await new StageNamespace(stage, "zoned").ready("zoned", ["default"]);
     const pods = await cluster.api.list<Pod>("/api/v1/namespaces/zoned/pods");
     const nodes = pods.filter(({ metadata }) => metadata.labels?.["app.kubernetes.io/component"] === "node");
     expect(nodes.map(({ spec }) => spec.nodeName).toSorted()).toEqual(["n1", "n2", "n3"]);
@@ -113,20 +111,14 @@ describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => 
       "--from-literal=password=x",
     );
     await applySmaller("production", "production.yaml");
-    await cluster.kubectl(
-      "-n",
-      "production",
-      "wait",
-      "--for=condition=Ready",
-      "--timeout=100s",
-      "pikacluster/main",
-      "pikatable/orders",
-    );
-    for (const name of ["search", "elsewhere"]) await startClient(name, PING("main.production.svc.cluster.local"));
+    await new StageNamespace(stage, "production").ready("main", ["orders"]);
+    // A policy lets a pod in only when the kubelet has told its address, which may take long.
+    await startClient("search", PING("main.production.svc.cluster.local", 150));
+    await startClient("elsewhere", PING("main.production.svc.cluster.local", 10));
     await startClient("elsewhere", REACH("main-manager.production.svc.cluster.local"), "scraper");
     const said = async (name: string, pod = "client") => {
       const isDone = "--for=jsonpath={.status.phase}=Succeeded";
-      await cluster.kubectl("-n", name, "wait", isDone, "--timeout=60s", `pod/${pod}`);
+      await cluster.kubectl("-n", name, "wait", isDone, "--timeout=200s", `pod/${pod}`);
       return (await cluster.kubectl("-n", name, "logs", pod)).trim();
     };
     const all = await Promise.all([said("search"), said("elsewhere"), said("elsewhere", "scraper")]);

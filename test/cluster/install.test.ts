@@ -16,7 +16,6 @@ import type { KubeObject } from "../kube/kube-api.ts";
 import type { Pod } from "../kube/network-policies.ts";
 import { Stage, SYSTEM } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
-import { waitFor } from "../support/wait-for.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 const NAMESPACE = "shop";
@@ -82,13 +81,12 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     // The images that this Kubernetes has: only the operator's is asked for by IMAGE=….
     const manifest = installManifest(IMAGES.program).replace(/(--etcd-image=)\S+/, `$1${IMAGES.etcd}`);
     await stage.kubectl(["apply", "--server-side", "-f", "-"], manifest);
-    await stage.kubectl(["-n", SYSTEM, "rollout", "status", "deployment/pika-operator", "--timeout=100s"]);
+    await stage.kubectl(["-n", SYSTEM, "rollout", "status", "deployment/pika-operator", "--timeout=200s"]);
   });
 
   test("kubectl apply makes a cluster that answers through its Service", async () => {
     await kubectl("apply", "-f", join(EXAMPLES, "quickstart.yaml"));
-    const objects = ["pikacluster/demo", "pikatable/default", "pikatable/orders"];
-    await kubectl("wait", "--for=condition=Ready", "--timeout=100s", ...objects);
+    await place.ready("demo", ["default", "orders"]);
     await place.reachable("demo");
     expect(await redis("set", "hello", "world")).toBe("OK");
     expect(await redis("get", "hello")).toBe("world");
@@ -103,20 +101,13 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
   });
 
   test("helm test finds the operator ready, and its Lease held", async () => {
-    const tested = await helm("test", "pika-operator", "-n", stage.namespaceOf(SYSTEM), "--timeout", "60s");
+    const tested = await helm("test", "pika-operator", "-n", stage.namespaceOf(SYSTEM), "--timeout", "200s");
     expect(tested).toContain("Phase:          Succeeded");
     expect(await holder()).toBeDefined();
   });
 
-  test("kubectl get by short names shows columns with values", async () => {
-    const printed = await waitFor(
-      async () => {
-        const text = await kubectl("get", "pkc,pkt", "-o", "wide");
-        // What is stored is told when all nodes have told theirs.
-        return /^\d+$/.test(rowOf(text, "pikacluster.pika.io/demo").BYTES ?? "") ? text : undefined;
-      },
-      { timeoutMs: 60_000, what: "the columns to have values" },
-    );
+  const checkColumns = async (): Promise<boolean> => {
+    const printed = await kubectl("get", "pkc,pkt", "-o", "wide");
     const count = expect.stringMatching(/^\d+$/);
     const age = expect.stringMatching(/^\d+m?(\d+)?s?$/);
     expect(rowOf(printed, "pikacluster.pika.io/demo")).toEqual({
@@ -135,6 +126,12 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
       ...{ READY: "True", CLUSTER: "demo", SLOTS: "16/16", REPLICAS: "2", CONSISTENCY: "Asynchronous", AGE: age },
       ...{ KEYS: count, SIZE: count, STATUS: "Ready", MESSAGE: expect.stringMatching(/in sync$/) },
     });
+    return true;
+  };
+
+  test("kubectl get by short names shows columns with values", async () => {
+    // What is stored is told when all nodes have told theirs, and each object's status is written by itself.
+    await place.wait("the columns to have values", checkColumns);
   });
 
   test("the runbook's commands show what the managers know, and the files of a node", async () => {
@@ -144,21 +141,21 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     expect(await kubectl("exec", "demo-manager-0", "--", ...status)).toMatch(/^cluster +\w+ +ready/);
     if (!hasOwn) return;
     const [, debug = ""] = /^kubectl (debug .*) --image=busybox -- sleep/m.exec(runbook) ?? [];
-    const idle = [PROGRAM_LAYOUT.node, "-e", "setTimeout(() => {}, 60_000)"];
+    const idle = [PROGRAM_LAYOUT.node, "-e", "setTimeout(() => {}, 300_000)"];
     await kubectl(...debug.split(" "), `--image=${IMAGES.program}`, "--", ...idle);
     const list = [PROGRAM_LAYOUT.node, "-p", 'fs.readdirSync("/proc/1/root/data").join()'];
-    const files = await waitFor(() => kubectl("exec", "demo-nodes-0", "-c", "tools", "--", ...list), {
-      timeoutMs: 30_000,
-    });
+    const files = await place.wait("the container tools", () =>
+      kubectl("exec", "demo-nodes-0", "-c", "tools", "--", ...list),
+    );
     expect(files).toContain("binlog,database");
   });
 
   test("kubectl scale adds a node, and a table whose data go with it is deleted", async () => {
     await kubectl("scale", "pikacluster/demo", "--replicas=4");
-    await kubectl("wait", "--for=jsonpath={.status.nodes.summary}=4/4", "--timeout=60s", "pikacluster/demo");
-    await kubectl("wait", "--for=condition=Ready", "--timeout=60s", "pikacluster/demo");
+    await kubectl("wait", "--for=jsonpath={.status.nodes.summary}=4/4", "--timeout=200s", "pikacluster/demo");
+    await place.ready("demo");
     await kubectl("patch", "pikatable/orders", "--type=merge", "-p", '{"spec":{"deletionPolicy":"Delete"}}');
-    await kubectl("delete", "pikatable/orders", "--timeout=60s");
+    await kubectl("delete", "pikatable/orders", "--timeout=200s");
     expect(await redis("get", "hello")).toBe("world");
   });
 
@@ -170,13 +167,11 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
   test.runIf(hasOwn)("the operator is upgraded and uninstalled, and nobody who uses a cluster notices", async () => {
     const before = await podsIn(NAMESPACE);
     // What install.yaml made has two owners.
-    const flags = ["-n", SYSTEM, "--wait", "--timeout", "90s", "--reset-then-reuse-values", "--force-conflicts"];
+    const flags = ["-n", SYSTEM, "--wait", "--timeout", "200s", "--reset-then-reuse-values", "--force-conflicts"];
     await helm("upgrade", "pika-operator", CHART, ...flags, "--set", "logLevel=debug,replicas=2");
-    await helm("rollback", "pika-operator", "1", "-n", SYSTEM, "--wait", "--timeout", "90s");
-    await helm("uninstall", "pika-operator", "-n", SYSTEM, "--wait", "--timeout", "60s");
-    await waitFor(async () => (await podsIn(SYSTEM)).length === 0, {
-      timeoutMs: 60_000,
-    });
+    await helm("rollback", "pika-operator", "1", "-n", SYSTEM, "--wait", "--timeout", "200s");
+    await helm("uninstall", "pika-operator", "-n", SYSTEM, "--wait", "--timeout", "200s");
+    await place.wait("the operator to go", async () => (await podsIn(SYSTEM)).length === 0);
     expect(await podsIn(NAMESPACE)).toEqual(before);
     expect(await redis("get", "hello")).toBe("world");
   });
@@ -185,13 +180,13 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     await stage.createNamespace("second");
     const values = [`image.repository=${REPOSITORY}`, `image.tag=${TAG}`, `etcdImage=${IMAGES.etcd}`];
     const install = (release: string, ...more: readonly string[]) => {
-      const flags = ["-n", SYSTEM, "--wait", "--timeout", "90s", "--take-ownership"];
+      const flags = ["-n", SYSTEM, "--wait", "--timeout", "200s", "--take-ownership"];
       return helm("install", release, CHART, ...flags, "--set", [...values, ...more].join(","));
     };
     await install("first", `watchNamespaces={${NAMESPACE}}`, "rbac.aggregateRoles=false");
     await install("second", "watchNamespaces={second}", "rbac.aggregateRoles=false", "crds.install=false");
     await kubectl("scale", "pikacluster/demo", "--replicas=5");
-    await kubectl("wait", "--for=jsonpath={.status.nodes.summary}=5/5", "--timeout=90s", "pikacluster/demo");
+    await kubectl("wait", "--for=jsonpath={.status.nodes.summary}=5/5", "--timeout=200s", "pikacluster/demo");
     const small = {
       apiVersion: "pika.io/v1alpha1",
       kind: "PikaCluster",
@@ -199,8 +194,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
       spec: { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } },
     };
     await cluster.api.post("/apis/pika.io/v1alpha1/namespaces/second/pikaclusters", small);
-    const wait = ["wait", "--for=condition=Ready", "--timeout=90s", "pikacluster/small"];
-    await cluster.kubectl("-n", "second", ...wait);
+    await new StageNamespace(stage, "second").ready("small");
     expect(await counted("pika_operator_api_requests_total", `code="200"`)).toBeGreaterThan(0);
     expect(await counted("pika_operator_api_requests_total", `code="403"`)).toBe(0);
   });

@@ -3,9 +3,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
+import { messageOf } from "../../node/base/errors.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ClientPod } from "./client-pod.ts";
 import type { KubeObject } from "./kube-api.ts";
+import { type Condition, type Custom, describeNamespace } from "./namespace-state.ts";
 import type { Stage } from "./stage.ts";
 
 /** Many times what a quiet machine needs. */
@@ -21,13 +23,6 @@ export interface StagePod extends KubeObject {
   };
 }
 
-interface Condition {
-  readonly type: string;
-  readonly status: string;
-  readonly reason: string;
-  readonly message: string;
-}
-
 interface StageEvent extends KubeObject {
   readonly reason: string;
   readonly note: string;
@@ -41,17 +36,6 @@ interface ListOf<T> {
 export interface StageClaim extends KubeObject {
   readonly spec: { readonly volumeName?: string };
   readonly status: { readonly capacity?: { readonly storage: string } };
-}
-
-interface Custom extends KubeObject {
-  readonly metadata: KubeObject["metadata"] & { readonly generation: number };
-  readonly status?: {
-    readonly observedGeneration?: number;
-    readonly clusterID?: string;
-    readonly managerLeader?: string;
-    readonly epoch?: number;
-    readonly conditions?: readonly Condition[];
-  };
 }
 
 /** A condition, `Ready` where no type is given, and its reason where that matters. */
@@ -81,6 +65,24 @@ export class StageNamespace {
 
   kubectl(args: readonly string[], input?: string): Promise<string> {
     return this.#stage.kubectl(["-n", this.name, ...args], input);
+  }
+
+  /** Waits as `waitFor` does. A wait in vain tells the last error, all conditions and the state of the pods. */
+  async wait<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
+    return await waitFor(ask, { timeoutMs: WAIT_MS, what }).catch(async (error: Error) => {
+      const last = error.cause === undefined ? "" : ` (${messageOf(error.cause).slice(-200)})`;
+      const state = await describeNamespace(this.#stage, this.name).catch(messageOf);
+      throw new Error(`${error.message}${last}; ${state}`, { cause: error });
+    });
+  }
+
+  /** Waits until no pod has the labels. */
+  async podsGone(selector: string): Promise<void> {
+    const path = `/api/v1/namespaces/${this.name}/pods?labelSelector=${selector}`;
+    await this.wait(
+      `the pods ${selector} to go`,
+      async () => (await this.#stage.get<ListOf<StagePod>>(path)).items.length === 0,
+    );
   }
 
   apply(...objects: readonly object[]): Promise<string> {
@@ -114,21 +116,18 @@ export class StageNamespace {
   async startedAgain(before: StagePod): Promise<StagePod> {
     const { name, uid } = before.metadata;
     const restartCount = before.status.containerStatuses?.[0]?.restartCount ?? 0;
-    let last: StagePod | undefined;
     const look = async (): Promise<StagePod | undefined> => {
-      last = await this.pod(name);
+      const last = await this.pod(name);
       const [container] = last.status.containerStatuses ?? [];
       if (!container?.ready) return undefined;
       return last.metadata.uid !== uid || container.restartCount > restartCount ? last : undefined;
     };
-    return await waitFor(look, { timeoutMs: WAIT_MS, what: `${name} to be started again` }).catch((error: Error) => {
-      throw new Error(`${error.message}; it is ${JSON.stringify(last?.status)}`, { cause: error });
-    });
+    return await this.wait(`${name} to be started again`, look);
   }
 
   /** Waits until a cluster's Service answers: kube-proxy may learn of ready pods later than the operator. */
   async reachable(cluster: string): Promise<void> {
-    await waitFor(async () => (await this.redis(cluster, "ping")) === "PONG", { what: `the Service ${cluster}` });
+    await this.wait(`the Service ${cluster}`, async () => (await this.redis(cluster, "ping")) === "PONG");
   }
 
   async claims(): Promise<readonly StageClaim[]> {
@@ -165,24 +164,19 @@ export class StageNamespace {
   }
 
   /** Waits until a condition of the present generation is as wanted. */
-  async until(name: string, wanted: Wanted): Promise<Condition> {
-    let last: Condition | undefined;
+  async until(name: string, wanted: Wanted, plural = "pikaclusters"): Promise<Condition> {
     const look = async (): Promise<Condition | undefined> => {
-      const { metadata, status } = await this.#stage.get<Custom>(this.#path("pikaclusters", name));
-      last = status?.conditions?.find(({ type }) => type === (wanted.type ?? "Ready"));
+      const { metadata, status } = await this.#stage.get<Custom>(this.#path(plural, name));
+      const last = status?.conditions?.find(({ type }) => type === (wanted.type ?? "Ready"));
       if (status?.observedGeneration !== metadata.generation || last?.status !== wanted.status) return undefined;
       return wanted.reason === undefined || wanted.reason === last.reason ? last : undefined;
     };
-    const what = `${this.name}/${name} to be ${JSON.stringify(wanted)}`;
-    return await waitFor(look, { timeoutMs: WAIT_MS, what }).catch((error: Error) => {
-      throw new Error(`${error.message}; it is ${JSON.stringify(last)}`, { cause: error });
-    });
+    return await this.wait(`${this.name}/${name} to be ${Object.values({ type: "Ready", ...wanted }).join("/")}`, look);
   }
 
   async ready(name: string, tables: readonly string[] = []): Promise<void> {
     await this.until(name, { status: "True" });
-    const wait = ["wait", "--for=condition=Ready", "--timeout=150s"];
-    if (tables.length > 0) await this.kubectl([...wait, ...tables.map((table) => `pikatable/${table}`)]);
+    for (const table of tables) await this.until(table, { status: "True" }, "pikatables");
   }
 
   /** A client of a cluster's Service. @param nodeName the Kubernetes node that it runs on; absent: any */

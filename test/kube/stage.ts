@@ -145,7 +145,7 @@ export class Stage {
     // An operator that has rights in some namespaces alone loses those of one that is being deleted.
     const first = ["-n", name, "delete", "pikacluster,pikatable", "--all", "--timeout=60s"];
     if (hasRights) await this.kubectl(first).catch(() => undefined);
-    await this.kubectl(["delete", "namespace", name, "--ignore-not-found", "--timeout=120s"]);
+    await this.kubectl(["delete", "namespace", name, "--ignore-not-found", "--timeout=300s"]);
   }
 
   #run(name: "kubectl" | "helm", args: readonly string[], input?: string): Promise<string> {

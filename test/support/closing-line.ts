@@ -7,7 +7,7 @@
 import type { Reporter, TestModule } from "vitest/node";
 
 const MAX_LINES = 10;
-const MAX_MESSAGE = 400;
+const MAX_MESSAGE = 1500;
 
 export class ClosingLine implements Reporter {
   readonly #seed: number;
@@ -24,8 +24,10 @@ export class ClosingLine implements Reporter {
     const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0, pending: 0 };
     const failures = unhandledErrors.map((error) => `outside of a test: ${shorten(error)}`);
     for (const module of modules) {
-      counts.failed += module.errors().length;
-      for (const error of module.errors()) failures.push(`${module.relativeModuleId}: ${shorten(error)}`);
+      // A suite has the errors of its hooks; its tests are only skipped.
+      const outer = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
+      counts.failed += outer.length;
+      for (const error of outer) failures.push(`${module.relativeModuleId}: ${shorten(error)}`);
       for (const test of module.children.allTests()) {
         const { state, errors = [] } = test.result();
         counts[state]++;
