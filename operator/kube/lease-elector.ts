@@ -20,7 +20,7 @@ import type { KubeClient } from "./kube-client.ts";
 export interface LeaseElectorOptions extends LeaseOptions {
   /** Below `durationMs` by more than clocks drift meanwhile: 10 s of 15 s. */
   readonly renewDeadlineMs: number;
-  /** Between two looks: 2 s. */
+  /** Between two renewals, and after a failure: 2 s. */
   readonly retryMs: number;
 }
 
@@ -34,6 +34,9 @@ export interface LeaseElectorDeps {
   /** It leads, or it does not any more. Called from inside: no waiting. */
   readonly onChange: (isLeading: boolean) => void;
 }
+
+/** A standby looks so many times as often as a leader renews, to find a Lease soon that was let go. */
+const STANDBY_LOOKS = 4;
 
 const LEASES: Resource = {
   group: "coordination.k8s.io",
@@ -90,13 +93,15 @@ export class LeaseElector implements Service, Fence {
     const { clock, random } = this.#deps;
     const { retryMs } = this.#options;
     while (!signal.aborted) {
+      let pauseMs = retryMs;
       try {
         await this.#round(signal);
         this.#forbidden = undefined;
+        if (!this.#isLeading) pauseMs /= STANDBY_LOOKS;
       } catch (error) {
         if (!signal.aborted) this.#fail(error);
       }
-      const pause = { initialMs: retryMs, maxMs: retryMs };
+      const pause = { initialMs: pauseMs, maxMs: pauseMs };
       await delay(clock, backoffMs(pause, 0, random()), signal).catch(() => {});
     }
   }

@@ -107,10 +107,11 @@ describe("the second one takes over", () => {
     expect(a.elector.isFresh).toBe(true);
   });
 
-  test("at once after a release", async () => {
+  test.each([0, 750])("within half a second of a release, %i ms later too", async (laterMs) => {
+    await pass(laterMs);
     await a.elector.stop();
     expect(holder()).toBe("");
-    await pass(2_500);
+    await pass(500);
     expect(b.elector.isFresh).toBe(true);
   });
 
