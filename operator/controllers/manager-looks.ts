@@ -47,7 +47,7 @@ const PASSING: ReadonlySet<string | undefined> = new Set(["ManagerUnavailable", 
 
 const JUST_ELECTED = "a manager was just elected and did not hear all nodes yet";
 
-/** Draining nodes that are told with what they hold by table, which people read: a few at most. */
+/** Where nothing moves, people are told by table what so many of the draining nodes hold. */
 const MAX_DESCRIBED = 4;
 
 const READS: ReadonlySet<string | symbol> = new Set([
@@ -176,7 +176,7 @@ async function ask(port: ManagerPort): Promise<ManagerLook> {
   const [cluster, nodes, tables] = await Promise.all([port.cluster(), port.nodes(), port.tables()]);
   // Another one may have been elected since the status.
   if ([...nodes, ...tables].some(({ isSettling }) => isSettling)) throw new OperatingError(SETTLING, JUST_ELECTED);
-  return { status, cluster, nodes: await withTables(port, nodes), tables };
+  return { status, cluster, nodes: status.moves ? nodes : await withTables(port, nodes), tables };
 }
 
 async function withTables(port: ManagerPort, nodes: readonly NodeReply[]): Promise<readonly NodeReply[]> {

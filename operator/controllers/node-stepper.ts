@@ -1,9 +1,10 @@
 /**
  * Asks the manager to drain nodes, to let them stay, or to retire them, as planned. Each is compare-and-set on the epoch
- * that the plan was made at, or on what the step before made of it: what changed meanwhile is looked at again.
+ * that the plan was made at, or on what the step before made of it. Moves change the epoch many times a second, so a step
+ * is repeated at a later one while the node and the spec are as they were. Any other change is looked at again.
  */
 
-import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { NodeStepReply } from "../../node/meta/manager-api.ts";
 import type { KubeObject } from "../kube/core/api-object.ts";
 import { PIKA_CLUSTERS } from "../resources/kinds.ts";
@@ -20,6 +21,8 @@ export interface StepCall {
   readonly epoch: number;
 }
 
+const MAX_TRIES = 5;
+
 /** What a manager refused, if anything. */
 export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Promise<Unfinished | undefined> {
   let { epoch } = call;
@@ -27,7 +30,7 @@ export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Pro
     // Only who leads says who goes: a deposed operator has an older spec.
     if (!call.runtime.isLeading) return undefined;
     try {
-      const reply = await ask(step, call.port, epoch);
+      const reply = await askWhileDue(step, call, epoch);
       epoch = reply.epoch;
       tell(step, reply, call);
     } catch (error) {
@@ -36,6 +39,29 @@ export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Pro
     }
   }
   return undefined;
+}
+
+async function askWhileDue(step: NodeStep, call: StepCall, plannedEpoch: number): Promise<NodeStepReply> {
+  let epoch = plannedEpoch;
+  for (let tries = 1; ; tries++) {
+    try {
+      return await ask(step, call.port, epoch);
+    } catch (error) {
+      const mayRepeat = codeOf(error) === "EpochChanged" && tries < MAX_TRIES;
+      const later = mayRepeat ? await findEpochIfDue(step, call) : undefined;
+      if (later === undefined) throw error;
+      epoch = later;
+    }
+  }
+}
+
+/** The epoch is read first, so the node is judged at that epoch or the step is refused. */
+async function findEpochIfDue({ node }: NodeStep, { port, cluster, runtime }: StepCall): Promise<number | undefined> {
+  const { epoch, generation } = await port.cluster();
+  const now = await port.node(node.id);
+  const isSame = now.state === node.state && now.drainedBy === node.drainedBy && now.isAlive === node.isAlive;
+  const isDue = isSame && !now.isSettling && generation === cluster.metadata.generation;
+  return isDue && runtime.isLeading ? epoch : undefined;
 }
 
 /** By its id: whoever has the name next is another one. */

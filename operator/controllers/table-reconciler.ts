@@ -155,7 +155,7 @@ export class TableReconciler implements Reconciler {
     if (!port) return away;
     try {
       const { cluster: said, tables, nodes, status } = await this.#deps.looks.look(port, asker);
-      const { failoverObstacles } = status;
+      const { failoverObstacles, moves } = status;
       return {
         kind: "Leads",
         clusterId: said.clusterId,
@@ -163,6 +163,7 @@ export class TableReconciler implements Reconciler {
         tables,
         nodes,
         failoverObstacles,
+        moves,
       };
     } catch (error) {
       const code = codeOf(error);

@@ -376,13 +376,13 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect(helpless).toEqual([]);
   });
 
-  test("a zone goes only when no node is there", async () => {
+  test("at feature level 1 a zone goes only when no node is there", async () => {
     const { metadata } = await create(CLUSTERS, zoned("a", "b"));
     const name = metadata.name ?? "";
-    const report = (zones: readonly Spec[]) =>
+    const report = (zones: readonly Spec[], featureLevel = "1") =>
       api.client.merge<Custom>(CLUSTERS, {
         scope: { namespace, name, subresource: "status" },
-        body: { status: { nodes: { zones } } },
+        body: { status: { featureLevel, nodes: { zones } } },
       });
     const change = (spec: Spec) => api.client.merge<Custom>(CLUSTERS, { scope: { namespace, name }, body: { spec } });
     await report([
@@ -397,6 +397,8 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
       { name: "b", nodes: 0 },
     ]);
     expect((await change(zoned("a"))).spec).toMatchObject(zoned("a"));
+    await report([{ name: "a", nodes: 2 }], "2");
+    expect((await change(zoned("c"))).spec).toMatchObject(zoned("c"));
   });
 
   test("defaults are filled in where there is an object to hold them, and nowhere else", async () => {

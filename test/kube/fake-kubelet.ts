@@ -2,7 +2,8 @@
  * A kubelet for pods of PikaClusters on a control plane without nodes: it marks pods ready, and is what would run in
  * them. Behind the manager pods of a cluster is one real manager on an embedded store, or, where somebody else runs its
  * etcd, on that, as the first pod says (etcd-manager.ts): those pods are as ready as it is. Behind each node pod is a node's
- * real agent, which registers and reports all replicas as in sync. A node keeps its id with its volume, until it is told
+ * real agent, which registers, reports all replicas as in sync and hands slots over when it is asked to.
+ * A node keeps its id with its volume, until it is told
  * that it is retired or `loseVolume(pod)` empties that: it is a new one then.
  * What runs in pods follows the cluster's Secret, as by a mounted file, but at once.
  * `hold(pod)` keeps a pod from getting ready until `release(pod)`.
@@ -14,6 +15,7 @@
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { splitSecrets } from "../../node/base/cluster-secret.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
+import { changedReplySchema } from "../../node/meta/leadership-api.ts";
 import type { NodeLoad } from "../../node/meta/manager-api.ts";
 import type { Topology } from "../../node/meta/topology.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
@@ -87,6 +89,8 @@ export class FakeKubelet {
   load: (topology: Topology | undefined) => Partial<NodeLoad> = () => ({});
   /** Its managers wait for nodes longer than real ones do: nobody is late on a busy machine. */
   isPatient = false;
+  /** While this is false, no move of a leader ends. */
+  handsOver = true;
   /** What went wrong last, for a test that waits in vain. */
   fault: unknown;
 
@@ -176,6 +180,7 @@ export class FakeKubelet {
       this.#nodes.delete(name);
       await node.agent.stop();
     }
+    if (this.handsOver) for (const { node } of this.#nodes.values()) stepDown(node);
     await this.#endManagers(pods);
     await this.#endPods(pods.filter(({ metadata }) => metadata.deletionTimestamp !== undefined));
     for (const pod of pods) {
@@ -303,4 +308,15 @@ export class FakeKubelet {
 
 function setOf({ metadata }: Pod): string {
   return metadata.ownerReferences?.[0]?.uid ?? "";
+}
+
+/** A call that fails is made again at the next look. */
+function stepDown({ agent, nodeId }: RunningNode): void {
+  const slots = [...(agent.current()?.assignments ?? [])].flatMap(([table, assignments]) =>
+    assignments.flatMap(({ successor, replicas, leader, term }, slot) =>
+      successor !== undefined && replicas[leader]?.node === nodeId ? [[table, slot, term]] : [],
+    ),
+  );
+  const call = { schema: changedReplySchema, body: { ...agent.caller, slots } };
+  if (slots.length > 0) agent.ask("POST", "/v1/nodes/stepped-down", call).catch(() => {});
 }

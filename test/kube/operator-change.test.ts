@@ -126,7 +126,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     ]);
   }, 300_000);
 
-  test("the number of nodes, up by an autoscaler, and down where the last one holds nothing", async () => {
+  test("the number of nodes, by an autoscaler", async () => {
     const path = place.path("pika.io/v1alpha1", "pikaclusters", "demo");
     await place.api.patch(`${path}/scale?fieldManager=autoscaler`, { spec: { replicas: 4 } });
     const grown = await place.ready("pikaclusters", "demo");
@@ -151,13 +151,6 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
       const kept = await place.ready("pikaclusters", "demo");
       expect(kept.spec).toMatchObject({ nodes: { replicas: 4, config: { idleSeconds: 60 } } });
     }
-    expect(conditionOf(grown, "Balanced")).toMatchObject({ status: "False", reason: "MovesNotSupported" });
-    await edit({ nodes: { replicas: 2 } });
-    // It is told to drain first.
-    await place.until("pikaclusters", "demo", { type: "ScalingIn", status: "True", reason: "DrainBlocked" });
-    expect((await replicas("demo-nodes")).spec.replicas).toBe(3);
-    await edit({ nodes: { replicas: 3 } });
-    await place.ready("pikaclusters", "demo");
   }, 300_000);
 
   test("a hand's scaling back, and nothing of the membership by suspension", async () => {

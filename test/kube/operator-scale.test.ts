@@ -16,17 +16,20 @@ interface StatefulSet extends KubeObject {
 }
 
 const REST_MS = 120_000;
+/** Managers of 0.1.0 are not told of a held level. */
+const RELEASE = { programVersion: "0.2.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 
 function cluster(
   replicas: number,
-  over: { readonly onScaleIn?: string; readonly zones?: readonly string[] } = {},
+  over: { readonly onScaleIn?: string; readonly zones?: readonly string[]; readonly featureLevel?: string } = {},
 ): Manifest {
-  const { onScaleIn = "Retain", zones = [] } = over;
+  const { onScaleIn = "Retain", zones = [], featureLevel = "" } = over;
   return {
     apiVersion: "pika.io/v1alpha1",
     kind: "PikaCluster",
     metadata: { name: "demo" },
     spec: {
+      featureLevel,
       nodes: { replicas, storage: { onScaleIn }, zones: zones.map((name) => ({ name })) },
       manager: { replicas: 1 },
       etcd: { managed: { replicas: 1 } },
@@ -54,7 +57,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
 
   const open = async (...manifests: readonly Manifest[]): Promise<void> => {
     place = await ground.place();
-    await place.operator();
+    await place.operator({ release: RELEASE });
     await place.apply(manifests);
     await place.ready("pikaclusters", "demo");
   };
@@ -96,16 +99,26 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     await place.ready("pikaclusters", "demo");
     await waitFor(async () => (await podNames()).length === count, { timeoutMs: REST_MS, what: `${count} pods` });
   };
+  /** Waits until the members hold so many replicas, in any order. */
+  const holding = (...counts: readonly number[]) => {
+    const held = async () => (await nodes()).filter(({ state }) => state !== "retired").map(({ replicas }) => replicas);
+    return waitFor(async () => (await held()).sort().join() === counts.join(), {
+      timeoutMs: REST_MS,
+      what: `${counts}`,
+    });
+  };
 
-  test("5 → 3 → 5 over kept volumes: those that return are new nodes, and take new tables", async () => {
+  test("3 → 5 → 3 → 5 with the data, over kept volumes: those that return are new nodes", async () => {
     await open(cluster(3), table("first"));
     await place.ready("pikatables", "first");
     await scale(5);
     await scaled(5);
+    await holding(3, 3, 3, 3, 4);
     const before = await members();
     const kept = await volumes();
     await scale(3);
     await scaled(3);
+    await holding(5, 5, 6);
     expect(Object.keys(await members())).toHaveLength(3);
     expect(await statesOf("demo-nodes-4")).toEqual(["retired"]);
     expect(await volumes()).toEqual(kept);
@@ -115,14 +128,36 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     for (const name of ["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"]) expect(after[name]).toBe(before[name]);
     for (const name of ["demo-nodes-3", "demo-nodes-4"]) expect(after[name]).not.toBe(before[name]);
     expect(await volumes()).toEqual(kept);
-    await place.apply([table("second", { slots: 16, replicas: 2 })]);
-    await place.ready("pikatables", "second");
-    const held = (await nodes()).filter(({ id }) => [after["demo-nodes-3"], after["demo-nodes-4"]].includes(id));
-    expect(held.map(({ replicas }) => replicas > 0)).toEqual([true, true]);
+    await holding(3, 3, 3, 3, 4);
   }, 600_000);
 
-  test("what blocks is named by table; a table made meanwhile stays off; the number raised again cancels", async () => {
-    await open(cluster(3), table("orders", { replicas: 2 }));
+  test("moves show in the statuses and events; the number raised in their middle cancels the drain", async () => {
+    await open(cluster(3), table("orders"));
+    await place.ready("pikatables", "orders");
+    const before = await members();
+    place.kubelet.handsOver = false;
+    await scale(2);
+    const moving = await place.until("pikaclusters", "demo", { type: "Balanced", status: "False", reason: "Moving" });
+    expect(moving.status).toMatchObject({ move: { percent: expect.any(Number) } });
+    expect(conditionOf(moving, "ScalingIn")?.reason).toBe("Draining");
+    await scale(3);
+    await place.ready("pikaclusters", "demo");
+    expect(await statesOf("demo-nodes-2")).toEqual(["active"]);
+    const placement = { nodes: ["demo-nodes-1", "demo-nodes-2"] };
+    await place.edit("pikatables", "orders", { spec: { leaders: "Together", placement } });
+    await place.until("pikatables", "orders", { type: "Placed", status: "False", reason: "Moving" });
+    place.kubelet.handsOver = true;
+    expect(conditionOf(await place.ready("pikatables", "orders"), "Placed")?.status).toBe("True");
+    const held = (await nodes()).map(({ replicas, leads }) => `${leads} of ${replicas}`);
+    expect(held.sort()).toEqual(["0 of 0", "0 of 8", "8 of 8"]);
+    const isTold = async () =>
+      (await place.list<KubeObject & { reason: string }>("v1", "events")).some(({ reason }) => reason === "MovesEnded");
+    await waitFor(isTold, { timeoutMs: REST_MS, what: "the end to be told" });
+    expect(await members()).toEqual(before);
+  }, 600_000);
+
+  test("at level 1 what blocks is named by table; a table made meanwhile stays off; the number raised again cancels", async () => {
+    await open(cluster(3, { featureLevel: "1" }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(2);
     const blocked = await place.until("pikaclusters", "demo", {
@@ -146,12 +181,20 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(await statesOf("demo-nodes-2")).toEqual(["active"]);
   }, 600_000);
 
-  test("a table that was placed before the draining is a reason to stay, until it is deleted", async () => {
-    await open(cluster(2));
-    await place.apply([table("late", { replicas: 2, deletionPolicy: "Delete" })]);
+  test("a table with more replicas than nodes would stay blocks the drain, until it wants fewer", async () => {
+    await open(cluster(2), table("wide", { replicas: 2 }));
+    await place.ready("pikatables", "wide");
     await scale(1);
-    await place.until("pikaclusters", "demo", { type: "ScalingIn", status: "True", reason: "DrainBlocked" });
-    await place.api.delete(place.path("pika.io/v1alpha1", "pikatables", "late"));
+    const blocked = await place.until("pikaclusters", "demo", {
+      type: "ScalingIn",
+      status: "True",
+      reason: "DrainBlocked",
+    });
+    expect(conditionOf(blocked, "ScalingIn")?.message).toMatch(
+      /^demo-nodes-1 cannot go: table wide: .*lower its replicas/,
+    );
+    expect(conditionOf(blocked, "Balanced")?.reason).toBe("InsufficientCapacity");
+    await place.edit("pikatables", "wide", { spec: { replicas: 1 } });
     await scaled(1);
     await waitFor(async () => (await statesOf("demo-nodes-1"))[0] === "retired");
   }, 600_000);
@@ -202,6 +245,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
   test("a node whose volume is lost is new and a follower; what it alone held is told as lost", async () => {
     await open(cluster(3), table("two", { replicas: 2 }));
     await place.ready("pikatables", "two");
+    place.kubelet.handsOver = false;
     const before = await members();
     place.kubelet.loseVolume("demo-nodes-1");
     await place.api.delete(place.path("v1", "pods", "demo-nodes-1"));
@@ -220,7 +264,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(conditionOf(lost, "DataAtRisk")?.message).toMatch(/^[1-8] slots/);
   }, 600_000);
 
-  test("in zones the highest of the zone with the most goes", async () => {
+  test("in zones the highest of the zone with the most goes, and a zone is exchanged for another", async () => {
     await open(cluster(2, { zones: ["a", "b"] }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(3);
@@ -231,6 +275,12 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     const left = await podNames();
     expect(left.every((name) => name.endsWith("-0"))).toBe(true);
     expect(grown).toEqual(expect.arrayContaining(left));
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { zones: [{ name: "a" }, { name: "c" }] } } });
+    await scaled(2);
+    const held = (await nodes())
+      .filter(({ state }) => state !== "retired")
+      .map(({ zone, replicas }) => [zone, replicas]);
+    expect(Object.fromEntries(held)).toEqual({ a: 8, c: 8 });
   }, 600_000);
 
   test("operators that die at each write, one after another, end where one that lives does", async () => {
@@ -241,6 +291,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     await place.ready("pikatables", "orders");
     await scale(2);
     await scaled(2);
+    await holding(4, 4);
     const kept = await volumes();
     await first.stop();
     await scale(1);

@@ -2,6 +2,7 @@
 
 import type { ClusterId } from "../../node/meta/ids.ts";
 import type { NodeReply, StatusReply } from "../../node/meta/manager-api.ts";
+import type { MoveSummary } from "../../node/meta/moves-api.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
 import { type CertificateObservation, joinNames } from "../../operator/controllers/core/certificate-facts.ts";
@@ -138,3 +139,8 @@ export function leads(
 }
 
 export const hashPassword = (password: string): string => `hash of ${password}`;
+
+/** The moves of a manager at feature level 2; at rest where nothing is given. */
+export function moveSummary(over?: Partial<MoveSummary>): MoveSummary {
+  return { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: over === undefined, obstacles: [], ...over };
+}

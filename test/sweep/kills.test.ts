@@ -39,10 +39,10 @@ function runsOf(records: readonly PhaseRecord[], { phases }: Scenario): Readonly
 
 /**
  * A status in between, which is written at most once a second; an eviction or a deletion once more, until the cache shows
- * the first: another run may not have it.
+ * the first; a step at the manager once more, because a move changed the epoch: another run may not have it.
  */
 function comesByChance({ write, occurrence }: Death): boolean {
-  return write.endsWith("/status") || (occurrence > 1 && /^delete |\/eviction$/.test(write));
+  return write.endsWith("/status") || (occurrence > 1 && /^delete |drain|retire|\/eviction$/.test(write));
 }
 
 /** A death that did not happen, because the operator reached the end of the phase without that write. */

@@ -145,11 +145,19 @@ const SUSPEND: Phase = {
   },
 };
 
+/** A cluster is Ready while its replicas still move. */
+const SCALE_OUT: Phase = {
+  ...editing("scale out", { nodes: { replicas: 2 } }),
+  isDone: async (place) =>
+    (await areReady(place, "default")) &&
+    conditionOf(await place.custom("pikaclusters", "demo"), "Balanced")?.status === "True",
+};
+
 const GOING_VOLUME = "data-demo-nodes-1";
 
 /** The volume goes with its node, which takes more writes than to keep it. */
 const SCALE_IN: Phase = {
-  ...editing("scale in of an empty node", { nodes: { replicas: 1, storage: { onScaleIn: "Delete" } } }),
+  ...editing("scale in of a node with data", { nodes: { replicas: 1, storage: { onScaleIn: "Delete" } } }),
   loses: [GOING_VOLUME],
   isDone: async (place) => {
     const claims = await place.list("v1", "persistentvolumeclaims");
@@ -191,7 +199,7 @@ export const SCENARIOS: readonly Scenario[] = [
         nodes: { storage: { size: "20Gi" } },
         etcd: { managed: { storage: { size: "4Gi" } } },
       }),
-      editing("scale out", { nodes: { replicas: 2 } }),
+      SCALE_OUT,
       SCALE_IN,
     ],
   },

@@ -93,6 +93,13 @@ spec:
           annotations:
             summary: Nodes of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} fail again and again.
             description: The condition FailedOver of the PikaCluster names them.
+        - alert: PikaMovesBlocked
+          expr: max by (namespace, pika_io_cluster) (pika_manager_move_obstacles_count) > 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: Replicas of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} cannot move to where they should be.
+            description: The condition Balanced of the PikaCluster says what is in the way, and what to do.
         - alert: PikaSlotsLost
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_lost_count) > 0
           for: 1m

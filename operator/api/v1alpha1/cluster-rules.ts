@@ -86,9 +86,10 @@ export const CLUSTER_ROOT_RULES: readonly ValidationRule[] = [
   {
     rule:
       "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || " +
+      "(has(self.status.featureLevel) && self.status.featureLevel != '1') || " +
       "oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || " +
       "!self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))",
     message:
-      "a zone that still has nodes cannot be removed from spec.nodes.zones: put it back; a zone becomes empty only where there are fewer nodes than zones",
+      "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: put it back until status.featureLevel is 2",
   },
 ];

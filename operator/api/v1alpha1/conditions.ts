@@ -32,7 +32,13 @@ export const slotCounts = z
     total: z.int().min(0).optional().describe("Slots that there are."),
     withLeader: z.int().min(0).optional().describe("Slots that have a leader which takes writes."),
     underReplicated: z.int().min(0).optional().describe("Slots with fewer replicas in sync than wanted."),
-    migrating: z.int().min(0).optional().describe("Slots that are moving."),
+    migrating: z
+      .int()
+      .min(0)
+      .optional()
+      .describe(
+        "Slots that are moving. From one count above 0 to another it changes only with the rest of the status.",
+      ),
     summary: z.string().max(32).optional().describe("Slots with a leader of all, such as 64/64."),
   })
   .describe("Counts of slots.");

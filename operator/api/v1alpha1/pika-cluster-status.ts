@@ -4,6 +4,8 @@ import { z } from "zod";
 import { conditions, slotCounts, usageTime } from "./conditions.ts";
 import { listMap } from "./fields.ts";
 
+export const MAX_ZONES = 16;
+
 const zoneStatus = z.strictObject({
   name: z.string().max(63).describe("Name of the zone."),
   nodes: z.int().min(0).optional().describe("Nodes that are members there."),
@@ -17,7 +19,7 @@ const nodeCounts = z
     ready: z.int().min(0).optional().describe("Nodes that are ready."),
     updated: z.int().min(0).optional().describe("Nodes that run the wanted revision."),
     summary: z.string().max(32).optional().describe("Ready nodes of the desired ones, such as 3/3."),
-    zones: z.array(zoneStatus).max(16).meta(listMap("name")).optional().describe("The same, zone by zone."),
+    zones: z.array(zoneStatus).max(MAX_ZONES).meta(listMap("name")).optional().describe("The same, zone by zone."),
   })
   .describe("Counts of storage nodes.");
 
@@ -42,7 +44,11 @@ export const clusterStatus = z
     clusterID: z.string().max(64).optional().describe("Identity of the cluster, also on its volumes and in etcd."),
     selector: z.string().max(1024).optional().describe("Label selector of the node pods, for autoscalers."),
     managerLeader: z.string().max(253).optional().describe("The manager that leads."),
-    epoch: z.int().min(0).optional().describe("Version of the assignment of slots when this status was written."),
+    epoch: z
+      .int()
+      .min(0)
+      .optional()
+      .describe("Version of the assignment of slots. While replicas move it is renewed with move.percent."),
     nodes: nodeCounts.optional(),
     tables: z
       .strictObject({
@@ -55,7 +61,7 @@ export const clusterStatus = z
     move: z
       .strictObject({ percent: z.int().min(0).max(100).optional().describe("In steps of five.") })
       .optional()
-      .describe("Progress of slots that move."),
+      .describe("Progress of the replicas that move; absent while none do."),
     storageBytes: z.int().min(0).meta({ format: "int64" }).optional().describe("Bytes stored, to two digits."),
     usageTime: usageTime.optional(),
     tls: z

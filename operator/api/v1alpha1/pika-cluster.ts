@@ -38,7 +38,9 @@ const nodes = z
       .max(16)
       .meta(listMap("name"))
       .default([])
-      .describe("Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all."),
+      .describe(
+        "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. The nodes of a zone that is removed are replaced in the others.",
+      ),
     storage: z
       .strictObject({
         size: quantity.default("10Gi").describe("Size of each node's volume; it can only grow."),

@@ -1,10 +1,11 @@
 /** The status of a PikaCluster, from what was observed and what the tasks say. Nothing else writes its conditions. Pure. */
 
 import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { type Condition, isSameStatus, withTransitionTimes } from "../../kube/core/status-change.ts";
+import { MAX_ZONES } from "../../api/v1alpha1/pika-cluster-status.ts";
+import { type Condition, isWritten } from "../../kube/core/status-change.ts";
 import { selectorOf } from "../../resources/child-names.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
+import { isMoving, judgeBalanced } from "./balance.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { failoverConditions, judgeAvailable } from "./failover-conditions.ts";
@@ -31,13 +32,13 @@ export interface StatusInput {
   readonly unfinished: Unfinished | undefined;
 }
 
-/** Every hand-over takes two epochs, so a new epoch is written only together with other news. */
+/** Every move changes the epoch and the count of moving slots, so during moves these are written only with other news. */
 export function clusterStatusOf(input: StatusInput): ClusterStatus {
-  const { live, nowMs } = input.observation;
+  const previous = input.observation.live.status;
   const status = describeCluster(input);
-  if (live.status?.epoch === undefined) return status;
-  const quiet = { ...status, epoch: live.status.epoch };
-  return isSameStatus(live.status, withTransitionTimes(live.status, quiet, nowMs)) ? quiet : status;
+  if (status.move === undefined || !previous?.slots?.migrating) return status;
+  const quiet = { ...status, epoch: previous.epoch, slots: { ...status.slots, migrating: previous.slots.migrating } };
+  return isWritten(previous, quiet) ? quiet : status;
 }
 
 function describeCluster(input: StatusInput): ClusterStatus {
@@ -89,21 +90,23 @@ function partAtRest(previous: ClusterStatus): Partial<ClusterStatus> {
   });
 }
 
-function lastWord({ featureLevel, managerLeader, epoch, tables, slots }: ClusterStatus): Partial<ClusterStatus> {
-  return dropAbsent({ featureLevel, managerLeader, epoch, tables, slots });
+function lastWord({ featureLevel, managerLeader, epoch, tables, slots, move }: ClusterStatus): Partial<ClusterStatus> {
+  return dropAbsent({ featureLevel, managerLeader, epoch, tables, slots, move });
 }
 
 /** What of the status is the managers' word; while none leads it stays as it was said last. */
 function managerPart(manager: ClusterObservation["manager"], previous: ClusterStatus): Partial<ClusterStatus> {
   if (manager.kind === "Away") return lastWord(previous);
   const { status } = manager;
-  const { total, withLeader, underReplicated } = status.slots;
+  const { total, withLeader, underReplicated, migrating = 0 } = status.slots;
+  const move = status.moves ? isMoving(status.moves) && { percent: status.moves.percent } : previous.move;
   return {
     featureLevel: String(status.featureLevel),
     managerLeader: new URL(status.leader.url).hostname.split(".")[0] ?? "",
     epoch: status.epoch,
     tables: { total: status.tables.total, ready: status.tables.ready },
-    slots: { total, withLeader, underReplicated, migrating: 0, summary: `${withLeader}/${total}` },
+    slots: { total, withLeader, underReplicated, migrating, summary: `${withLeader}/${total}` },
+    ...(move && { move }),
   };
 }
 
@@ -137,6 +140,8 @@ function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNull
   const zones = [...spread]
     .filter(([zone, nodes]) => zone !== "" && isShown(zone, nodes))
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    // Zones that are being emptied come on top of the spec's.
+    .slice(0, MAX_ZONES)
     .map(([zone, nodes]) => ({ name: zone, nodes, ready: ready.filter((pod) => zoneOf(pod) === zone).length }));
   return {
     desired: spec.nodes.replicas,
@@ -158,13 +163,14 @@ function zoneOf({ metadata }: Pod): string {
 /** What `Ready`, `Reconciling` and `Stalled` are made from. */
 export function progressOf({ observation, unfinished }: StatusInput): ProgressInput {
   const { live, spec, nowMs, pods, manager } = observation;
+  const moves = manager.kind === "Leads" ? manager.status.moves : undefined;
   return {
     before: live.status?.conditions,
     generation: live.metadata.generation ?? 0,
     unfinished,
     nowMs,
     deadlineMs: spec.progressDeadlineSeconds * 1000,
-    progressedMs: Math.max(lastSyncMs(manager), ...pods.map(becameReadyMs)),
+    progressedMs: Math.max(lastSyncMs(manager), moves?.progressedMs ?? 0, ...pods.map(becameReadyMs)),
     done: spec.suspend
       ? { reason: SUSPENDED, message: "no pods run; the data stay" }
       : { reason: "Ready", message: "all nodes, tables and slots are as they should be" },
@@ -198,12 +204,7 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
     const isHealthy = slots.underReplicated === 0;
     const behind = `${slots.underReplicated} slots have fewer replicas in sync than wanted`;
     add("ReplicationHealthy", isHealthy, { reason: isHealthy ? "InSync" : "ReplicasBehind", message: behind });
-    const skew = findSkew(manager);
-    add(
-      "Balanced",
-      skew === undefined,
-      skew ?? { reason: "Balanced", message: "every node holds replicas, and leads its share or is handed it" },
-    );
+    conditions.push(judgeBalanced(manager));
   } else if (!spec.suspend) {
     add("Available", "Unknown", { reason: "ManagerUnavailable", message: manager.message });
   }
@@ -223,36 +224,6 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   if (blocked) add("ScalingIn", true, { reason: "DrainBlocked", message: `${blocked.pod} cannot go: ${blocked.why}` });
   else if (progress !== undefined) add("ScalingIn", true, { reason: "Draining", message: progress });
   return conditions;
-}
-
-/** How nodes hold or lead less than others, if they do. */
-function findSkew({
-  nodes,
-  status,
-}: LeadingManager): { readonly reason: string; readonly message: string } | undefined {
-  const active = nodes.filter(({ state }) => state === "active");
-  const idle = active.filter(({ replicas }) => replicas === 0).length;
-  // There are no tables, or the first one is being placed.
-  if (status.slots.total === 0 || idle === active.length) return undefined;
-  if (idle > 0) {
-    const message = `${idle} nodes hold nothing; this release places new tables there and moves no data`;
-    return { reason: "MovesNotSupported", message };
-  }
-  // From this level on the managers even the leaders out, as far as the replicas allow.
-  if (status.featureLevel >= FAILOVER_LEVEL) {
-    const relieved = active.find(({ isRelieved }) => isRelieved)?.name;
-    if (relieved === undefined) return undefined;
-    return {
-      reason: "LeadersUneven",
-      message: `${relieved} is relieved until its next start, or until \`pika handover ${relieved} --undo\``,
-    };
-  }
-  const [least, ...others] = active.toSorted((a, b) => a.leads - b.leads);
-  const most = others.at(-1);
-  // Of a table that is spread evenly one node leads at most one slot more than another.
-  if (!least || !most || most.leads - least.leads <= status.tables.total) return undefined;
-  const counts = `${least.name} leads ${least.leads} slots, ${most.name} ${most.leads}`;
-  return { reason: "LeadersUneven", message: `${counts}; leaders are spread from feature level ${FAILOVER_LEVEL} on` };
 }
 
 /** While nobody can say that the data are back, what was told stays, word for word. */

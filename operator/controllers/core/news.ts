@@ -20,6 +20,7 @@ interface Told {
 interface ToldCluster extends Told {
   readonly featureLevel?: string | undefined;
   readonly slots?: { readonly withLeader?: number | undefined } | undefined;
+  readonly move?: object | undefined;
   readonly clusterID?: string | undefined;
   readonly nodes?: { readonly current?: number | undefined } | undefined;
 }
@@ -69,7 +70,7 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
   }
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
-  news.push(...newsOfBegins(before, after));
+  news.push(...newsOfBegins(before, after), ...newsOfMoves(before, after));
   for (const type of Object.values(INCIDENT_CONDITIONS)) {
     const [told, lines = []] = [before, after].map((status) => find(status, type)?.message.split("\n"));
     for (const line of lines) if (!told?.includes(line)) add(type, line, "Warning");
@@ -87,6 +88,19 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
     add("CredentialsApplied", "all nodes take the present passwords");
   }
   return [...news, ...newsOfProgress(before, after)];
+}
+
+function newsOfMoves(before: ToldCluster | undefined, after: ToldCluster): News[] {
+  const news: News[] = [];
+  const add = (reason: string, message: string, type: News["type"] = "Normal") =>
+    news.push({ type, reason, action: "Move", message });
+  if (after.move && !before?.move)
+    add("MovesStarted", "replicas are moving; status.move.percent says how far they are");
+  const { reason = "", message = "" } = find(after, "Balanced") ?? {};
+  const isBlocked = reason === "InsufficientCapacity" || reason === "MoveBlocked";
+  if (isBlocked && find(before, "Balanced")?.reason !== reason) add(reason, message, "Warning");
+  if (!isBlocked && before?.move && !after.move) add("MovesEnded", `no replica moves any more: ${message}`);
+  return news;
 }
 
 function newsOfBegins(before: Told | undefined, after: Told): News[] {

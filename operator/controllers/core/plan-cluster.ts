@@ -19,6 +19,7 @@ import { DISRUPTION_BUDGETS, STATEFUL_SETS } from "../../resources/kinds.ts";
 import { nodeMemoryBytes } from "../../resources/node-memory.ts";
 import { totalOf } from "../../resources/node-spread.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
+import { BLOCKED_RETRY_MS } from "./balance.ts";
 import { joinNames } from "./certificate-facts.ts";
 import { type Claim, type ClusterObservation, weakSlots } from "./cluster-observation.ts";
 import { diagnosePods } from "./diagnose-pods.ts";
@@ -339,7 +340,11 @@ function judgeEtcd(observation: ClusterObservation, memberCount: number): TaskRe
 function judgeScaleIn({ spread, removals }: Judged): TaskResult {
   const { blocked, progress, steps } = spread;
   if (blocked)
-    return retry("DrainBlocked", `${blocked.pod} cannot go: ${blocked.why}`, steps.length > 0 ? POLL_MS : 5000);
+    return retry(
+      "DrainBlocked",
+      `${blocked.pod} cannot go: ${blocked.why}`,
+      steps.length > 0 ? POLL_MS : BLOCKED_RETRY_MS,
+    );
   if (progress !== undefined) return retry("ScalingIn", progress);
   const [claim] = removals;
   if (claim) return retry("ScalingIn", `the volume ${claim.metadata.name} of a node that went is being deleted`);

@@ -1,6 +1,6 @@
 /**
  * How many nodes each zone has, and what becomes of those that have to go (docs/operator.md, "Nodes that go"):
- *   drained      the manager gives it nothing new; all that have to go at once
+ *   drained      the manager moves its replicas away; all that have to go at once, so that nothing moves twice
  *   empty        its StatefulSet gets smaller, the highest of the zone with the most first
  *   stopped      its pod is gone and the manager no longer hears of it: it is retired
  * Invariants: a node goes only while the manager says that it is draining and holds nothing; nothing is drained or retired
@@ -10,8 +10,10 @@
  */
 
 import type { NodeReply, TableHolding } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { CLUSTER_ID, RETIRING_NODE } from "../../resources/child-names.ts";
 import { growSpread, type NodePlace, type NodeSpread, nextToGo, totalOf } from "../../resources/node-spread.ts";
+import { judgeObstacles } from "./balance.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
 import { adoptedClaims } from "./identity.ts";
 import { claimNameOf, liveMembers, memberNamed, placedMembers, placeOf, podNameOf } from "./node-places.ts";
@@ -60,7 +62,9 @@ export function currentSpread(observation: ClusterObservation): NodeSpread {
 export function planSpread(observation: ClusterObservation): SpreadPlan {
   const { spec, manager } = observation;
   const zones = spec.nodes.zones.map(({ name }) => name);
-  const grown = growSpread(currentSpread(observation), zones, spec.nodes.replicas);
+  const current = currentSpread(observation);
+  const replaced = countReplaced(observation, current);
+  const grown = growSpread(current, zones, spec.nodes.replicas + replaced);
   const still = { spread: grown, steps: [], leaving: new Map<string, string>() };
   if (spec.suspend) return still;
   const [first, ...others] = placesToGo(grown, zones, spec.nodes.replicas);
@@ -72,7 +76,18 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
   if (manager.cluster.spec?.nodes !== spec.nodes.replicas) {
     return pod === undefined ? still : { ...still, progress: `the manager is told that ${pod} has to go` };
   }
-  return planGoing(observation, grown, first ? [first, ...others] : []);
+  const plan = planGoing(observation, grown, first ? [first, ...others] : []);
+  const joined = placedMembers(observation).filter(({ place }) => zones.includes(place.zone)).length;
+  if (replaced === 0 || joined >= spec.nodes.replicas || !plan.steps.some(({ kind }) => kind === "drain")) return plan;
+  const steps = plan.steps.filter(({ kind }) => kind !== "drain");
+  return { ...plan, steps, progress: `${pod} is drained when the nodes that replace its zone have joined` };
+}
+
+/** Nodes in zones that the spec no longer has. Where replicas can move, as many new nodes come before these go. */
+function countReplaced({ live, spec }: ClusterObservation, current: NodeSpread): number {
+  const { zones } = spec.nodes;
+  if (zones.length === 0 || Number(live.status?.featureLevel ?? 1) < FAILOVER_LEVEL) return 0;
+  return totalOf(new Map([...current].filter(([zone]) => !zones.some(({ name }) => name === zone))));
 }
 
 /** In the order in which they go. */
@@ -103,7 +118,9 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
       steps.push({ kind: "drain", node });
       progress ??= `${pod} is being drained`;
     } else if (node && node.replicas > 0) {
-      blocked ??= { pod, why: describeHoldings(node, totalOf(grown)) };
+      const why = findObstacle(observation, node, totalOf(grown));
+      if (why !== undefined) blocked ??= { pod, why };
+      else progress ??= `the replicas of ${pod} are moving to the nodes that stay`;
     }
     // The order of going is that of ordinals: behind one that stays nobody goes.
     if (blocked || progress !== undefined) continue;
@@ -122,7 +139,8 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
   const waiting = progress ?? leaves ?? gone.progress;
   return {
     spread,
-    steps: [...steps, ...gone.steps],
+    // Nodes that stay after all are undrained first, so that they can take what the others give.
+    steps: [...gone.steps, ...steps],
     leaving,
     ...(blocked ? { blocked } : {}),
     ...(waiting === undefined ? {} : { progress: waiting }),
@@ -169,12 +187,19 @@ function isMarked({ claims }: ClusterObservation, claim: string, nodeId: string)
   return claims.some(({ metadata }) => metadata.name === claim && metadata.annotations?.[RETIRING_NODE] === nodeId);
 }
 
+/** Why the replicas of a draining node do not move, if they do not. */
+function findObstacle({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
+  if (manager.kind === "Away" || manager.status.featureLevel < FAILOVER_LEVEL) return describeHoldings(node, total);
+  const obstacles = manager.status.moves?.obstacles.filter(({ nodes }) => nodes.includes(node.name));
+  return judgeObstacles(obstacles ?? [])?.message;
+}
+
 function describeHoldings({ replicas, tables = [] }: NodeReply, total: number): string {
   const named = tables.slice(0, MAX_TABLES).map(describeTable);
   const more = tables.length - named.length;
   const list = [...named, ...(more > 0 ? [`${more} more tables`] : [])].join("; ");
   const held = list === "" ? `${replicas} replicas` : `${replicas} replicas (${list})`;
-  return `it holds ${held}, which this release does not move: delete those tables, or set spec.nodes.replicas to ${total} again`;
+  return `it holds ${held}, which do not move below feature level ${FAILOVER_LEVEL}: delete those tables, or set spec.nodes.replicas to ${total} again`;
 }
 
 function describeTable({ table, replicas, leads, only }: TableHolding): string {

@@ -9,6 +9,7 @@ import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
 import { findUnbuiltOfTable, LEVEL_IS_HELD } from "../../api/v1alpha1/unbuilt.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
+import { findUnplaced } from "./balance.ts";
 import { SUSPENDED } from "./conditions.ts";
 import { type LiveTable, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
 import { fail, POLL_MS, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
@@ -22,6 +23,8 @@ export interface TablePlan {
   readonly desired: PutTableRequest | undefined;
   /** What the manager says of it. */
   readonly known: TableReply | undefined;
+  /** The manager has the spec as it is now. */
+  readonly isSaid?: true;
 }
 
 export function planTable(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
@@ -49,7 +52,12 @@ export function planTable(observation: TableObservation, hashPassword: (password
   const tooLow = judgeLevel(observation);
   if (tooLow) return { unfinished: tooLow, desired: undefined, known };
   const request = requestOf(observation, hashPassword);
-  if (known && isSaid(known, request)) return { unfinished: judge(known), desired: undefined, known };
+  if (known && isSaid(known, request)) {
+    const unplaced = findUnplaced(known, manager.moves);
+    // A lack of nodes explains slots without leaders or followers. A move does not.
+    const unfinished = unplaced?.reason === "InsufficientCapacity" ? unplaced : (judge(known) ?? unplaced);
+    return { unfinished, desired: undefined, known, isSaid: true };
+  }
   const frozen = known && known.spec.slots !== request.spec.slots;
   if (frozen) {
     const message = `spec.slots: the table ${known.name} that is there has ${known.spec.slots} slots; that never changes`;

@@ -11,7 +11,7 @@ import { type ClusterBlueprint, etcdIsManaged } from "../../resources/cluster-bl
 import { inputHash } from "../../resources/pod-inputs.ts";
 import { type ClusterObservation, type Pod, type StatefulSet, weakSlots } from "./cluster-observation.ts";
 import { diagnosePod, isRefused } from "./diagnose-pods.ts";
-import { claimNameOf } from "./node-places.ts";
+import { claimNameOf, memberNamed } from "./node-places.ts";
 import { awaitsRestart, isReady, podsOf, setsOf } from "./node-sets.ts";
 import { COMPLETE, retry, type TaskResult, type Unfinished, waitFor } from "./task.ts";
 
@@ -67,7 +67,9 @@ export function planUpdate(
   const broken = turn.pods.find((pod) => !isReady(pod));
   const obstacle = broken ? findDoubt(observation, { ...turn, hash, broken }) : findUnrest(observation, turn.role);
   if (obstacle) return { result: retry("Updating", wait(obstacle).message), openSets, outdatedCount };
-  const pod = broken ?? turn.pods.at(-1);
+  // A draining node comes last: it may be gone by then.
+  const isStaying = ({ metadata }: Pod) => memberNamed(observation, metadata.name ?? "")?.state !== "draining";
+  const pod = broken ?? turn.pods.findLast(isStaying) ?? turn.pods.at(-1);
   const dying = pod && findDyingVolume(observation, pod);
   if (dying) return { result: wait(dying), openSets, outdatedCount };
   const set = pod && setOfPod(observation, turn.role, pod);

@@ -2,6 +2,7 @@
 
 import type { z } from "zod";
 import type { NodeReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type { MoveSummary } from "../../../node/meta/moves-api.ts";
 import { type PikaTable, tableSpec } from "../../api/v1alpha1/pika-table.ts";
 import type { tableStatus } from "../../api/v1alpha1/pika-table-status.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
@@ -36,6 +37,7 @@ export type TablesView =
       /** The managers have not been told yet what the cluster shall be. */
       readonly isUntold?: boolean;
       readonly failoverObstacles?: readonly string[] | undefined;
+      readonly moves?: MoveSummary | undefined;
       readonly tables: readonly TableReply[];
       readonly nodes: readonly NodeReply[];
     };

@@ -3,8 +3,9 @@
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import { findFragility } from "../../api/v1alpha1/failover.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
-import type { Condition } from "../../kube/core/status-change.ts";
+import { type Condition, isWritten } from "../../kube/core/status-change.ts";
 import { PORTS } from "../../resources/child-names.ts";
+import { judgePlaced } from "./balance.ts";
 import { type LiveCluster, lastSyncMs } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { judgeAvailable } from "./failover-conditions.ts";
@@ -23,7 +24,16 @@ export function tableDeadlineMs(cluster: LiveCluster | undefined): number {
   return parsed.data.suspend ? Number.POSITIVE_INFINITY : parsed.data.progressDeadlineSeconds * 1000;
 }
 
+/** While slots move, another count of them is written only with other news. */
 export function tableStatusOf(observation: TableObservation, plan: TablePlan): TableStatus {
+  const previous = observation.live.status;
+  const status = describeTable(observation, plan);
+  if (!status.slots?.migrating || !previous?.slots?.migrating) return status;
+  const quiet = { ...status, slots: { ...status.slots, migrating: previous.slots.migrating } };
+  return isWritten(previous, quiet) ? quiet : status;
+}
+
+function describeTable(observation: TableObservation, plan: TablePlan): TableStatus {
   const { live, spec, cluster, clusterDomain, manager, nowMs } = observation;
   const { known } = plan;
   const previous = live.status ?? {};
@@ -45,8 +55,8 @@ export function tableStatusOf(observation: TableObservation, plan: TablePlan): T
   };
 }
 
-function slotsOf({ slots: { total, withLeader, underReplicated } }: TableReply): TableStatus["slots"] {
-  return { total, withLeader, underReplicated, migrating: 0, summary: `${withLeader}/${total}` };
+function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } }: TableReply): TableStatus["slots"] {
+  return { total, withLeader, underReplicated, migrating, summary: `${withLeader}/${total}` };
 }
 
 /** The last word stays, unless nothing of its suspended cluster runs any more: as the PikaCluster's own status says. */
@@ -74,7 +84,7 @@ export function tableProgressOf(observation: TableObservation, { unfinished }: T
     unfinished,
     nowMs,
     deadlineMs: tableDeadlineMs(observation.cluster),
-    progressedMs: lastSyncMs(manager),
+    progressedMs: Math.max(lastSyncMs(manager), movesOf(manager)?.progressedMs ?? 0),
     done: isSuspended(manager)
       ? { reason: SUSPENDED, message: `${manager.message}; the data stay` }
       : { reason: "Ready", message: "every slot has a leader, and every follower is in sync" },
@@ -83,7 +93,11 @@ export function tableProgressOf(observation: TableObservation, { unfinished }: T
   };
 }
 
-function aspects({ known }: TablePlan, manager: TablesView): Condition[] {
+function movesOf(manager: TablesView) {
+  return manager.kind === "Leads" ? manager.moves : undefined;
+}
+
+function aspects({ known, isSaid }: TablePlan, manager: TablesView): Condition[] {
   if (!known) return [];
   const { withLeader, total, underReplicated } = known.slots;
   const obstacles = manager.kind === "Leads" && withLeader < total ? manager.failoverObstacles : [];
@@ -96,6 +110,8 @@ function aspects({ known }: TablePlan, manager: TablesView): Condition[] {
       reason: isHealthy ? "InSync" : "ReplicasBehind",
       message: behind,
     }),
+    // What the managers say of an earlier spec must not pass for an answer to this one.
+    ...(isSaid ? judgePlaced(known, movesOf(manager)) : []),
     ...(fragility ? [makeCondition("AvailabilityAtRisk", true, fragility)] : []),
   ];
 }

@@ -57,6 +57,11 @@ export function isSameStatus(a: ConditionedStatus | undefined, b: ConditionedSta
   return canonicalJson(comparable(a ?? {})) === canonicalJson(comparable(b ?? {}));
 }
 
+/** Whether writing `next` would change nothing. */
+export function isWritten(previous: ConditionedStatus | undefined, next: ConditionedStatus): boolean {
+  return isSameStatus(previous, withTransitionTimes(previous, next, 0));
+}
+
 function comparable(status: ConditionedStatus): unknown {
   const conditions = [...(status.conditions ?? [])].sort((a, b) => (a.type < b.type ? -1 : 1));
   return dropAbsent({ ...status, conditions });

@@ -7,15 +7,17 @@ import { memberReply } from "../../support/cluster-observations.ts";
 interface Scene {
   readonly isLeading?: () => boolean;
   readonly refusal?: Error;
+  /** What the manager says when it is asked again. */
+  readonly now?: { readonly generation?: number; readonly node?: object };
 }
 
-function scene({ isLeading = () => true, refusal }: Scene = {}) {
+function scene({ isLeading = () => true, refusal, now }: Scene = {}) {
   const asked: unknown[] = [];
   const told: string[] = [];
   let epoch = 7;
   const answer = (verb: string) => async (id: string, request: object) => {
     asked.push([verb, id, request]);
-    if (refusal) throw refusal;
+    if (refusal && asked.length === 1) throw refusal;
     return { epoch: ++epoch, node: memberReply("x", { replicas: 3 }) };
   };
   const call = {
@@ -27,8 +29,13 @@ function scene({ isLeading = () => true, refusal }: Scene = {}) {
         record: ({ reason, message }: { reason: string; message: string }) => told.push(`${reason}: ${message}`),
       },
     },
-    port: { drain: answer("drain"), retire: answer("retire") },
-    cluster: { metadata: { name: "demo" } },
+    port: {
+      drain: answer("drain"),
+      retire: answer("retire"),
+      cluster: async () => ({ epoch: 9, generation: now?.generation ?? 1 }),
+      node: async () => memberReply("x", now?.node),
+    },
+    cluster: { metadata: { name: "demo", generation: 1 } },
     epoch,
   };
   return { asked, told, call: call as unknown as StepCall };
@@ -65,12 +72,24 @@ test("nothing is asked without a fresh Lease, nor after it was lost", async () =
   expect(losing.asked).toHaveLength(1);
 });
 
-test("what the manager refuses ends the round and is looked at again", async () => {
-  const { asked, told, call } = scene({ refusal: new OperatingError("EpochChanged", "the cluster is at epoch 9") });
-  expect(await stepNodes(steps, call)).toMatchObject({
-    kind: "Retry",
-    reason: "ScalingIn",
-    message: "demo-nodes-4: the cluster is at epoch 9",
-  });
-  expect([asked.length, told.length]).toEqual([1, 0]);
+const refusal = new OperatingError("EpochChanged", "the cluster is at epoch 9");
+
+test("a step is repeated at once where only the epoch has changed", async () => {
+  const { asked, told, call } = scene({ refusal });
+  expect(await stepNodes(steps, call)).toBeUndefined();
+  expect(asked[1]).toMatchObject(["drain", "id of demo-nodes-4", { expectedEpoch: 9 }]);
+  expect(told).toHaveLength(3);
 });
+
+test.each([{ generation: 2 }, { node: { drainedBy: "cli" } }, { node: { isAlive: false } }])(
+  "with %j the refusal ends the round",
+  async (now) => {
+    const { asked, told, call } = scene({ refusal, now });
+    expect(await stepNodes(steps, call)).toMatchObject({
+      kind: "Retry",
+      reason: "ScalingIn",
+      message: "demo-nodes-4: the cluster is at epoch 9",
+    });
+    expect([asked.length, told.length]).toEqual([1, 0]);
+  },
+);

@@ -146,7 +146,7 @@ spec:
                       default: 3
                     zones:
                       type: array
-                      description: "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all."
+                      description: "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. The nodes of a zone that is removed are replaced in the others."
                       maxItems: 16
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
@@ -956,7 +956,7 @@ spec:
                   maxLength: 253
                 epoch:
                   type: integer
-                  description: Version of the assignment of slots when this status was written.
+                  description: Version of the assignment of slots. While replicas move it is renewed with move.percent.
                   minimum: 0
                   maximum: 9007199254740991
                 nodes:
@@ -1048,7 +1048,7 @@ spec:
                       maximum: 9007199254740991
                     migrating:
                       type: integer
-                      description: Slots that are moving.
+                      description: Slots that are moving. From one count above 0 to another it changes only with the rest of the status.
                       minimum: 0
                       maximum: 9007199254740991
                     summary:
@@ -1057,7 +1057,7 @@ spec:
                       maxLength: 32
                 move:
                   type: object
-                  description: Progress of slots that move.
+                  description: Progress of the replicas that move; absent while none do.
                   properties:
                     percent:
                       type: integer
@@ -1135,5 +1135,5 @@ spec:
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: "metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035): names of children are made from it"
-            - rule: "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || !self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))"
-              message: "a zone that still has nodes cannot be removed from spec.nodes.zones: put it back; a zone becomes empty only where there are fewer nodes than zones"
+            - rule: "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || (has(self.status.featureLevel) && self.status.featureLevel != '1') || oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || !self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))"
+              message: "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: put it back until status.featureLevel is 2"

@@ -267,7 +267,7 @@ spec:
                       maximum: 9007199254740991
                     migrating:
                       type: integer
-                      description: Slots that are moving.
+                      description: Slots that are moving. From one count above 0 to another it changes only with the rest of the status.
                       minimum: 0
                       maximum: 9007199254740991
                     summary:

@@ -15,6 +15,8 @@ import {
   hashPassword,
   leads,
   memberReply,
+  moveSummary,
+  NOW_MS,
   observe,
   readyPods,
   settings,
@@ -339,16 +341,16 @@ test("an administrator's password that may not be what its writer meant is named
   expect(look(observe({}, {})).condition("PasswordDoubtful")).toBeUndefined();
 });
 
-describe("failover", () => {
-  const at = (over: Partial<StatusReply>, spec: object = {}) =>
-    observe(spec, { manager: leads(3, { featureLevel: 2, ...over }) });
-  /** The look at `next` once the status of `first` is written. */
-  function lookAgain(first: ClusterObservation, next: ClusterObservation) {
-    const status = withTransitionTimes(undefined, look(first).status, first.nowMs);
-    const seen = look({ ...next, live: { ...next.live, status } });
-    return { ...seen, news: newsOfCluster(status, seen.status).map(({ reason, message }) => `${reason}: ${message}`) };
-  }
+const at = (over: Partial<StatusReply>, spec: object = {}) =>
+  observe(spec, { manager: leads(3, { featureLevel: 2, moves: moveSummary(), ...over }) });
+/** The look at `next` once the status of `first` is written. */
+function lookAgain(first: ClusterObservation, next: ClusterObservation) {
+  const status = withTransitionTimes(undefined, look(first).status, first.nowMs);
+  const seen = look({ ...next, live: { ...next.live, status } });
+  return { ...seen, news: newsOfCluster(status, seen.status).map(({ reason, message }) => `${reason}: ${message}`) };
+}
 
+describe("failover", () => {
   test("is told only to managers that keep it, and waits for its level", () => {
     const failover = { mode: "Manual", detectionSeconds: 2 };
     const old = look(at({ featureLevel: 1 }, { failover }));
@@ -384,9 +386,51 @@ describe("failover", () => {
     expect(lookAgain(first, at({ incidents })).news).toEqual(["FailedOver: no. 1", "WritesSetAside: no. 2"]);
     expect(lookAgain(first, observe()).condition("FailedOver")).toBe("True FailedOver: no. 0");
   });
+});
 
-  test("writes a new epoch only with other news", () => {
-    expect(lookAgain(at({ epoch: 5 }), at({ epoch: 7 })).status.epoch).toBe(5);
-    expect(lookAgain(at({ epoch: 5 }), at({ epoch: 7, failoverObstacles: ["x"] })).status.epoch).toBe(7);
+describe("moves", () => {
+  const moving = (epoch: number, migrating: number, percent = 10) => {
+    const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0, migrating };
+    return at({ epoch, slots, moves: moveSummary({ running: migrating, pending: 20 - epoch, percent }) });
+  };
+
+  test("their limits are told once, and only to managers that keep them", () => {
+    const spec = { placement: { bandwidthMiBps: 5 } };
+    const old = look(at({ featureLevel: 1 }, spec)).plan;
+    expect(old.desired).toBeUndefined();
+    expect(old.outcomes.at(-1)?.result).toMatchObject({ message: expect.stringMatching(/^spec.placement needs/) });
+    const manager = leads(3, { maxFeatureLevel: 2 });
+    const told = look(observe(spec, { manager })).plan.desired?.spec ?? null;
+    expect(told).toMatchObject(spec);
+    const knowing = { ...manager, cluster: { ...manager.cluster, spec: told } };
+    expect(look(observe(spec, { manager: knowing })).plan.desired).toBeUndefined();
+  });
+
+  test("are written at each step of their progress, and the epoch is exact at any other time", () => {
+    const first = moving(5, 2);
+    for (const count of [0, 3]) expect(lookAgain(first, moving(7, count)).status).toEqual(look(first).status);
+    const further = { epoch: 7, slots: { migrating: 3 }, move: { percent: 15 } };
+    expect(lookAgain(first, moving(7, 3, 15)).status).toMatchObject(further);
+    expect(lookAgain(at({ epoch: 5 }), at({ epoch: 7 })).status.epoch).toBe(7);
+  });
+
+  test("are told at their begin, end and failure; a manager that is away ends none", () => {
+    const failed = at({ moves: moveSummary({ obstacles: [{ reason: "MoveFailed", text: "mend it", nodes: [] }] }) });
+    expect(lookAgain(at({}), moving(5, 2)).news).toEqual([expect.stringMatching(/^MovesStarted/)]);
+    expect(lookAgain(moving(5, 2), at({})).news).toEqual([expect.stringMatching(/^MovesEnded/)]);
+    expect(lookAgain(moving(5, 2), failed).news).toEqual(["MoveBlocked: mend it"]);
+    expect(lookAgain(failed, failed).news).toEqual([]);
+    for (const silent of [observe(), at({ moves: undefined })])
+      expect(lookAgain(moving(5, 2), silent).news).toEqual([]);
+  });
+
+  test("a copy that gets further is not stalled, however long it takes", () => {
+    const nowMs = NOW_MS + 3_600_000;
+    const stalled = (progressedMs: number) =>
+      lookAgain(moving(5, 1), { ...at({ moves: moveSummary({ running: 1, progressedMs }) }), nowMs }).condition(
+        "Stalled",
+      );
+    expect(stalled(nowMs - 1000)).toBeUndefined();
+    expect(stalled(NOW_MS)).toMatch(/^True/);
   });
 });

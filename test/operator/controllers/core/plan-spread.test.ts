@@ -3,7 +3,14 @@ import type { NodeReply } from "../../../../node/meta/manager-api.ts";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { currentSpread, planSpread } from "../../../../operator/controllers/core/plan-spread.ts";
 import { nodeSetName } from "../../../../operator/resources/child-names.ts";
-import { CLUSTER_ID, leads, memberReply, observe, readyPods } from "../../../support/cluster-observations.ts";
+import {
+  CLUSTER_ID,
+  leads,
+  memberReply,
+  moveSummary,
+  observe,
+  readyPods,
+} from "../../../support/cluster-observations.ts";
 
 const set = (members: number, zone = "") => ({
   metadata: {
@@ -112,10 +119,21 @@ describe("fewer nodes, step by step", () => {
       steps: [],
       blocked:
         "it holds 23 replicas (orders: 21, 10 of them leading, 3 of them nowhere else; carts: 2, 0 of them leading), " +
-        "which this release does not move: delete those tables, or set spec.nodes.replicas to 5 again",
+        "which do not move below feature level 2: delete those tables, or set spec.nodes.replicas to 5 again",
     });
     const lower = [...five(DRAINING).slice(0, 3), member(3, { ...DRAINING, replicas: 1 }), member(4, DRAINING)];
     expect(planOf(scene({ replicas: 3, members: lower }))).toMatchObject({ nodes: 4, blocked: expect.anything() });
+  });
+
+  test("where replicas move, only an obstacle that keeps some on a node that goes blocks it", () => {
+    const members = five({ ...DRAINING, replicas: 2 });
+    const keeping = (name: string) => {
+      const moves = moveSummary({ obstacles: [{ reason: "NoRoom", text: "add nodes", nodes: [name] }] });
+      return planOf(scene({ replicas: 3, members, over: { manager: leads(3, { members, featureLevel: 2, moves }) } }));
+    };
+    const moving = { nodes: 5, steps: [], progress: expect.stringMatching(/demo-nodes-4 are moving/) };
+    expect(keeping("demo-nodes-0")).toEqual(moving);
+    expect(keeping("demo-nodes-3")).toEqual({ ...moving, blocked: "add nodes" });
   });
 
   test("a node that never registered goes at once; one that registers late is drained and retired", () => {
@@ -226,6 +244,20 @@ describe("zones", () => {
       ["a", 1],
       ["b", 1],
     ]);
+  });
+
+  test("the nodes of a zone that is removed are replaced first, then drained; at level 1 they stay", () => {
+    const withoutB = (a: number, members: readonly NodeReply[], featureLevel = "2") => {
+      const { live, ...rest } = zoned(2, { a, b: 1 }, members);
+      return planOf({ ...rest, spec: zoned(2, { a }, []).spec, live: { ...live, status: { featureLevel } } });
+    };
+    const [a0, a1, b0] = [inZone("a", 0), inZone("a", 1), inZone("b", 0)];
+    expect(withoutB(1, [a0, b0], "1")).toEqual({ nodes: 2, steps: [] });
+    expect(withoutB(1, [a0, b0])).toEqual({ nodes: 3, steps: [], progress: expect.stringMatching(/have joined/) });
+    expect(withoutB(2, [a0, a1, b0])).toMatchObject({ nodes: 3, steps: [`drain ${b0.name}`] });
+    expect(withoutB(2, [a0, a1, { ...b0, ...DRAINING, replicas: 0 }])).toMatchObject({ nodes: 2, steps: [] });
+    const putBack = zoned(2, { a: 2, b: 1 }, [a0, a1, { ...b0, ...DRAINING }]);
+    expect(planOf(putBack).steps).toEqual([`undrain ${b0.name}`, `drain ${a1.name}`]);
   });
 
   test("a StatefulSet that is gone has as many nodes as the manager knows there", () => {

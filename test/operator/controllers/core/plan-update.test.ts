@@ -8,7 +8,7 @@ import { planUpdate } from "../../../../operator/controllers/core/plan-update.ts
 import { retry, type Unfinished } from "../../../../operator/controllers/core/task.ts";
 import type { ClusterBlueprint } from "../../../../operator/resources/cluster-blueprint.ts";
 import { inputHash } from "../../../../operator/resources/pod-inputs.ts";
-import { CLUSTER_ID, leads, observe, readyPods } from "../../../support/cluster-observations.ts";
+import { CLUSTER_ID, leads, memberReply, observe, readyPods } from "../../../support/cluster-observations.ts";
 
 const ROLES = ["etcd", "manager", "node"] as const;
 type Role = (typeof ROLES)[number];
@@ -128,6 +128,12 @@ describe("a rolling update", () => {
     expect(plan(gone)).toMatchObject({ open: ["demo-nodes"], next: undefined });
     const made = { old: NODES.slice(0, 2), unready: ["demo-nodes-2"], open: ["demo-nodes"] };
     expect(plan(made)).toMatchObject({ open: [], next: undefined });
+  });
+
+  test("renews a draining node last", () => {
+    const manager = leads(3, { members: [memberReply("demo-nodes-2", { state: "draining" })] });
+    const next = (old: readonly string[]) => plan({ old, open: ["demo-nodes"], over: { manager } }).next;
+    expect([next(NODES), next(["demo-nodes-2"])]).toEqual(["demo-nodes-1", "demo-nodes-2"]);
   });
 
   test("keeps the StatefulSet closed, or closes it, while the pod whose turn it is may not go", () => {

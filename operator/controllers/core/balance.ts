@@ -1,0 +1,103 @@
+/**
+ * What the statuses say of where replicas are and how they move. Pure.
+ * Messages about moves that go well have no count that each move changes, or every look would be a write.
+ */
+
+import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { MoveSummary, Obstacle } from "../../../node/meta/moves-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { Condition } from "../../kube/core/status-change.ts";
+import { type LeadingManager, SETTLING } from "./cluster-observation.ts";
+import { makeCondition } from "./conditions.ts";
+import { retry, type Unfinished } from "./task.ts";
+
+type Why = Pick<Condition, "reason" | "message">;
+
+const LACKS_OF_CAPACITY: ReadonlySet<string> = new Set(["TooFewNodes", "TooFewZones", "NoRoom"]);
+const MAX_TOLD = 3;
+/** An obstacle usually waits for a person. */
+export const BLOCKED_RETRY_MS = 5000;
+
+export function isMoving(moves: MoveSummary | undefined): boolean {
+  return moves !== undefined && moves.running + moves.pending > 0;
+}
+
+export function judgeObstacles(obstacles: readonly Obstacle[]): Unfinished | undefined {
+  if (obstacles.length === 0) return undefined;
+  const more = obstacles.length > MAX_TOLD ? [`\`pika status\` has ${obstacles.length - MAX_TOLD} more`] : [];
+  const message = [...obstacles.slice(0, MAX_TOLD).map(({ text }) => text), ...more].join("; ");
+  return obstacles.some(({ reason }) => LACKS_OF_CAPACITY.has(reason))
+    ? retry("InsufficientCapacity", message, BLOCKED_RETRY_MS)
+    : retry("MoveBlocked", message, BLOCKED_RETRY_MS);
+}
+
+export function judgeBalanced(manager: LeadingManager): Condition {
+  const { moves, featureLevel } = manager.status;
+  if (moves === undefined && featureLevel >= FAILOVER_LEVEL) {
+    return makeCondition("Balanced", "Unknown", {
+      reason: SETTLING,
+      message: "the manager has made no plan of moves yet",
+    });
+  }
+  const skew = moves ? findUnmoved(manager, moves) : findSkewAtFirstLevel(manager);
+  const even = { reason: "Balanced", message: "every node holds and leads its share, as far as the tables allow" };
+  return makeCondition("Balanced", skew === undefined, skew ?? even);
+}
+
+function findUnmoved({ nodes, cluster }: LeadingManager, moves: MoveSummary): Why | undefined {
+  const blocked = judgeObstacles(moves.obstacles);
+  if (blocked) return blocked;
+  if (isMoving(moves)) return { reason: "Moving", message: `replicas are moving: ${moves.percent} % done` };
+  if (!moves.isBalanced) {
+    const isManual = cluster.spec?.placement?.rebalance === "Manual";
+    const next = isManual
+      ? "spec.placement.rebalance is Manual: run `pika rebalance`"
+      : "`pika rebalance --dry-run` shows what is to move";
+    return { reason: "RebalanceNeeded", message: `some nodes hold more than others; ${next}` };
+  }
+  const relieved = nodes.find(({ state, isRelieved }) => state === "active" && isRelieved)?.name;
+  if (relieved === undefined) return undefined;
+  const message = `${relieved} is relieved until its next start, or until \`pika handover ${relieved} --undo\``;
+  return { reason: "LeadersUneven", message };
+}
+
+function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefined {
+  const active = nodes.filter(({ state }) => state === "active");
+  const idle = active.filter(({ replicas }) => replicas === 0).length;
+  // There are no tables, or the first one is being placed.
+  if (status.slots.total === 0 || idle === active.length) return undefined;
+  if (idle > 0) {
+    const message = `${idle} nodes hold nothing; new tables are placed there, and data move from feature level ${FAILOVER_LEVEL} on`;
+    return { reason: "MovesNotSupported", message };
+  }
+  const [least, ...others] = active.toSorted((a, b) => a.leads - b.leads);
+  const most = others.at(-1);
+  // Of a table that is spread evenly one node leads at most one slot more than another.
+  if (!least || !most || most.leads - least.leads <= status.tables.total) return undefined;
+  const counts = `${least.name} leads ${least.leads} slots, ${most.name} ${most.leads}`;
+  return { reason: "LeadersUneven", message: `${counts}; leaders are spread from feature level ${FAILOVER_LEVEL} on` };
+}
+
+/** Why the table's `placement` or `leaders: Together` is not true yet. */
+export function findUnplaced(known: TableReply, moves: MoveSummary | undefined): Unfinished | undefined {
+  if (known.spec.placement && known.misplaced === undefined) return retry("WaitingForNodes", known.notes.join("; "));
+  const obstacles = moves?.obstacles.filter(({ table = known.name }) => table === known.name) ?? [];
+  if (known.misplaced || known.isTogether === false) {
+    const message = known.misplaced
+      ? "replicas are moving to the nodes that spec.placement allows"
+      : "the slots do not have the same nodes and one leader yet";
+    return judgeObstacles(obstacles) ?? retry("Moving", message);
+  }
+  const lacks = obstacles.filter(
+    ({ reason }) => reason === "TooFewZones" || (reason === "TooFewNodes" && !known.isReady),
+  );
+  return known.spec.placement && judgeObstacles(lacks);
+}
+
+/** Only a table that asks for a placement has this condition. */
+export function judgePlaced(known: TableReply, moves: MoveSummary | undefined): Condition[] {
+  if (known.spec.placement === undefined && known.isTogether === undefined) return [];
+  const why = findUnplaced(known, moves);
+  const placed = { reason: "Placed", message: "the slots are where spec.placement and spec.leaders want them" };
+  return [makeCondition("Placed", why === undefined, why ?? placed)];
+}
