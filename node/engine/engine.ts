@@ -20,13 +20,12 @@ import { chunkBytesFor, type EngineOptions } from "./engine-options.ts";
 import { Expirer } from "./expirer.ts";
 import { Flusher, type FlusherDeps, type LogGate } from "./flusher.ts";
 import { GarbageCollector } from "./garbage.ts";
+import { IncomingGenerations } from "./incoming-generations.ts";
 import {
   countersKey,
   droppedGenerationKey,
   type Generation,
   incomingGenerationKey,
-  incomingGenerationRange,
-  parseDroppedGenerationKey,
   parseSlotKey,
   slotKey,
   slotKeyRange,
@@ -82,6 +81,7 @@ export class Engine {
   readonly flusher: Flusher;
   readonly garbage: GarbageCollector;
   readonly expirer: Expirer;
+  readonly incoming: IncomingGenerations;
   readonly #store: Store;
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
@@ -92,8 +92,6 @@ export class Engine {
   readonly #spaces = new Map<string, SlotSpace>();
   #stored = new Map<string, StoredSlot>();
   #nextGeneration: Generation = 1;
-  /** Incoming generations that a full disk kept from being given to the collector. */
-  readonly #undiscarded = new Set<Generation>();
   /** Slots that were closed and are not dropped yet. */
   readonly #closed = new Map<string, SlotSpace>();
 
@@ -130,6 +128,16 @@ export class Engine {
       onDroppedMarked: () => this.garbage.noteMarked(),
       fatal: deps.fatal,
     });
+    this.incoming = new IncomingGenerations({
+      store,
+      write: (batch, how) => this.flusher.write(batch, how),
+      allot: (batch) => {
+        const generation = this.#nextGeneration++;
+        batch.put(countersKey(), this.#encodeCounters());
+        return generation;
+      },
+      onDiscarded: () => this.garbage.noteDropped(),
+    });
     const background = { store, cache, clock, spaces: () => this.#spaces.values(), fatal: deps.fatal };
     this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runAlone(work) });
     this.expirer = new Expirer({ ...background, begin: (space, nowMs, seed) => this.begin(space, nowMs, seed) });
@@ -150,7 +158,7 @@ export class Engine {
       }
     }
     await iterator.close();
-    await this.#dropIncoming();
+    await this.incoming.recover();
   }
 
   /** Starts what runs in the background. */
@@ -229,6 +237,7 @@ export class Engine {
   async dropSlot(table: number, slot: number): Promise<void> {
     this.closeSlot(table, slot);
     await this.flusher.runAlone(async () => {
+      await this.incoming.discardKept({ table, slot });
       const batch = this.#store.newBatch();
       this.#markStored(batch, table, slot);
       batch.delete(slotKey(table, slot));
@@ -237,29 +246,6 @@ export class Engine {
     });
     this.#stored.delete(nameOf(table, slot));
     this.#closed.delete(nameOf(table, slot));
-    this.garbage.noteDropped();
-  }
-
-  /** A generation for a snapshot that is to be taken in: its keys are the caller's to write, until `adopt` or `discard`. */
-  async newIncoming(): Promise<Generation> {
-    for (const generation of this.#undiscarded) await this.discard(generation);
-    const generation = this.#nextGeneration++;
-    const batch = this.#store.newBatch();
-    batch.put(incomingGenerationKey(generation), NOTHING);
-    batch.put(countersKey(), this.#encodeCounters());
-    // A counter that a loss of power takes back while the generation's keys stay would give the number out again.
-    await this.flusher.write(batch, { sync: true });
-    return generation;
-  }
-
-  /** Gives an incoming generation to the collector; where that fails, before the next one is made. */
-  async discard(generation: Generation): Promise<void> {
-    this.#undiscarded.add(generation);
-    const batch = this.#store.newBatch();
-    batch.delete(incomingGenerationKey(generation));
-    batch.put(droppedGenerationKey(generation), NOTHING);
-    await this.flusher.write(batch, { sync: false });
-    this.#undiscarded.delete(generation);
     this.garbage.noteDropped();
   }
 
@@ -356,14 +342,6 @@ export class Engine {
       isReadAsynchronous: this.#reads.mode.isAsynchronous,
       readAverageUs: this.#reads.mode.averageUs,
     };
-  }
-
-  /** Snapshots that a crash interrupted. */
-  async #dropIncoming(): Promise<void> {
-    const iterator = this.#store.iterate(incomingGenerationRange());
-    const marks = await iterator.next(OPEN_SLICE);
-    await iterator.close();
-    for (const { key } of marks) await this.discard(parseDroppedGenerationKey(key));
   }
 
   /** Marks what the database has of a slot as dropped: its record's generation, and those with pages written ahead. */

@@ -20,9 +20,9 @@ import type { Logger } from "../base/log.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, LogPosition, StreamAck } from "../wire/binlog-sync.ts";
-import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../wire/snapshot.ts";
+import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
-import { CopyProgress, LOG_OUTRUN } from "./core/copy-progress.ts";
+import { CopyProgress, type CopyTotals, LOG_OUTRUN } from "./core/copy-progress.ts";
 import { progressOf } from "./core/follower-track.ts";
 import { type ProbeBounds, resolveProbe, UNPROBED } from "./core/log-comparison.ts";
 import { viewLog } from "./log-view.ts";
@@ -49,6 +49,7 @@ export interface FollowerStreamHost {
   readonly epoch: () => number;
   /** Entries were set aside because the leader does not have them. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
+  readonly totals: CopyTotals;
   readonly isLearner: (log: ReplicaLog) => boolean;
   /** A learner has caught up. */
   readonly onLearned: () => void;
@@ -63,7 +64,7 @@ export interface FollowerStreamHost {
 
 export class FollowerStream {
   readonly log: ReplicaLog;
-  readonly copy = new CopyProgress();
+  readonly copy: CopyProgress;
   readonly #host: FollowerStreamHost;
   /** The other side does not lead: this replica is about to, and fetches what that one has more. */
   readonly isFetch: boolean;
@@ -102,6 +103,7 @@ export class FollowerStream {
     this.isFetch = role.isFetch;
     this.#term = role.term;
     this.#host = host;
+    this.copy = new CopyProgress(host.totals);
     this.#stopListening = log.onWritten(() => this.#written());
   }
 
@@ -171,6 +173,7 @@ export class FollowerStream {
     this.unledSinceMs = undefined;
     // The log agrees with the leader's, so none of it is kept any longer for being set aside.
     if (this.#state === "opening" && !this.isFetch) this.log.setFollowerProgress(progressOf([]));
+    if (this.#state === "opening") this.log.dropPartialCopy();
     this.#state = "streaming";
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
@@ -186,7 +189,7 @@ export class FollowerStream {
   #admitCopied(entries: readonly Buffer[]): boolean {
     const sizeBytes = entries.reduce((sum, { length }) => sum + length, 0);
     const refusal = this.log.refuseCopy(sizeBytes);
-    if (refusal === undefined) this.copy.copiedBytes += sizeBytes;
+    if (refusal === undefined) this.copy.noteReceived(sizeBytes);
     else this.#giveCopyUp(refusal);
     return refusal === undefined;
   }
@@ -270,8 +273,10 @@ export class FollowerStream {
     const stream = this.id;
     const receiver = new SnapshotReceiver(this.log, message, {
       refuse: (sizeBytes) => (this.isLearner ? this.log.refuseCopy(sizeBytes) : undefined),
-      onCopied: (sizeBytes) => {
-        this.copy.copiedBytes += sizeBytes;
+      onCopied: (sizeBytes) => this.copy.noteReceived(sizeBytes),
+      onCompared: (comparison) => {
+        this.copy.noteResumed(comparison.keptBytes);
+        this.#channel?.send("snapshotWants", stream, comparison);
       },
       onTaken: (chunkCount) => this.#channel?.send("snapshotAck", stream, { chunkCount }),
       onCommitted: () => {
@@ -290,6 +295,10 @@ export class FollowerStream {
 
   onSnapshotChunk(message: SnapshotChunk): void {
     if (this.#state === "copying" && this.#receiver?.chunk(message) === false) this.#closeAndRetry();
+  }
+
+  onSnapshotOffer(message: SnapshotOffer): void {
+    if (this.#state === "copying" && this.#receiver?.offer(message) === false) this.#closeAndRetry();
   }
 
   onSnapshotEnd(message: SnapshotEnd): void {
@@ -344,6 +353,7 @@ export class FollowerStream {
       epoch: this.#host.epoch(),
       wantsSnapshot: this.#wantsSnapshot,
       isFetch: this.isFetch,
+      canResume: this.log.hasPartialCopy,
       windowBytes: WINDOW_BYTES,
       last,
     });

@@ -13,8 +13,9 @@ import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
 import type { CopyReport } from "../meta/moves-api.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../wire/binlog-sync.ts";
-import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../wire/snapshot.ts";
+import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../wire/snapshot.ts";
 import { type Channel, slotKey } from "./channel.ts";
+import { CopyTotals } from "./core/copy-progress.ts";
 import { type FollowerState, FollowerStream, type FollowerStreamHost } from "./follower-stream.ts";
 
 export interface ReplicationFollowerDeps {
@@ -81,6 +82,7 @@ const DURABLE_TICK_MS = 1000;
 const MAX_ACKS_PER_MESSAGE = 50_000;
 
 export class ReplicationFollower {
+  readonly totals = new CopyTotals();
   readonly #deps: ReplicationFollowerDeps;
   readonly #host: FollowerStreamHost;
   readonly #peers = new Map<NodeId, Peer>();
@@ -95,6 +97,7 @@ export class ReplicationFollower {
       isLearner: () => false,
       onLearned: () => {},
       ...deps,
+      totals: this.totals,
       noteWhole: (log) => this.noteWhole(log),
       register: (stream, channel) => this.#register(stream, channel),
       unregister: (stream, channel) => this.#unregister(stream, channel),
@@ -114,6 +117,8 @@ export class ReplicationFollower {
       this.#stream(channel, id)?.onSnapshotBegin(message),
     snapshotChunk: (channel: Channel, id: number, message: SnapshotChunk): void =>
       this.#stream(channel, id)?.onSnapshotChunk(message),
+    snapshotOffer: (channel: Channel, id: number, message: SnapshotOffer): void =>
+      this.#stream(channel, id)?.onSnapshotOffer(message),
     snapshotEnd: (channel: Channel, id: number, message: SnapshotEnd): void =>
       this.#stream(channel, id)?.onSnapshotEnd(message),
     snapshotAbort: (channel: Channel, id: number, message: SnapshotAbort): void =>

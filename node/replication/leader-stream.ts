@@ -12,7 +12,7 @@ import type {
   StreamAck,
   SyncRefusalCode,
 } from "../wire/binlog-sync.ts";
-import type { SnapshotCause } from "../wire/snapshot.ts";
+import type { SnapshotCause, SnapshotWants } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 import type { FollowerTrack } from "./core/follower-track.ts";
@@ -44,6 +44,7 @@ export interface LeaderStreamOptions {
 export class LeaderStream {
   readonly #options: LeaderStreamOptions;
   #windowBytes = 0;
+  #canResume = false;
   #sender: SnapshotSender | undefined;
   #isClosed = false;
   /**
@@ -78,6 +79,7 @@ export class LeaderStream {
   open(message: BinlogSyncOpen): void {
     const { log, track } = this.#options;
     this.#windowBytes = message.windowBytes;
+    this.#canResume = message.canResume;
     if (message.wantsSnapshot) {
       this.#copy("diverged");
       return;
@@ -175,6 +177,11 @@ export class LeaderStream {
     return this.#sender?.acknowledged(chunkCount) ?? true;
   }
 
+  /** False where the follower answers an offer that it was not made. */
+  offerAnswered(wants: SnapshotWants): boolean {
+    return this.#sender?.answered(wants) ?? false;
+  }
+
   /** Tells the follower why it gets nothing more, and ends. */
   refuse(code: SyncRefusalCode, text: string): void {
     if (this.#isClosed) return;
@@ -194,6 +201,7 @@ export class LeaderStream {
   #stream(last: LogPosition): void {
     const { channel, id, log, track, term, onProgress } = this.#options;
     track.begin(last.index, this.#windowBytes);
+    track.isAwaited = this.#options.learner !== undefined;
     if (this.#options.learner !== undefined) this.#usedBytes = log.appendedBytes;
     channel.send("binlogSync", id, { term, lastIndex: log.last.index, entries: [] });
     if (last.index >= log.last.index) track.hasCaughtUp = true;
@@ -210,7 +218,14 @@ export class LeaderStream {
     const { channel, id, log, track, term, snapshots, onProgress } = this.#options;
     const learner = track.hasCaughtUp ? undefined : this.#options.learner;
     track.become("copying");
-    const sender = new SnapshotSender(log, { channel, stream: id, term, cause, throttle: learner?.throttle });
+    const sender = new SnapshotSender(log, {
+      channel,
+      stream: id,
+      term,
+      cause,
+      canResume: this.#canResume,
+      throttle: learner?.throttle,
+    });
     this.#sender = sender;
     void (learner?.copies ?? snapshots).run(() =>
       sender.run((index) => {

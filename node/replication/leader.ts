@@ -23,7 +23,7 @@ import type {
   SyncRefusalCode,
 } from "../wire/binlog-sync.ts";
 import { protocolError } from "../wire/protocol-error.ts";
-import type { SnapshotAbort, SnapshotAck } from "../wire/snapshot.ts";
+import type { SnapshotAbort, SnapshotAck, SnapshotWants } from "../wire/snapshot.ts";
 import { type Channel, slotKey } from "./channel.ts";
 import { CopyThrottle } from "./copy-throttle.ts";
 import { type FollowerMode, FollowerTrack, progressOf } from "./core/follower-track.ts";
@@ -116,6 +116,9 @@ export class ReplicationLeader implements FollowerProgressSource {
       if (this.#stream(channel, id)?.snapshotAcknowledged(message.chunkCount) === false) {
         throw protocolError("an acknowledgement of chunks that it was not sent");
       }
+    },
+    snapshotWants: (channel: Channel, id: number, message: SnapshotWants): void => {
+      if (this.#stream(channel, id)?.offerAnswered(message) === false) throw protocolError("an answer to no offer");
     },
     snapshotAbort: (channel: Channel, id: number, message: SnapshotAbort): void => {
       this.#logger.warn({ node: channel.peer, reason: message.text }, "a follower gave a snapshot up");

@@ -1,20 +1,24 @@
 /**
- * Takes one snapshot in: chunks are written one after the other, the switch is made at the end, in one step.
- * Invariants: chunks without a gap and complete, or nothing of it is ever seen; the sink is committed or aborted,
- * once. What waits to be written is bounded by the sender's window, which acknowledgements open.
+ * Takes one snapshot in: offers are answered and chunks written in their order, and the switch is made at the end, in one step.
+ * Invariants: it is complete, or nothing of it is ever seen. What was written is kept for the next copy if this one is
+ * cancelled, and discarded if it fails here. What waits is bounded by the sender's window, which answers open.
  */
 
-import { messageOf } from "../base/errors.ts";
-import type { ReplicaLog, SnapshotSink } from "../shard/replica-log.ts";
-import { type SnapshotBegin, type SnapshotChunk, type SnapshotEnd, sizeOfEntries } from "../wire/snapshot.ts";
+import { messageOf, OperatingError } from "../base/errors.ts";
+import { sizeOfEntries } from "../shard/copy-ranges.ts";
+import type { RangeComparison, ReplicaLog, SnapshotSink } from "../shard/replica-log.ts";
+import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotEntry, SnapshotOffer } from "../wire/snapshot.ts";
 
-/** Chunks that may wait here: the sender's window and one to spare; more is a broken sender. */
-const MAX_WAITING_CHUNKS = 32;
+/** Chunks and offers that may wait here: the sender's windows and some to spare; more is a broken sender. */
+const MAX_WAITING = 32;
+/** Chunks that have come meanwhile share one synced write, up to half of the sender's window. */
+const WRITE_BYTES = 2 * 1024 * 1024;
 
 export interface SnapshotReceiverEvents {
   /** Why so many more bytes may not be written; undefined if they may. */
   refuse(sizeBytes: number): string | undefined;
   onCopied(sizeBytes: number): void;
+  onCompared(comparison: RangeComparison): void;
   /** So many chunks are written. */
   onTaken(chunkCount: number): void;
   /** The slot's state is the snapshot now, also where it was cancelled meanwhile. */
@@ -29,7 +33,8 @@ export class SnapshotReceiver {
   readonly #log: ReplicaLog;
   readonly #begin: SnapshotBegin;
   readonly #events: SnapshotReceiverEvents;
-  #waiting: SnapshotChunk[] = [];
+  readonly #cancelled = new AbortController();
+  readonly #waiting: (SnapshotChunk | SnapshotOffer)[] = [];
   #end: SnapshotEnd | undefined;
   #receivedCount = 0;
   #writtenCount = 0;
@@ -45,9 +50,17 @@ export class SnapshotReceiver {
 
   /** False where the chunk is not the next one, or too many wait. */
   chunk(chunk: SnapshotChunk): boolean {
-    if (chunk.number !== this.#receivedCount || this.#waiting.length >= MAX_WAITING_CHUNKS) return false;
+    if (chunk.number !== this.#receivedCount || this.#waiting.length >= MAX_WAITING) return false;
     this.#receivedCount++;
     this.#waiting.push(chunk);
+    this.#goOn();
+    return true;
+  }
+
+  /** False where too many wait. */
+  offer(offer: SnapshotOffer): boolean {
+    if (this.#waiting.length >= MAX_WAITING) return false;
+    this.#waiting.push(offer);
     this.#goOn();
     return true;
   }
@@ -60,30 +73,32 @@ export class SnapshotReceiver {
     return true;
   }
 
-  /** Forgets the snapshot; `onFailed` is not called. */
+  /** Takes no more; `onFailed` is not called. */
   cancel(): void {
+    this.#cancelled.abort();
     this.#isOver = true;
     this.#goOn();
   }
 
   /** Resolves when it is installed, failed or cancelled, and nothing of it runs any more. */
   async run(): Promise<void> {
+    const { signal } = this.#cancelled;
     let sink: SnapshotSink | undefined;
-    let isCommitted = false;
     let failure: string | undefined;
     try {
-      sink = await this.#log.installSnapshot(this.#begin);
-      failure = await this.#writeAll(sink);
-      if (failure === undefined && !this.#isOver) {
-        isCommitted = true;
-        await sink.commit();
-        this.#events.onCommitted();
-      }
+      // How much a resumed copy lacks is not known yet.
+      if (!this.#log.hasPartialCopy) this.#checkRoom(this.#begin.sizeBytes);
+      sink = await this.#log.installSnapshot(this.#begin, signal);
+      await this.#takeAll(sink);
+      signal.throwIfAborted();
+      await sink.commit();
+      sink = undefined;
+      this.#events.onCommitted();
     } catch (error) {
-      failure = messageOf(error);
+      if (error !== signal.reason) failure = messageOf(error);
     }
     try {
-      if (!isCommitted) await sink?.abort();
+      await (failure === undefined ? sink?.suspend() : sink?.abort());
     } catch (error) {
       failure ??= messageOf(error);
     }
@@ -93,30 +108,47 @@ export class SnapshotReceiver {
     else this.#events.onFailed(failure);
   }
 
-  /** Writes chunks until the end was told; gives what is wrong with them, if anything is. */
-  async #writeAll(sink: SnapshotSink): Promise<string | undefined> {
-    const lack = this.#events.refuse(this.#begin.sizeBytes);
-    if (lack !== undefined) return lack;
-    for (;;) {
-      const chunk = this.#waiting.shift();
-      if (this.#isOver) return undefined;
-      if (chunk !== undefined) {
-        const sizeBytes = sizeOfEntries(chunk.entries);
-        const refusal = this.#events.refuse(sizeBytes);
-        if (refusal !== undefined) return refusal;
-        await sink.write(chunk.entries);
-        this.#events.onCopied(sizeBytes);
-        this.#entryCount += chunk.entries.length;
-        this.#writtenCount++;
-        if (!this.#isOver) this.#events.onTaken(this.#writtenCount);
-      } else if (this.#end !== undefined) {
-        return this.#end.entryCount === this.#entryCount ? undefined : "the snapshot lacks entries";
-      } else {
+  /** Works off what comes, until the end was told or it is cancelled. */
+  async #takeAll(sink: SnapshotSink): Promise<void> {
+    while (!this.#isOver) {
+      if (this.#waiting.length > 0) await this.#takeWaiting(sink);
+      else if (this.#end === undefined) {
         const { promise, resolve } = Promise.withResolvers<void>();
         this.#wake = resolve;
         await promise;
+      } else if (this.#end.entryCount === this.#entryCount) return;
+      else throw new OperatingError("SnapshotRefused", "the snapshot lacks entries");
+    }
+  }
+
+  async #takeWaiting(sink: SnapshotSink): Promise<void> {
+    const chunks: SnapshotChunk[] = [];
+    let sizeBytes = 0;
+    while (sizeBytes < WRITE_BYTES && !this.#isOver) {
+      const next = this.#waiting.shift();
+      if (next === undefined) break;
+      if ("ranges" in next) {
+        const comparison = await sink.compare(next.ranges);
+        this.#entryCount += comparison.keptCount;
+        if (!this.#isOver) this.#events.onCompared(comparison);
+      } else {
+        chunks.push(next);
+        sizeBytes += sizeOfEntries(next.entries);
       }
     }
+    if (chunks.length === 0) return;
+    this.#checkRoom(sizeBytes);
+    const entries = ([] as SnapshotEntry[]).concat(...chunks.map((chunk) => chunk.entries));
+    await sink.write(entries);
+    this.#entryCount += entries.length;
+    this.#writtenCount += chunks.length;
+    this.#events.onCopied(sizeBytes);
+    if (!this.#isOver) this.#events.onTaken(this.#writtenCount);
+  }
+
+  #checkRoom(sizeBytes: number): void {
+    const refusal = this.#events.refuse(sizeBytes);
+    if (refusal !== undefined) throw new OperatingError("SnapshotRefused", refusal);
   }
 
   #goOn(): void {

@@ -1,25 +1,42 @@
 /**
  * Sends the whole state of a slot to one follower, in chunks, never more than a window of them unacknowledged.
+ * A follower that can resume is first offered the digests of ranges, and gets only those that it wants.
  * Invariants: SnapshotBegin, chunks numbered from 0 without a gap, then SnapshotEnd; or SnapshotAbort, or silence
  * where the stream is gone. The source is closed whatever happens.
  */
 
-import { messageOf } from "../base/errors.ts";
+import { messageOf, OperatingError } from "../base/errors.ts";
+import { cutIntoRanges, describeRange, sizeOfEntries } from "../shard/copy-ranges.ts";
 import type { ReplicaLog, SnapshotSource } from "../shard/replica-log.ts";
-import { type SnapshotCause, sizeOfEntries } from "../wire/snapshot.ts";
+import type { SnapshotCause, SnapshotEntry, SnapshotWants } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
+import { LOG_OUTRUN } from "./core/copy-progress.ts";
 
 /** Bytes of one chunk: small beside a link's queue, large beside its header. */
 const CHUNK_BYTES = 256 * 1024;
 /** Chunks on their way without an acknowledgement: 4 MiB bridge a millisecond at any speed of a local network. */
 const WINDOW_CHUNKS = 16;
+/** One element of a collection may be far larger than a chunk. */
+const WINDOW_BYTES = WINDOW_CHUNKS * CHUNK_BYTES;
+/** Entries that are held here while their offers are unanswered. */
+const OFFERED_BYTES = 8 * CHUNK_BYTES;
+/** Comparing spares the network and the target's writes, but not the reading. So it runs at this multiple of the limit. */
+const COMPARE_SPEEDUP = 8;
+
+interface Offer {
+  readonly ranges: readonly (readonly SnapshotEntry[])[];
+  readonly sizeBytes: number;
+  wants?: SnapshotWants;
+}
 
 export interface SnapshotTarget {
   readonly channel: Channel;
   readonly stream: number;
   readonly term: number;
   readonly cause: SnapshotCause;
+  readonly canResume: boolean;
+  /** Given for a learner. */
   readonly throttle: CopyThrottle | undefined;
 }
 
@@ -27,7 +44,10 @@ export class SnapshotSender {
   readonly #log: ReplicaLog;
   readonly #target: SnapshotTarget;
   #sentCount = 0;
-  #takenCount = 0;
+  /** The bytes of each chunk that is not acknowledged. */
+  readonly #untaken: number[] = [];
+  readonly #offers: Offer[] = [];
+  #entryCount = 0;
   #isCancelled = false;
   #wake: (() => void) | undefined;
 
@@ -39,7 +59,16 @@ export class SnapshotSender {
   /** The follower has taken so many chunks. False where it claims more than were sent. */
   acknowledged(chunkCount: number): boolean {
     if (chunkCount > this.#sentCount) return false;
-    this.#takenCount = Math.max(this.#takenCount, chunkCount);
+    while (this.#untaken.length > this.#sentCount - chunkCount) this.#untaken.shift();
+    this.wake();
+    return true;
+  }
+
+  /** False where it answers no offer. */
+  answered(wants: SnapshotWants): boolean {
+    const offer = this.#offers.find((one) => one.wants === undefined);
+    if (offer?.ranges.length !== wants.isWanted.length) return false;
+    offer.wants = wants;
     this.wake();
     return true;
   }
@@ -92,17 +121,63 @@ export class SnapshotSender {
       termEnds,
       cause,
     });
-    let entryCount = 0;
-    for (;;) {
-      const entries = await source.next(CHUNK_BYTES);
-      await this.#pay(sizeOfEntries(entries));
-      if (!(await this.#room())) return false;
-      if (entries.length === 0) break;
-      entryCount += entries.length;
-      channel.send("snapshotChunk", stream, { number: this.#sentCount++, entries });
+    if (this.#target.canResume) await this.#offer(source);
+    for (let entries = await this.#read(source); entries.length > 0; entries = await this.#read(source)) {
+      await this.#sendChunk(entries);
     }
-    channel.send("snapshotEnd", stream, { chunkCount: this.#sentCount, entryCount });
+    if (!this.#isWanted()) return false;
+    // Installed, it would be replaced by a whole new one. Given up, it is resumed from, which is much faster.
+    if (this.#target.throttle !== undefined && this.#log.firstIndex > position.index + 1) {
+      throw new OperatingError("LogOutrun", LOG_OUTRUN);
+    }
+    channel.send("snapshotEnd", stream, { chunkCount: this.#sentCount, entryCount: this.#entryCount });
     return true;
+  }
+
+  /** The entries of about one chunk; none at the end, or when the snapshot is not wanted any more. */
+  async #read(source: SnapshotSource): Promise<readonly SnapshotEntry[]> {
+    const entries = this.#isWanted() ? await source.next(CHUNK_BYTES) : [];
+    this.#entryCount += entries.length;
+    return entries;
+  }
+
+  /** Offers ranges and sends the wanted ones, for as long as the follower has something to compare them with. */
+  async #offer(source: SnapshotSource): Promise<void> {
+    const offers = this.#offers;
+    for (let hasMore = true; hasMore || offers.length > 0; ) {
+      if (hasMore && offers.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) < OFFERED_BYTES) {
+        hasMore = await this.#sendOffer(await this.#read(source));
+        continue;
+      }
+      if (!(await this.#until(() => offers[0]?.wants !== undefined))) return;
+      const { ranges, wants } = offers.shift() as Required<Offer>;
+      hasMore &&= wants.hasMore;
+      const entries = ranges.filter((_, at) => wants.isWanted[at]).flat();
+      if (entries.length > 0) await this.#sendChunk(entries);
+    }
+  }
+
+  /** False where there was nothing to offer. */
+  async #sendOffer(entries: readonly SnapshotEntry[]): Promise<boolean> {
+    const { channel, stream } = this.#target;
+    const sizeBytes = sizeOfEntries(entries);
+    await this.#pay(sizeBytes / COMPARE_SPEEDUP);
+    if (entries.length === 0 || !(await this.#until(() => channel.hasBulkRoom))) return false;
+    const ranges = cutIntoRanges(entries);
+    this.#offers.push({ ranges, sizeBytes });
+    channel.send("snapshotOffer", stream, { ranges: ranges.map(describeRange) });
+    return true;
+  }
+
+  async #sendChunk(entries: readonly SnapshotEntry[]): Promise<void> {
+    const { channel, stream } = this.#target;
+    const untaken = this.#untaken;
+    const hasRoom = () => untaken.length < WINDOW_CHUNKS && untaken.reduce((sum, one) => sum + one, 0) < WINDOW_BYTES;
+    const sizeBytes = sizeOfEntries(entries);
+    await this.#pay(sizeBytes);
+    if (!(await this.#until(() => hasRoom() && channel.hasBulkRoom))) return;
+    untaken.push(sizeBytes);
+    channel.send("snapshotChunk", stream, { number: this.#sentCount++, entries });
   }
 
   async #pay(sizeBytes: number): Promise<void> {
@@ -116,10 +191,10 @@ export class SnapshotSender {
     await promise;
   }
 
-  /** Waits until a chunk may be sent; false when the snapshot is not wanted any more. */
-  async #room(): Promise<boolean> {
+  /** False when the snapshot is not wanted any more. */
+  async #until(isReached: () => boolean): Promise<boolean> {
     while (this.#isWanted()) {
-      if (this.#sentCount - this.#takenCount < WINDOW_CHUNKS && this.#target.channel.hasBulkRoom) return true;
+      if (isReached()) return true;
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#wake = resolve;
       await promise;

@@ -61,13 +61,32 @@ export interface SnapshotSource {
   close(): Promise<void>;
 }
 
-/** Takes a snapshot in: nothing of it is seen before `commit`. */
+/** See copy-ranges.ts. */
+export interface SnapshotRange {
+  readonly lastKey: Buffer;
+  readonly digest: Buffer;
+}
+
+export interface RangeComparison {
+  readonly isWanted: readonly boolean[];
+  /** Whether anything was left behind these ranges. */
+  readonly hasMore: boolean;
+  /** Entries of the ranges that are not wanted. */
+  readonly keptCount: number;
+  readonly keptBytes: number;
+}
+
+/** Takes a snapshot in, in the order of its keys and one call at a time: nothing of it is seen before `commit`. */
 export interface SnapshotSink {
+  /** Which of the snapshot's next ranges an interrupted copy has not left here as they are now. */
+  compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison>;
   write(entries: readonly SnapshotEntry[]): Promise<void>;
   /** Switches the slot to the snapshot, durably, in one step; its log goes on behind `position`. */
   commit(): Promise<void>;
   /** Forgets what was written; it is collected in the background. */
   abort(): Promise<void>;
+  /** Keeps what was written for the next copy; at feature level 1 it is `abort`. Not after a write has failed. */
+  suspend(): Promise<void>;
 }
 
 export interface SnapshotState {
@@ -171,7 +190,12 @@ export interface ReplicaLog {
   /** Why the disk cannot take so much more of a copy without harm to clients; undefined if it can. */
   refuseCopy(sizeBytes: number): string | undefined;
   openSnapshot(): Promise<SnapshotSource>;
-  installSnapshot(state: SnapshotState): Promise<SnapshotSink>;
+  /** @param signal makes long calls of the sink reject with its reason. The sink may be suspended then. */
+  installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
+  /** Whether an interrupted copy has left something that the next one can resume from. */
+  readonly hasPartialCopy: boolean;
+  /** The replica needs no snapshot after all. */
+  dropPartialCopy(): void;
   /** A digest of the slot's logical contents at `applied`, the same on all replicas whatever their layout. Hex. */
   digest(): Promise<string>;
 }

@@ -16,31 +16,30 @@ import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Command, DataCommand } from "../commands/command.ts";
 import type { Engine } from "../engine/engine.ts";
-import {
-  type Generation,
-  generationRange,
-  KIND_DROPPED_TREE,
-  KIND_PAGE,
-  RECORD_KEY_OFFSET,
-  recordRange,
-  slotKey,
-} from "../engine/key-codec.ts";
+import { generationRange, RECORD_KEY_OFFSET, recordRange, slotKey } from "../engine/key-codec.ts";
 import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
 import { decodeSlotRecord, type SlotRecord } from "../engine/slot-record.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { Store, StoreIterator, StoreSnapshot } from "../engine/store.ts";
+import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import { ReplyWriter } from "../resp/reply.ts";
+import { sizeOfEntries } from "./copy-ranges.ts";
 import type { DiskRoom } from "./disk-room.ts";
-import type { SnapshotEntry, SnapshotSink, SnapshotSource, SnapshotState } from "./replica-log.ts";
+import { IncomingCopy, readSlice } from "./incoming-copy.ts";
+import type {
+  RangeComparison,
+  SnapshotEntry,
+  SnapshotRange,
+  SnapshotSink,
+  SnapshotSource,
+  SnapshotState,
+} from "./replica-log.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
 import type { SlotCopies } from "./slot-replica.ts";
 import type { SlotShard } from "./slot-shard.ts";
 import { SnapshotTransaction } from "./snapshot-transaction.ts";
 
-const GENERATION_BYTES = 8;
-/** Entries read from the database at a time: a page has about 4 KiB. */
-const READ_ENTRIES = 64;
 const DIGEST_BYTES = 32;
 /** Records digested between two turns of the event loop. */
 const DIGEST_SLICE = 256;
@@ -70,9 +69,28 @@ export class EngineSlotCopies implements SlotCopies {
     return new EngineSnapshotSource(this.#deps.store, snapshot, record);
   }
 
-  async install(shard: SlotShard, state: SnapshotState): Promise<SnapshotSink> {
-    const generation = await this.#deps.engine.newIncoming();
-    return new EngineSnapshotSink(this.#deps, { shard, state, generation });
+  async install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
+    const { engine, store } = this.#deps;
+    const isResumable = this.#canResume();
+    const kept = engine.incoming.take(shard);
+    const generation = kept ?? (await engine.incoming.create(isResumable ? shard : undefined));
+    const write = engine.flusher.write.bind(engine.flusher);
+    const copy = new IncomingCopy(generation, kept !== undefined, { store, write, signal });
+    return new EngineSnapshotSink(this.#deps, { shard, state, copy, isResumable });
+  }
+
+  hasPartial(shard: SlotShard): boolean {
+    return this.#canResume() && this.#deps.engine.incoming.has(shard);
+  }
+
+  dropPartial(shard: SlotShard): void {
+    // What the database refuses now is discarded before the next copy.
+    this.#deps.engine.incoming.discardKept(shard).catch(() => undefined);
+  }
+
+  /** Below this level a source may not know how. */
+  #canResume(): boolean {
+    return this.#deps.node.deps.level() >= FAILOVER_LEVEL;
   }
 
   /**
@@ -142,12 +160,10 @@ class EngineSnapshotSource implements SnapshotSource {
   async next(maxBytes: number): Promise<readonly SnapshotEntry[]> {
     const found: SnapshotEntry[] = [];
     for (let sizeBytes = 0; sizeBytes < maxBytes; ) {
-      const entries = (await this.#iterator?.next(READ_ENTRIES, maxBytes - sizeBytes)) ?? [];
+      const entries = await readSlice(this.#iterator, maxBytes - sizeBytes);
       if (entries.length === 0) break;
-      for (const { key, value } of entries) {
-        found.push({ key: key.subarray(GENERATION_BYTES), value });
-        sizeBytes += key.length + value.length;
-      }
+      found.push(...entries);
+      sizeBytes += sizeOfEntries(entries);
     }
     return found;
   }
@@ -162,51 +178,50 @@ class EngineSnapshotSink implements SnapshotSink {
   readonly #deps: SlotCopiesDeps;
   readonly #shard: SlotShard;
   readonly #state: SnapshotState;
-  readonly #generation: Generation;
-  #nextTreeId = 1;
+  readonly #copy: IncomingCopy;
+  readonly #isResumable: boolean;
   #isEnded = false;
 
   constructor(
     deps: SlotCopiesDeps,
-    target: { readonly shard: SlotShard; readonly state: SnapshotState; readonly generation: Generation },
+    target: {
+      readonly shard: SlotShard;
+      readonly state: SnapshotState;
+      readonly copy: IncomingCopy;
+      readonly isResumable: boolean;
+    },
   ) {
     this.#deps = deps;
     this.#shard = target.shard;
     this.#state = target.state;
-    this.#generation = target.generation;
+    this.#copy = target.copy;
+    this.#isResumable = target.isResumable;
+  }
+
+  compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison> {
+    return this.#copy.compare(ranges);
   }
 
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
     assert(!this.#isEnded, "a snapshot that has ended takes no more");
-    const { store, engine } = this.#deps;
-    const batch = store.newBatch();
-    for (const { key, value } of entries) {
-      const whole = Buffer.allocUnsafe(GENERATION_BYTES + key.length);
-      writeU64(whole, 0, this.#generation);
-      key.copy(whole, GENERATION_BYTES);
-      // A tree that waits for the collector does so here, too: its id must not be given to another one.
-      const isOfTree = key[0] === KIND_PAGE || key[0] === KIND_DROPPED_TREE;
-      if (isOfTree) this.#nextTreeId = Math.max(this.#nextTreeId, key.readUIntBE(1, 6) + 1);
-      batch.put(whole, value);
-    }
-    // LevelDB's later synced batches do not cover it (docs/decisions/0010): it must be durable before the switch.
-    await engine.flusher.write(batch, { sync: true });
+    await this.#copy.write(entries);
   }
 
   async commit(): Promise<void> {
     assert(!this.#isEnded, "a snapshot is committed once");
+    await this.#copy.finish();
     this.#isEnded = true;
     const shard = this.#shard;
     const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds } = this.#state;
     const { engine, node } = this.#deps;
     const record = {
       replica: shard.log.replica,
-      generation: this.#generation,
+      generation: this.#copy.generation,
       applied: position,
       nowMs,
       keyCount,
       expiringCount,
-      nextTreeId: this.#nextTreeId,
+      nextTreeId: this.#copy.nextTreeId,
       sizeBytes,
       termEnds,
     };
@@ -221,7 +236,7 @@ class EngineSnapshotSink implements SnapshotSink {
         // The log is at the snapshot's position, the data are not: a recovery knows what to do with that, nothing else.
         if (isLogged) node.deps.fatal(error);
         // The log stands where it stood: nothing has happened but for the generation.
-        else await engine.discard(this.#generation);
+        else await engine.incoming.discard(record.generation);
         throw error;
       }
       shard.resetState({ ...position, nowMs });
@@ -231,7 +246,15 @@ class EngineSnapshotSink implements SnapshotSink {
   async abort(): Promise<void> {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    await this.#deps.engine.discard(this.#generation);
+    await this.#copy.close();
+    await this.#deps.engine.incoming.discard(this.#copy.generation);
+  }
+
+  async suspend(): Promise<void> {
+    if (this.#isEnded || !this.#isResumable) return await this.abort();
+    this.#isEnded = true;
+    await this.#copy.close();
+    await this.#deps.engine.incoming.keep(this.#shard, this.#copy.generation);
   }
 
   /** The log knows of the switch, durably, before the database. */

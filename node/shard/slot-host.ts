@@ -77,7 +77,7 @@ export class SlotHost implements ReplicaHost {
   /** Drops data that the log says have no replica any more: a drop that a crash interrupted. */
   async dropLeftovers(): Promise<void> {
     const { engine, node } = this.#deps;
-    for (const { table, slot } of engine.storedSlots()) {
+    for (const { table, slot } of [...engine.storedSlots(), ...engine.incoming.owners()]) {
       if (node.log.index.find(table, slot) === undefined) await engine.dropSlot(table, slot);
     }
   }

@@ -42,7 +42,9 @@ import type { SlotShard } from "./slot-shard.ts";
 export interface SlotCopies {
   refuse(sizeBytes: number): string | undefined;
   open(shard: SlotShard): Promise<SnapshotSource>;
-  install(shard: SlotShard, state: SnapshotState): Promise<SnapshotSink>;
+  install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
+  hasPartial(shard: SlotShard): boolean;
+  dropPartial(shard: SlotShard): void;
   digest(shard: SlotShard): Promise<string>;
 }
 
@@ -141,6 +143,7 @@ export class SlotReplica implements ReplicaLog {
     this.#ownTerm = 0;
     this.#term = term;
     this.shard.setRole("leader");
+    this.dropPartialCopy();
     await this.applyAll();
     if (this.#term !== term || this.shard.role !== "leader") return;
     this.shard.log.leadTerm = term;
@@ -288,7 +291,15 @@ export class SlotReplica implements ReplicaLog {
     return this.#deps.copies.open(this.shard);
   }
 
-  async installSnapshot(state: SnapshotState): Promise<SnapshotSink> {
+  get hasPartialCopy(): boolean {
+    return this.#deps.copies.hasPartial(this.shard);
+  }
+
+  dropPartialCopy(): void {
+    this.#deps.copies.dropPartial(this.shard);
+  }
+
+  async installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
     assert(this.role !== "leader", "a leader installs no snapshot");
     if (state.termEnds !== undefined && this.shard.log.index > 0) {
       await this.applyAll();
@@ -298,9 +309,11 @@ export class SlotReplica implements ReplicaLog {
       );
       if (shared !== undefined) this.#setAside(shared + 1);
     }
-    const sink = await this.#deps.copies.install(this.shard, state);
+    const sink = await this.#deps.copies.install(this.shard, state, signal);
     return {
       write: (entries) => sink.write(entries),
+      compare: (ranges) => sink.compare(ranges),
+      suspend: () => sink.suspend(),
       abort: () => sink.abort(),
       commit: async () => {
         await sink.commit();

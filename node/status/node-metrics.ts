@@ -46,6 +46,22 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   );
   observe("write_delay_seconds", "by how much writes are slowed now", () => plane.writeDelayMs() / 1000);
   if (peering === undefined) return;
+  const copies = () => peering.replication.follower.totals;
+  observe(
+    "copy_received_bytes_total",
+    "bytes received of snapshots, and of the log that learners catch up with",
+    () => copies().receivedBytes,
+  );
+  observe(
+    "copy_resumed_bytes_total",
+    "bytes of snapshots that an interrupted copy had brought already",
+    () => copies().resumedBytes,
+  );
+  observe(
+    "copy_failures_total",
+    "copies to this node that failed, here or at their source",
+    () => copies().failureCount,
+  );
   observe("forwards_in_flight", "commands sent to peers and not answered", () => peering.forwardsInFlight);
   observe("peers_linked", "peers with a link", () => peering.peers().filter(({ isLinked }) => isLinked).length);
   observe("followers_lag_entries", "entries that followers of led slots lack, together", () =>

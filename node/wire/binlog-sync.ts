@@ -40,6 +40,8 @@ export interface BinlogSyncOpen {
   readonly wantsSnapshot: boolean;
   /** The opener is about to lead and fetches what this replica, which does not lead, has more. */
   readonly isFetch: boolean;
+  /** The follower has kept a part of an earlier snapshot. Only from feature level 2 on. */
+  readonly canResume: boolean;
   /** Bytes of entries that may be on their way without an acknowledgement. */
   readonly windowBytes: number;
   readonly last: LogPosition;
@@ -47,11 +49,17 @@ export interface BinlogSyncOpen {
 
 const FLAG_WANTS_SNAPSHOT = 1;
 const FLAG_IS_FETCH = 2;
+const FLAG_CAN_RESUME = 4;
 
-function readFlags(input: ByteReader): Pick<BinlogSyncOpen, "wantsSnapshot" | "isFetch"> {
+function readFlags(input: ByteReader): Pick<BinlogSyncOpen, "wantsSnapshot" | "isFetch" | "canResume"> {
   const flags = input.u8();
-  if (flags > (FLAG_WANTS_SNAPSHOT | FLAG_IS_FETCH)) throw protocolError("a BinlogSyncOpen with unknown flags");
-  return { wantsSnapshot: (flags & FLAG_WANTS_SNAPSHOT) !== 0, isFetch: (flags & FLAG_IS_FETCH) !== 0 };
+  if (flags > (FLAG_WANTS_SNAPSHOT | FLAG_IS_FETCH | FLAG_CAN_RESUME))
+    throw protocolError("a BinlogSyncOpen with unknown flags");
+  return {
+    wantsSnapshot: (flags & FLAG_WANTS_SNAPSHOT) !== 0,
+    isFetch: (flags & FLAG_IS_FETCH) !== 0,
+    canResume: (flags & FLAG_CAN_RESUME) !== 0,
+  };
 }
 
 export const binlogSyncOpenCodec: MessageCodec<BinlogSyncOpen> = {
@@ -61,7 +69,11 @@ export const binlogSyncOpenCodec: MessageCodec<BinlogSyncOpen> = {
     out.u64(m.replica);
     out.u64(m.term);
     out.u64(m.epoch);
-    out.u8((m.wantsSnapshot ? FLAG_WANTS_SNAPSHOT : 0) | (m.isFetch ? FLAG_IS_FETCH : 0));
+    out.u8(
+      (m.wantsSnapshot ? FLAG_WANTS_SNAPSHOT : 0) |
+        (m.isFetch ? FLAG_IS_FETCH : 0) |
+        (m.canResume ? FLAG_CAN_RESUME : 0),
+    );
     out.u32(m.windowBytes);
     writePosition(out, m.last);
   },

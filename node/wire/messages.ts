@@ -1,7 +1,7 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x40–0x4f Raft, 0x50–0x5f migration, 0x60–0x6f topology.
+ * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x40–0x4f Raft, 0x52–0x5f migration, 0x60–0x6f topology.
  */
 
 import { applyAskCodec } from "./apply.ts";
@@ -26,6 +26,8 @@ import {
   snapshotBeginCodec,
   snapshotChunkCodec,
   snapshotEndCodec,
+  snapshotOfferCodec,
+  snapshotWantsCodec,
 } from "./snapshot.ts";
 import { unwatchCodec, watchCodec, watchReplyCodec } from "./watch.ts";
 
@@ -74,6 +76,8 @@ export const MESSAGES = {
   applied: { type: 0x31, sentBy: "acceptor", codec: emptyCodec },
   goodbye: { type: 0x32, sentBy: "acceptor", codec: emptyCodec },
   goodbyeReply: { type: 0x33, sentBy: "dialer", codec: emptyCodec },
+  snapshotOffer: { type: 0x50, sentBy: "acceptor", codec: snapshotOfferCodec },
+  snapshotWants: { type: 0x51, sentBy: "dialer", codec: snapshotWantsCodec },
 } as const;
 
 type Table = typeof MESSAGES;
@@ -86,6 +90,7 @@ const BULK_NAMES: readonly MessageName[] = [
   "binlogSyncProbe",
   "snapshotBegin",
   "snapshotChunk",
+  "snapshotOffer",
   "snapshotEnd",
   "snapshotAbort",
 ];

@@ -14,7 +14,7 @@ const HISTORY = [
   {
     version: 4,
     change:
-      "Forward and ForwardRun name the lane of each command; ForwardRunLargeReply; Mark, MarkRead; a grant is for a node; ApplyAsk, Applied",
+      "Forward and ForwardRun name the lane of each command; ForwardRunLargeReply; Mark, MarkRead; a grant is for a node; ApplyAsk, Applied; SnapshotOffer, SnapshotWants",
   },
 ] as const;
 

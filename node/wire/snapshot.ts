@@ -1,6 +1,6 @@
 /**
- * SnapshotBegin, Chunk, End, Abort, Ack: the whole state of a slot, where the leader's log cannot bring a follower
- * up (docs/formats/peer-wire.md). Keys and values are those of docs/formats/keys.md without the generation.
+ * SnapshotBegin, Chunk, End, Abort, Ack, Offer, Wants: the whole state of a slot, where the leader's log cannot bring a
+ * follower up (docs/formats/peer-wire.md). Keys and values are those of docs/formats/keys.md without the generation.
  *
  * Example: chunk 0 with `01` → `ff` = `00 00 00 00  01  01 01  01 ff`.
  */
@@ -73,10 +73,6 @@ export interface SnapshotEntry {
   readonly value: Buffer;
 }
 
-export function sizeOfEntries(entries: readonly SnapshotEntry[]): number {
-  return entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-}
-
 export interface SnapshotChunk {
   /** From 0, without a gap. */
   readonly number: number;
@@ -132,4 +128,56 @@ export interface SnapshotAck {
 export const snapshotAckCodec: MessageCodec<SnapshotAck> = {
   write: (out, m) => out.u32(m.chunkCount),
   read: (input) => ({ chunkCount: input.u32() }),
+};
+
+const RANGE_DIGEST_BYTES = 16;
+
+/** The snapshot's entries behind the range before, up to and with `lastKey`. */
+interface SnapshotRange {
+  readonly lastKey: Buffer;
+  readonly digest: Buffer;
+}
+
+export interface SnapshotOffer {
+  readonly ranges: readonly SnapshotRange[];
+}
+
+export const snapshotOfferCodec: MessageCodec<SnapshotOffer> = {
+  write(out, m) {
+    out.varint(m.ranges.length);
+    for (const { lastKey, digest } of m.ranges) {
+      out.bytes(lastKey, 0, lastKey.length);
+      out.raw(digest, 0, RANGE_DIGEST_BYTES);
+    }
+  },
+  read(input) {
+    const length = input.count(1 + RANGE_DIGEST_BYTES);
+    return {
+      ranges: Array.from({ length }, () => ({ lastKey: input.bytes(), digest: input.raw(RANGE_DIGEST_BYTES) })),
+    };
+  },
+};
+
+/** The answer to the oldest offer that has none. Example: the second of two ranges, and no more offers = `00  02  00 01`. */
+export interface SnapshotWants {
+  /** Whether the follower holds anything behind these ranges. */
+  readonly hasMore: boolean;
+  readonly isWanted: readonly boolean[];
+}
+
+/** An offer stands for a chunk's bytes, which make far fewer ranges. */
+const MAX_ANSWERED_RANGES = 65_536;
+
+export const snapshotWantsCodec: MessageCodec<SnapshotWants> = {
+  write(out, m) {
+    out.u8(Number(m.hasMore));
+    out.varint(m.isWanted.length);
+    for (const isWanted of m.isWanted) out.u8(Number(isWanted));
+  },
+  read(input) {
+    const hasMore = input.u8() !== 0;
+    const length = input.count(1);
+    if (length > MAX_ANSWERED_RANGES) throw protocolError("an answer for more ranges than an offer has");
+    return { hasMore, isWanted: Array.from({ length }, () => input.u8() !== 0) };
+  },
 };

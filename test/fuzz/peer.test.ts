@@ -292,6 +292,7 @@ const replication = fc.oneof(
         epoch: u64,
         wantsSnapshot: fc.boolean(),
         isFetch: fc.boolean(),
+        canResume: fc.boolean(),
         windowBytes: u32,
         last: position,
       }),
@@ -305,6 +306,7 @@ const replication = fc.oneof(
     .tuple(smallId, u64, u64)
     .map(([id, firstIndex, lastIndex]) => messageFrame("binlogSyncProbeAsk", id, { firstIndex, lastIndex })),
   fc.tuple(smallId, u32).map(([id, chunkCount]) => messageFrame("snapshotAck", id, { chunkCount })),
+  smallId.map((id) => messageFrame("snapshotWants", id, { hasMore: true, isWanted: [true] })),
   smallId.map((id) => messageFrame("snapshotAbort", id, { text: "enough" })),
 );
 /** Frames that are right; what they carry may be anything. */

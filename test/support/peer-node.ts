@@ -34,6 +34,7 @@ export const IGNORED_BY_DIALER = {
   snapshotBegin: ignore,
   snapshotChunk: ignore,
   snapshotEnd: ignore,
+  snapshotOffer: ignore,
   snapshotAbort: ignore,
 };
 
@@ -49,6 +50,7 @@ export const IGNORED_BY_ACCEPTOR = {
   binlogSyncProbeAsk: ignore,
   snapshotAbort: ignore,
   snapshotAck: ignore,
+  snapshotWants: ignore,
 };
 
 export interface PeerNodeOptions {

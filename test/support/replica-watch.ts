@@ -65,12 +65,13 @@ export class ReplicaWatch {
       await this.#awaitDisk();
       return await this.#record(() => real.cutBehind.call(replica, position)).finally(release);
     };
-    replica.installSnapshot = async (state) => {
+    replica.installSnapshot = async (state, signal) => {
       this.#expectIdle(replica, "takes a snapshot");
       this.#busy.add(replica);
-      const sink = await this.#record(() => real.installSnapshot.call(replica, state));
+      const sink = await this.#record(() => real.installSnapshot.call(replica, state, signal));
       return {
-        write: sink.write,
+        ...sink,
+        suspend: () => sink.suspend().finally(release),
         abort: () => sink.abort().finally(release),
         commit: async () => {
           await this.#record(sink.commit).finally(release);
@@ -86,7 +87,10 @@ export class ReplicaWatch {
 
   /** Records what `call` throws or rejects with, and passes it on. */
   #record<T>(call: () => T): T {
-    const note = (error: unknown) => this.violations.push(messageOf(error));
+    const note = (error: unknown) => {
+      const isCancelled = error instanceof Error && error.name === "AbortError";
+      if (!isCancelled) this.violations.push(messageOf(error));
+    };
     try {
       const result = call();
       if (result instanceof Promise) result.catch(note);

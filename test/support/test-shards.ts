@@ -109,7 +109,14 @@ export class TestShards {
     const log = this.log.slot(TABLE, slot, REPLICA);
     const shard = new SlotShard(this.node, log, { data, state: data.state });
     this.shards.add(shard);
-    const copies = { open: refuse, install: refuse, digest: refuse, refuse: () => undefined };
+    const copies = {
+      open: refuse,
+      install: refuse,
+      digest: refuse,
+      refuse: () => undefined,
+      hasPartial: () => false,
+      dropPartial() {},
+    };
     return new SlotReplica(shard, {
       node: this.node,
       shards: this.shards,

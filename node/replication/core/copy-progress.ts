@@ -8,13 +8,37 @@ const MAX_REASON_LENGTH = 500;
 export const LOG_OUTRUN =
   "the source logged more during the copy than it keeps: raise its option copyLogBytes, or placement.bandwidthMiBps";
 
+/** Of all replicas of a node since its start. */
+export class CopyTotals {
+  receivedBytes = 0;
+  resumedBytes = 0;
+  failureCount = 0;
+}
+
 export class CopyProgress {
   /** Of the last snapshot, and of the log behind it. */
   copiedBytes = 0;
   failure: CopyReport["failure"];
+  readonly #totals: CopyTotals;
+
+  constructor(totals: CopyTotals) {
+    this.#totals = totals;
+  }
+
+  noteReceived(sizeBytes: number): void {
+    this.copiedBytes += sizeBytes;
+    this.#totals.receivedBytes += sizeBytes;
+  }
+
+  /** An earlier attempt has brought these. */
+  noteResumed(sizeBytes: number): void {
+    this.copiedBytes += sizeBytes;
+    this.#totals.resumedBytes += sizeBytes;
+  }
 
   /** Reasons that differ only in their numbers count as one. */
   fail(text: string): void {
+    this.#totals.failureCount++;
     const reason = text.slice(0, MAX_REASON_LENGTH);
     const { failure } = this;
     const isSame = failure !== undefined && withoutNumbers(failure.reason) === withoutNumbers(reason);

@@ -30,6 +30,8 @@ export class FollowerTrack {
   durableIndex = 0;
   /** Has everything that the leader had at some moment of the present stream. */
   hasCaughtUp = false;
+  /** A learner that has installed its copy: the log behind that is kept for it also while it is away. */
+  isAwaited = false;
   /** Index of the snapshot that is being sent, or from which it is catching up; 0: none. */
   #copyIndex = 0;
   #onTheWay: Sent[] = [];
@@ -44,7 +46,7 @@ export class FollowerTrack {
   /** Whether a copy of it was begun and would be in vain without the log behind `appendedIndex`. */
   get needsLogForCopy(): boolean {
     if (this.#copyIndex === 0 || this.hasCaughtUp) return false;
-    return this.mode === "copying" || this.mode === "streaming";
+    return this.mode === "copying" || this.mode === "streaming" || this.isAwaited;
   }
 
   /** Room for entries now, in bytes; 0: wait for an acknowledgement. */
@@ -78,6 +80,7 @@ export class FollowerTrack {
   copies(index: number): void {
     this.appendedIndex = index;
     this.#copyIndex = index;
+    this.isAwaited = false;
   }
 
   sent(count: number, sizeBytes: number, wasAll = false): void {

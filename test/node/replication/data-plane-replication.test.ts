@@ -227,9 +227,8 @@ it("copies a follower once, however long that takes beside the kept log", async 
     starts.push(state.position.index);
     const sink = await install(state);
     return {
-      write: (entries) => sink.write(entries),
+      ...sink,
       commit: () => isHeld.then(() => sink.commit()),
-      abort: () => sink.abort(),
     };
   };
   cluster.publish(1);

@@ -3,6 +3,7 @@
 import { beforeEach, expect, it } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
+import { CopyTotals } from "../../../node/replication/core/copy-progress.ts";
 import { FollowerStream } from "../../../node/replication/follower-stream.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
@@ -55,6 +56,7 @@ beforeEach(async () => {
       logger: silentLogger,
       random: () => 0.5,
       epoch: () => 1,
+      totals: new CopyTotals(),
       isLearner: () => false,
       onLearned: () => {},
       noteWhole: () => {},

@@ -23,7 +23,7 @@ async function asked(slotCount: number) {
   const fetch = (id: number, slot: number) =>
     leader.handlers.binlogSyncOpen(channel, id, {
       ...{ table: TABLE, slot, replica: 900, term: 2, epoch: 1 },
-      ...{ wantsSnapshot: false, isFetch: true, windowBytes: 1024, last },
+      ...{ canResume: false, wantsSnapshot: false, isFetch: true, windowBytes: 1024, last },
     });
   /** Whether the stream is there: an acknowledgement of what it was not sent is a fault then, and nothing else. */
   const isServed = (id: number) => {

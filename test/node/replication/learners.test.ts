@@ -1,7 +1,7 @@
 /** Copies to learners in virtual time: their limits, and what they report. */
 
 import { describe, expect, test } from "vitest";
-import { CopyProgress } from "../../../node/replication/core/copy-progress.ts";
+import { CopyProgress, CopyTotals } from "../../../node/replication/core/copy-progress.ts";
 import { shareOfBandwidth } from "../../../node/replication/core/learners.ts";
 import { LearnerCluster, MIB, TARGET } from "../../support/learner-cluster.ts";
 
@@ -89,7 +89,7 @@ test("the source's failures are reported by the target", async () => {
 });
 
 test("failures count up while only their numbers differ", () => {
-  const progress = new CopyProgress();
+  const progress = new CopyProgress(new CopyTotals());
   const counts = ["7 MiB left", "12 MiB left", "unreadable"].map((reason) => {
     progress.fail(reason);
     return progress.failure?.count;

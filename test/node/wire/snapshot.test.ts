@@ -5,8 +5,10 @@ import {
   snapshotBeginCodec,
   snapshotChunkCodec,
   snapshotEndCodec,
+  snapshotOfferCodec,
+  snapshotWantsCodec,
 } from "../../../node/wire/snapshot.ts";
-import { anyBytes, anyU32, anyU64, describeCodec } from "../../support/codec-suite.ts";
+import { anyBytes, anyId128, anyU32, anyU64, describeCodec } from "../../support/codec-suite.ts";
 
 const anyPosition = fc.record({ term: anyU64, index: anyU64, crc: anyU32 });
 
@@ -68,4 +70,23 @@ describeCodec({
   codec: snapshotAckCodec,
   golden: { message: { chunkCount: 7 }, hex: "00000007" },
   arbitrary: fc.record({ chunkCount: anyU32 }),
+});
+
+describeCodec({
+  name: "snapshot offer",
+  codec: snapshotOfferCodec,
+  golden: {
+    message: { ranges: [{ lastKey: Buffer.of(7), digest: Buffer.alloc(16, 0xdd) }] },
+    hex: `01 0107 ${"dd".repeat(16)}`,
+  },
+  arbitrary: fc.record({
+    ranges: fc.array(fc.record({ lastKey: anyBytes, digest: anyId128.map((hex) => Buffer.from(hex, "hex")) })),
+  }),
+});
+
+describeCodec({
+  name: "snapshot wants",
+  codec: snapshotWantsCodec,
+  golden: { message: { hasMore: false, isWanted: [false, true] }, hex: "00 02 00 01" },
+  arbitrary: fc.record({ hasMore: fc.boolean(), isWanted: fc.array(fc.boolean()) }),
 });
