@@ -12,6 +12,7 @@ import { joiningOf } from "../../node/meta/slot-moves.ts";
 import type { Replica } from "../../node/meta/topology.ts";
 import { type ClusterState, placementOf, usableNodes, withMoves } from "./core/cluster-state.ts";
 import type { FailoverView } from "./core/failover.ts";
+import { Takers } from "./core/hand-overs.ts";
 import type { MoveView } from "./core/move-layout.ts";
 import { beginMoves, findMoving } from "./core/move-marks.ts";
 import { chooseStarts, explainWaits } from "./core/move-starts.ts";
@@ -35,6 +36,8 @@ export interface MoverDeps {
 const SPARE_SHARE = 0.1;
 /** For so long a slot that a person has moved does not move for evenness. */
 const PINNED_MS = 60 * 60 * 1000;
+/** For so long plans count on a node that is up and can be handed nothing. It may just be starting. */
+const UNFIT_MS = 30_000;
 const MAX_OBSTACLES = 20;
 
 export class Mover {
@@ -46,6 +49,7 @@ export class Mover {
   readonly #loads = new SlotLoadBook();
   readonly #copies = new Map<NodeId, ReadonlyMap<ReplicaId, CopyReport>>();
   readonly #pinnedMs = new Map<string, number>();
+  #unfitMs = new Map<NodeId, number>();
   /** Targets of moves that were not in sync at the last plan. */
   #awaited = new Set<ReplicaId>();
   /** Since when other nodes are there than the spec asks for, and which. */
@@ -106,7 +110,8 @@ export class Mover {
         return (1 - SPARE_SHARE) * roomBytes - SPARE_SHARE * diskBytes - (incoming.get(node) ?? 0);
       },
       loadsOf: (table) => this.#loads.of(table),
-      isShunned: (table, slot, to) => this.failed.isShunned(table, slot, to),
+      isShunned: (table, slot, to) =>
+        this.failed.isShunned(table, slot, to) || view.nowMs - (this.#unfitMs.get(to) ?? view.nowMs) >= UNFIT_MS,
       isPinned: (table, slot) => this.#pinnedMs.size > 0 && this.#pinnedMs.has(`${table}/${slot}`),
     };
   }
@@ -130,6 +135,9 @@ export class Mover {
     const view = this.viewOf(planned);
     this.failed.forgetOld(planned, view.nowMs);
     for (const [key, ms] of this.#pinnedMs) if (view.nowMs - ms >= PINNED_MS) this.#pinnedMs.delete(key);
+    const takers = new Takers(planned, view).nodes;
+    const unfit = planned.nodes.keys().filter((node) => view.isUp(node) && !takers.has(node));
+    this.#unfitMs = new Map(unfit.map((node) => [node, this.#unfitMs.get(node) ?? view.nowMs]));
     this.running.watch(committed, view);
     const state = this.running.advance(planned, view);
     const plan = planMoves(state, view);

@@ -12,7 +12,7 @@ import type { ClusterState } from "./core/cluster-state.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { isInSyncNow, nameSuccessors } from "./core/hand-overs.ts";
 import { findMoving, finishMove, stageOf, undoMove } from "./core/move-marks.ts";
-import { leaderNodeOf, type PlacedSlot } from "./core/slot-changes.ts";
+import { findSlots, leaderNodeOf, type PlacedSlot } from "./core/slot-changes.ts";
 import { isLed } from "./core/status.ts";
 import { isAllowed } from "./core/table-nodes.ts";
 import { changeGroups, type Group, nodeOf, type SlotChange } from "./core/together.ts";
@@ -45,6 +45,8 @@ export class RunningMoves {
   readonly #deps: RunningMovesDeps;
   /** By the replica that goes. */
   #progress = new Map<ReplicaId | undefined, Progress>();
+  /** When any copy or move last got on. One copy may stand still for long, while it waits for others. */
+  #advanced = { sum: 0, atMs: 0 };
 
   constructor(deps: RunningMovesDeps) {
     this.#deps = deps;
@@ -52,6 +54,19 @@ export class RunningMoves {
 
   /** @param state as it is committed. */
   watch(state: ClusterState, view: FailoverView): void {
+    const sum = findSlots(
+      state,
+      ({ move, replicas }) => move !== undefined || replicas.some(({ isLearner }) => isLearner),
+    )
+      .flatMap(({ slot }) => slot.replicas.filter(({ node }) => view.isAlive(node)))
+      .reduce(
+        (all, one) =>
+          all +
+          1 +
+          (one.isLearner ? (this.#deps.copyOf(one)?.copiedBytes ?? 0) + (view.positionOf(one.id)?.index ?? 0) : 0),
+        0,
+      );
+    if (sum !== this.#advanced.sum) this.#advanced = { sum, atMs: view.nowMs };
     const known = this.#progress;
     this.#progress = new Map();
     for (const { slot } of findMoving(state)) {
@@ -74,6 +89,7 @@ export class RunningMoves {
     const moving = findMoving(before);
     if (moving.length === 0) return before;
     const state = changeGroups(before, moving, (group) => this.#decide(before, group, view));
+    if (state !== before) this.#advanced.atMs = view.nowMs;
     return nameSuccessors(
       state,
       { slots: findMoving(state).filter(({ slot }) => stageOf(slot) === "handingOver") },
@@ -88,30 +104,35 @@ export class RunningMoves {
     const from = present(nodeOf(slot, slot.move?.from), "the node that a replica leaves");
     const to = nodeOf(slot, slot.move?.to);
     if (to === undefined) {
-      // Where one that was to stay has gone away, the next plan removes that one.
-      const isOtherAway =
-        view.isAlive(from) &&
-        isAllowed(record, state.nodes.get(from)?.node) &&
-        slot.replicas.some(({ node }) => !view.isAlive(node));
-      if (slot.replicas.length <= record.table.replicas || isOtherAway) return undoMove;
+      if (slot.replicas.length <= record.table.replicas) return undoMove;
     } else if (to !== leaderNodeOf(slot)) {
-      const reason = group.map((placed) => this.#failureOf(placed.slot)).find((text) => text !== undefined);
+      const reason = group.map((placed) => this.#failureOf(placed.slot, view)).find((text) => text !== undefined);
       if (reason !== undefined) this.#deps.onFailed({ table, slot: index, from, to, reason, atMs: view.nowMs });
       const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
-      if (reason !== undefined || isUnwanted || this.#isLongAway(to, view)) return undoMove;
+      // Without the target too few followers count, and the old replica could take its place again.
+      const isMissed =
+        stageOf(slot) !== "copying" &&
+        view.isAbsent(to) &&
+        record.table.replicas - 1 === record.table.minInSyncReplicas;
+      if (reason !== undefined || isMissed || isUnwanted || this.#isLongAway(to, view)) return undoMove;
     }
     if (!group.every((placed) => this.#mayRemove(state, placed, view))) return undefined;
     this.finishedCount += group.length;
     return finishMove;
   }
 
-  #failureOf(slot: SlotAssignment): string | undefined {
+  #failureOf(slot: SlotAssignment, view: FailoverView): string | undefined {
+    const isStalled = stageOf(slot) !== "removing" && view.nowMs - this.#advanced.atMs >= AWAY_MS;
+    const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
+    if (isStalled && areAlive) return "no progress for five minutes; check the link between the nodes";
     const handOverCount = this.#progress.get(slot.move?.from)?.handOverTerms.size ?? 0;
     if (stageOf(slot) === "handingOver" && handOverCount >= MAX_FAILURES)
-      return "no follower caught up for the hand-over";
+      return `${MAX_FAILURES} times no follower caught up for the hand-over`;
     const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
     const failure = learner && this.#deps.copyOf(learner)?.failure;
-    return failure !== undefined && failure.count >= MAX_FAILURES ? failure.reason : undefined;
+    return failure !== undefined && failure.count >= MAX_FAILURES
+      ? `${failure.count} times: ${failure.reason}`
+      : undefined;
   }
 
   #mayRemove(state: ClusterState, { table, slot }: PlacedSlot, view: FailoverView): boolean {
@@ -128,7 +149,15 @@ export class RunningMoves {
       .filter((replica) => replica.id !== slot.move?.from && hasAll(replica))
       .map(({ id }) => id);
     const { replicas = 1, minInSyncReplicas = 0 } = state.tables.get(table)?.table ?? {};
-    const needed = [slot.replicas[slot.leader]?.id, slot.move?.to].filter((id) => id !== undefined);
+    // WAIT may have counted on the replica that goes, so the others must have caught up with it.
+    const isWorthWaiting = slot.replicas.some(({ id, node }) => id === slot.move?.from && view.isAlive(node));
+    const others = slot.replicas.filter(
+      ({ id, node, isLearner }) =>
+        isWorthWaiting && id !== slot.move?.from && !isLearner && !this.#isLongAway(node, view),
+    );
+    const needed = [slot.replicas[slot.leader]?.id, slot.move?.to, ...others.map(({ id }) => id)].filter(
+      (id) => id !== undefined,
+    );
     const neededCount =
       slot.move?.to === undefined ? replicas : Math.min(minInSyncReplicas + 1, slot.replicas.length - 1);
     return (

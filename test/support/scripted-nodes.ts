@@ -8,11 +8,13 @@ import { BOUND_MS, isBarred } from "../../node/meta/lease-rules.ts";
 import {
   type ClusterSpec,
   REPLICA_CATCHING_UP,
+  REPLICA_COPYING,
   REPLICA_IN_SYNC,
   REPLICA_ORPHANED,
   type ReplicaPosition,
   type TableSpec,
 } from "../../node/meta/manager-api.ts";
+import type { CopyReport } from "../../node/meta/moves-api.ts";
 import { matchRoute } from "../../operator/manager/api/routes.ts";
 import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../operator/manager/core/slot-changes.ts";
@@ -41,6 +43,9 @@ class ScriptedNode {
   index = 10;
   /** What its followers report; absent: that they keep up. */
   followerState: number | undefined;
+  /** Its learners stay in the middle of their copies, and may report that these fail. */
+  copying: Omit<CopyReport, "replica"> | undefined;
+  roomBytes: number | undefined;
   kept: ClusterState | undefined;
   readonly cutFrom = new Set<ScriptedNode>();
   readonly heardMs = new Map<NodeId | undefined, number>();
@@ -53,6 +58,9 @@ class ScriptedNode {
 
 export class ScriptedNodes {
   readonly clock = new VirtualClock();
+  slotBytes = 0;
+  /** Runs after each step of time. */
+  check = (): void => {};
   readonly #store = new MemoryMetadataStore(new MemoryMetadata(this.clock));
   readonly #nodes: ScriptedNode[] = [];
   #session: LeaderSession | undefined;
@@ -82,6 +90,11 @@ export class ScriptedNodes {
 
   get leads(): number[] {
     return this.#nodes.map(({ nodeId }) => slotsLedBy(this.state, nodeId).length);
+  }
+
+  get holds(): number[] {
+    const replicas = this.slots.flatMap((slot) => slot.replicas);
+    return this.#nodes.map(({ nodeId }) => replicas.filter(({ node }) => node === nodeId).length);
   }
 
   get slots() {
@@ -148,6 +161,7 @@ export class ScriptedNodes {
       this.clock.advance(STEP_MS);
       await nextTurn();
       for (const node of this.#nodes) if (node.pulse === "running") await this.#live(node);
+      this.check();
     }
   }
 
@@ -182,10 +196,20 @@ export class ScriptedNodes {
     const { nodeId, startId, kept } = node;
     const isRefused = (id: NodeId) =>
       isBarred(kept?.settings.leases, id) || kept?.nodes.get(id)?.node.state === "retired";
+    const own = this.slots.flatMap(({ replicas }) => replicas.filter((replica) => replica.node === nodeId));
     this.session.heartbeat({
       ...{ nodeId, startId, knownEpoch: state.epoch, keptEpoch: kept?.epoch, isReady: !node.isStarting, isFull: true },
       positions: this.#positions(node),
-      load: { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] },
+      load: {
+        opsPerSecond: 0,
+        connectedClients: 0,
+        memoryBytes: 0,
+        diskBytes: 0,
+        tables: [],
+        roomBytes: node.roomBytes,
+      },
+      slotLoads: own.map(({ id }) => [id, this.slotBytes, 0]),
+      copies: own.flatMap(({ id, isLearner }) => (isLearner && node.copying ? { replica: id, ...node.copying } : [])),
       peers: others.map((other) => {
         const heardAgoMs = nowMs - (node.heardMs.get(other.nodeId) ?? 0);
         const isMissed = heardAgoMs >= (state.settings.leases?.detectionMs ?? 2000);
@@ -212,7 +236,12 @@ export class ScriptedNodes {
       const state = leader === node.nodeId ? REPLICA_IN_SYNC : (node.followerState ?? following);
       const own = slot.replicas.filter((replica) => replica.node === node.nodeId);
       return own.map(
-        ({ id }): ReplicaPosition => [id, slot.term, node.index, node.isStarting ? REPLICA_CATCHING_UP : state],
+        ({ id, isLearner }): ReplicaPosition => [
+          id,
+          slot.term,
+          node.index,
+          isLearner && node.copying ? REPLICA_COPYING : node.isStarting ? REPLICA_CATCHING_UP : state,
+        ],
       );
     });
   }

@@ -270,6 +270,9 @@ function isKept(ours: SlotAssignment, theirs: SlotAssignment, { positionOf, isMe
   const [ourMost, theirMost] = [mostOf(ours), mostOf(theirs)];
   // Who holds the found ones may be heard next; nothing is lost by waiting for them.
   if (ourMost.index === 0 && theirs.replicas.some(({ node }) => isMember(node))) return false;
+  // The slot has moved since the copy, to a node that has not said yet what it has.
+  if (theirs.replicas.some(({ id, node }) => id > newestReplica(ours) && isMember(node) && !positionOf(id)))
+    return false;
   const isSame = !isAhead(ourMost, theirMost) && !isAhead(theirMost, ourMost);
   return isSame ? newestReplica(ours) > newestReplica(theirs) : isAhead(ourMost, theirMost);
 }

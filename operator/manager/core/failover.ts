@@ -179,6 +179,8 @@ class SuccessorChoice {
     const heard = slot.replicas.filter(isHeard);
     const wanted = heard.filter(({ node }) => to === undefined || node === to);
     if (acceptsLoss) return wanted;
+    // A slot with one replica waits for its leader and loses nothing. A move must not change that.
+    if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];
     // The leader and minInSync followers have each acknowledged write, and one of them must be heard.
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
     const counted = slot.replicas.filter(({ id }) => id !== joiningOf(slot));

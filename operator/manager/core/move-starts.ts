@@ -70,7 +70,7 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 
-/** The moves that wait for a node: the slot's leader, a copy's target, or a replica that may have writes to set aside. */
+/** The moves that wait for a node: the slot's leader, a replica that is to stay, or one that may have writes to set aside. */
 export function explainWaits(state: ClusterState, planned: readonly PlannedMove[], view: MoveView): Obstacle[] {
   const away = new Set<NodeId | undefined>();
   const kept = new Set<NodeId | undefined>();
@@ -87,7 +87,9 @@ export function explainWaits(state: ClusterState, planned: readonly PlannedMove[
   for (const { slot } of findMoving(state)) {
     const from = nodeOf(slot, slot.move?.from);
     const mayHaveTail = stageOf(slot) === "removing" && state.settings.leases?.bars[from ?? ""] !== undefined;
-    for (const needed of [leaderNodeOf(slot), nodeOf(slot, slot.move?.to), mayHaveTail && from])
+    const staying =
+      stageOf(slot) === "removing" ? slot.replicas.map(({ node }) => node).filter((node) => node !== from) : [];
+    for (const needed of [leaderNodeOf(slot), nodeOf(slot, slot.move?.to), mayHaveTail && from, ...staying])
       if (needed) look(from, needed);
   }
   const namesOf = (nodes: typeof away) =>

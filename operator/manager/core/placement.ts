@@ -270,9 +270,13 @@ function addMissing(slot: SlotAssignment, wanted: number, context: RepairContext
   const group = slot.replicas.map(({ node }) => node);
   const replicas = [...slot.replicas];
   while (group.length < wanted) {
-    const chosen = input.isTogether
-      ? input.nodes.find(({ id }) => !group.includes(id))?.id
-      : chooseNode(group, { nodes: input.nodes, loads: input.loads, table, rotation: slotIndex });
+    const choose = (nodes: readonly PlacementNode[]) =>
+      input.isTogether
+        ? nodes.find(({ id }) => !group.includes(id))?.id
+        : chooseNode(group, { nodes, loads: input.loads, table, rotation: slotIndex });
+    const chosen =
+      choose(input.nodes.filter(({ id }) => group.includes(id) || !input.hasMoves || input.isAlive?.(id))) ??
+      choose(input.nodes);
     if (chosen === undefined) break;
     group.push(chosen);
     replicas.push({ id: input.ids.take(), node: chosen, ...(input.hasMoves && { isLearner: true }) });

@@ -29,7 +29,8 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
     if (slot.move !== undefined) counts.migrating = (counts.migrating ?? 0) + 1;
     const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isReplicaInSync(replica, observed));
     if (inSync.length < record.table.replicas) counts.underReplicated++;
-    if (inSync.length <= (record.table.minInSyncReplicas ?? 0) && isLed(slot, observed))
+    const counted = slot.move ? inSync.filter(({ id }) => id !== uncountedOf(slot)) : inSync;
+    if (Math.max(1, counted.length) <= (record.table.minInSyncReplicas ?? 0) && isLed(slot, observed))
       counts.refusingWrites = (counts.refusingWrites ?? 0) + 1;
   }
   return counts;

@@ -52,6 +52,8 @@ export class TableBalance {
   readonly #slacks: Float64Array;
   /** The nodes that may take replicas. */
   readonly #takers: readonly number[];
+  /** For each cell that must move, where its move stands in the plan. Giving that another target costs no further move. */
+  readonly #needed = new Map<number, number>();
   #ranked: Map<number, Ranking> | undefined;
 
   /** @param moves takes what is planned. */
@@ -93,6 +95,8 @@ export class TableBalance {
       givers[node] ??= { cells: [], next: 0, zones: [...zones] };
       givers[node].cells.push(cell);
     });
+    if (this.#needed.size > 0)
+      for (const giver of givers) giver?.cells.sort((a, b) => at(this.#layout.moved, b) - at(this.#layout.moved, a));
     const fullest = new Ranking(
       this.#takers.filter((node) => givers[node]),
       this.#compare,
@@ -189,11 +193,19 @@ export class TableBalance {
     for (let left = giver.cells.length; left > 0; left--) {
       const cell = at(giver.cells, giver.next++ % giver.cells.length);
       const unit = layout.unitOf(cell);
-      if (layout.moved[cell] === 1 || layout.weightOf(unit) > most.weight || layout.sizeOf(unit) > most.size) continue;
+      if (layout.moved[cell] === 1 && !this.#mayRedirect(cell, to)) continue;
+      if (layout.weightOf(unit) > most.weight || layout.sizeOf(unit) > most.size) continue;
       if (layout.countInZone(cell, at(this.#fleet.zones, to)) > this.#crowdOf(cell)) continue;
       if (!this.#fleet.view.isPinned(layout.record.table.id, unit) && this.#takes(to, unit)) return cell;
     }
     return undefined;
+  }
+
+  #mayRedirect(cell: number, to: number): boolean {
+    const { id } = this.#fleet.node(to);
+    return (
+      this.#needed.has(cell) && !this.#layout.slots[this.#layout.unitOf(cell)]?.replicas.some(({ node }) => node === id)
+    );
   }
 
   #takes(node: number, unit: number): boolean {
@@ -210,15 +222,14 @@ export class TableBalance {
     const slot = layout.unitOf(cell);
     const from = fleet.node(at(layout.cells, cell)).id;
     const [target, bytes] = to === NO_NODE ? [undefined, 0] : [fleet.node(to).id, layout.bytesOf(slot)];
-    this.#moves.push({
-      table: layout.record.table.id,
-      slot,
-      slotCount: layout.slotsPerUnit,
-      from,
-      to: target,
-      bytes,
-      isNeeded,
-    });
+    const place = this.#needed.get(cell) ?? this.#moves.length;
+    const earlier = this.#moves[place];
+    const table = layout.record.table.id;
+    this.#moves[place] = earlier
+      ? { ...earlier, to: target }
+      : { table, slot, slotCount: layout.slotsPerUnit, from, to: target, bytes, isNeeded };
+    if (isNeeded) this.#needed.set(cell, place);
+    else this.#needed.delete(cell);
     this.#count(cell, -1);
     layout.cells[cell] = to;
     layout.moved[cell] = 1;

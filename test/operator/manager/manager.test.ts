@@ -167,10 +167,12 @@ describe("one manager on the embedded store", () => {
     await client.putTable("t", putTableRequest({ slots: 8, replicas: 1 }));
     await play.node([manager.url], { name: "a" });
     await waitFor(async () => (await client.status()).isReady);
-    await client.putCluster({ ...putClusterRequest(2), generation: 2 });
+    const grown = putClusterRequest(2);
+    const placement = { rebalance: "Manual", maxConcurrentMoves: 2, bandwidthMiBps: 50 } as const;
+    await client.putCluster({ ...grown, spec: { ...grown.spec, placement }, generation: 2 });
     await play.node([manager.url], { name: "b" });
     await waitFor(async () => (await client.status()).isReady);
-    expect((await client.table("t")).notes.join()).toContain("existing data is not moved");
+    expect(await client.moves()).toMatchObject({ count: 4, summary: { running: 0 } });
     await client.putTable("t", { ...putTableRequest({ slots: 8, replicas: 2 }), generation: 2 });
     await waitFor(async () => (await client.status()).isReady);
     expect((await client.nodes()).map(({ name, leads, replicas }) => [name, leads, replicas])).toEqual([

@@ -3,6 +3,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { every, type Timer } from "../../../node/base/clock.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import { areTogether } from "../../../operator/manager/core/together.ts";
 import { tableSpec } from "../../support/cluster-states.ts";
 import { Clients, type Command, hasSucceeded } from "./clients.ts";
 import { Invariants } from "./invariants.ts";
@@ -17,6 +18,7 @@ export interface Shape {
   readonly replicas: number;
   readonly minInSyncReplicas: number;
   readonly fsync: "always" | "no";
+  readonly leaders: "Spread" | "Together";
 }
 
 export const DETECTION_MS = 1000;
@@ -100,9 +102,9 @@ export class Cluster {
     }
   }
 
-  putTable(replicas: number): void {
+  putTable(replicas: number, leaders = this.shape.leaders): void {
     const { slots, minInSyncReplicas } = this.shape;
-    this.#put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas }));
+    this.#put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas, leaders }));
   }
 
   /** Ends a fault after so long, or when all faults stop. */
@@ -124,6 +126,7 @@ export class Cluster {
     await world.pass(300);
     this.#load?.cancel();
     every(world.clock, 12_000, () => this.#acceptLosses());
+    every(world.clock, 500, () => this.#resumeMoves());
     await this.converge();
     const reads = this.slots.map((_, slot) =>
       clients.send(present(world.pick(this.machines).node, "a node"), slot, false),
@@ -138,6 +141,20 @@ export class Cluster {
 
   #put(path: string, spec: object): void {
     this.managers.order("PUT", path, { owner: "simulation", generation: ++this.#generation, spec });
+  }
+
+  /** A person's orders may have been lost. */
+  #resumeMoves(): void {
+    const { managers } = this;
+    const state = managers.session?.state;
+    if (state?.settings.desired?.spec.nodes !== this.machines.length) this.grow(this.machines.length);
+    if (state?.settings.moves?.wish === "cancel") managers.order("POST", "/v1/moves/rebalance", {});
+    if (!managers.session?.mover.summary?.obstacles.some(({ reason }) => reason === "TooFewNodes")) return;
+    for (const { node } of state?.nodes.values() ?? []) if (node.state === "draining") this.drain(node.id, false);
+  }
+
+  drain(node: string, isDraining: boolean): void {
+    this.managers.order("POST", `/v1/nodes/${node}/drain`, { owner: "simulation", isDraining });
   }
 
   /** What the manual tells a person to do for slots whose leader's disk is lost. */
@@ -169,6 +186,9 @@ export class Cluster {
     const { bars = {}, formerGranters } = state.settings.leases ?? {};
     if (formerGranters || Object.values(bars).some(({ isLifted }) => !isLifted))
       return "a bar or former granters are left";
+    if (!this.managers.session?.mover.summary?.isBalanced) return "moves are left";
+    if (state.tables.values().some(({ table }) => table.leaders) && !areTogether(this.slots))
+      return "the slots are not together";
     return this.slots.map((slot, index) => this.#findUnsettledIn(slot, index)).find(Boolean);
   }
 

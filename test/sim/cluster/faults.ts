@@ -159,6 +159,12 @@ export const FAULTS = {
     cluster.putTable(
       Math.min(cluster.machines.length, cluster.world.pick([1, 2, 3]) + cluster.shape.minInSyncReplicas),
     ),
+  drain: setting((cluster, { id }, isOn) => cluster.drain(id, isOn)),
+  cancelMoves: setting(({ managers }, _, isOn) =>
+    managers.order("POST", `/v1/moves/${isOn ? "cancel" : "rebalance"}`, {}),
+  ),
+  changeLeaders: (cluster) =>
+    cluster.putTable(cluster.shape.replicas, cluster.world.pick(["Spread", "Together"] as const)),
   handOver: (cluster, { id }, durationMs) => {
     const order = (isRelieved: boolean) => cluster.managers.order("POST", `/v1/nodes/${id}/hand-over`, { isRelieved });
     order(true);

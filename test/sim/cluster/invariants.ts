@@ -5,10 +5,12 @@
  * 3. A replica whose copy was not finished does not serve, unless a person has accepted the loss.
  * 4. A leader steps down for a successor only when that has had every entry.
  * 5. Epochs only grow, and the rules of `History` and `ReplicaWatch` hold.
+ * 6. Slots that lead together stay so, unless they have lost their leader's disk.
  */
 
 import type { Topology } from "../../../node/meta/topology.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
+import { areTogether } from "../../../operator/manager/core/together.ts";
 import { History } from "../../support/simulated-managers.ts";
 import type { NodeProcess } from "./machine.ts";
 import type { SimulatedWorld } from "./world.ts";
@@ -23,6 +25,8 @@ export class Invariants {
   /** By replica id. */
   readonly #highestIndexes = new Map<number, number>();
   readonly #copying = new Set<SlotReplica>();
+  /** The last epoch in which the slots had to be together. */
+  #togetherEpoch = 0;
 
   constructor(world: SimulatedWorld) {
     this.#world = world;
@@ -54,15 +58,35 @@ export class Invariants {
     if (topology.epoch <= (this.newest?.epoch ?? 0)) return;
     const nameOf = (id: string) => [...topology.nodes.values()].find((node) => node.id === id)?.name;
     const slots = [...topology.assignments].flatMap(([table, all]) =>
-      all.map(({ term, leader, replicas, successor }, slot) => {
+      all.map(({ term, leader, replicas, successor, move }, slot) => {
+        const left = this.newest?.assignments.get(table)?.[slot]?.move?.from;
+        if (left !== undefined && !replicas.some(({ id }) => id === left)) this.#world.count("moves");
         const marked = this.newest?.assignments.get(table)?.[slot]?.successor;
         if (marked !== undefined && marked === replicas[leader]?.id) this.#world.count("hand-overs");
-        return `${term}:${replicas.map(({ id, node }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${nameOf(node)}`)}`;
+        return `${term}:${replicas.map(({ id, node, isLearner }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}${nameOf(node)}${isLearner ? "?" : ""}`)}`;
       }),
     );
+    this.#checkTogether(topology);
     const barred = Object.entries(topology.leases?.bars ?? {}).flatMap(([id, bar]) => (bar.isLifted ? [] : nameOf(id)));
     this.#world.note(`epoch ${topology.epoch} ${slots.join(" ")} barred [${barred}]`);
     this.newest = topology;
+  }
+
+  #checkTogether(topology: Topology): void {
+    const before = this.newest;
+    if (before?.epoch !== topology.epoch - 1) return;
+    for (const [table, slots] of topology.assignments) {
+      const earlier = before.assignments.get(table) ?? [];
+      const isAtRest = earlier.every(({ move, successor }) => (move ?? successor) === undefined);
+      const isWanted = topology.tables.get(table)?.leaders && before.tables.get(table)?.leaders;
+      const isAccepted = slots.some(({ acceptsLoss }) => acceptsLoss) || earlier.some(({ leader }) => leader < 0);
+      this.#togetherEpoch =
+        isWanted && !isAccepted && areTogether(earlier) && (isAtRest || this.#togetherEpoch === before.epoch)
+          ? topology.epoch
+          : 0;
+      if (this.#togetherEpoch > 0 && !areTogether(slots))
+        this.#world.fail(`parted: the slots of epoch ${topology.epoch}`);
+    }
   }
 
   #checkLog(node: NodeProcess, replica: SlotReplica): void {

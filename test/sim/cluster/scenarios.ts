@@ -2,6 +2,8 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
+import { stageOf } from "../../../operator/manager/core/move-marks.ts";
+import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
 import { hasSucceeded } from "./clients.ts";
 import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
@@ -115,6 +117,35 @@ async function deathDuringCopy(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
+/** A node is drained, and one party to a move dies at one of its stages. No write is lost that a failover may not lose. */
+async function deathDuringMove(cluster: Cluster): Promise<void> {
+  const { world, machines, shape } = cluster;
+  const source = present(cluster.leaderOf(cluster.slots[0]), "a leader");
+  if (world.pick([true, false])) await inflict(cluster, "dropLog", { machine: source });
+  cluster.drain(source.id, true);
+  const stage = world.pick(["copying", "handingOver", "removing", "removed"]);
+  let target: Machine | undefined;
+  const isReached = () => {
+    const slot = present(cluster.slots[0], "a slot");
+    target ??= cluster.machineOf(nodeOf(slot, slot.move?.to));
+    return target !== undefined && stage === (slot.move ? stageOf(slot) : "removed");
+  };
+  await world.pass(8000, isReached);
+  const party = isReached() ? world.pick(["source", "target", "another", "manager", "nobody"] as const) : "nobody";
+  world.count(`${party} killed while ${stage}`);
+  await world.pass(world.random.nextBelow(25));
+  const machine = { source, target, another: world.pick(machines) }[party as string];
+  const durationMs = world.pick([20, 2500]);
+  const death = world.pick(["kill", "kill", "powerCut", shape.minInSyncReplicas > 0 ? "lostDisk" : "kill"] as const);
+  if (machine !== undefined) await inflict(cluster, death, { machine, durationMs });
+  if (party === "manager") await inflict(cluster, "killManagers", { durationMs: 20 });
+  await world.pass(durationMs);
+  if (party === "nobody") await finishUnnoticed(cluster);
+  else if ((await cluster.finish()) > 0 && shape.replicas === 1 && death === "kill")
+    world.fail("lost write: a slot with one replica");
+  if (cluster.slots.some((slot) => replicaOn(slot, source.id))) world.fail("late: the drained node holds a replica");
+}
+
 const STORIES = [
   storm,
   plannedChanges,
@@ -126,6 +157,7 @@ const STORIES = [
   managersAway,
   storm,
   deathDuringCopy,
+  deathDuringMove,
 ];
 
 export function chooseScenario(
@@ -134,7 +166,9 @@ export function chooseScenario(
 ): { readonly shape: Shape; readonly play: (cluster: Cluster) => Promise<void> } {
   const play = present(STORIES[seed % STORIES.length], "a story");
   const nodes = world.pick(play === oneDeath || play === hiddenLeader ? [3, 3, 4, 5] : [2, 3, 3, 3, 4, 5]);
-  const replicas = play === deathDuringCopy ? 1 : Math.min(nodes, world.pick([2, 3]));
+  const usual =
+    play === deathDuringMove ? Math.min(nodes - 1, world.pick([1, 2, 3, 3])) : Math.min(nodes, world.pick([2, 3]));
+  const replicas = play === deathDuringCopy ? 1 : usual;
   const minInSyncReplicas = replicas === 3 ? world.pick([0, 1]) : 0;
   return {
     play,
@@ -142,6 +176,7 @@ export function chooseScenario(
       nodes,
       replicas,
       minInSyncReplicas,
+      leaders: world.pick(["Spread", "Spread", "Together"] as const),
       slots: world.pick([2, 4]),
       fsync: world.pick(["always", "no"] as const),
     },

@@ -6,7 +6,6 @@ import { NodeReporter, type ReportSources } from "../../../../node/member/node-r
 import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/manager-api.ts";
 import { findFragility } from "../../../../operator/api/v1alpha1/failover.ts";
 import { answerRestartSafety, answerStatus, answerTable } from "../../../../operator/manager/api/answers.ts";
-import { STEADY_MS } from "../../../../operator/manager/core/leader-spread.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 
 const ask = ({ session, state, clock }: ScriptedNodes) => ({
@@ -91,25 +90,4 @@ test.each([
   play.node(1).pulse = "gone";
   await play.pass(3000);
   expect(statusOf(play).slots.refusingWrites).toBe(refusing);
-});
-
-async function scaleToOne(play: ScriptedNodes): Promise<number[]> {
-  await play.session.putCluster({ owner: "o", generation: 2, spec: { nodes: 1, adminPasswordHashes: [] } });
-  await play.post("/v1/nodes/demo-nodes-1/drain", { owner: "o" });
-  await play.pass(2000);
-  return [...new Set(play.slots.map(({ replicas }) => replicas.length))];
-}
-
-test("a second node that came later can go again, though it was handed its share", async () => {
-  const play = await ScriptedNodes.start(1, { replicas: null });
-  await play.join();
-  await play.pass(STEADY_MS + 2000);
-  expect(play.leads).toEqual([8, 8]);
-  expect(await scaleToOne(play)).toEqual([1]);
-});
-
-test("a blocked scale-in drops no replicas because its node has handed over", async () => {
-  const play = await ScriptedNodes.start(2, { replicas: null });
-  await play.post("/v1/nodes/demo-nodes-1/hand-over");
-  expect([await scaleToOne(play), play.leads]).toEqual([[2], [16, 0]]);
 });

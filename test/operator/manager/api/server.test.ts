@@ -138,7 +138,7 @@ describe("bodies that break the schema", () => {
     ["POST", "/v1/nodes/x/drain", { expectedEpoch: 0, owner: "o" }, 404],
     ["POST", "/v1/nodes/x/retire", { expectedEpoch: -1 }, 400],
     ["POST", "/v1/nodes/x/retire", { expectedEpoch: 0 }, 404],
-    ["POST", "/v1/tables/t/slots/1/move", {}, 501],
+    ["POST", "/v1/tables/t/slots/1/move", {}, 400],
     ["POST", "/v1/tables/t/slots/1/failover", {}, 400],
   ])("%s %s is answered by its status", async (method, path, body, status) => {
     const answer = await call(method, path, body);

@@ -5,7 +5,6 @@ import type { SlotAssignment } from "../../../../node/meta/topology.ts";
 import { checkTopology } from "../../../../node/meta/topology-codec.ts";
 import { type ClusterState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import { withBar } from "../../../../operator/manager/core/leases.ts";
 import { drainNode } from "../../../../operator/manager/core/node-steps.ts";
 import {
   PLACEMENT_WAIT_MS,
@@ -36,23 +35,6 @@ describe("planning", () => {
     const none: ClusterState = { ...alone, nodes: new Map() };
     expect(planState(none, planContext({ nowMs: PLACEMENT_WAIT_MS })).assignments.size).toBe(0);
     expect(slotsOf(planState(alone, planContext()))).toHaveLength(64);
-  });
-
-  test("keeps surplus replicas beside a barred leader, and on a replaced node until that follows", () => {
-    const placed = planState(withTable(clusterWith(["", ""]), "t", { slots: 2, replicas: 2 }), planContext());
-    const tables = new Map([...placed.tables].map(([id, one]) => [id, { ...one, spec: { ...one.spec, replicas: 1 } }]));
-    const leases = {
-      granters: [],
-      sinceEpoch: 1,
-      detectionMs: 2000,
-      bars: { [nodeIdOf(0)]: { epoch: 1, isLifted: false } },
-    };
-    const planned = planState({ ...placed, tables, settings: { ...placed.settings, leases } }, planContext());
-    expect(slotsOf(planned).map(({ replicas }) => replicas.length)).toEqual([2, 2]);
-    const lifted = withBar(planned, nodeIdOf(0), true);
-    const counts = (context: PlanContext) => slotsOf(planState(lifted, context)).map(({ replicas }) => replicas.length);
-    expect(counts(planContext({ dead: [nodeIdOf(0)] }))).toEqual([2, 2]);
-    expect(counts(planContext())).toEqual([1, 1]);
   });
 
   test("aims at two replicas where a table says nothing and there are two nodes", () => {

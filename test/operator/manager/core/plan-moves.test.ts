@@ -1,0 +1,142 @@
+import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { Prng } from "../../../../node/base/prng.ts";
+import { type ClusterState, usableNodes } from "../../../../operator/manager/core/cluster-state.ts";
+import type { MoveView } from "../../../../operator/manager/core/move-layout.ts";
+import { drainNode } from "../../../../operator/manager/core/node-steps.ts";
+import { planState } from "../../../../operator/manager/core/plan.ts";
+import { planMoves } from "../../../../operator/manager/core/plan-moves.ts";
+import { findSlots } from "../../../../operator/manager/core/slot-changes.ts";
+import { haveSameNodes } from "../../../../operator/manager/core/together.ts";
+import { planContext, withTable } from "../../../support/cluster-states.ts";
+import { ALL_WELL, placedCluster, withMove, withNodes } from "../../../support/planned-clusters.ts";
+import { seeds } from "../../../support/random-budget.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+
+const GiB = 2 ** 30;
+const plain = (count: number): string[] => Array(count).fill("");
+const holdsOf = (state: ClusterState) =>
+  usableNodes(state).map(
+    ({ id }) => findSlots(state, ({ replicas }) => replicas.some(({ node }) => node === id)).length,
+  );
+const settled = (state: ClusterState, view = ALL_WELL) => planMoves(state, view).moves.reduce(withMove, state);
+
+function drained(state: ClusterState, number: number): ClusterState {
+  const step = drainNode(state, nodeIdOf(number), { expectedEpoch: state.epoch, isDraining: true, owner: "o" });
+  return step.ok ? step.state : state;
+}
+
+function weighing(kind: "bytes" | "opsPerSecond", values: readonly number[]): MoveView {
+  const none = new Float64Array(values.length);
+  return { ...ALL_WELL, loadsOf: () => ({ bytes: none, opsPerSecond: none, [kind]: Float64Array.from(values) }) };
+}
+
+test("a table that was just placed stays where it is", () => {
+  for (const zones of [...[1, 2, 3, 4, 5, 7].map(plain), [..."abc"], [..."abcabc"], [..."aab"]]) {
+    for (const replicas of [1, 2, 3]) {
+      const state = placedCluster(
+        zones,
+        [64, 16, 8].map((slots) => ({ slots, replicas })),
+      );
+      expect(planMoves(state, ALL_WELL).moves, `${zones} × ${replicas}`).toEqual([]);
+    }
+  }
+});
+
+test("3 → 5 → 3 moves only to the new nodes, and only off them", () => {
+  const grown = withNodes(placedCluster(plain(3), [{ slots: 64, replicas: 2 }]), plain(2));
+  expect([planMoves(grown, ALL_WELL).moves.length, holdsOf(settled(grown))]).toEqual([50, [26, 26, 26, 25, 25]]);
+  const shrunk = drained(drained(settled(grown), 3), 4);
+  expect([planMoves(shrunk, ALL_WELL).moves.length, holdsOf(settled(shrunk)).sort()]).toEqual([50, [42, 43, 43]]);
+});
+
+test("tables that move as one are shared out among new nodes", () => {
+  const state = placedCluster(plain(2), Array(4).fill({ slots: 8, replicas: 2, leaders: "Together" }));
+  expect(holdsOf(settled(withNodes(state, plain(2))))).toEqual([16, 16, 16, 16]);
+});
+
+test.each([
+  ["bytes", GiB],
+  ["opsPerSecond", 2000],
+] as const)("heavy slots by %s are parted, and noise moves nothing back and forth", (kind, unit) => {
+  const state = placedCluster(plain(2), [{ slots: 16, replicas: 1 }]);
+  const values = Array.from({ length: 16 }, (_, slot) => (slot < 2 ? 30 : 1) * unit);
+  const after = settled(state, weighing(kind, values));
+  const [first, second] = findSlots(after, () => true).map(({ slot }) => slot.replicas[0]?.node);
+  expect(first).not.toBe(second);
+  const noises = [0, 1].map((odd) =>
+    weighing(
+      kind,
+      values.map((value, slot) => value * (slot % 2 === odd ? 0.85 : 1.15)),
+    ),
+  );
+  const calm = noises.reduce((next, view) => settled(next, view), after);
+  expect(noises.flatMap((view) => planMoves(calm, view).moves)).toEqual([]);
+});
+
+test("a node takes what it has room for, and the rest is told", () => {
+  const state = drained(placedCluster(plain(2), [{ slots: 16, replicas: 1 }]), 1);
+  const { moves, obstacles } = planMoves(state, { ...weighing("bytes", Array(16).fill(GiB)), roomOf: () => 3.5 * GiB });
+  expect(moves).toHaveLength(3);
+  expect(obstacles).toMatchObject([
+    { reason: "NoRoom", nodes: ["demo-nodes-1"], text: expect.stringContaining("5 replicas stay") },
+  ]);
+});
+
+test("a zone that a table names and that has no node is told", () => {
+  const state = placedCluster([..."aab"], [{ replicas: 2, placement: { zones: ["a", "c"] } }]);
+  expect([holdsOf(state), planMoves(state, ALL_WELL).obstacles]).toMatchObject([
+    [64, 64, 0],
+    [{ reason: "TooFewZones" }],
+  ]);
+});
+
+test.each(seeds({ first: 1, count: 10 }))(
+  "moves done in any order come to an end in the declared state, seed %i",
+  (seed) => {
+    const random = new Prng(seed);
+    const pick = <T>(list: readonly T[]) => present(list[random.nextBelow(list.length)], "a choice");
+    for (let round = 0; round < 30; round++) {
+      const names = pick([[""], [..."ab"], [..."abc"]]);
+      const zones = (length: number) => Array.from({ length }, () => pick(names));
+      const wish = (slots: number) => ({
+        slots,
+        replicas: pick([1, 2, 3]),
+        leaders: pick(["Spread", "Spread", "Together"] as const),
+      });
+      const sizes = [32, pick([1, 4]), pick([2, 16])];
+      let state = drained(withNodes(placedCluster(zones(4), sizes.map(wish)), zones(pick([0, 1, 4]))), pick([0, 1, 9]));
+      state = planState(
+        sizes.reduce((next, slots, i) => withTable(next, `t${i}`, wish(slots)), state),
+        planContext(),
+      );
+      const loads = sizes.map((length) =>
+        weighing(
+          "bytes",
+          Array.from({ length }, () => pick([0, 1, 1, 20]) * GiB),
+        ),
+      );
+      const view: MoveView = pick([ALL_WELL, { ...ALL_WELL, loadsOf: (table) => loads[table - 1]?.loadsOf(table) }]);
+      for (let count = 0; ; count++) {
+        const bySlot = [...Map.groupBy(planMoves(state, view).moves, ({ table, slot }) => `${table}/${slot}`).values()];
+        if (bySlot.length === 0) break;
+        if (count > 400) throw new Error(`round ${round} has no end`);
+        state = withMove(state, present(pick(bySlot)[0], "a move"));
+      }
+      const zoneOf = new Map(usableNodes(state).map(({ id, zone }) => [id, zone]));
+      for (const [id, slots] of state.assignments) {
+        const { replicas, leaders } = present(state.tables.get(id), "a table").table;
+        const shapes = slots
+          .map((slot) => slot.replicas.map(({ node }) => zoneOf.get(node)))
+          .map((its) => `${its.length} ${new Set(its).size} ${its.includes(undefined)}`);
+        expect([...new Set(shapes)]).toEqual([
+          `${replicas} ${Math.min(replicas, new Set(zoneOf.values()).size)} false`,
+        ]);
+        const holds = holdsOf({ ...state, assignments: new Map([[id, slots]]) });
+        if (leaders === "Together") expect(haveSameNodes(slots)).toBe(true);
+        else if (names.length === 1 && view === ALL_WELL)
+          expect(Math.max(...holds) - Math.min(...holds)).toBeLessThan(2);
+      }
+    }
+  },
+);

@@ -1,0 +1,283 @@
+import { describe, expect, test } from "vitest";
+import { REPLICA_CATCHING_UP, type TableSpec } from "../../../node/meta/manager-api.ts";
+import { DEFAULT_PLACEMENT } from "../../../node/meta/moves-api.ts";
+import { uncountedOf } from "../../../node/meta/slot-moves.ts";
+import { STEADY_MS } from "../../../operator/manager/core/leader-spread.ts";
+import { areTogether } from "../../../operator/manager/core/together.ts";
+import { tableSpec } from "../../support/cluster-states.ts";
+import { ScriptedNodes } from "../../support/scripted-nodes.ts";
+import { nodeIdOf } from "../../support/topology-arbitrary.ts";
+
+const MiB = 2 ** 20;
+const MANUAL = { placement: { ...DEFAULT_PLACEMENT, rebalance: "Manual" } } as const;
+const summaryOf = (play: ScriptedNodes) => play.session.mover.summary;
+const drain = (play: ScriptedNodes, number: number, isDraining = true) =>
+  play.post(`/v1/nodes/demo-nodes-${number}/drain`, { owner: "o", isDraining });
+const declare = (play: ScriptedNodes, table: Partial<TableSpec>, name = "t") =>
+  play.session.putTable(name, { owner: "o", generation: 2, spec: tableSpec({ slots: 16, ...table }) });
+
+async function scale(play: ScriptedNodes, nodes: number) {
+  await play.session.putCluster({
+    owner: "o",
+    generation: 2,
+    spec: { adminPasswordHashes: [], ...play.state.settings.desired?.spec, nodes },
+  });
+  while (play.holds.length < nodes) await play.join();
+}
+
+/** A fourth node has come, and is half through its copies. */
+async function amidCopies(table: Partial<TableSpec> = {}) {
+  const play = await ScriptedNodes.start(3, table);
+  play.slotBytes = 100 * MiB;
+  await play.pass(500);
+  const before = play.slots;
+  await scale(play, 4);
+  play.node(3).copying = { copiedBytes: 50 * MiB };
+  await play.pass(2000);
+  return { play, before };
+}
+
+describe("the declared state", () => {
+  test.each([1, 2, 3])("3 → 4 → 3 nodes with %i replicas moves the new node's share and no more", async (replicas) => {
+    const play = await ScriptedNodes.start(3, { replicas });
+    play.check = () =>
+      expect(
+        play.slots.every((slot) => slot.replicas.filter(({ id }) => id !== uncountedOf(slot)).length === replicas),
+      ).toBe(true);
+    await scale(play, 4);
+    await play.pass(STEADY_MS + 4000);
+    expect([play.holds, play.leads]).toEqual([Array(4).fill(4 * replicas), [4, 4, 4, 4]]);
+    expect(play.session.mover.running.finishedCount).toBe(4 * replicas);
+    await scale(play, 3);
+    await drain(play, 3);
+    await play.pass(8000);
+    expect([play.holds[3], summaryOf(play)]).toMatchObject([0, { isBalanced: true, percent: 100, obstacles: [] }]);
+    const { state } = play;
+    await play.pass(3000);
+    expect(play.state).toBe(state);
+  });
+
+  test("large slots move two at a time, and a new manager goes on with the same copies and percent", async () => {
+    const { play } = await amidCopies();
+    const { slots } = play;
+    await play.elect();
+    await play.pass(2000);
+    expect([play.slots, summaryOf(play)]).toMatchObject([
+      slots,
+      { running: 2, pending: 6, percent: 10, bytes: 700 * MiB },
+    ]);
+  });
+
+  test("a table keeps to its nodes", async () => {
+    const play = await ScriptedNodes.start(3);
+    await declare(play, { placement: { nodes: ["demo-nodes-0", "demo-nodes-2"] } });
+    await play.pass(6000);
+    expect(play.holds).toEqual([16, 0, 16]);
+  });
+
+  test("the second of two nodes goes with the default replicas, but not while another table needs it", async () => {
+    const play = await ScriptedNodes.start(2);
+    await declare(play, { slots: 1, replicas: 2 }, "u");
+    await scale(play, 1);
+    await drain(play, 1);
+    await play.pass(6000);
+    expect(play.holds).toEqual([17, 17]);
+    expect(summaryOf(play)?.obstacles).toContainEqual(
+      expect.objectContaining({ reason: "TooFewNodes", table: "u", nodes: ["demo-nodes-1"] }),
+    );
+    await declare(play, { slots: 1, replicas: 1 }, "u");
+    await play.pass(6000);
+    expect(play.holds).toEqual([17, 0]);
+  });
+
+  test("a node that is dead can be drained, after a wait for the writes that only it may have", async () => {
+    const play = await ScriptedNodes.start(3);
+    play.node(2).pulse = "gone";
+    await drain(play, 2);
+    await play.pass(10_000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ reason: "NodeAway", nodes: ["demo-nodes-2"] }]);
+    await play.pass(300_000);
+    expect(play.holds).toEqual([16, 16, 0]);
+  });
+});
+
+describe("a replica is removed", () => {
+  test.each([
+    ["the leader knows that it must not count on it", { writesTopology: false }, { writesTopology: true }, [0, 1, 2]],
+    ["the new one has what the leader had", { index: 9, stepsDown: false }, { index: 10 }, [3]],
+  ])("only when %s", async (_, before, after, numbers) => {
+    const play = await ScriptedNodes.start(3, {}, MANUAL);
+    await scale(play, 4);
+    await play.pass(1000);
+    for (const number of numbers) Object.assign(play.node(number), before);
+    await play.post("/v1/tables/t/slots/0/move", { from: play.slots[0]?.replicas[1]?.node, to: nodeIdOf(3) });
+    await play.pass(4000);
+    expect(play.slots[0]?.replicas).toHaveLength(3);
+    for (const number of numbers) Object.assign(play.node(number), after);
+    await play.pass(2000);
+    expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([nodeIdOf(0), nodeIdOf(3)]);
+  });
+});
+
+describe("people", () => {
+  test("cancel: the slots are as they were, also under the next manager, until a rebalance", async () => {
+    const { play, before } = await amidCopies();
+    expect(await play.post("/v1/moves/cancel")).toMatchObject({ cancelled: 8, finishing: 0 });
+    await play.elect();
+    await play.pass(3000);
+    expect(play.slots).toEqual(before);
+    expect(summaryOf(play)).toMatchObject({ isBalanced: false, pending: 0, obstacles: [{ reason: "Cancelled" }] });
+    expect(await play.post("/v1/moves/rebalance")).toMatchObject({
+      count: 8,
+      bytes: 800 * MiB,
+      summary: { running: 2 },
+    });
+  });
+
+  test("the old number of nodes takes back a scale-out and a scale-in", async () => {
+    const { play, before } = await amidCopies();
+    await scale(play, 3);
+    await drain(play, 3);
+    expect(play.slots).toEqual(before);
+    for (const number of [0, 1]) play.node(number).copying = { copiedBytes: 0 };
+    await drain(play, 2);
+    expect(summaryOf(play)?.running).toBe(2);
+    await drain(play, 2, false);
+    expect(play.slots).toEqual(before);
+  });
+
+  test("Manual evens out once for each rebalance", async () => {
+    const play = await ScriptedNodes.start(3, {}, MANUAL);
+    await scale(play, 4);
+    await play.pass(5000);
+    expect(play.holds[3]).toBe(0);
+    await play.post("/v1/moves/rebalance");
+    await play.pass(5000);
+    await scale(play, 5);
+    await play.pass(5000);
+    expect(play.holds).toEqual([8, 8, 8, 8, 0]);
+  });
+
+  test.each([
+    [3, 0, "demo-nodes-3 has no replica"],
+    [0, 1, "has a replica already"],
+    [0, 3, "demo-nodes-3 has room for 9 MiB, and a move needs 100 MiB"],
+  ])("a move from %i to %i is refused: %s", async (from, to, text) => {
+    const play = await ScriptedNodes.start(3, { replicas: 3 }, MANUAL);
+    await scale(play, 4);
+    play.slotBytes = 100 * MiB;
+    play.node(3).roomBytes = 10 * MiB;
+    await play.pass(1000);
+    const reply = await play.post("/v1/tables/t/slots/0/move", { from: nodeIdOf(from), to: nodeIdOf(to) });
+    expect(reply).toMatchObject({ error: { code: "MoveRefused", message: expect.stringContaining(text) } });
+  });
+});
+
+describe("faults", () => {
+  test("copies that fail three times are taken back and told, and the trying ends", async () => {
+    const { play, before } = await amidCopies();
+    play.node(3).copying = { copiedBytes: 0, failure: { count: 3, reason: "bad block" } };
+    await play.pass(5000);
+    expect(play.slots).toEqual(before);
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { reason: "MoveFailed", text: expect.stringContaining("bad block") },
+    ]);
+  });
+
+  test("a copy holds up no failover under minInSyncReplicas", async () => {
+    const { play } = await amidCopies({ replicas: 3, minInSyncReplicas: 1 });
+    play.node(0).pulse = "gone";
+    await play.pass(2000);
+    expect([play.leads[0], summaryOf(play)?.running]).toEqual([0, 2]);
+  });
+
+  test("a slot with one replica waits for its leader, also while a move gives it a second", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 });
+    play.node(0).stepsDown = false;
+    await drain(play, 0);
+    await play.pass(2000);
+    play.node(0).pulse = "gone";
+    await play.pass(4000);
+    expect(play.leads[0]).toBe(6);
+  });
+
+  test("a replica stays while a third one lacks what it has", async () => {
+    const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
+    const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
+    Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
+    await drain(play, leader);
+    await play.pass(6000);
+    expect(play.holds).toEqual([1, 1, 1]);
+  });
+
+  test("a drain goes round a node that can be handed nothing", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 });
+    await play.post("/v1/nodes/demo-nodes-1/hand-over");
+    await drain(play, 0);
+    await play.pass(40_000);
+    expect(play.holds).toEqual([0, 5, 11]);
+  });
+
+  test("more replicas go to nodes that live", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 }, MANUAL);
+    play.node(2).pulse = "gone";
+    await play.pass(3000);
+    await declare(play, { replicas: 2 });
+    expect(play.holds[2]).toBe(5);
+  });
+
+  test("copies that stand still are given up and told", async () => {
+    const { play } = await amidCopies();
+    await play.pass(301_000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ text: expect.stringContaining("no progress") }]);
+  });
+
+  test("a target that is away keeps its copies for five minutes", async () => {
+    const { play } = await amidCopies();
+    play.node(3).pulse = "gone";
+    await play.pass(290_000);
+    expect(play.holds[3]).toBe(2);
+    await play.pass(15_000);
+    expect(play.holds[3]).toBe(0);
+  });
+});
+
+describe("leaders: Together", () => {
+  test("is made true, and taken back", async () => {
+    const play = await ScriptedNodes.start(4);
+    await declare(play, { leaders: "Together" });
+    await play.pass(10_000);
+    expect(areTogether(play.slots)).toBe(true);
+    await declare(play, { leaders: "Spread" });
+    await play.pass(15_000);
+    expect([play.holds, play.leads]).toEqual([
+      [8, 8, 8, 8],
+      [4, 4, 4, 4],
+    ]);
+  });
+
+  test("holds at every moment of a drain, other replica counts, a hand-over, a failover and a lost disk", async () => {
+    const play = await ScriptedNodes.start(5, { leaders: "Together", replicas: 2 });
+    play.check = () => expect(areTogether(play.slots)).toBe(true);
+    const changes = [
+      (leader: number) => drain(play, leader),
+      async () => {
+        await declare(play, { leaders: "Together", replicas: 3 });
+        await play.pass(2000);
+        await play.post("/v1/tables/t/slots/5/failover");
+      },
+      (leader: number) => Object.assign(play.node(leader), { pulse: "gone" }),
+    ];
+    let leader = 0;
+    for (const change of changes) {
+      leader = play.leads.indexOf(16);
+      await change(leader);
+      await play.pass(8000);
+      expect(play.leads[leader]).toBe(0);
+    }
+    await play.join(`demo-nodes-${leader}`);
+    await declare(play, { leaders: "Together", replicas: 1 });
+    await play.pass(8000);
+    expect(play.holds.filter(Boolean)).toEqual([16]);
+  });
+});
