@@ -26,6 +26,15 @@ import { isStoreDamage, type StoreBatch, type StoreEntry, type StoreRange } from
 const REST_MS = 500;
 /** Keys deleted at a time, marks included: pages have 4 KiB. */
 const TURN_KEYS = 256;
+/** And their values at most, but for the last: one element of a collection may have any size. */
+const TURN_BYTES = 4 * 1024 * 1024;
+/**
+ * Nothing is written to a dropped generation's range again, so LevelDB would keep its tables for good. It is compacted in steps of
+ * this size, each of which holds up other compactions for about a second.
+ */
+const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
+/** Less than this shares its tables with other data, and is not worth rewriting them. */
+const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
 /** Cache items looked at in a row. */
 const SWEEP_ITEMS = 2048;
 /** A key with this behind it is the next possible key. */
@@ -47,6 +56,8 @@ export class GarbageCollector {
   #generations: readonly Buffer[] = [];
   /** Where a range goes on that is deleted in part, by its mark: LevelDB would walk over all that was deleted before. */
   readonly #reached = new Map<string, Buffer>();
+  /** What was deleted of a generation since it was last compacted. */
+  #uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
   #sweepHand: { chunk: number; item: number } | undefined;
 
   constructor(deps: GarbageDeps) {
@@ -107,10 +118,18 @@ export class GarbageCollector {
       this.#generations = marks.map(({ key }) => key);
     }
     if (this.#generations.length === 0) return false;
-    const { doneCount } = await this.#deleteMarked(this.#generations, (mark) =>
+    const range = generationRange(parseDroppedGenerationKey(this.#generations[0] as Buffer));
+    const { doneCount, entries } = await this.#deleteMarked(this.#generations, (mark) =>
       generationRange(parseDroppedGenerationKey(mark)),
     );
     this.#generations = this.#generations.slice(doneCount);
+    this.#uncompacted ??= { gte: range.gte, sizeBytes: 0 };
+    this.#uncompacted.sizeBytes += entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    const { gte, sizeBytes } = this.#uncompacted;
+    if (doneCount === 0 && sizeBytes < COMPACT_STEP_BYTES) return true;
+    const lt = doneCount > 0 ? range.lt : (entries.at(-1)?.key ?? gte);
+    this.#uncompacted = doneCount > 0 ? undefined : { gte: lt, sizeBytes: 0 };
+    if (sizeBytes >= COMPACT_FROM_BYTES) await this.#deps.store.compact({ gte, lt });
     return true;
   }
 
@@ -146,7 +165,7 @@ export class GarbageCollector {
     marks: readonly Buffer[],
     rangeOf: (mark: Buffer) => StoreRange,
     complete: (batch: StoreBatch, entries: readonly StoreEntry[]) => void = () => {},
-  ): Promise<{ readonly doneCount: number }> {
+  ): Promise<{ readonly doneCount: number; readonly entries: readonly StoreEntry[] }> {
     const { store } = this.#deps;
     const entries: StoreEntry[] = [];
     const done: Buffer[] = [];
@@ -157,7 +176,7 @@ export class GarbageCollector {
       const { gte, lt } = rangeOf(mark);
       const found = await this.#read({ gte: this.#reached.get(nameOf(mark)) ?? gte, lt }, limit);
       entries.push(...found);
-      if (found.length === limit) {
+      if (found.length === limit || found.reduce((sum, { value }) => sum + value.length, 0) >= TURN_BYTES) {
         begun = mark;
         break;
       }
@@ -175,13 +194,13 @@ export class GarbageCollector {
     for (const mark of done) this.#reached.delete(nameOf(mark));
     const last = entries.at(-1);
     if (begun && last) this.#reached.set(nameOf(begun), Buffer.concat([last.key, LOWEST]));
-    return { doneCount: done.length };
+    return { doneCount: done.length, entries };
   }
 
   async #read(range: StoreRange, limit: number): Promise<readonly StoreEntry[]> {
     const iterator = this.#deps.store.iterate({ ...range, limit });
     try {
-      return await iterator.next(limit);
+      return await iterator.next(limit, TURN_BYTES);
     } finally {
       await iterator.close();
     }

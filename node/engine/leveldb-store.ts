@@ -57,6 +57,13 @@ const MAX_SPARE_BATCHES = 2;
 /** A batch that held more (one huge value) is not kept: slots are flushed by jobs of a few MiB at most. */
 const MAX_SPARE_BYTES = 8 * 1024 * 1024;
 
+/**
+ * While a snapshot is open, LevelDB 1.20 keeps several versions of a key, may cut a table between them, and may then move the
+ * newer one to a deeper level: reads find the older one. An iterator needs its snapshot only to be made, since it holds on to
+ * the tables of that moment. So the snapshot is closed at once, and this keeps the library from counting the iterator as its user.
+ */
+const UNCOUNTED: PropertyDescriptorMap = { ref: { value() {} }, unref: { value() {} } };
+
 /** Converts whatever the library throws. */
 function storeError(thrown: unknown, doing: string, location: string): OperatingError {
   if (thrown instanceof OperatingError) return thrown;
@@ -238,13 +245,15 @@ export class LevelStore implements Store {
   }
 
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {
+    const own = snapshot instanceof LevelStoreSnapshot ? undefined : this.#opened().snapshot();
     const iterator = this.#opened().iterator({
       gte: range.gte,
       lt: range.lt,
       highWaterMarkBytes: HIGH_WATER_BYTES,
       ...(range.limit === undefined ? {} : { limit: range.limit }),
-      ...(snapshot instanceof LevelStoreSnapshot ? { snapshot: snapshot.handle } : {}),
+      snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
     });
+    void own?.close();
     return {
       next: (count, maxBytes = Number.POSITIVE_INFINITY) =>
         this.#convert("reading a range", async () => {
@@ -262,6 +271,10 @@ export class LevelStore implements Store {
         }),
       close: () => iterator.close(),
     };
+  }
+
+  async compact({ gte, lt }: StoreRange): Promise<void> {
+    if (this.#refusal === undefined) await this.#convert("compacting", () => this.#opened().compactRange(gte, lt));
   }
 
   #opened(): LevelDatabase {

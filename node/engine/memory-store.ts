@@ -187,6 +187,10 @@ export class MemoryStore implements Store {
     };
   }
 
+  async compact(_range: StoreRange): Promise<void> {
+    this.#checkOpen();
+  }
+
   #checkOpen(): void {
     if (!this.#isOpen) throw new OperatingError("StoreFailed", "the memory store is not open");
   }

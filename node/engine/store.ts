@@ -36,7 +36,7 @@ export interface StoreSnapshot {
   close(): Promise<void>;
 }
 
-/** Reads a range in slices. Must be closed. */
+/** Reads a range in slices, as it was when the iterator was made. Must be closed. */
 export interface StoreIterator {
   /** The `count` next entries; fewer only at the end, or where their values have `maxBytes` already. */
   next(count: number, maxBytes?: number): Promise<readonly StoreEntry[]>;
@@ -66,4 +66,6 @@ export interface Store {
   write(batch: StoreBatch, options: { readonly sync: boolean }): Promise<void>;
   snapshot(): StoreSnapshot;
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator;
+  /** Gives the disk back what deleted keys of the range still take. */
+  compact(range: StoreRange): Promise<void>;
 }

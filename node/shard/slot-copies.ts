@@ -66,7 +66,9 @@ export class EngineSlotCopies implements SlotCopies {
   /** @throws OperatingError StoreFull, when what is dirty cannot be flushed. */
   async open(shard: SlotShard): Promise<SnapshotSource> {
     const { snapshot, record } = await this.#freeze(shard);
-    return new EngineSnapshotSource(this.#deps.store, snapshot, record);
+    const iterator = record && this.#deps.store.iterate(generationRange(record.generation), snapshot);
+    await snapshot.close();
+    return new EngineSnapshotSource(iterator, record);
   }
 
   async install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
@@ -143,18 +145,16 @@ class EngineSnapshotSource implements SnapshotSource {
   readonly keyCount: number;
   readonly expiringCount: number;
   readonly sizeBytes: number;
-  readonly #snapshot: StoreSnapshot;
   readonly #iterator: StoreIterator | undefined;
 
-  constructor(store: Store, snapshot: StoreSnapshot, record: SlotRecord | undefined) {
+  constructor(iterator: StoreIterator | undefined, record: SlotRecord | undefined) {
     this.position = record?.applied ?? { term: 0, index: 0, crc: 0 };
     this.termEnds = record?.termEnds;
     this.nowMs = record?.nowMs ?? 0;
     this.keyCount = record?.keyCount ?? 0;
     this.expiringCount = record?.expiringCount ?? 0;
     this.sizeBytes = record?.sizeBytes ?? 0;
-    this.#snapshot = snapshot;
-    this.#iterator = record && store.iterate(generationRange(record.generation), snapshot);
+    this.#iterator = iterator;
   }
 
   async next(maxBytes: number): Promise<readonly SnapshotEntry[]> {
@@ -170,7 +170,6 @@ class EngineSnapshotSource implements SnapshotSource {
 
   async close(): Promise<void> {
     await this.#iterator?.close();
-    await this.#snapshot.close();
   }
 }
 

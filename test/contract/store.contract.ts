@@ -115,9 +115,13 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(await store.getMany([bytes("b"), bytes("c")], snapshot)).toEqual([bytes("1"), undefined]);
       expect(snapshot.getSync(bytes("c"))).toBeUndefined();
       expect(text(await readAll(store, range, snapshot))).toEqual(["a=1", "b=1"]);
+      const outliving = store.iterate(range, snapshot);
       expect(text(await iterator.next(10))).toEqual(["a=1", "b=1"]);
       await iterator.close();
       await snapshot.close();
+      await store.compact(range);
+      expect(text(await outliving.next(10))).toEqual(["a=1", "b=1"]);
+      await outliving.close();
       expect(text(await readAll(store, range))).toEqual(["a=2", "c=2"]);
     });
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { generationRange } from "../../../node/engine/key-codec.ts";
+import { generationRange, pageKey } from "../../../node/engine/key-codec.ts";
 import type { Transaction } from "../../../node/engine/transaction.ts";
 import { writeText } from "../../contract/transaction.contract.ts";
 import { EngineHarness, SLOT } from "../../support/engine-harness.ts";
@@ -203,4 +203,24 @@ test("a crash while a tree is deleted leaves the slot's size as it is, and no pa
   expect(next.space.sizeBytes).toBeLessThan(100);
   expect(next.space.sizeBytes).toBeGreaterThan(0);
   await next.close();
+});
+
+test.each([
+  [4, 0],
+  [10, 1],
+])("a dropped slot of %i large pages is deleted whole, and compacted %i times", async (pageCount, compactCount) => {
+  const harness = await EngineHarness.open();
+  const { engine, space, store } = harness;
+  await harness.run((tx) => writeText(tx, "k", "x"));
+  await engine.flusher.flushAll();
+  const batch = store.newBatch();
+  for (let page = 1; page <= pageCount; page++) batch.put(pageKey(space.generation, 1, page), Buffer.alloc(1_500_000));
+  await store.write(batch, { sync: true });
+  const compact = vi.spyOn(store, "compact");
+  await engine.dropSlot(space.table, space.slot);
+  while (!(await engine.garbage.collect()));
+  const range = generationRange(space.generation);
+  expect((await store.iterate(range).next(1)).length).toBe(0);
+  expect(compact.mock.calls).toEqual(new Array(compactCount).fill([range]));
+  await harness.close();
 });

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
@@ -117,4 +117,22 @@ test("a closed store says so", async () => {
   const store = new LevelStore({ ...options, location: newLocation() });
   expect(() => store.newBatch()).toThrow("is not open");
   await expect(store.getMany([Buffer.from("k")])).rejects.toMatchObject({ code: "StoreFailed" });
+});
+
+test("an open iterator makes no new table keep old versions of a key, which reads could find instead of the newest", async () => {
+  const location = newLocation();
+  const store = new LevelStore({ ...options, location });
+  await store.open();
+  const range = { gte: Buffer.from("a"), lt: Buffer.from("z") };
+  const iterator = store.iterate(range);
+  for (let version = 0; version < 10; version++) {
+    const batch = store.newBatch();
+    batch.put(Buffer.from("key"), randomBytes(600_000));
+    await store.write(batch, { sync: false });
+  }
+  await store.compact(range);
+  expect(await iterator.next(1)).toEqual([]);
+  await store.close();
+  const files = await Promise.all((await readdir(location)).map((name) => stat(join(location, name))));
+  expect(files.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(1_000_000);
 });
