@@ -1,10 +1,14 @@
 /** A cluster with one table, started as a user does with `pika up -d`. */
 
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { SystemClock } from "../../node/base/clock.ts";
+import { StateDirectory } from "../../operator/cli/state-directory.ts";
+import { connectManagers } from "../../operator/connect-managers.ts";
+import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { RespClient } from "./resp-client.ts";
 import { ROOT } from "./server-process.ts";
 
@@ -82,6 +86,21 @@ export class BenchCluster {
     client.close();
     const port = Number(slots[0]?.[2][1]);
     return port === first.port ? { leader: first, other: second } : { leader: second, other: first };
+  }
+
+  /** The caller closes it. */
+  connectManagers(): ManagerClient {
+    const state = new StateDirectory(join(this.#directory, "data"), "bench");
+    return connectManagers(
+      { urls: state.readRecord()?.managers ?? [], secretFile: state.secretFile },
+      new SystemClock({ keepsAlive: true }),
+    );
+  }
+
+  /** What the tables of all nodes' databases take. */
+  tableBytes(): number {
+    const paths = globSync(join(this.#directory, "**/*.ldb"));
+    return paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
   }
 
   /** Stops all processes. `start` goes on with their data. */

@@ -2,6 +2,7 @@
  * `make bench`: measures beside redis-server and writes docs/benchmarks.md.
  * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` and `--quick` make it shorter, `--long`
  * takes ten minutes a load and 10 GB of data. The part `large-database` writes 100 GB and runs only where it is named.
+ * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-fields 10000000` and `--move-string-mib 256`; 0 leaves a row out.
  */
 
 import { parseArgs } from "node:util";
@@ -19,6 +20,7 @@ import { benchLargeValues } from "./large-values.ts";
 import { benchLargerThanCache } from "./larger-than-cache.ts";
 import { loadsOf } from "./loads.ts";
 import { benchMemory } from "./memory.ts";
+import { benchMoves, type MoveOptions } from "./moves.ts";
 import { describeMachine, formatTable, writeSection } from "./report.ts";
 import { benchRestart } from "./restart.ts";
 import { OK_SERVER, pikaNode, REDIS, type ServerCommand, ServerProcess } from "./server-process.ts";
@@ -26,7 +28,7 @@ import { type Load, type Measured, measure } from "./side-by-side.ts";
 import { benchSlowReads } from "./slow-reads.ts";
 import { benchLargeDatabase, benchTableFiles } from "./table-files.ts";
 
-interface BenchOptions {
+interface BenchOptions extends MoveOptions {
   /** Interleaved runs of each load. */
   readonly rounds: number;
   /** Without pipeline 100. */
@@ -56,6 +58,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "slow-reads": ["Slow reads", benchSlowReads],
   restart: ["Restart after a kill", benchRestart],
   failover: ["Failover and hand-over", benchFailover],
+  moves: ["Moving a slot", benchMoves],
   memory: ["Memory", benchMemory],
   "empty-slots": ["Empty slots", benchEmptySlots],
 };
@@ -104,10 +107,22 @@ async function main(): Promise<void> {
     options: {
       rounds: { type: "string", default: "5" },
       quick: { type: "boolean", default: false },
+      "move-gb": { type: "string", default: "10" },
+      "move-value-bytes": { type: "string", default: "64000" },
+      "move-fields": { type: "string", default: "10000000" },
+      "move-string-mib": { type: "string", default: "256" },
       long: { type: "boolean", default: false },
     },
   });
-  const options = { rounds: Number(values.rounds), isQuick: values.quick, isLong: values.long };
+  const options = {
+    rounds: Number(values.rounds),
+    isQuick: values.quick,
+    isLong: values.long,
+    slotBytes: Number(values["move-gb"]) * 1e9,
+    valueBytes: Number(values["move-value-bytes"]),
+    fieldCount: Number(values["move-fields"]),
+    stringBytes: Number(values["move-string-mib"]) * 2 ** 20,
+  };
   const names = positionals.length > 0 ? positionals : Object.keys(PARTS).filter((name) => name !== "large-database");
   for (const name of names) {
     const part = PARTS[name];
@@ -118,7 +133,7 @@ async function main(): Promise<void> {
     const from = performance.now();
     const text = await run(options);
     say(`${text}\n(${((performance.now() - from) / 1000).toFixed(0)} s)\n`);
-    writeSection(name, `## ${title}\n${describeMachine()} Runs: ${options.rounds}.\n\n${text}`);
+    writeSection(name, `## ${title}\n${describeMachine()} Runs: ${name === "moves" ? 1 : options.rounds}.\n\n${text}`);
   }
 }
 

@@ -1,0 +1,228 @@
+/** How fast one slot moves between two nodes, and what the clients of other slots notice of it. */
+
+import { fork } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { join } from "node:path";
+import { assert, present } from "../../node/base/assert.ts";
+import { DEFAULT_PLACEMENT } from "../../node/meta/moves-api.ts";
+import type { ManagerClient } from "../../operator/manager/api/client.ts";
+import { keysOf } from "../chaos/load.ts";
+import { BenchCluster } from "./bench-cluster.ts";
+import { formatJudgement, type Judged } from "./judgement.ts";
+import type { ProbePlan, ProbeResult } from "./large-values-probe.ts";
+import { RespClient } from "./resp-client.ts";
+import { cpuSecondsOf, findFreePorts, pause } from "./server-process.ts";
+import { percentileOf } from "./statistics.ts";
+
+export interface MoveOptions {
+  /** A slot of strings, and each of them. */
+  readonly slotBytes: number;
+  readonly valueBytes: number;
+  /** A slot with one hash. */
+  readonly fieldCount: number;
+  /** A slot with one string. */
+  readonly stringBytes: number;
+}
+
+interface Shape {
+  readonly name: string;
+  readonly count: number;
+  /** Commands that are sent together. */
+  readonly batchCount: number;
+  readonly write: (number: number) => string[];
+  /** Its reply is the same after a move. */
+  readonly check: readonly string[];
+}
+
+const SLOTS = 4;
+const [MOVED_KEY = "", ...OTHER_KEYS] = keysOf("default", SLOTS);
+const NO_LIMIT = 10_000;
+const BEFORE_MS = 5000;
+const DEADLINE_MS = 3_600_000;
+const FIELDS_PER_COMMAND = 1000;
+const HEAD = `Two nodes and a table of ${SLOTS} slots × 1. One slot of random values moves to the other node at the default limit, and back without one.
+The time runs from the request until the old replica is removed. Meanwhile each node is sent a GET of another slot every 10 ms.
+The drop lasts until both nodes are idle again. CPU and tables are of both nodes, memory of the larger.
+
+| slot | limit MiB/s | MB | s | MB/s | CPU s | p99 ms before | p99 ms | longest ms | RssAnon MiB | drop: s | drop: p99 ms | tables after it, MB |
+|---|---|---|---|---|---|---|---|---|---|---|---|---|`;
+
+export async function benchMoves(options: MoveOptions): Promise<string> {
+  const rows = [HEAD];
+  const judged: Judged[] = [];
+  for (const shape of shapesOf(options).filter(({ count }) => count > 0)) {
+    const cluster = new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1 });
+    let manager: ManagerClient | undefined;
+    try {
+      await cluster.start(await findFreePorts(50));
+      manager = cluster.connectManagers();
+      await setLimit(manager, NO_LIMIT);
+      await fill(cluster, shape);
+      for (const limit of [DEFAULT_PLACEMENT.bandwidthMiBps, NO_LIMIT]) {
+        const { row, rate, ratio } = await measureMove({ cluster, manager }, shape, limit);
+        process.stdout.write(`${row}\n`);
+        rows.push(row);
+        const what = `${shape.name}, ${limit === NO_LIMIT ? "no" : "default"} limit`;
+        if (limit === NO_LIMIT)
+          judged.push({ what: `${what}: MB/s`, value: rate, text: rate.toFixed(0), floor: 50, goal: 150 });
+        judged.push({
+          what: `${what}: p99 against before`,
+          value: ratio,
+          text: ratio.toFixed(1),
+          floor: 3,
+          goal: 1.5,
+          isCost: true,
+        });
+      }
+    } finally {
+      manager?.close();
+      await cluster.remove();
+    }
+  }
+  return `${rows.join("\n")}\n\n${formatJudgement(judged)}`;
+}
+
+function shapesOf({ slotBytes, valueBytes, fieldCount, stringBytes }: MoveOptions): Shape[] {
+  return [
+    {
+      name: `strings of ${valueBytes} bytes`,
+      count: Math.ceil(slotBytes / valueBytes),
+      batchCount: Math.ceil(1e6 / valueBytes),
+      write: (number) => ["SET", `{${MOVED_KEY}}${number}`, randomText(valueBytes)],
+      check: ["DBSIZE"],
+    },
+    {
+      name: `a hash of ${fieldCount} fields`,
+      count: Math.ceil(fieldCount / FIELDS_PER_COMMAND),
+      batchCount: 10,
+      write: () => ["HSET", MOVED_KEY, ...(randomText(2 * FIELDS_PER_COMMAND * 12).match(/.{12}/g) ?? [])],
+      check: ["HLEN", MOVED_KEY],
+    },
+    {
+      name: `a string of ${stringBytes / 2 ** 20} MiB`,
+      count: Math.sign(stringBytes),
+      batchCount: 1,
+      write: () => ["SET", MOVED_KEY, randomText(stringBytes)],
+      check: ["GETRANGE", MOVED_KEY, "-100", "-1"],
+    },
+  ];
+}
+
+/** LevelDB's compression only finds repetitions, so it saves nothing of this. */
+function randomText(length: number): string {
+  return randomBytes(Math.ceil(length * 0.75))
+    .toString("base64")
+    .slice(0, length);
+}
+
+async function setLimit(manager: ManagerClient, bandwidthMiBps: number): Promise<void> {
+  const { owner, generation, spec } = await manager.cluster();
+  assert(owner !== null && spec !== null, "a started cluster has a spec");
+  const placement = { ...DEFAULT_PLACEMENT, rebalance: "Manual", bandwidthMiBps } as const;
+  await manager.putCluster({ owner, generation: generation + 1, spec: { ...spec, placement } });
+}
+
+async function fill(cluster: BenchCluster, { name, count, batchCount, write }: Shape): Promise<void> {
+  const fromMs = performance.now();
+  const client = await RespClient.connect((await cluster.roles()).leader.port);
+  let sent = client.pipeline(OTHER_KEYS.map((key) => ["SET", key, "small"]));
+  for (let from = 0; from < count; from += batchCount) {
+    const commands = Array.from({ length: Math.min(batchCount, count - from) }, (_, i) => write(from + i));
+    await sent;
+    sent = client.pipeline(commands);
+  }
+  await sent;
+  await client.call("SAVE");
+  client.close();
+  await untilIdle(cluster);
+  process.stdout.write(`${name}: filled in ${((performance.now() - fromMs) / 1000).toFixed(0)} s\n`);
+}
+
+async function measureMove(
+  { cluster, manager }: { cluster: BenchCluster; manager: ManagerClient },
+  shape: Shape,
+  limit: number,
+) {
+  await setLimit(manager, limit);
+  const { leader, other } = await cluster.roles();
+  const client = await RespClient.connect(other.port);
+  const expected = await client.call(...shape.check);
+  const before = await probe(cluster, () => pause(BEFORE_MS));
+  const megabytes = (await manager.table("default")).bytes / 1e6;
+  const [from, to] = await Promise.all([manager.node(leader.name), manager.node(other.name)]);
+  const move = await probe(cluster, async () => {
+    await manager.moveSlot("default", 0, { expectedEpoch: (await manager.cluster()).epoch, from: from.id, to: to.id });
+    await until(100, async () => !(await manager.table("default")).slots.migrating);
+  });
+  const drop = await probe(cluster, () => untilIdle(cluster));
+  assert((await cluster.roles()).leader === other, "the slot has moved");
+  assert((await client.call(...shape.check)) === expected, "the slot has its data");
+  client.close();
+  const rate = megabytes / move.seconds;
+  const figures = [
+    megabytes,
+    move.seconds,
+    rate,
+    move.cpuSeconds,
+    before.p99Ms,
+    move.p99Ms,
+    move.longestMs,
+    move.memoryMib,
+    drop.seconds,
+    drop.p99Ms,
+    cluster.tableBytes() / 1e6,
+  ];
+  const cells = [
+    shape.name,
+    limit === NO_LIMIT ? "none" : limit,
+    ...figures.map((one) => one.toFixed(one < 20 ? 1 : 0)),
+  ];
+  return { row: `| ${cells.join(" | ")} |`, rate, ratio: move.p99Ms / before.p99Ms };
+}
+
+async function probe(cluster: BenchCluster, work: () => Promise<void>) {
+  const plan: ProbePlan = { nodes: cluster.nodes, keys: OTHER_KEYS };
+  const child = fork(join(import.meta.dirname, "large-values-probe.ts"), [JSON.stringify(plan)]);
+  try {
+    await once(child, "message");
+    const [fromMs, fromCpu] = [performance.now(), cpuOf(cluster)];
+    await work();
+    const spent = { seconds: (performance.now() - fromMs) / 1000, cpuSeconds: cpuOf(cluster) - fromCpu };
+    child.send("stop");
+    const result = present<ProbeResult>((await once(child, "message"))[0], "the probe's result");
+    assert(result.errors.length === 0, `no GET fails, but one got ${result.errors[0]}`);
+    const all = result.latenciesMs.flat();
+    return {
+      ...spent,
+      p99Ms: percentileOf(all, 99),
+      longestMs: percentileOf(all, 100),
+      memoryMib: result.peakRssAnonBytes / 2 ** 20,
+    };
+  } finally {
+    child.kill();
+  }
+}
+
+function cpuOf({ nodes }: BenchCluster): number {
+  return nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
+}
+
+/** Idle: for two seconds no table has changed, and the nodes have taken less than an eighth of a core. */
+async function untilIdle(cluster: BenchCluster): Promise<void> {
+  const look = () => ({ cpuSeconds: cpuOf(cluster), tableBytes: cluster.tableBytes() });
+  let last = look();
+  await until(2000, async () => {
+    const before = last;
+    last = look();
+    return last.cpuSeconds - before.cpuSeconds < 0.25 && last.tableBytes === before.tableBytes;
+  });
+}
+
+async function until(everyMs: number, isReached: () => Promise<boolean>): Promise<void> {
+  const deadlineMs = performance.now() + DEADLINE_MS;
+  do {
+    assert(performance.now() < deadlineMs, "each stage of a move ends within an hour");
+    await pause(everyMs);
+  } while (!(await isReached()));
+}
