@@ -35,8 +35,8 @@ export interface LeaderStreamOptions {
   readonly epoch: number;
   readonly track: FollowerTrack;
   readonly snapshots: Gate;
-  /** What limits a learner until it has caught up. */
-  readonly learner?: { readonly copies: Gate; readonly throttle: CopyThrottle } | undefined;
+  /** What limits a learner until it has caught up, or is made a follower. */
+  readonly learner?: { readonly copies: Gate; readonly throttle: CopyThrottle; isStill(): boolean } | undefined;
   /** The track has changed: what the slot must keep for its followers may have, too. */
   readonly onProgress: () => void;
 }
@@ -118,6 +118,7 @@ export class LeaderStream {
   pump(): void {
     const { log, learner } = this.#options;
     this.#sender?.wake();
+    if (this.#usedBytes !== undefined && !learner?.isStill()) this.#usedBytes = undefined;
     while (this.#canSend() && (this.#usedBytes === undefined || this.#usedBytes < log.appendedBytes)) {
       const sizeBytes = this.#sendEntries();
       if (sizeBytes === 0) return;
@@ -216,7 +217,7 @@ export class LeaderStream {
 
   #copy(cause: SnapshotCause): void {
     const { channel, id, log, track, term, snapshots, onProgress } = this.#options;
-    const learner = track.hasCaughtUp ? undefined : this.#options.learner;
+    const learner = this.#options.learner?.isStill() ? this.#options.learner : undefined;
     track.become("copying");
     const sender = new SnapshotSender(log, {
       channel,

@@ -258,7 +258,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     const follower = slot.followers.get(message.replica as ReplicaId) as Follower;
     follower.stream?.close();
     const placement = { table: slot.log.table, slot: slot.log.slot, replica: follower.replica };
-    const isLearner = isLearnerIn(this.#topology?.(), placement);
+    const isLearner = () => isLearnerIn(this.#topology?.(), placement);
     const copies = slot.log.sizeBytes < LARGE_SLOT_BYTES ? this.#smallCopies : this.#largeCopies;
     const stream = new LeaderStream({
       id,
@@ -269,7 +269,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       epoch: this.#epoch(),
       track: follower.track,
       snapshots: this.#snapshots,
-      learner: isLearner ? { copies, throttle: this.#throttle } : undefined,
+      learner: isLearner() ? { copies, throttle: this.#throttle, isStill: isLearner } : undefined,
       onProgress: () => {
         if (follower.track.mode === "away" && follower.stream === stream) {
           follower.stream = undefined;

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { NodeReporter, type ReportSources } from "../../../node/member/node-report.ts";
+import { REPLICA_CATCHING_UP, REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -30,4 +31,15 @@ test("slots' loads are told every five seconds, with a full report, and when the
   expect(reporter.moves(false).slotLoads).toEqual([]);
   sources.featureLevel = () => 1;
   expect(reporter.moves(true)).toEqual({});
+});
+
+test.each([
+  [{ isLearner: false, lagEntries: 1e6 }, REPLICA_IN_SYNC],
+  [{ isLearner: true, lagEntries: 100 }, REPLICA_IN_SYNC],
+  [{ isLearner: true, lagEntries: 1e6 }, REPLICA_CATCHING_UP],
+])("a replica that keeps up is in sync, but a learner must have executed nearly all: %o", async (status, state) => {
+  const { plane } = await ReplicaMachine.withReplicas(1);
+  const following = () => [{ replica: 1, isInSync: false, keepsUp: true, ...status }];
+  const sources = { plane: () => plane, peering: () => ({ following }), featureLevel: () => 2 };
+  expect([...new NodeReporter(sources as unknown as ReportSources).positions()]).toEqual([[1, 0, 0, state]]);
 });

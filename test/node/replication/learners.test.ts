@@ -78,6 +78,23 @@ test("large copies wait for maxConcurrentMoves, and a follower's copy waits for 
   expect(states()).toEqual(["copying", "copying", "streaming"]);
 });
 
+test("a learner that is made a follower gets the rest of the log at full speed", async () => {
+  const cluster = await LearnerCluster.start();
+  await cluster.crashNode(TARGET, "kill");
+  cluster.addReplica(0);
+  await cluster.fill(0, 3 * MIB);
+  await cluster.startNode(TARGET);
+  cluster.connect();
+  await cluster.passUntil(() => cluster.copiedBytes > 0);
+  cluster.assignments = cluster.assignments.map((one) => ({
+    ...one,
+    replicas: one.replicas.map(({ id, node }) => ({ id, node })),
+  }));
+  cluster.publish();
+  await cluster.pass(1000);
+  expect(cluster.isInSync(0)).toBe(true);
+});
+
 test("the source's failures are reported by the target", async () => {
   const cluster = await LearnerCluster.start();
   await cluster.fill(0, 8192);
