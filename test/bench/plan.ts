@@ -31,7 +31,7 @@ function build({ slots, holding, active }: { slots: number; holding: number; act
   return { ...state, nodes, assignments: new Map([...state.tables.keys()].map((id) => [id, place()])) };
 }
 
-process.stdout.write("| tables × slots | nodes | moves | ms | MB beside the state |\n|---|---|---|---|---|\n");
+process.stdout.write("| tables × slots | nodes | moves | CPU ms | MB beside the state |\n|---|---|---|---|---|\n");
 for (const slots of [16_384, 1024]) {
   for (const [holding, active] of [
     [1000, 1000],
@@ -44,9 +44,10 @@ for (const slots of [16_384, 1024]) {
       const profiler = new GCProfiler();
       const before = process.memoryUsage();
       profiler.start();
-      const startMs = performance.now();
+      const start = process.threadCpuUsage();
       const count = planMoves(state, { ...ALL_WELL, loadsOf: () => loads }).moves.length;
-      const ms = performance.now() - startMs;
+      const { user, system } = process.threadCpuUsage(start);
+      const ms = (user + system) / 1000;
       const after = process.memoryUsage();
       const peaks = profiler
         .stop()

@@ -34,7 +34,7 @@ const UNIT_OPS = 1000;
 /** A slot weighs more than the others of its table from this multiple of their mean on. */
 const HEAVY_FROM = 1.5;
 
-export function at(values: ArrayLike<number>, index: number): number {
+export function at(values: Float64Array | Int32Array, index: number): number {
   return values[index] as number;
 }
 
@@ -43,7 +43,7 @@ export class Fleet {
   /** Those that take replicas come first, by name. */
   readonly nodes: readonly TopologyNode[];
   readonly numbers: ReadonlyMap<NodeId, number>;
-  readonly zones: readonly number[];
+  readonly zones: Int32Array;
   readonly isUp: readonly boolean[];
   readonly rooms: Float64Array;
   /** What each holds of all tables, as the sum of `TableLayout.sizeOf`. */
@@ -55,7 +55,7 @@ export class Fleet {
     this.nodes = [...usableNodes(state), ...others];
     this.numbers = new Map(this.nodes.map(({ id }, number) => [id, number]));
     const zones = [...new Set(this.nodes.map(({ zone }) => zone))];
-    this.zones = this.nodes.map(({ zone }) => zones.indexOf(zone));
+    this.zones = Int32Array.from(this.nodes, ({ zone }) => zones.indexOf(zone));
     this.isUp = this.nodes.map(({ id }) => view.isUp(id));
     this.rooms = Float64Array.from(this.nodes, ({ id }) => view.roomOf(id));
     this.totals = new Float64Array(this.nodes.length);
@@ -166,6 +166,6 @@ export class TableLayout {
 
 function sumOf(values: Float64Array | undefined): number {
   let sum = 0;
-  for (const value of values ?? []) sum += value;
+  for (let i = 0; values !== undefined && i < values.length; i++) sum += at(values, i);
   return sum;
 }

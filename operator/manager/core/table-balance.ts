@@ -6,7 +6,7 @@
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { at, type Fleet, NO_NODE, type TableLayout } from "./move-layout.ts";
-import { Ranking } from "./ranking.ts";
+import { compareHoldings, type Holdings, Ranking } from "./ranking.ts";
 
 export interface PlannedMove {
   readonly table: TableId;
@@ -35,11 +35,25 @@ export const TOTAL_SLACK = 0.1;
 /** A node that can give nothing to so many of a zone's emptiest nodes gives nothing to that zone. */
 const MAX_TRIES = 8;
 
-interface Giver {
-  readonly cells: number[];
-  /** Where the search for a replica goes on. */
-  next: number;
-  readonly zones: Ranking[];
+type Scope = "table" | "all";
+
+interface Limits {
+  readonly from: number;
+  readonly weight: number;
+  readonly size: number;
+}
+
+interface Gift {
+  readonly cell: number;
+  readonly to: number;
+}
+
+/** The cells of each node as a ring, which turns while one is looked for. */
+interface Rings {
+  /** By node: the cell that was looked at last, or −1. */
+  readonly last: Int32Array;
+  /** By cell. */
+  readonly next: Int32Array;
 }
 
 export class TableBalance {
@@ -54,7 +68,8 @@ export class TableBalance {
   readonly #takers: readonly number[];
   /** For each cell that must move, where its move stands in the plan. Giving that another target costs no further move. */
   readonly #needed = new Map<number, number>();
-  #ranked: Map<number, Ranking> | undefined;
+  readonly #holdings: Holdings;
+  #ranked: (Ranking | undefined)[] | undefined;
 
   /** @param moves takes what is planned. */
   constructor(fleet: Fleet, layout: TableLayout, moves: PlannedMove[]) {
@@ -64,6 +79,7 @@ export class TableBalance {
     this.#allowed = layout.listAllowed();
     this.#takers = fleet.nodes.map((_, node) => node).filter((node) => this.#allowed[node] && fleet.isUp[node]);
     this.#loads = new Float64Array(fleet.nodes.length);
+    this.#holdings = { loads: this.#loads, totals: fleet.totals };
     this.#slacks = new Float64Array(fleet.nodes.length);
     for (let cell = 0; cell < layout.cells.length; cell++) this.#weigh(cell, 1);
   }
@@ -71,62 +87,89 @@ export class TableBalance {
   /** Removes surplus replicas, and moves those that are on a wrong node or crowd a zone. */
   comply(): void {
     const { cells, width, unitCount, record } = this.#layout;
-    const zoneCount = new Set(this.#takers.map((node) => this.#fleet.zones[node])).size;
+    const { zones } = this.#fleet;
+    const hasZones = this.#takers.some((node) => zones[node] !== zones[this.#takers[0] as number]);
     for (let unit = 0; unit < unitCount; unit++) {
       let count = 0;
       let isWrong = false;
       for (let cell = unit * width; cell < (unit + 1) * width; cell++) {
         if (cells[cell] === NO_NODE) continue;
         count++;
-        isWrong ||= !this.#allowed[at(cells, cell)] || (zoneCount > 1 && this.#crowdOf(cell) > 0);
+        isWrong ||= !this.#allowed[at(cells, cell)] || (hasZones && this.#crowdOf(cell) > 0);
       }
       if (isWrong || count > record.table.replicas) this.#mend(unit, count - record.table.replicas);
     }
   }
 
   /** The fullest node gives to the emptiest, for as long as that gains something within the table, or over all tables. */
-  even(within: "table" | "all"): void {
-    const loads = this.#takers.map((node) => at(this.#loads, node));
-    if (Math.max(...loads) - Math.min(...loads) < (within === "table" ? 2 : 1)) return;
-    const givers: (Giver | undefined)[] = this.#fleet.nodes.map(() => undefined);
-    const zones = [...this.#zones.values()];
-    this.#layout.cells.forEach((node, cell) => {
-      if (node === NO_NODE) return;
-      givers[node] ??= { cells: [], next: 0, zones: [...zones] };
-      givers[node].cells.push(cell);
-    });
-    if (this.#needed.size > 0)
-      for (const giver of givers) giver?.cells.sort((a, b) => at(this.#layout.moved, b) - at(this.#layout.moved, a));
-    const fullest = new Ranking(
-      this.#takers.filter((node) => givers[node]),
-      this.#compare,
-    );
-    for (let from = fullest.items.pop(); from !== undefined; from = fullest.items.pop()) {
-      const found = this.#findGift(from, givers[from] as Giver, within);
-      if (found === undefined) continue;
-      if (givers[found.to]) fullest.remove(found.to);
-      this.#move(found.cell, found.to, false);
-      fullest.add(from);
+  even(within: Scope): void {
+    const loads = this.#loads;
+    const leastGap = within === "table" ? 2 : 1;
+    const least = this.#takers.reduce((load, node) => Math.min(load, at(loads, node)), Number.POSITIVE_INFINITY);
+    const givers = this.#takers.filter((node) => at(loads, node) - least >= leastGap);
+    if (givers.length === 0) return;
+    const rings = this.#makeRings();
+    const fullest = new Ranking(givers, this.#holdings, "fullest");
+    const refused = new Map<number, Ranking[]>();
+    for (let from = fullest.first; from !== undefined; from = fullest.first) {
+      const zone = this.#emptiestZone(refused.get(from));
+      const isHopeless = zone === undefined || this.#limitsOf(from, zone.first as number, within) === undefined;
+      if (isHopeless && !refused.has(from) && this.#slacks[from] === 0 && within === "table") return;
+      const gift = isHopeless ? undefined : this.#findGift(from, zone, { rings, within });
+      if (gift !== undefined) {
+        fullest.remove(gift.to);
+        this.#move(gift.cell, gift.to, false);
+        fullest.update(from);
+      } else if (isHopeless) fullest.remove(from);
+      else refused.set(from, [zone, ...(refused.get(from) ?? [])]);
     }
   }
 
-  readonly #compare = (a: number, b: number): number => {
-    const [loads, totals] = [this.#loads, this.#fleet.totals];
-    return (loads[a] as number) - (loads[b] as number) || (totals[a] as number) - (totals[b] as number) || a - b;
-  };
+  #compare(a: number, b: number): number {
+    return compareHoldings(this.#holdings, a, b);
+  }
 
-  /** The takers of each zone, the emptiest first. */
-  get #zones(): ReadonlyMap<number, Ranking> {
+  /** The takers of each zone. */
+  get #zones(): readonly (Ranking | undefined)[] {
     if (this.#ranked === undefined) {
-      const zones = Map.groupBy(this.#takers, (node) => at(this.#fleet.zones, node));
-      this.#ranked = new Map([...zones].map(([zone, nodes]) => [zone, new Ranking(nodes, this.#compare)]));
+      const zones: number[][] = [];
+      for (const node of this.#takers) {
+        zones[at(this.#fleet.zones, node)] ??= [];
+        zones[at(this.#fleet.zones, node)]?.push(node);
+      }
+      this.#ranked = Array.from(zones, (nodes) => nodes && new Ranking(nodes, this.#holdings, "emptiest"));
     }
     return this.#ranked;
   }
 
+  #emptiestZone(without: readonly Ranking[] | undefined): Ranking | undefined {
+    let best: Ranking | undefined;
+    for (const zone of this.#zones) {
+      if (zone === undefined || without?.includes(zone)) continue;
+      if (best === undefined || this.#compare(zone.first as number, best.first as number) < 0) best = zone;
+    }
+    return best;
+  }
+
+  /** Cells that must move anyway come first. */
+  #makeRings(): Rings {
+    const { cells, moved } = this.#layout;
+    const last = new Int32Array(this.#loads.length).fill(-1);
+    const next = new Int32Array(cells.length);
+    for (let cell = 0; cell < cells.length; cell++) {
+      const node = at(cells, cell);
+      if (node === NO_NODE) continue;
+      const end = at(last, node);
+      next[cell] = end < 0 ? cell : at(next, end);
+      if (end >= 0) next[end] = cell;
+      if (end < 0 || moved[cell] === 0) last[node] = cell;
+    }
+    return { last, next };
+  }
+
   #mend(unit: number, surplusCount: number): void {
     const { stuck } = this.shortfall;
-    for (let left = surplusCount; left > 0; left--) this.#move(at(this.#worstFirst(unit), 0), NO_NODE, true);
+    for (let left = surplusCount; left > 0; left--) this.#move(this.#worstFirst(unit)[0] as number, NO_NODE, true);
     for (const cell of this.#worstFirst(unit)) {
       const from = at(this.#layout.cells, cell);
       const to = this.#findTarget(cell, this.#allowed[from] ? this.#crowdOf(cell) - 1 : this.#layout.width);
@@ -160,9 +203,10 @@ export class TableBalance {
   #findTarget(cell: number, maxCrowd: number): number {
     let best = NO_NODE;
     let bestCrowd = maxCrowd;
-    for (const [zone, { items }] of this.#zones) {
+    for (let zone = 0; zone < this.#zones.length && maxCrowd >= 0; zone++) {
       const crowd = this.#layout.countInZone(cell, zone);
-      const to = crowd > bestCrowd ? undefined : items.find((node) => this.#takes(node, this.#layout.unitOf(cell)));
+      const to =
+        crowd > bestCrowd ? undefined : this.#zones[zone]?.find((node) => this.#takes(node, this.#layout.unitOf(cell)));
       if (to === undefined || (best !== NO_NODE && crowd === bestCrowd && this.#compare(to, best) > 0)) continue;
       best = to;
       bestCrowd = crowd;
@@ -170,28 +214,34 @@ export class TableBalance {
     return best;
   }
 
-  #findGift(from: number, giver: Giver, within: "table" | "all"): { cell: number; to: number } | undefined {
-    const { totals, rooms } = this.#fleet;
-    giver.zones.sort((a, b) => this.#compare(at(b.items, 0), at(a.items, 0)));
-    for (let zone = giver.zones.at(-1); zone !== undefined; giver.zones.pop(), zone = giver.zones.at(-1)) {
-      let tries = 0;
-      for (const to of zone.items) {
-        const gap = at(this.#loads, from) - at(this.#loads, to) - at(this.#slacks, from) - (within === "table" ? 1 : 0);
-        const totalGap = at(totals, from) - at(totals, to) - Math.max(1, TOTAL_SLACK * at(totals, from));
-        const size = within === "table" ? Number.POSITIVE_INFINITY : totalGap;
-        if (gap < 1 || size < 1 || tries === MAX_TRIES) break;
-        const cell = this.#findCell(giver, to, { weight: gap - at(this.#slacks, to), size });
-        if (cell !== undefined) return { cell, to };
-        if (at(rooms, to) > 0) tries++;
-      }
-    }
-    return undefined;
+  /** The most that a unit may weigh if its move is to gain something; undefined where none is light enough. */
+  #limitsOf(from: number, to: number, within: Scope): Limits | undefined {
+    const { totals } = this.#fleet;
+    const gap = at(this.#loads, from) - at(this.#loads, to) - at(this.#slacks, from) - (within === "table" ? 1 : 0);
+    const totalGap = at(totals, from) - at(totals, to) - Math.max(1, TOTAL_SLACK * at(totals, from));
+    const size = within === "table" ? Number.POSITIVE_INFINITY : totalGap;
+    return gap < 1 || size < 1 ? undefined : { from, weight: gap - at(this.#slacks, to), size };
   }
 
-  #findCell(giver: Giver, to: number, most: { readonly weight: number; readonly size: number }): number | undefined {
+  #findGift(from: number, zone: Ranking, { rings, within }: { rings: Rings; within: Scope }): Gift | undefined {
+    let gift: Gift | undefined;
+    let tries = 0;
+    zone.find((to) => {
+      const limits = this.#limitsOf(from, to, within);
+      if (limits === undefined || tries >= MAX_TRIES || (gift && this.#compare(gift.to, to) < 0)) return "stop";
+      const cell = this.#findCell(rings, to, limits);
+      if (cell !== undefined) gift = { cell, to };
+      else if (at(this.#fleet.rooms, to) > 0) tries++;
+      return cell !== undefined;
+    });
+    return gift;
+  }
+
+  #findCell({ last, next }: Rings, to: number, most: Limits): number | undefined {
     const layout = this.#layout;
-    for (let left = giver.cells.length; left > 0; left--) {
-      const cell = at(giver.cells, giver.next++ % giver.cells.length);
+    for (let end = at(last, most.from), cell = -1; cell !== end; ) {
+      cell = at(next, at(last, most.from));
+      last[most.from] = cell;
       const unit = layout.unitOf(cell);
       if (layout.moved[cell] === 1 && !this.#mayRedirect(cell, to)) continue;
       if (layout.weightOf(unit) > most.weight || layout.sizeOf(unit) > most.size) continue;
@@ -209,7 +259,8 @@ export class TableBalance {
   }
 
   #takes(node: number, unit: number): boolean {
-    const [fleet, layout] = [this.#fleet, this.#layout];
+    const fleet = this.#fleet;
+    const layout = this.#layout;
     if (layout.holds(unit, node) || fleet.view.isShunned(layout.record.table.id, unit, fleet.node(node).id))
       return false;
     if (layout.bytesOf(unit) < at(fleet.rooms, node)) return true;
@@ -218,10 +269,12 @@ export class TableBalance {
   }
 
   #move(cell: number, to: number, isNeeded: boolean): void {
-    const [fleet, layout] = [this.#fleet, this.#layout];
+    const fleet = this.#fleet;
+    const layout = this.#layout;
     const slot = layout.unitOf(cell);
     const from = fleet.node(at(layout.cells, cell)).id;
-    const [target, bytes] = to === NO_NODE ? [undefined, 0] : [fleet.node(to).id, layout.bytesOf(slot)];
+    const target = to === NO_NODE ? undefined : fleet.node(to).id;
+    const bytes = to === NO_NODE ? 0 : layout.bytesOf(slot);
     const place = this.#needed.get(cell) ?? this.#moves.length;
     const earlier = this.#moves[place];
     const table = layout.record.table.id;
@@ -241,11 +294,9 @@ export class TableBalance {
   #count(cell: number, sign: 1 | -1): void {
     const { zones, totals } = this.#fleet;
     const node = at(this.#layout.cells, cell);
-    const zone = this.#zones.get(at(zones, node));
-    const isRanked = zone?.remove(node);
     this.#weigh(cell, sign);
     totals[node] = at(totals, node) + sign * this.#layout.sizeOf(this.#layout.unitOf(cell));
-    if (isRanked) zone?.add(node);
+    this.#ranked?.[at(zones, node)]?.update(node);
   }
 
   #weigh(cell: number, sign: 1 | -1): void {

@@ -9,6 +9,7 @@ export function isAllowed(record: TableRecord, node: TopologyNode | undefined): 
 }
 
 export function isInPlacement({ spec }: TableRecord, node: TopologyNode): boolean {
+  if (spec.placement === undefined) return node?.state === "active";
   const allows = (list: readonly string[] | undefined, name: string) => !list?.length || list.includes(name);
   return allows(spec.placement?.zones, node.zone) && allows(spec.placement?.nodes, node.name);
 }
