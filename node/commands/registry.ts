@@ -44,6 +44,8 @@ export class CommandRegistry<Session = unknown> {
   readonly all: readonly Command<Session>[];
   readonly #table: (Entry<Session> | undefined)[];
   readonly #mask: number;
+  /** Commands mostly come in runs of one name, and comparing that is cheaper than hashing it. */
+  #last: Entry<Session> | undefined;
 
   constructor(commands: readonly Command<Session>[]) {
     this.all = commands.toSorted((a, b) => (a.name < b.name ? -1 : 1));
@@ -72,7 +74,10 @@ export class CommandRegistry<Session = unknown> {
    * A container is resolved to its subcommand; one that is a command by itself too may be called without.
    */
   resolve(argv: Argv): Command<Session> | string {
-    const entry = this.#find(argv, false);
+    const name = this.#last?.name;
+    const isLast = name?.length === argv.lengthOf(0) && isFolded(name, 0, argv.buf, argv.start(0), argv.end(0));
+    if (!isLast) this.#last = this.#find(argv, false);
+    const entry = this.#last;
     if (entry === undefined) return explainUnknown(argv);
     let command = entry.command;
     if (entry.isContainer && argv.count > 1) {
