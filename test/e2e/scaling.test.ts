@@ -161,7 +161,7 @@ beforeAll(async () => {
     retryDelayOnMoved: 20,
     maxRedirections: 1000,
   });
-  open.push(smart);
+  open.push(smart.on("error", () => {}));
   rounds.push(counter(smart));
 }, 120_000);
 
