@@ -227,26 +227,24 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       const lines = (await place.kubectl(["logs", pod])).split("\n").filter((line) => line.includes('"node ready"'));
       return (JSON.parse(lines.at(-1) ?? "{}") as { node?: string }).node ?? "";
     };
+    const balanced = (nodes: number) => place.balanced("demo", { nodes, replicas: 16 });
     const scale = async (replicas: number): Promise<void> => {
       await place.kubectl(["scale", "pikacluster/demo", `--replicas=${replicas}`]);
       await place.ready("demo");
+      await balanced(replicas);
+      await checkKeys(place);
     };
 
-    test(
-      "5 → 3 → 5 over kept volumes: those that return are new nodes and set their data aside",
-      IN_ORDER,
-      async () => {
-        await scale(5);
-        const [old, kept] = [await idOf("demo-nodes-4"), await volumesOf(place)];
-        await scale(3);
-        expect(await volumesOf(place)).toEqual(kept);
-        await scale(5);
-        expect(await idOf("demo-nodes-4")).not.toBe(old);
-        expect(await place.kubectl(["logs", "demo-nodes-4"])).toContain(`retired-${old}`);
-        expect(await volumesOf(place)).toEqual(kept);
-        await checkKeys(place);
-      },
-    );
+    test("5 → 3 → 5 over kept volumes: the data move along, and nodes that return are new ones", IN_ORDER, async () => {
+      await scale(5);
+      const [old, kept] = [await idOf("demo-nodes-4"), await volumesOf(place)];
+      await scale(3);
+      expect(await volumesOf(place)).toEqual(kept);
+      await scale(5);
+      expect(await idOf("demo-nodes-4")).not.toBe(old);
+      expect(await place.kubectl(["logs", "demo-nodes-4"])).toContain(`retired-${old}`);
+      expect(await volumesOf(place)).toEqual(kept);
+    });
 
     test(
       "with onScaleIn Delete the volumes of those that go are deleted, and a suspension keeps all others",
@@ -279,6 +277,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         await place.startedAgain(pod);
         const isNew = async () => ![old, ""].includes(await idOf("demo-nodes-1").catch(() => ""));
         await place.wait("another node in that pod", isNew);
+        await balanced(4);
         await place.ready("demo");
         await checkKeys(place);
       },
@@ -343,6 +342,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       "loses the volumes of two members: it is said what is left, clients are served, nothing is made anew",
       IN_ORDER,
       async () => {
+        await place.until("demo", { type: "Balanced", status: "True" });
         await lose("demo-etcd-0", "demo-etcd-2");
         const lost = { type: "Stalled", status: "True", reason: "EtcdQuorumLost" } as const;
         const { message } = await place.until("demo", lost);

@@ -15,6 +15,8 @@ import { waitFor } from "../support/wait-for.ts";
 import { formatSteps, listBrokenPromises, type Step } from "./step-table.ts";
 
 const NAMESPACE = "pika-demo";
+/** Of all slots of the quickstart's two tables. */
+const REPLICAS = (64 + 16) * 2;
 /** So long the clients write where nothing happens. */
 const CALM_MS = 3000;
 /** A machine stays away longer than any limit, so that only its followers can keep one. */
@@ -55,11 +57,27 @@ class Demo {
       this.#outlive(nodes, () => place.edit("demo", { nodes: { config: { cacheBytes: "65Mi" } } })),
     );
     if (this.#stage.cluster) await this.#disturbMachines(this.#stage.cluster);
-    await this.#loaded("kubectl scale: 3 → 4 nodes", PLANNED, async () => {
-      await place.kubectl(["scale", "pikacluster/demo", "--replicas=4"]);
-      await this.#ready();
-    });
+    await this.#scale(5);
+    await this.#scale(3);
     await this.#readBack();
+  }
+
+  /** The step lasts until every node holds its share and leads slots. */
+  async #scale(nodes: number): Promise<void> {
+    const place = this.#place;
+    const from = (await place.pods("node")).length;
+    let held: readonly number[] = [];
+    const seen = await this.#watch(async () => {
+      await place.kubectl(["scale", "pikacluster/demo", `--replicas=${nodes}`]);
+      await this.#ready();
+      held = await place.balanced("demo", { nodes, replicas: REPLICAS });
+      await this.#allLead();
+    });
+    this.#note({
+      name: `kubectl scale: ${from} → ${nodes} nodes, which then hold ${held.join(", ")} replicas`,
+      ...seen,
+      ...PLANNED,
+    });
   }
 
   async #disturbMachines(cluster: Cluster): Promise<void> {
@@ -107,6 +125,10 @@ class Demo {
     await act();
     for (const pod of before) await this.#place.startedAgain(pod);
     await this.#ready();
+    await this.#allLead();
+  }
+
+  async #allLead(): Promise<void> {
     for (const { status } of await this.#place.pods("node")) {
       const isLeading = async (): Promise<boolean> => {
         // Between two calls of kubectl the machine is the clients'.
@@ -114,7 +136,7 @@ class Demo {
         const info = await (await this.#startClient()).redis("-h", status.podIP ?? "", "info", "replication");
         return /^led_replicas:[1-9]/m.test(info);
       };
-      await waitFor(isLeading, { timeoutMs: 60_000, what: `the node at ${status.podIP} to lead slots again` });
+      await waitFor(isLeading, { timeoutMs: 60_000, what: `the node at ${status.podIP} to lead slots` });
     }
   }
 
@@ -125,12 +147,17 @@ class Demo {
   }
 
   async #loaded(name: string, promised: Promised, act: () => Promise<void>): Promise<void> {
+    this.#note({ name, ...(await this.#watch(act)), ...promised });
+  }
+
+  /** What clients see that write meanwhile. */
+  async #watch(act: () => Promise<void>): Promise<Omit<Step, "name">> {
     const client = await this.#startClient();
     const running = await client.load(`step${this.steps.length}`, { restMs: REST_MS });
     await act();
     const load = await running.stop();
     this.#runs.push(load);
-    this.#note({ name, seconds: load.seconds, load, check: await client.check(load), ...promised });
+    return { seconds: load.seconds, load, check: await client.check(load) };
   }
 
   /** All of it once more, at the end. */

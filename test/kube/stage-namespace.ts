@@ -11,7 +11,7 @@ import { type Condition, type Custom, describeNamespace } from "./namespace-stat
 import type { Stage } from "./stage.ts";
 
 /** Many times what a quiet machine needs. */
-const WAIT_MS = 200_000;
+const WAIT_MS = 300_000;
 
 export interface StagePod extends KubeObject {
   readonly metadata: KubeObject["metadata"] & { readonly creationTimestamp: string };
@@ -147,7 +147,10 @@ export class StageNamespace {
   async redis(cluster: string, ...args: readonly string[]): Promise<string> {
     if (!this.#stage.cluster) return await (await this.#clientOf(cluster)).redis(...args);
     const host = `${cluster}.${this.name}.svc.cluster.local`;
-    return (await this.#stage.cluster.tree.run(["redis-cli", "-h", host, "-p", "6379", ...args])).trim();
+    // A pod that went away under the connection never answers.
+    return (
+      await this.#stage.cluster.tree.run(["timeout", "60", "redis-cli", "-h", host, "-p", "6379", ...args])
+    ).trim();
   }
 
   #clientOf(cluster: string): Promise<ClientPod> {
@@ -177,6 +180,33 @@ export class StageNamespace {
   async ready(name: string, tables: readonly string[] = []): Promise<void> {
     await this.until(name, { status: "True" });
     for (const table of tables) await this.until(table, { status: "True" }, "pikatables");
+  }
+
+  /** How many replicas each node says that it has. */
+  async holdings(cluster: string): Promise<number[]> {
+    const counts: number[] = [];
+    for (const { status } of await this.pods("node")) {
+      const info = await this.redis(cluster, "-h", status.podIP ?? "", "info", "replication");
+      const read = (field: string) => Number(new RegExp(`^${field}:(\\d+)`, "m").exec(info)?.[1]);
+      counts.push(read("led_replicas") + read("following"));
+    }
+    return counts;
+  }
+
+  /**
+   * Waits until all moves are done and each node holds its share, and gives the holdings. A share may be a fifth short,
+   * since large or busy slots weigh more. @param wanted.replicas of all slots together
+   */
+  async balanced(cluster: string, wanted: { readonly nodes: number; readonly replicas: number }): Promise<number[]> {
+    const least = Math.floor((0.8 * wanted.replicas) / wanted.nodes);
+    return await this.wait(`${wanted.nodes} nodes to share ${wanted.replicas} replicas`, async () => {
+      const { conditions = [] } = await this.status(cluster);
+      if (!conditions.some(({ type, status }) => type === "Balanced" && status === "True")) return undefined;
+      const held = await this.holdings(cluster);
+      const sum = held.reduce((total, count) => total + count, 0);
+      if (held.length === wanted.nodes && sum === wanted.replicas && Math.min(...held) >= least) return held;
+      throw new Error(`they hold ${held}`);
+    });
   }
 
   /** A client of a cluster's Service. @param nodeName the Kubernetes node that it runs on; absent: any */
