@@ -89,7 +89,9 @@ export class FakeKubelet {
   load: (topology: Topology | undefined) => Partial<NodeLoad> = () => ({});
   /** Its managers wait for nodes longer than real ones do: nobody is late on a busy machine. */
   isPatient = false;
-  /** While this is false, no move of a leader ends. */
+  /** While this is true, no copy to a new replica ends. */
+  holdsCopies = false;
+  /** While this is false, no leader steps down. */
   handsOver = true;
   /** What went wrong last, for a test that waits in vain. */
   fault: unknown;
@@ -267,7 +269,7 @@ export class FakeKubelet {
     const identity = this.#identities.get(volume.metadata.uid);
     const zone = labels?.["pika.io/zone"] ?? "";
     const load = () => this.load(this.#nodes.get(name)?.node.agent.current());
-    const given = { name, zone, secret: running, load, ...identity };
+    const given = { name, zone, secret: running, load, holdsCopies: () => this.holdsCopies, ...identity };
     const node = await this.#play.node([running.manager.url], given);
     const volumeUid = volume.metadata.uid;
     this.#identities.set(volumeUid, { name, nodeId: node.nodeId, directory: node.directory });

@@ -135,18 +135,18 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     await open(cluster(3), table("orders"));
     await place.ready("pikatables", "orders");
     const before = await members();
-    place.kubelet.handsOver = false;
+    place.kubelet.holdsCopies = true;
     await scale(2);
     const moving = await place.until("pikaclusters", "demo", { type: "Balanced", status: "False", reason: "Moving" });
     expect(moving.status).toMatchObject({ move: { percent: expect.any(Number) } });
     expect(conditionOf(moving, "ScalingIn")?.reason).toBe("Draining");
     await scale(3);
     await place.ready("pikaclusters", "demo");
-    expect(await statesOf("demo-nodes-2")).toEqual(["active"]);
+    await holding(5, 5, 6);
     const placement = { nodes: ["demo-nodes-1", "demo-nodes-2"] };
     await place.edit("pikatables", "orders", { spec: { leaders: "Together", placement } });
     await place.until("pikatables", "orders", { type: "Placed", status: "False", reason: "Moving" });
-    place.kubelet.handsOver = true;
+    place.kubelet.holdsCopies = false;
     expect(conditionOf(await place.ready("pikatables", "orders"), "Placed")?.status).toBe("True");
     const held = (await nodes()).map(({ replicas, leads }) => `${leads} of ${replicas}`);
     expect(held.sort()).toEqual(["0 of 0", "0 of 8", "8 of 8"]);
@@ -186,14 +186,14 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     await place.ready("pikatables", "wide");
     await scale(1);
     const blocked = await place.until("pikaclusters", "demo", {
-      type: "ScalingIn",
-      status: "True",
-      reason: "DrainBlocked",
+      type: "Balanced",
+      status: "False",
+      reason: "InsufficientCapacity",
     });
     expect(conditionOf(blocked, "ScalingIn")?.message).toMatch(
       /^demo-nodes-1 cannot go: table wide: .*lower its replicas/,
     );
-    expect(conditionOf(blocked, "Balanced")?.reason).toBe("InsufficientCapacity");
+    expect(conditionOf(blocked, "ScalingIn")?.reason).toBe("DrainBlocked");
     await place.edit("pikatables", "wide", { spec: { replicas: 1 } });
     await scaled(1);
     await waitFor(async () => (await statesOf("demo-nodes-1"))[0] === "retired");

@@ -12,7 +12,13 @@ import { Metrics } from "../../node/base/metrics.ts";
 import type { TlsMaterial, TlsSource } from "../../node/base/tls-credentials.ts";
 import { ManagerAgent } from "../../node/member/manager-agent.ts";
 import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
-import type { NodeLoad, ReplicaPosition, TableSpec } from "../../node/meta/manager-api.ts";
+import {
+  type NodeLoad,
+  REPLICA_COPYING,
+  REPLICA_IN_SYNC,
+  type ReplicaPosition,
+  type TableSpec,
+} from "../../node/meta/manager-api.ts";
 import type { Topology } from "../../node/meta/topology.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
 import { Manager, type ManagerDeps, type ManagerOptions } from "../../operator/manager/manager.ts";
@@ -135,6 +141,8 @@ export class Playground {
       readonly nodeId?: NodeId;
       readonly clusterId?: ClusterId | undefined;
       readonly positions?: () => readonly ReplicaPosition[];
+      /** While it is true, learners are still copying. */
+      readonly holdsCopies?: () => boolean;
       readonly load?: () => Partial<NodeLoad>;
       readonly logger?: Logger;
       readonly tls?: TlsSource;
@@ -166,7 +174,7 @@ export class Playground {
         clock,
         logger: over.logger ?? silentLogger,
         report: {
-          positions: () => over.positions?.() ?? positionsOf(agent.current(), nodeId),
+          positions: () => over.positions?.() ?? positionsOf(agent.current(), nodeId, over.holdsCopies?.()),
           load: () => ({ ...IDLE, ...over.load?.() }),
           peers: () => [],
           promises: (kept) =>
@@ -187,11 +195,14 @@ export class Playground {
 }
 
 /** A node that has all replicas that the topology gives it, in sync. */
-function positionsOf(topology: Topology | undefined, node: NodeId): ReplicaPosition[] {
+function positionsOf(topology: Topology | undefined, node: NodeId, holdsCopies = false): ReplicaPosition[] {
   const positions: ReplicaPosition[] = [];
   for (const slots of topology?.assignments.values() ?? []) {
     for (const slot of slots) {
-      for (const replica of slot.replicas) if (replica.node === node) positions.push([replica.id, slot.term, 1, 0]);
+      for (const replica of slot.replicas) {
+        const state = holdsCopies && replica.isLearner ? REPLICA_COPYING : REPLICA_IN_SYNC;
+        if (replica.node === node) positions.push([replica.id, slot.term, 1, state]);
+      }
     }
   }
   return positions;

@@ -190,8 +190,11 @@ function isMarked({ claims }: ClusterObservation, claim: string, nodeId: string)
 /** Why the replicas of a draining node do not move, if they do not. */
 function findObstacle({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
   if (manager.kind === "Away" || manager.status.featureLevel < FAILOVER_LEVEL) return describeHoldings(node, total);
-  const obstacles = manager.status.moves?.obstacles.filter(({ nodes }) => nodes.includes(node.name));
-  return judgeObstacles(obstacles ?? [])?.message;
+  const { obstacles = [] } = manager.status.moves ?? {};
+  const keeping = obstacles.filter(({ nodes }) => nodes.includes(node.name));
+  // A failed move keeps nothing while another node can take the replica. It may be why none can.
+  const failures = keeping.length > 0 ? obstacles.filter(({ reason }) => reason === "MoveFailed") : [];
+  return judgeObstacles([...new Set([...keeping, ...failures])])?.message;
 }
 
 function describeHoldings({ replicas, tables = [] }: NodeReply, total: number): string {

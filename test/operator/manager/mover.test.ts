@@ -68,6 +68,16 @@ describe("the declared state", () => {
     ]);
   });
 
+  test("only a copy that gets further is progress", async () => {
+    const { play } = await amidCopies();
+    const { progressedMs = 0 } = summaryOf(play) ?? {};
+    await play.pass(2000);
+    expect(summaryOf(play)?.progressedMs).toBe(progressedMs);
+    play.node(3).copying = { copiedBytes: 51 * MiB };
+    await play.pass(2000);
+    expect(summaryOf(play)?.progressedMs).toBeGreaterThan(progressedMs);
+  });
+
   test("a table keeps to its nodes", async () => {
     const play = await ScriptedNodes.start(3);
     await declare(play, { placement: { nodes: ["demo-nodes-0", "demo-nodes-2"] } });

@@ -128,12 +128,17 @@ describe("fewer nodes, step by step", () => {
   test("where replicas move, only an obstacle that keeps some on a node that goes blocks it", () => {
     const members = five({ ...DRAINING, replicas: 2 });
     const keeping = (name: string) => {
-      const moves = moveSummary({ obstacles: [{ reason: "NoRoom", text: "add nodes", nodes: [name] }] });
+      const moves = moveSummary({
+        obstacles: [
+          { reason: "NoRoom", text: "add nodes", nodes: [name] },
+          { reason: "MoveFailed", text: "bad block", nodes: [] },
+        ],
+      });
       return planOf(scene({ replicas: 3, members, over: { manager: leads(3, { members, featureLevel: 2, moves }) } }));
     };
     const moving = { nodes: 5, steps: [], progress: expect.stringMatching(/demo-nodes-4 are moving/) };
     expect(keeping("demo-nodes-0")).toEqual(moving);
-    expect(keeping("demo-nodes-3")).toEqual({ ...moving, blocked: "add nodes" });
+    expect(keeping("demo-nodes-3")).toEqual({ ...moving, blocked: "add nodes; bad block" });
   });
 
   test("a node that never registered goes at once; one that registers late is drained and retired", () => {

@@ -247,3 +247,20 @@ test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])("%j is tol
   });
   expect(at("2").desired?.spec).toMatchObject(spec);
 });
+
+test("another count of moving slots is no news, but the begin and the end of moves are", () => {
+  let observation = observeTable();
+  const { desired } = plan(observation);
+  const told = [0, 2, 5, 0].map((migrating) => {
+    const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0, migrating };
+    const known = { name: "orders", ...desired, replicas: 2, slots, isReady: true } as TableReply;
+    const now: TableObservation = {
+      ...observation,
+      manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+    };
+    const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
+    observation = { ...now, live: { ...now.live, status } };
+    return status.slots?.migrating;
+  });
+  expect(told).toEqual([0, 2, 2, 0]);
+});
