@@ -65,7 +65,9 @@ function stateOf({ state, isAlive, isReady, isSettling }: NodeReply): string {
   return isReady ? "ready" : "starting";
 }
 
-function nodeRow(node: NodeReply): string[] {
+/** What a retired node said last is not true any more. */
+function nodeRow(told: NodeReply): string[] {
+  const node = told.state === "retired" ? { ...told, load: null, isRelieved: false } : told;
   return [
     node.name,
     `${node.announceHost}:${node.announcePort}`,

@@ -57,3 +57,9 @@ test("tells of moves, and of each obstacle once", async () => {
   expect(lines.flat().filter((line) => line.includes("is full"))).toEqual(["obstacle: n is full"]);
   expect(lines.find(([name]) => name === "t")).toContain("gathering");
 });
+
+test("shows no load of a retired node", async () => {
+  const load = { opsPerSecond: 5, connectedClients: 1, memoryBytes: 9, diskBytes: 9, tables: [] };
+  const lines = await print({}, { state: "retired", isRelieved: true, load }, {});
+  expect(lines.find(([name]) => name === "n")?.join(" ")).toMatch(/ retired \d+ \d+ - - -$/);
+});
