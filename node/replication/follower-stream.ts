@@ -203,7 +203,10 @@ export class FollowerStream {
     this.#hasCaughtUp = true;
     this.#isBehindCopy = false;
     this.copy.failure = undefined;
-    if (this.isLearner) this.#host.onLearned();
+    if (!this.isLearner) return;
+    // These entries may have been durable for long at a replica that now goes. A sync that fails ends the node by itself.
+    this.log.whenDurable().catch(() => undefined);
+    this.#host.onLearned();
   }
 
   /** A large entry ends its message, so only the last one needs steps. */

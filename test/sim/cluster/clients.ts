@@ -20,7 +20,13 @@ export interface Command {
   repliedMs: number;
   reply?: string;
   readTerm?: number | undefined;
-  executed?: { readonly machine: Machine; readonly epoch: number; readonly term: number; readonly atMs: number };
+  executed?: {
+    readonly machine: Machine;
+    readonly replica: number;
+    readonly epoch: number;
+    readonly term: number;
+    readonly atMs: number;
+  };
 }
 
 export function hasSucceeded({ reply }: Command): boolean {
@@ -48,7 +54,14 @@ export class Clients {
         const term = shard.log.leadTerm;
         const outcome = SlotShard.prototype.execute.call(shard, command, argv, reply);
         const write = outcome === "done" && argv.count === 3 && this.commands[Number(argv.text(2).slice(1, -1))];
-        if (write) write.executed = { machine, epoch: agent.current()?.epoch ?? 0, term, atMs: this.#world.nowMs };
+        if (write)
+          write.executed = {
+            machine,
+            replica: shard.log.replica,
+            epoch: agent.current()?.epoch ?? 0,
+            term,
+            atMs: this.#world.nowMs,
+          };
         else if (outcome === "done")
           this.#readTerms.set(`${shard.slot} ${reply.buf.toString("latin1", start, reply.length)}`, term);
         return outcome;

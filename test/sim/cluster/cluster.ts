@@ -225,7 +225,7 @@ export class Cluster {
 
   /** See "What a failover can lose" in docs/operations/failover.md. */
   #judgeLoss({ token = "", slot, executed }: Command, lastValue: string): void {
-    const { machine, epoch, atMs } = present(executed, "the execution of an acknowledged write");
+    const { machine, replica, epoch, atMs } = present(executed, "the execution of an acknowledged write");
     const { minInSyncReplicas } = this.shape;
     const forgotten = this.forgotten.filter((one) => one.atMs >= atMs);
     const hasFailedOver = Object.values(this.invariants.newest?.leases?.bars ?? {}).some((bar) => bar.epoch > epoch);
@@ -237,7 +237,9 @@ export class Cluster {
     if (lastValue.includes(token)) return;
     const files = this.machines.flatMap(({ data }) => [...data.disk.files.files]);
     const isSetAside = files.some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token));
-    if (isSetAside || forgotten.some((one) => one.machine === machine)) return;
+    // A replica that was removed has passed the write on, to a disk that may have forgotten it later.
+    const isPassedOn = !this.slots[slot]?.replicas.some(({ id }) => id === replica);
+    if (isSetAside || forgotten.some((one) => isPassedOn || one.machine === machine)) return;
     if (machine.droppedLogMs >= atMs && machine.hasCountedLoss) this.world.count("writes lost and only counted");
     else this.world.fail(`not set aside: ${text}`);
   }

@@ -122,6 +122,9 @@ async function deathDuringMove(cluster: Cluster): Promise<void> {
   const { world, machines, shape } = cluster;
   const source = present(cluster.leaderOf(cluster.slots[0]), "a leader");
   if (world.pick([true, false])) await inflict(cluster, "dropLog", { machine: source });
+  const early = cluster.clients.commands.filter(
+    (command) => command.slot === 0 && command.token && hasSucceeded(command),
+  );
   cluster.drain(source.id, true);
   const stage = world.pick(["copying", "handingOver", "removing", "removed"]);
   let target: Machine | undefined;
@@ -143,6 +146,9 @@ async function deathDuringMove(cluster: Cluster): Promise<void> {
   if (party === "nobody") await finishUnnoticed(cluster);
   else if ((await cluster.finish()) > 0 && shape.replicas === 1 && death === "kill")
     world.fail("lost write: a slot with one replica");
+  const value = cluster.clients.commands.findLast(({ slot }) => slot === 0)?.reply;
+  if (stage === "removed" && early.some(({ token = "" }) => !value?.includes(token)))
+    world.fail("lost write: it was older than the move");
   if (cluster.slots.some((slot) => replicaOn(slot, source.id))) world.fail("late: the drained node holds a replica");
 }
 
