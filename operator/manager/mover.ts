@@ -9,10 +9,11 @@ import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
 import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../node/meta/manager-api.ts";
 import type { CopyReport, MoveSummary, Obstacle } from "../../node/meta/moves-api.ts";
 import { joiningOf } from "../../node/meta/slot-moves.ts";
-import type { Replica } from "../../node/meta/topology.ts";
+import type { Replica, TopologyNode } from "../../node/meta/topology.ts";
 import { type ClusterState, placementOf, usableNodes, withMoves } from "./core/cluster-state.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { Takers } from "./core/hand-overs.ts";
+import { holdingsOf } from "./core/holdings.ts";
 import type { MoveView } from "./core/move-layout.ts";
 import { beginMoves, findMoving } from "./core/move-marks.ts";
 import { chooseStarts, explainWaits } from "./core/move-starts.ts";
@@ -166,7 +167,7 @@ export class Mover {
   #summarize(
     state: ClusterState,
     plan: MovePlan & { readonly pending: readonly PlannedMove[] },
-    view: MoveView,
+    view: FailoverView & MoveView,
   ): ClusterState {
     const moving = findMoving(state);
     const pending = plan.pending.reduce((sum, { slotCount }) => sum + slotCount, 0);
@@ -180,7 +181,10 @@ export class Mover {
     this.#awaited = new Set(moving.flatMap(({ slot }) => joiningOf(slot) ?? []).filter((id) => !this.#isInSync(id)));
     const { wish, total: before = 0 } = state.settings.moves ?? {};
     const total = moving.length + pending === 0 ? undefined : Math.max(before, moving.length + pending);
-    const isBalanced = moving.length + plan.moves.length === 0;
+    // Nothing is planned for a node that has just come, until the others have links to it.
+    const isJoining = ({ id }: TopologyNode) =>
+      view.isAlive(id) && !view.isUp(id) && holdingsOf(state, id).length === 0;
+    const isBalanced = moving.length + plan.moves.length === 0 && !usableNodes(state).some(isJoining);
     const obstacles = [
       ...(wish === "cancel" ? explainCancelled(state, plan.moves) : []),
       ...this.failed.explain(state),

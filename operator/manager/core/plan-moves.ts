@@ -64,7 +64,7 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full }: Shortfall):
     ];
     say(
       "TooFewNodes",
-      `it wants ${replicas} replicas of each slot and may use ${allowed.length} nodes${staying}: ${ways.join(", or ")}`,
+      `it wants ${replicas} replicas of each slot and may use ${allowed.length} of the nodes${staying}: ${ways.join(", or ")}`,
     );
   } else if (firstFull !== undefined) {
     const lack = explainRoom(fleet.node(firstFull[0]).name, at(fleet.rooms, firstFull[0]), firstFull[1]);
