@@ -103,7 +103,7 @@ const files = () =>
     "manifests: YAML, several documents a file; - for standard input",
   ).makeOptionMandatory();
 const dataDir = () => new Option("--data-dir <dir>", "where local clusters keep their data").default(DEFAULT_DATA_DIR);
-const noWait = () => new Option("--no-wait", "do not wait for replicas to move");
+const wait = () => new Option("--wait", "wait until the replicas have moved").default(false);
 const clusterName = () => new Option("--cluster <name>", "a local cluster; needed where several run");
 
 interface UpFlags {
@@ -141,7 +141,7 @@ function addApply(program: Command, deps: ProgramDeps): void {
     .description("change the running local cluster: more or fewer nodes, tables, replicas, placement")
     .addOption(files())
     .addOption(dataDir())
-    .addOption(noWait())
+    .addOption(wait())
     .action((flags: { file: string[]; dataDir: string; wait: boolean }) =>
       runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait }, deps),
     );
@@ -273,7 +273,7 @@ function addRebalance(program: Command, deps: ProgramDeps): void {
       .description("move replicas until the nodes are even; takes up moves that were cancelled or have failed")
       .addOption(clusterName())
       .option("--dry-run", "show the moves that run and those that it would add, and change nothing")
-      .addOption(noWait())
+      .addOption(wait())
       .addOption(
         new Option("-o, --output <format>", "json: the plan alone, without waiting")
           .choices(["text", "json"])
@@ -297,7 +297,7 @@ function addMove(program: Command, deps: ProgramDeps): void {
       .requiredOption("--to <node>", "name or id of the node that gets it")
       .option("--from <node>", "the node that gives it up (default: the slot's leader)")
       .addOption(clusterName())
-      .addOption(noWait()),
+      .addOption(wait()),
   ).action((slot: ReturnType<typeof readSlot>, flags: MovesFlags & { readonly to: string; readonly from?: string }) =>
     runMove(
       deps.connectManagers(findManagers(flags.cluster, flags)),
@@ -330,7 +330,7 @@ function addDrain(program: Command, deps: ProgramDeps): void {
       .argument("<node>", "name or id")
       .addOption(clusterName())
       .option("--cancel", "let it take replicas again")
-      .addOption(noWait()),
+      .addOption(wait()),
   ).action((node: string, flags: DrainFlags) =>
     runDrain(
       deps.connectManagers(findManagers(flags.cluster, flags)),

@@ -214,7 +214,7 @@ spec: {clusterRef: {name: demo}, slots: 8, replicas: 4}
     await cluster.down();
     expect(await cluster.up(QUICKSTART)).toMatchObject({ code: 0 });
     expect((await cluster.status()).stdout).toMatch(/demo-nodes-3 .* draining/);
-    expect(await cluster.pika("apply", "-f", join(cluster.dataDir, "more.yaml"), "--no-wait")).toMatchObject({
+    expect(await cluster.pika("apply", "-f", join(cluster.dataDir, "more.yaml"))).toMatchObject({
       code: 0,
     });
     expect((await cluster.status()).stdout).not.toContain("draining");

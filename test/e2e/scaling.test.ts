@@ -43,7 +43,7 @@ async function pika(...args: string[]): Promise<string> {
   return stdout;
 }
 
-const apply = (options: Parameters<typeof manifest>[0]) => pika("apply", "-f", manifest(options));
+const apply = (options: Parameters<typeof manifest>[0]) => pika("apply", "-f", manifest(options), "--wait");
 
 /** It never connects again, so a broken connection fails the test. */
 function connect(node: number, username = "default"): Redis {
@@ -218,14 +218,14 @@ describe("a local cluster", { timeout: 240_000 }, () => {
     for (let i = 0; i < 64; i++) await redis.rpush(`{${TAGS[0]}}large`, value);
     const before = await holdersOf("single");
     const to = ((before[0]?.[0] ?? 0) + 1) % 3;
-    await pika("move", "single/0", "--to", `c-nodes-${to}`, "--no-wait");
+    await pika("move", "single/0", "--to", `c-nodes-${to}`);
     expect(await pika("rebalance", "--dry-run")).toMatch(/single\/0 .* copying/);
     expect(await pika("cancel")).toContain("1 move cancelled");
     expect(await holdersOf("single")).toEqual(before);
     await apply({ placement: "rebalance: Manual, bandwidthMiBps: 500" });
     const readLong = async () =>
       assert.deepEqual(await redis.lrangeBuffer(`{${TAGS[0]}}large`, 60, -1), Array(4).fill(value));
-    await during([readLong], async () => void (await pika("move", "single/0", "--to", `c-nodes-${to}`)));
+    await during([readLong], async () => void (await pika("move", "single/0", "--to", `c-nodes-${to}`, "--wait")));
     expect((await holdersOf("single"))[0]).toEqual([to]);
     await redis.del(`{${TAGS[0]}}large`);
   });

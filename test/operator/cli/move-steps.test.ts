@@ -81,34 +81,34 @@ const MARKED = { moves: MOVING, slot: { move: { from: 2 } } };
 const MOVED = { moves: MOVING, slot: { replicas: [] } };
 
 test.each<[string, World, World, number, string]>([
-  ["rebalance", { moves: MOVING }, { moves: REST }, 3, ""],
-  ["rebalance", { moves: undefined }, { moves: REST }, 3, ""],
-  ["rebalance --no-wait", { moves: MOVING }, {}, 0, ""],
+  ["rebalance --wait", { moves: MOVING }, { moves: REST }, 3, ""],
+  ["rebalance --wait", { moves: undefined }, { moves: REST }, 3, ""],
+  ["rebalance", { moves: MOVING }, {}, 0, ""],
   [
-    "rebalance",
+    "rebalance --wait",
     { moves: { ...MOVING, ...obstacle("NoRoom") } },
     { moves: { ...REST, ...obstacle("NoRoom") } },
     3,
     "why: NoRoom",
   ],
-  ["rebalance", { moves: { ...REST, ...obstacle("NodeAway") } }, { moves: REST }, 3, ""],
-  ["rebalance", { moves: MOVING }, { moves: { ...MOVING, ...obstacle("NodeAway") } }, 23, "why: NodeAway"],
-  ["drain a", { moves: { ...REST, ...obstacle("NoRoom", "b") } }, EMPTY, 3, ""],
-  ["drain a --no-wait", { moves: MOVING }, {}, 0, ""],
-  ["drain a", { moves: MOVING }, { moves: { ...REST, ...obstacle("TooFewNodes", "a") } }, 3, "why: TooFewNodes"],
-  ["drain a", { moves: MOVING }, { moves: REST, node: { state: "active" } }, 3, "the drain of a was cancelled"],
+  ["rebalance --wait", { moves: { ...REST, ...obstacle("NodeAway") } }, { moves: REST }, 3, ""],
+  ["rebalance --wait", { moves: MOVING }, { moves: { ...MOVING, ...obstacle("NodeAway") } }, 23, "why: NodeAway"],
+  ["drain a --wait", { moves: { ...REST, ...obstacle("NoRoom", "b") } }, EMPTY, 3, ""],
+  ["drain a", { moves: MOVING }, {}, 0, ""],
+  ["drain a --wait", { moves: MOVING }, { moves: { ...REST, ...obstacle("TooFewNodes", "a") } }, 3, "why: TooFewNodes"],
+  ["drain a --wait", { moves: MOVING }, { moves: REST, node: { state: "active" } }, 3, "the drain of a was cancelled"],
   ["retire a", { moves: MOVING }, EMPTY, 3, ""],
   ["retire a --force", { moves: MOVING }, EMPTY, 0, "it holds replicas"],
-  ["move t/0 --to b", MARKED, MOVED, 3, ""],
-  ["move t/0 --to b", MARKED, { moves: REST }, 3, "t/0 stays on a: its move was taken back"],
-  ["move t/1 --to b", {}, {}, 0, "table t has the slots 0 to 0"],
-  ["move u/0 --to b", {}, {}, 0, "there is no table u"],
+  ["move t/0 --to b --wait", MARKED, MOVED, 3, ""],
+  ["move t/0 --to b --wait", MARKED, { moves: REST }, 3, "t/0 stays on a: its move was taken back"],
+  ["move t/1 --to b --wait", {}, {}, 0, "table t has the slots 0 to 0"],
+  ["move u/0 --to b --wait", {}, {}, 0, "there is no table u"],
 ])("case %#: pika %s ends when it should", async (...[line, first, then, seconds, error]) => {
   expect(await pika(line, after3(first, then))).toMatchObject({ seconds, error });
 });
 
 test("a wait shows progress and outlasts a restart of the manager", async () => {
-  const { error, text } = await pika("rebalance", (seconds) => {
+  const { error, text } = await pika("rebalance --wait", (seconds) => {
     if (seconds > 1 && seconds < 5) throw new OperatingError("ManagerUnavailable", "no manager answered");
     return { moves: seconds < 5 ? MOVING : REST };
   });
@@ -127,7 +127,7 @@ test.each([
   ["", "a"],
   [" --from c", "c"],
 ])("move%s takes the replica of %s", async (flag, from) => {
-  const { asked } = await pika(`move t/0 --to b --no-wait${flag}`, () => ({}));
+  const { asked } = await pika(`move t/0 --to b${flag}`, () => ({}));
   expect(asked).toEqual([["t", 0, { expectedEpoch: 7, from, to: "b" }]]);
 });
 
