@@ -107,7 +107,8 @@ export class ByteWriter {
     return this.buf.subarray(0, this.length);
   }
 
-  protected reserve(sizeBytes: number): void {
+  /** Makes room for so many more bytes. */
+  reserve(sizeBytes: number): void {
     const needed = this.length + sizeBytes;
     if (needed <= this.buf.length) return;
     const grown = Buffer.allocUnsafeSlow(Math.max(needed, 2 * this.buf.length));

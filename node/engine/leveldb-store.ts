@@ -249,7 +249,7 @@ export class LevelStore implements Store {
     const iterator = this.#opened().iterator({
       gte: range.gte,
       lt: range.lt,
-      highWaterMarkBytes: HIGH_WATER_BYTES,
+      highWaterMarkBytes: range.stepBytes ?? HIGH_WATER_BYTES,
       ...(range.limit === undefined ? {} : { limit: range.limit }),
       snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
     });

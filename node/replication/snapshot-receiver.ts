@@ -10,9 +10,9 @@ import type { RangeComparison, ReplicaLog, SnapshotSink } from "../shard/replica
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotEntry, SnapshotOffer } from "../wire/snapshot.ts";
 
 /** Chunks and offers that may wait here: the sender's windows and some to spare; more is a broken sender. */
-const MAX_WAITING = 32;
+const MAX_WAITING = 64;
 /** Chunks that have come meanwhile share one synced write, up to half of the sender's window. */
-const WRITE_BYTES = 2 * 1024 * 1024;
+const WRITE_BYTES = 1536 * 1024;
 
 export interface SnapshotReceiverEvents {
   /** Why so many more bytes may not be written; undefined if they may. */

@@ -13,14 +13,14 @@ import type { Channel } from "./channel.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 import { LOG_OUTRUN } from "./core/copy-progress.ts";
 
-/** Bytes of one chunk: small beside a link's queue, large beside its header. */
-const CHUNK_BYTES = 256 * 1024;
-/** Chunks on their way without an acknowledgement: 4 MiB bridge a millisecond at any speed of a local network. */
-const WINDOW_CHUNKS = 16;
+/** Bytes of one chunk: it is one frame, and stays below the 128 KiB from which each buffer is mapped anew (bin/pika). */
+const CHUNK_BYTES = 96 * 1024;
+/** Chunks on their way without an acknowledgement: as many as a node of 0.1.0 lets wait. */
+const WINDOW_CHUNKS = 32;
 /** One element of a collection may be far larger than a chunk. */
 const WINDOW_BYTES = WINDOW_CHUNKS * CHUNK_BYTES;
 /** Entries that are held here while their offers are unanswered. */
-const OFFERED_BYTES = 8 * CHUNK_BYTES;
+const OFFERED_BYTES = 16 * CHUNK_BYTES;
 /** Comparing spares the network and the target's writes, but not the reading. So it runs at this multiple of the limit. */
 const COMPARE_SPEEDUP = 8;
 

@@ -40,6 +40,8 @@ import type { SlotCopies } from "./slot-replica.ts";
 import type { SlotShard } from "./slot-shard.ts";
 import { SnapshotTransaction } from "./snapshot-transaction.ts";
 
+/** Two reads fill a chunk of a snapshot. */
+const READ_STEP_BYTES = 52 * 1024;
 const DIGEST_BYTES = 32;
 /** Records digested between two turns of the event loop. */
 const DIGEST_SLICE = 256;
@@ -66,7 +68,9 @@ export class EngineSlotCopies implements SlotCopies {
   /** @throws OperatingError StoreFull, when what is dirty cannot be flushed. */
   async open(shard: SlotShard): Promise<SnapshotSource> {
     const { snapshot, record } = await this.#freeze(shard);
-    const iterator = record && this.#deps.store.iterate(generationRange(record.generation), snapshot);
+    const iterator =
+      record &&
+      this.#deps.store.iterate({ ...generationRange(record.generation), stepBytes: READ_STEP_BYTES }, snapshot);
     await snapshot.close();
     return new EngineSnapshotSource(iterator, record);
   }

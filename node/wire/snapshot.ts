@@ -82,6 +82,9 @@ export interface SnapshotChunk {
 export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
   isLarge: (m) => m.entries.some(({ value }) => value.length >= PART_BYTES),
   write(out, m) {
+    // Growing by doubling would copy the chunk twice more. A number, a count and a pair of lengths take at most 8 bytes each.
+    const sizeBytes = m.entries.reduce((sum, { key, value }) => sum + key.length + value.length + 8, 16);
+    out.reserve(Math.min(sizeBytes, PART_BYTES));
     out.u32(m.number);
     out.varint(m.entries.length);
     for (const { key, value } of m.entries) {
