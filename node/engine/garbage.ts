@@ -174,6 +174,7 @@ export class GarbageCollector {
       const limit = TURN_KEYS - entries.length - done.length;
       if (limit === 0 || this.#rounds.isStopped) break;
       const { gte, lt } = rangeOf(mark);
+      this.#deps.cache.readers.beforeCollect({ gte, lt });
       const found = await this.#read({ gte: this.#reached.get(nameOf(mark)) ?? gte, lt }, limit);
       entries.push(...found);
       if (found.length === limit || found.reduce((sum, { value }) => sum + value.length, 0) >= TURN_BYTES) {

@@ -9,7 +9,7 @@ import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
 import { createLevelDatabase, explainLevelError, type LevelDatabase } from "../base/level-database.ts";
 import { LEVEL_TABLE_BYTES, openTablesWithin } from "./engine-options.ts";
-import type { Store, StoreBatch, StoreEntry, StoreIterator, StoreRange, StoreSnapshot } from "./store.ts";
+import type { Store, StoreBatch, StoreEntry, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "./store.ts";
 
 export interface LevelStoreOptions {
   /** Directory of the database; made when it is not there. */
@@ -38,6 +38,8 @@ type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
 const INDEX_BUFFERS = 6;
 /** What an iterator reads in one go on the library's thread; the library's 16 KiB are four pages. */
 const HIGH_WATER_BYTES = 256 * 1024;
+/** Entries that a pin reads from a key on, since the next keys that are asked for often lie behind it. */
+const PIN_READ_ENTRIES = 8;
 
 /**
  * The library's batch by the methods that its public ones end in. The public ones close a batch for good when it is
@@ -206,10 +208,9 @@ export class LevelStore implements Store {
     return this.#getSync(key, undefined);
   }
 
-  getMany(keys: readonly Buffer[], snapshot?: StoreSnapshot): Promise<readonly (Buffer | undefined)[]> {
-    const options = snapshot instanceof LevelStoreSnapshot ? { snapshot: snapshot.handle } : {};
+  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
     // The library only reads the list; its type asks for a mutable one.
-    return this.#convert("reading", () => this.#opened().getMany<Buffer, Buffer>(keys as Buffer[], options));
+    return this.#convert("reading", () => this.#opened().getMany<Buffer, Buffer>(keys as Buffer[], {}));
   }
 
   newBatch(): StoreBatch {
@@ -242,6 +243,28 @@ export class LevelStore implements Store {
 
   snapshot(): StoreSnapshot {
     return new LevelStoreSnapshot(this.#opened().snapshot(), (key, handle) => this.#getSync(key, handle));
+  }
+
+  pin(): StorePin {
+    const own = this.#opened().snapshot();
+    const iterator = this.#opened().iterator({
+      highWaterMarkBytes: HIGH_WATER_BYTES,
+      snapshot: Object.create(own, UNCOUNTED),
+    });
+    void own.close();
+    const read = async (keys: readonly Buffer[]) => {
+      const found = new Map<Buffer, Buffer | undefined>();
+      let near: readonly (readonly [Buffer, Buffer])[] = [];
+      for (const key of keys.toSorted(Buffer.compare)) {
+        if ((near.at(-1)?.[0].compare(key) ?? -1) < 0) {
+          iterator.seek(key);
+          near = await iterator.nextv(PIN_READ_ENTRIES);
+        }
+        found.set(key, near.find(([other]) => other.equals(key))?.[1]);
+      }
+      return keys.map((key) => found.get(key));
+    };
+    return { getMany: (keys) => this.#convert("reading", () => read(keys)), close: () => iterator.close() };
   }
 
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {

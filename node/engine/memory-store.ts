@@ -6,7 +6,7 @@
 
 import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
-import type { Store, StoreBatch, StoreEntry, StoreIterator, StoreRange, StoreSnapshot } from "./store.ts";
+import type { Store, StoreBatch, StoreEntry, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "./store.ts";
 
 /** What a test may make go wrong; all may be changed at any time. */
 export interface MemoryStoreFaults {
@@ -168,6 +168,11 @@ export class MemoryStore implements Store {
 
   snapshot(): StoreSnapshot {
     return new MemorySnapshot(new Map(this.#data), this.#opening());
+  }
+
+  pin(): StorePin {
+    const snapshot = this.snapshot();
+    return { getMany: (keys) => this.getMany(keys, snapshot), close: () => snapshot.close() };
   }
 
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {

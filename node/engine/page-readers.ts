@@ -2,8 +2,9 @@
 
 import { readU32, readU48 } from "../base/bytes.ts";
 import { ENTRY_HEADER_BYTES, FLAG_PAGE, WORD_FLAGS, WORD_GENERATION } from "./cache-entry.ts";
-import type { Generation } from "./key-codec.ts";
+import { type Generation, treeRange } from "./key-codec.ts";
 import type { Ref, Slab } from "./slab.ts";
+import type { StoreRange } from "./store.ts";
 import type { PageNumber, TreeId } from "./transaction.ts";
 
 export interface PageReader {
@@ -13,6 +14,8 @@ export interface PageReader {
   keepPage(tree: TreeId, page: PageNumber): void;
   /** The database has the dirty page now, so the cache may evict it. */
   noteFlushed(tree: TreeId, page: PageNumber): void;
+  /** The trees were dropped, and are about to be deleted from the database. */
+  keepAll(): void;
 }
 
 export class PageReaders {
@@ -38,6 +41,14 @@ export class PageReaders {
   beforeChange(generation: Generation, tree: TreeId, page: PageNumber): void {
     if (this.count === 0) return;
     for (const reader of this.#readers) if (isReading(reader, generation, tree)) reader.keepPage(tree, page);
+  }
+
+  /** @param range of a dropped tree or generation. */
+  beforeCollect({ gte, lt }: StoreRange): void {
+    for (const reader of this.#readers) {
+      const firstKeys = reader.trees.map((tree) => treeRange(reader.generation, tree).gte);
+      if (firstKeys.some((key) => key.compare(gte) >= 0 && key.compare(lt) < 0)) reader.keepAll();
+    }
   }
 
   /** The entry at `ref` is about to stop being dirty. `isStored` says whether the database has its content. */

@@ -32,9 +32,15 @@ export interface StoreEntry {
   readonly value: Buffer;
 }
 
-/** A view of the database at one moment. Must be closed. */
+/** A view of the database at one moment. Must be closed at once where writes go on: see leveldb-store.ts. */
 export interface StoreSnapshot {
   getSync(key: Buffer): Buffer | undefined;
+  close(): Promise<void>;
+}
+
+/** A view that may be held for long. It keeps the memtables and tables of its moment, and takes one read at a time. Must be closed. */
+export interface StorePin {
+  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]>;
   close(): Promise<void>;
 }
 
@@ -62,11 +68,12 @@ export interface Store {
   /** Reads one value on this thread (about 3 to 6 µs from the page cache). */
   getSync(key: Buffer): Buffer | undefined;
   /** Reads values on the thread pool, in the order of `keys`. */
-  getMany(keys: readonly Buffer[], snapshot?: StoreSnapshot): Promise<readonly (Buffer | undefined)[]>;
+  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]>;
   newBatch(): StoreBatch;
   /** Writes a batch atomically; durable on return only with `sync`. A batch can be written once. */
   write(batch: StoreBatch, options: { readonly sync: boolean }): Promise<void>;
   snapshot(): StoreSnapshot;
+  pin(): StorePin;
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator;
   /** Gives the disk back what deleted keys of the range still take. */
   compact(range: StoreRange): Promise<void>;

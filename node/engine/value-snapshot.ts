@@ -3,8 +3,8 @@
  * meanwhile and never wait for it.
  *
  * Invariants
- * 1. A page that is not in `#kept` has not changed: the cache has it, or else the database had it at that moment.
- * 2. Only a page that was dirty at that moment is ever copied. All others are found in snapshots of the database.
+ * 1. A page that is not in `#kept` has not changed: the cache has it, or else the database, until the value is collected.
+ * 2. Only a page that was dirty at that moment is ever copied. For others the database is pinned before it loses them.
  * 3. Nothing is read on this thread. What was loaded for a step is held here, so a small cache cannot make it miss for ever.
  */
 
@@ -18,7 +18,7 @@ import type { RecordCache } from "./record-cache.ts";
 import { recordTreeIds } from "./record-format.ts";
 import type { Ref } from "./slab.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import { isStoreDamage, type Store, type StoreSnapshot } from "./store.ts";
+import { isStoreDamage, type Store, type StorePin } from "./store.ts";
 import { MISS, type PageNumber, type TreeId, View } from "./transaction.ts";
 
 /** Pages read at once: half a MiB, which is copied into the cache in one turn. */
@@ -50,10 +50,11 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
   readonly #deps: ValueSnapshotDeps;
   readonly #space: SlotSpace;
   readonly #value: Buffer | undefined;
-  /** The database at the snapshot's moment, then after each flush that took pages of the value. Undefined while it was closed. */
-  readonly #stored: (StoreSnapshot | undefined)[] = [];
+  /** The database when the value first changed, then after each flush that took pages of the value. Undefined while it was closed. */
+  readonly #stored: (StorePin | undefined)[] = [];
   #settleCount = 0;
-  /** A page's bytes, or the position in `#stored` of the snapshot that has them. */
+  #isCollected = false;
+  /** A page's bytes, or the position in `#stored` of the pin that has them. */
   readonly #kept = new Map<PageName, Buffer | number>();
   readonly #loaded = new Map<PageName, Buffer>();
   /** The pages that the current step has asked for, and those of them that it lacks. */
@@ -70,7 +71,6 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     this.#value = record.value;
     this.generation = space.generation;
     this.trees = record.value ? recordTreeIds(record.value, 0, record.value.length) : [];
-    this.#snapshotStore();
     deps.cache.readers.add(this);
   }
 
@@ -116,7 +116,7 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     this.#deps.cache.readers.delete(this);
     this.#kept.clear();
     this.#loaded.clear();
-    // A database that was closed has let go of its snapshots itself.
+    // A database that was closed has let go of its pins itself.
     for (const stored of this.#stored.splice(0)) stored?.close().catch(() => undefined);
   }
 
@@ -128,19 +128,25 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     const ref = this.#findCached(name);
     const isDirty = ref !== 0 && (cache.flagsOf(ref) & FLAG_DIRTY) !== 0 && cache.view(ref, view);
     this.#kept.set(name, isDirty ? Buffer.from(view.buf.subarray(view.start, view.end)) : 0);
+    if (!isDirty && this.#stored.length === 0) this.#pinStore();
+  }
+
+  keepAll(): void {
+    this.#isCollected = true;
+    if (this.#stored.length === 0) this.#pinStore();
   }
 
   noteFlushed(tree: TreeId, page: PageNumber): void {
     const name = this.#nameOf(tree, page);
-    if (this.#kept.has(name)) return;
-    if (this.#settleCount !== this.#space.settleCount) this.#snapshotStore();
+    if (this.#kept.has(name) || this.#stored.length === 0) return;
+    if (this.#settleCount !== this.#space.settleCount) this.#pinStore();
     this.#kept.set(name, this.#stored.length - 1);
   }
 
-  #snapshotStore(): void {
+  #pinStore(): void {
     this.#settleCount = this.#space.settleCount;
     try {
-      this.#stored.push(this.#deps.store.snapshot());
+      this.#stored.push(this.#deps.store.pin());
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
       // The database is closed because the disk is full. What is cached can still be read.
@@ -167,16 +173,23 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
 
   async #read(missed: readonly PageName[]): Promise<void> {
     const { store, cache } = this.#deps;
-    for (const [position, names] of Map.groupBy(missed, (name) => (this.#kept.get(name) ?? 0) as number)) {
-      const stored = this.#stored[position];
-      if (stored === undefined) throw new OperatingError("StoreFailed", "the database was closed when the read began");
+    for (const [position, names] of Map.groupBy(missed, (name) => this.#pinOf(name))) {
+      const stored = position === undefined ? store : this.#stored[position];
+      if (stored === undefined)
+        throw new OperatingError("StoreFailed", "the database was closed when the value changed");
       const keys = names.map((name) => pageKey(this.generation, this.#treeOf(name), pageOf(name)));
-      const values = await store.getMany(keys, stored);
+      const values = await stored.getMany(keys);
       // Once closed it hears of no changes, so it cannot tell whether these pages may enter the cache.
       if (this.#isClosed) return;
-      for (const [i, name] of names.entries()) this.#takeIn(name, values[i]);
+      // A page that has changed during the read is missed once more.
+      for (const [i, name] of names.entries()) if (this.#pinOf(name) === position) this.#takeIn(name, values[i]);
       cache.trim();
     }
+  }
+
+  /** Where a page that is not in memory is: a position in `#stored`, or undefined for the database as it is now. */
+  #pinOf(name: PageName): number | undefined {
+    return (this.#kept.get(name) as number | undefined) ?? (this.#isCollected ? 0 : undefined);
   }
 
   #takeIn(name: PageName, value: Buffer | undefined): void {

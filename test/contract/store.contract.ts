@@ -108,11 +108,12 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
     test("a snapshot and an iterator see one moment", async () => {
       await put(store, { a: "1", b: "1" });
       const snapshot = store.snapshot();
+      const pin = store.pin();
       const range = { gte: bytes("a"), lt: bytes("z") };
       const iterator = store.iterate(range);
       await put(store, { a: "2", b: undefined, c: "2" });
       expect(snapshot.getSync(bytes("a"))).toEqual(bytes("1"));
-      expect(await store.getMany([bytes("b"), bytes("c")], snapshot)).toEqual([bytes("1"), undefined]);
+      expect(await pin.getMany([bytes("b"), bytes("c")])).toEqual([bytes("1"), undefined]);
       expect(snapshot.getSync(bytes("c"))).toBeUndefined();
       expect(text(await readAll(store, range, snapshot))).toEqual(["a=1", "b=1"]);
       const outliving = store.iterate(range, snapshot);
@@ -122,6 +123,13 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await store.compact(range);
       expect(text(await outliving.next(10))).toEqual(["a=1", "b=1"]);
       await outliving.close();
+      expect(await pin.getMany(["z", "b", "aa", "a"].map(bytes))).toEqual([
+        undefined,
+        bytes("1"),
+        undefined,
+        bytes("1"),
+      ]);
+      await pin.close();
       expect(text(await readAll(store, range))).toEqual(["a=2", "c=2"]);
     });
 
@@ -137,6 +145,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await put(store, { a: "1", b: "1" });
       const iterator = store.iterate({ gte: bytes("a"), lt: bytes("z") });
       const snapshot = store.snapshot();
+      const pin = store.pin();
       expect(text(await iterator.next(1))).toEqual(["a=1"]);
       const reading = store.getMany([bytes("a")]);
       await store.close();
@@ -145,7 +154,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
         await reopen();
         await expect(iterator.next(1)).rejects.toMatchObject({ code: "StoreFailed" });
         expect(() => snapshot.getSync(bytes("a"))).toThrow("not open");
-        await expect(store.getMany([bytes("a")], snapshot)).rejects.toMatchObject({ code: "StoreFailed" });
+        await expect(pin.getMany([bytes("a")])).rejects.toMatchObject({ code: "StoreFailed" });
       }
       await iterator.close();
       await snapshot.close();

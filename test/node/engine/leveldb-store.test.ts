@@ -119,12 +119,13 @@ test("a closed store says so", async () => {
   await expect(store.getMany([Buffer.from("k")])).rejects.toMatchObject({ code: "StoreFailed" });
 });
 
-test("an open iterator makes no new table keep old versions of a key, which reads could find instead of the newest", async () => {
+test("an open iterator or pin makes no new table keep old versions of a key, which reads could find instead of the newest", async () => {
   const location = newLocation();
   const store = new LevelStore({ ...options, location });
   await store.open();
   const range = { gte: Buffer.from("a"), lt: Buffer.from("z") };
   const iterator = store.iterate(range);
+  store.pin();
   for (let version = 0; version < 10; version++) {
     const batch = store.newBatch();
     batch.put(Buffer.from("key"), randomBytes(600_000));
