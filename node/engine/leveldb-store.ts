@@ -253,6 +253,8 @@ export class LevelStore implements Store {
     });
     void own.close();
     const read = async (keys: readonly Buffer[]) => {
+      // The library seeks on this thread. This brings most of the blocks that it needs into the page cache before.
+      await this.getMany(keys);
       const found = new Map<Buffer, Buffer | undefined>();
       let near: readonly (readonly [Buffer, Buffer])[] = [];
       for (const key of keys.toSorted(Buffer.compare)) {

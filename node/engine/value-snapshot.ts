@@ -5,7 +5,7 @@
  * Invariants
  * 1. A page that is not in `#kept` has not changed: the cache has it, or else the database, until the value is collected.
  * 2. Only a page that was dirty at that moment is ever copied. For others the database is pinned before it loses them.
- * 3. Nothing is read on this thread. What was loaded for a step is held here, so a small cache cannot make it miss for ever.
+ * 3. Nothing is read on this thread but a pin's seeks. What was loaded for a step is held here, so a small cache cannot make it miss for ever.
  */
 
 import { OperatingError } from "../base/errors.ts";

@@ -158,10 +158,11 @@ test.each<[string, (node: TestDataPlane) => Promise<unknown>]>([
     },
   ],
   [
-    "the database was opened anew",
-    async ({ disk }) => {
-      await disk.store.close();
-      await disk.store.open();
+    "its value has changed and the database was opened anew",
+    async (node) => {
+      await node.run(0, "SETRANGE", "k", MIB - 1, "x");
+      await node.disk.store.close();
+      await node.disk.store.open();
     },
   ],
 ])("a run is refused for now where %s", async (what, happen) => {
