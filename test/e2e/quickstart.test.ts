@@ -208,7 +208,7 @@ spec: {clusterRef: {name: demo}, slots: 8, replicas: 4}
   }, 120_000);
 
   test("a node that a table needs does not leave, also after a restart, and the higher number takes its drain back", async () => {
-    const fewer = await cluster.apply(QUICKSTART);
+    const fewer = await cluster.pika("apply", "-f", QUICKSTART, "--wait");
     expect(fewer).toMatchObject({ code: 1, stderr: expect.stringMatching(/table wide: .*4 replicas.*demo-nodes-3/) });
     for (const one of open.splice(0)) one.disconnect();
     await cluster.down();

@@ -113,8 +113,11 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
       expect(status).toMatchObject({ replicas, slots: { summary: "4/4", underReplicated: 0 } });
       const [found] = await tables();
       expect(found).toMatchObject({ replicas, isReady: true, spec: { replicas, clientRouting: routing } });
-      const nodes = await askManager((client) => client.nodes());
-      expect(nodes.reduce((sum, node) => sum + node.replicas, 0)).toBe(4 * replicas);
+      // Surplus replicas go once those that stay have caught up with them.
+      await waitFor(async () => {
+        const nodes = await askManager((client) => client.nodes());
+        return nodes.reduce((sum, node) => sum + node.replicas, 0) === 4 * replicas;
+      });
     };
     await told(1, "Forward");
     for (const [replicas, clientRouting] of [
