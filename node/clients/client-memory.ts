@@ -29,6 +29,8 @@ export class ClientMemory {
   evictedCount = 0;
   /** The largest reply to one command, of late: what the next one may need. */
   largestReplyBytes = 0;
+  /** Of sizeable replies since a command last found room. Those that are sent already take memory until they are collected. */
+  uncheckedBytes = 0;
   readonly #holders = new Set<MemoryHolder>();
   readonly #waiting = new Set<MemoryHolder>();
   /** The one that is read on, and what it held at the last tick. */

@@ -36,6 +36,10 @@ const WITHOUT_ROOM: ReadonlySet<string> = new Set([
   "reset",
 ]);
 
+/** Replies above this size can make garbage faster than it is collected, so the room is looked at after every few MiB of them. */
+const SIZEABLE_BYTES = 4096;
+const CHECK_EVERY_BYTES = 4 * 1024 * 1024;
+
 /** The connection, as this sees it. */
 export interface MemoryUser {
   /** What it holds now. */
@@ -100,13 +104,15 @@ export class MemoryUse implements MemoryHolder {
    * @param heldBytes of the buffer that it lies in.
    */
   wantsAdmission(argv: Argv, heldBytes: number): boolean {
-    const { isFull } = this.#memory;
+    const { isFull, uncheckedBytes } = this.#memory;
+    if (this.#replyBytes > SIZEABLE_BYTES && uncheckedBytes > CHECK_EVERY_BYTES) return true;
     return isFull || this.#replyBytes > LARGE_BYTES || (heldBytes > LARGE_BYTES && argv.sizeBytes() > LARGE_BYTES);
   }
 
   /** What one command of the client was answered: it may well ask for as much again. */
   noteReply(sizeBytes: number): void {
     this.#replyBytes = sizeBytes;
+    if (sizeBytes > SIZEABLE_BYTES) this.#memory.uncheckedBytes += sizeBytes;
     if (sizeBytes > this.#memory.largestReplyBytes) this.#memory.largestReplyBytes = sizeBytes;
   }
 
@@ -122,7 +128,9 @@ export class MemoryUse implements MemoryHolder {
     const neededBytes =
       replyBytes * this.#memory.countAdmitted(nowMs) +
       (sizeBytes > LARGE_BYTES ? (STORES_STRING.test(argv.text(0)) ? 1 : COPIES) * sizeBytes : 0);
-    if (replyLimit.hasRoom(neededBytes) || WITHOUT_ROOM.has(argv.text(0).toLowerCase())) {
+    const hasRoom = replyLimit.hasRoom(neededBytes);
+    if (hasRoom) this.#memory.uncheckedBytes = 0;
+    if (hasRoom || WITHOUT_ROOM.has(argv.text(0).toLowerCase())) {
       this.#deadlineMs = 0;
       return "run";
     }

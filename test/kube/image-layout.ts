@@ -14,6 +14,7 @@ const ENTRYPOINT = [
   "--no-parallel-compaction",
   "--no-parallel-marking",
   "--no-parallel-pointer-update",
+  "--no-concurrent-array-buffer-sweeping",
   MAIN,
 ] as const;
 const [NODE, FLAG] = ENTRYPOINT;
