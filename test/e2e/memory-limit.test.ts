@@ -89,9 +89,11 @@ test.runIf(isRunnable)("clients that do not read, and commands that are half the
   });
   await waitFor(async () => (await own.call(["INFO", "clients"])).includes("connected_clients:451\r\n"));
   // The kernel takes the first megabytes of each client's replies, which are garbage here at once.
-  const uptime = async () => Number(/uptime_in_seconds:(\d+)/.exec(await own.call(["INFO", "server"]))?.[1]);
+  const watcher = await LoadClient.connect(node.port);
+  const uptime = () => watcher.infoNumber("uptime_in_seconds");
   const since = await uptime();
   await waitFor(async () => (await uptime()) >= since + 3);
+  watcher.end();
   for (let i = 0; i < 20; i++) expect(await own.call(["PING"])).toBe("+PONG\r\n");
   expect([...greedy, ...halves].filter(({ destroyed }) => destroyed)).toEqual([]);
   expect(node.hasEnded).toBe(false);
