@@ -2,14 +2,8 @@
 
 import type { V1ContainerState, V1ContainerStatus, V1Pod } from "@kubernetes/client-node";
 import type { KubeObject } from "./kube-api.ts";
+import type { Condition } from "./operator-ground.ts";
 import { type Stage, SYSTEM } from "./stage.ts";
-
-export interface Condition {
-  readonly type: string;
-  readonly status: string;
-  readonly reason: string;
-  readonly message: string;
-}
 
 export interface Custom extends KubeObject {
   readonly metadata: KubeObject["metadata"] & { readonly generation: number };

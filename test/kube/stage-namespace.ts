@@ -7,7 +7,8 @@ import { messageOf } from "../../node/base/errors.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ClientPod } from "./client-pod.ts";
 import type { KubeObject } from "./kube-api.ts";
-import { type Condition, type Custom, describeNamespace } from "./namespace-state.ts";
+import { type Custom, describeNamespace } from "./namespace-state.ts";
+import type { Condition } from "./operator-ground.ts";
 import type { Stage } from "./stage.ts";
 
 /** Many times what a quiet machine needs. */
