@@ -13,8 +13,15 @@ export interface Job {
   readonly isTraced?: boolean;
 }
 
-/** A run leaves little behind, so a large young generation saves most of the collector's work. */
-const NODE_FLAGS = ["--min-semi-space-size=64", "--single-threaded-gc"];
+/** A run leaves little behind, so a large heap that is collected rarely and in one go saves most of the collector's work. */
+const NODE_FLAGS = [
+  "--min-semi-space-size=128",
+  "--max-semi-space-size=128",
+  "--initial-old-space-size=1024",
+  "--external-memory-accounted-in-global-limit",
+  "--no-incremental-marking",
+  "--single-threaded-gc",
+];
 
 /** The process ends when the caller stops reading. */
 export async function* runJob(job: Job): AsyncGenerator<SeedResult> {
