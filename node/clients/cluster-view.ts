@@ -19,7 +19,10 @@ export function createClusterView(calls: Calls, tableOf: () => TableView): Clust
   return {
     self: routes.self,
     current: () => routes.topology,
-    countRecords: (slot) => calls.countRecords(tableOf().id, slot),
+    countRecords: (slot) => {
+      const { id } = tableOf();
+      return routes.isLocal(id, slot) ? calls.countRecords(id, slot) : undefined;
+    },
     keysInRedisSlot: async (redisSlot, limit) => {
       const table = tableOf();
       const slot = Math.floor((redisSlot * table.slots) / 16_384);
