@@ -16,7 +16,7 @@ import { formatCount, type Output } from "./output.ts";
 import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
 
-/** The supervising process itself gives up before: so much later than its own deadline this one does. */
+/** Unless replicas are being copied, the supervising process gives up first, and this one so much later. */
 const GRACE_MS = 30_000;
 const POLL_MS = 50;
 
@@ -95,7 +95,7 @@ function describeGrowth({ heldLevel, placement }: LocalPlan): string {
   return `replicas move there ${placement.placement?.rebalance === "Manual" ? "with `pika rebalance`" : "until the nodes are even"}`;
 }
 
-/** The deadline is for getting ready. Moves take as long as their data need. */
+/** Copies and moves take as long as their data need, so with `waits` the deadline ends once the manifests are taken up. */
 async function untilApplied(
   state: StateDirectory,
   {
@@ -116,8 +116,8 @@ async function untilApplied(
       deps.output.status("");
       throw new OperatingError("MovesBlocked", moves.obstacle);
     }
-    if (moves) endMs = deps.clock.monotonicMs() + deadlineMs;
-    else if (record.generation > generation && record.phase === "ready") {
+    if (waits && record.generation > generation) endMs = deps.clock.monotonicMs() + deadlineMs;
+    if (!moves && record.generation > generation && record.phase === "ready") {
       deps.output.status("");
       for (const note of record.message.split("\n").filter((line) => line !== "")) deps.output.line(`note: ${note}`);
       return;

@@ -69,7 +69,7 @@ const FEW_TABLES = 32;
 /** Of more, so many at once: managers place together what came together, and nodes hear of it once. */
 const TABLES_AT_ONCE = 16;
 
-/** The longest time that a plan of so many tables may take, whatever progress it makes. */
+/** The longest time that a plan of so many tables may take, whatever progress it makes, unless replicas are being copied. */
 export function longestApplyMs(tableCount: number): number {
   return STORE_DEADLINE_MS + TABLE_MS * tableCount;
 }
@@ -79,9 +79,10 @@ class Patience {
   readonly signal: AbortSignal;
   readonly #clock: Clock;
   readonly #startMs: number;
-  readonly #longestMs: number;
   readonly #onProgress: (progress: Progress) => void;
+  #latestEndMs: number;
   #endMs = 0;
+  #copiedMs: number | undefined;
   #doneCount = 0;
 
   constructor(
@@ -94,7 +95,7 @@ class Patience {
   ) {
     this.#clock = clock;
     this.#startMs = clock.monotonicMs();
-    this.#longestMs = options.longestMs;
+    this.#latestEndMs = this.#startMs + options.longestMs;
     this.signal = options.signal;
     this.#onProgress = options.onProgress;
     this.begin();
@@ -113,8 +114,16 @@ class Patience {
     this.#goOn();
   }
 
+  /** A copy takes as long as its data need, so there is no longest time while it gets further. */
+  noteCopies(progressedMs: number | undefined): void {
+    if (progressedMs === undefined || progressedMs === this.#copiedMs) return;
+    this.#copiedMs = progressedMs;
+    this.#latestEndMs = Math.max(this.#latestEndMs, this.#clock.monotonicMs() + STALLED_MS);
+    this.#goOn();
+  }
+
   #goOn(): void {
-    this.#endMs = Math.min(this.#clock.monotonicMs() + STALLED_MS, this.#startMs + this.#longestMs);
+    this.#endMs = Math.min(this.#clock.monotonicMs() + STALLED_MS, this.#latestEndMs);
   }
 
   tell(text: string): void {
@@ -147,7 +156,7 @@ export class LocalCluster {
   /**
    * Makes the plan true. `generation` grows with each plan, from 1 in each life of the supervising process.
    * @throws OperatingError `NotReady` with what is missing, after 60 s without progress while the metadata store answers, or
-   *   after `longestApplyMs`; the manager's own error when it refuses the plan; the signal's reason when it aborts.
+   *   after `longestApplyMs` while nothing is copied; the manager's own error when it refuses the plan; the signal's reason when it aborts.
    */
   async apply(options: {
     readonly plan: LocalPlan;
@@ -317,6 +326,7 @@ export class LocalCluster {
         if (status.isReady && status.tables.total >= tableCount) return status;
         missing = describeProgress(status);
         pauseMs = Math.min(MAX_POLL_MS, Math.max(POLL_MS, status.slots.total / SLOTS_PER_POLL_MS));
+        patience.noteCopies(status.moves?.progressedMs);
         patience.count(
           status.nodes.ready + status.slots.withLeader + status.slots.total - status.slots.underReplicated,
         );

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { OperatingError } from "../../../node/base/errors.ts";
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { StatusReply } from "../../../node/meta/manager-api.ts";
 import { LocalCluster, type ManagerPort } from "../../../operator/cli/local-cluster.ts";
 import type { LocalPlan, LocalTable } from "../../../operator/cli/local-plan.ts";
 import { Supervisor } from "../../../operator/cli/supervisor.ts";
+import { moveSummary } from "../../support/cluster-observations.ts";
 import { settle, VirtualClock } from "../../support/virtual-clock.ts";
 
 const plan: LocalPlan = {
@@ -238,6 +239,23 @@ describe("LocalCluster", () => {
     expect((await run(clock, applied, 1000)).isReady).toBe(true);
     expect(progress).toContain("table 1 of 1: orders");
     expect(progress.at(-1)).toContain("slots 3/4 with a leader");
+  });
+
+  test.each([
+    ["goes on for an hour while a new replica is copied", 3_600_000, "ready"],
+    ["gives up a minute after a copy has stopped", 120_000, "not ready after 180 s"],
+  ])("%s", async (_what, copyMs, end) => {
+    const clock = new VirtualClock();
+    const startMs = clock.monotonicMs();
+    const status = async () => {
+      const passedMs = clock.monotonicMs() - startMs;
+      const moves = moveSummary({ progressedMs: Math.min(passedMs, copyMs) });
+      // So many slots are asked for only once a second.
+      const reply = statusOf(passedMs >= 3_600_000);
+      return { ...reply, slots: { ...reply.slots, total: 40_000 }, moves };
+    };
+    const outcome = run(clock, setUp({ status }, clock).applied, 2000).then(() => "ready", messageOf);
+    expect((await outcome).split(":")[0]).toBe(end);
   });
 
   test("ends with the signal's reason", async () => {
