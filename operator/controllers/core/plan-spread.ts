@@ -1,7 +1,7 @@
 /**
  * How many nodes each zone has, and what becomes of those that have to go (docs/operator.md, "Nodes that go"):
  *   drained      the manager moves its replicas away; all that have to go at once, so that nothing moves twice
- *   empty        its StatefulSet gets smaller, the highest of the zone with the most first
+ *   empty        its StatefulSet gets smaller, the highest of the zone with the most first, and only a few at a time
  *   stopped      its pod is gone and the manager no longer hears of it: it is retired
  * Invariants: a node goes only while the manager says that it is draining and holds nothing; nothing is drained or retired
  * while the cluster is suspended, and nothing because of what a hand did to a StatefulSet; each step is read off what is
@@ -9,6 +9,7 @@
  * Pure.
  */
 
+import { countNeededPromises } from "../../../node/meta/lease-rules.ts";
 import type { NodeReply, TableHolding } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { CLUSTER_ID, RETIRING_NODE } from "../../resources/child-names.ts";
@@ -110,6 +111,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
   let blocked: SpreadPlan["blocked"];
   let progress: string | undefined;
   let leaves: string | undefined;
+  let stopsLeft = countAllowedStops(observation, grown);
   for (const place of places) {
     const pod = podNameOf(observation, place);
     going.add(pod);
@@ -124,6 +126,10 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
     }
     // The order of going is that of ordinals: behind one that stays nobody goes.
     if (blocked || progress !== undefined) continue;
+    if (node?.isAlive && stopsLeft <= 0) {
+      progress = `${pod} holds nothing, and stops when the nodes that went before it are retired`;
+      continue;
+    }
     const claim = claimNameOf(pod);
     if (node && isToBeDeleted(observation, claim)) {
       leaving.set(claim, node.id);
@@ -133,6 +139,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
       }
     }
     spread.set(place.zone, place.ordinal);
+    if (node) stopsLeft--;
     leaves ??= `${pod} holds nothing and leaves its StatefulSet`;
   }
   const gone = planGone(observation, going, spread);
@@ -145,6 +152,20 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
     ...(blocked ? { blocked } : {}),
     ...(waiting === undefined ? {} : { progress: waiting }),
   };
+}
+
+/**
+ * How many more members may be stopped now. Until a stopped member is retired, it counts among those that grant leases and
+ * promise. The others must be enough to replace a leader that dies meanwhile, and then they also keep their leases without
+ * a manager. One may always stop, or a small cluster could never shrink.
+ */
+function countAllowedStops(observation: ClusterObservation, spread: NodeSpread): number {
+  const { manager } = observation;
+  if (manager.kind === "Away" || manager.status.featureLevel < FAILOVER_LEVEL) return Number.POSITIVE_INFINITY;
+  const members = placedMembers(observation);
+  const stopped = members.filter(({ place }) => place.ordinal >= (spread.get(place.zone) ?? 0));
+  const otherCount = members.length - 1;
+  return Math.max(1, otherCount - countNeededPromises(otherCount)) - stopped.length;
 }
 
 /** Members whose StatefulSet has no place for them any more, and those that were to go and are not. */

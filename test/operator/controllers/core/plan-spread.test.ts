@@ -141,6 +141,29 @@ describe("fewer nodes, step by step", () => {
     expect(keeping("demo-nodes-3")).toEqual({ ...moving, blocked: "add nodes; bad block" });
   });
 
+  test.each([
+    // Members, those of them that have left the StatefulSet, and its next size.
+    [5, 0, 4],
+    [5, 1, 4],
+    [3, 0, 2],
+    [9, 0, 6],
+    [9, 2, 6],
+  ])(
+    "so few nodes stop at once that the rest can grant and promise: of %i with %i out, %i stay",
+    (count, out, nodes) => {
+      const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
+      const over = { manager: leads(1, { members, featureLevel: 2 }) };
+      const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
+      expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
+    },
+  );
+
+  test("a node that is dead already waits for nobody's retirement", () => {
+    const members = five({ ...DRAINING, isAlive: false });
+    const over = { manager: leads(3, { members, featureLevel: 2 }) };
+    expect(planOf(scene({ replicas: 3, members, over })).nodes).toBe(3);
+  });
+
   test("a node that never registered goes at once; one that registers late is drained and retired", () => {
     const progress = leaving(4);
     expect(planOf(scene({ replicas: 3, size: 5, members: five().slice(0, 3) }))).toEqual({
