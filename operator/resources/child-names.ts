@@ -30,6 +30,8 @@ export const INPUT_HASH = "pika.io/input-hash";
 export const CLUSTER_ID = "pika.io/cluster-id";
 /** On StatefulSets: how many pods the operator means the set to have, running or suspended; on etcd's volumes the same. */
 export const MEMBERS = "pika.io/members";
+/** On the StatefulSet of a zone that is to get its share of the nodes: it was added and they have not joined, or it is not listed. */
+export const UNFILLED = "pika.io/unfilled";
 /** Of etcd's StatefulSet: the size of a volume, as the spec had it, that its quota is a share of. */
 export const QUOTA_SIZE = "pika.io/quota-size";
 /** On a volume that goes with its node: the id of that node. */

@@ -29,7 +29,7 @@ export function growSpread(current: NodeSpread, zones: readonly string[], total:
 }
 
 /** The node that goes next where there are more than `total`. */
-export function nextToGo(current: NodeSpread, zones: readonly string[], total: number): NodePlace | undefined {
+function nextToGo(current: NodeSpread, zones: readonly string[], total: number): NodePlace | undefined {
   if (totalOf(current) <= total) return undefined;
   const wanted = new Set(zones.length === 0 ? [""] : zones);
   const filled = [...current].filter(([, count]) => count > 0);
@@ -38,4 +38,36 @@ export function nextToGo(current: NodeSpread, zones: readonly string[], total: n
     return y - x || (a > b ? -1 : 1);
   });
   return first && { zone: first[0], ordinal: first[1] - 1 };
+}
+
+/** The nodes that are more than `total`, in the order in which they go. */
+export function placesToGo(spread: NodeSpread, zones: readonly string[], total: number): NodePlace[] {
+  const places: NodePlace[] = [];
+  const left = new Map(spread);
+  for (;;) {
+    const place = nextToGo(left, zones, total);
+    if (!place) return places;
+    places.push(place);
+    left.set(place.zone, place.ordinal);
+  }
+}
+
+/**
+ * The spread of `total` nodes in which the `added` zones have taken nodes over from the fullest, until none of them has two
+ * fewer than another zone.
+ */
+export function shareOut(
+  current: NodeSpread,
+  wish: { readonly zones: readonly string[]; readonly added: readonly string[]; readonly total: number },
+): NodeSpread {
+  const { zones, added, total } = wish;
+  const next = new Map(current);
+  for (const { zone, ordinal } of placesToGo(current, zones, total)) next.set(zone, ordinal);
+  const countOf = (zone: string) => next.get(zone) ?? 0;
+  for (;;) {
+    const [taker] = added.toSorted((a, b) => countOf(a) - countOf(b) || (a < b ? -1 : 1));
+    const giver = nextToGo(next, zones, 0);
+    if (taker === undefined || giver === undefined || giver.ordinal <= countOf(taker)) return next;
+    next.set(giver.zone, giver.ordinal).set(taker, countOf(taker) + 1);
+  }
 }

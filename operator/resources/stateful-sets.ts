@@ -23,6 +23,7 @@ import {
   type Role,
   secretNames,
   selectorOf,
+  UNFILLED,
   ZONE_LABEL,
 } from "./child-names.ts";
 import { type ChildIntent, type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
@@ -46,6 +47,8 @@ export interface SetChoice {
   readonly isRenewing?: boolean;
   /** The last restart that was asked for before the operator restarted pods for it; absent where there was none. */
   readonly restartsSince?: string;
+  /** The zone of these nodes lacks its share of them. */
+  readonly isUnfilled?: boolean;
 }
 
 const SECRET_FILES = "/etc/pika/secret";
@@ -105,7 +108,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     metadata: {
       ...object.metadata,
       labels: { ...object.metadata.labels, ...zoneLabel },
-      annotations: { ...object.metadata.annotations, ...limited },
+      annotations: { ...object.metadata.annotations, ...limited, ...(choice.isUnfilled && { [UNFILLED]: "true" }) },
     },
     spec: {
       ...(object.spec as Fields),

@@ -283,6 +283,15 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(Object.fromEntries(held)).toEqual({ a: 8, c: 8 });
   }, 600_000);
 
+  test("a zone that is added at the same number of nodes takes one over, with its data", async () => {
+    await open(cluster(2, { zones: ["a"] }), table("orders", { replicas: 2 }));
+    await place.ready("pikatables", "orders");
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { zones: [{ name: "a" }, { name: "b" }] } } });
+    await scaled(2);
+    const held = (await nodes()).filter(({ state }) => state !== "retired");
+    expect(held.map(({ zone, replicas }) => `${zone}: ${replicas}`).sort()).toEqual(["a: 8", "b: 8"]);
+  }, 600_000);
+
   test("operators that die at each write, one after another, end where one that lives does", async () => {
     place = await ground.place();
     const first = await place.operator();

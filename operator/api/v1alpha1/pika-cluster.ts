@@ -39,7 +39,7 @@ const nodes = z
       .meta(listMap("name"))
       .default([])
       .describe(
-        "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. The nodes of a zone that is removed are replaced in the others.",
+        "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. A zone that is added gets its share of the nodes; those of a zone that is removed are replaced in the others.",
       ),
     storage: z
       .strictObject({

@@ -30,7 +30,7 @@ export function isReady(pod: Pod): boolean {
 /** What each zone's StatefulSet shall be; none is made while nobody says which nodes there are, and what they hold. */
 export function nodeChoices(
   observation: ClusterObservation,
-  spread: NodeSpread,
+  { spread, unfilled }: { readonly spread: NodeSpread; readonly unfilled: ReadonlySet<string> },
   openSets: ReadonlySet<string>,
 ): ReadonlyMap<string, SetChoice> {
   const choices = new Map<string, SetChoice>();
@@ -39,7 +39,7 @@ export function nodeChoices(
       ({ metadata }) => metadata.name === nodeSetName(observation.live.metadata.name ?? "", zone),
     );
     if (!set && observation.manager.kind === "Away") continue;
-    choices.set(zone, setChoice(observation, set, { members, openSets }));
+    choices.set(zone, { ...setChoice(observation, set, { members, openSets }), isUnfilled: unfilled.has(zone) });
   }
   return choices;
 }

@@ -229,7 +229,7 @@ function planChildren(
     },
     etcd: choose("etcd"),
     manager: choose("manager"),
-    nodes: nodeChoices(observation, plan.spread, openSets),
+    nodes: nodeChoices(observation, plan, openSets),
     memberCounts,
     mayLoseNode: mayLoseNode(observation),
   });

@@ -13,12 +13,13 @@ import { countNeededPromises } from "../../../node/meta/lease-rules.ts";
 import type { NodeReply, TableHolding } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { CLUSTER_ID, RETIRING_NODE } from "../../resources/child-names.ts";
-import { growSpread, type NodePlace, type NodeSpread, nextToGo, totalOf } from "../../resources/node-spread.ts";
+import { growSpread, type NodePlace, type NodeSpread, placesToGo, totalOf } from "../../resources/node-spread.ts";
 import { judgeObstacles } from "./balance.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
 import { adoptedClaims } from "./identity.ts";
 import { claimNameOf, liveMembers, memberNamed, placedMembers, placeOf, podNameOf } from "./node-places.ts";
 import { podsOf } from "./node-sets.ts";
+import { planZoneFill } from "./zone-fill.ts";
 
 /** What the manager is asked for. */
 export interface NodeStep {
@@ -35,7 +36,11 @@ export interface SpreadPlan {
   readonly progress?: string;
   /** Volumes of nodes that may go now, by the claim's name, with the node's id. */
   readonly leaving: ReadonlyMap<string, string>;
+  /** Zones whose StatefulSets are marked as lacking their share of the nodes. */
+  readonly unfilled: ReadonlySet<string>;
 }
+
+type SurplusPlan = Omit<SpreadPlan, "unfilled">;
 
 /** Who drains, for the manager: the operator cancels no draining of others. */
 export const DRAIN_OWNER = "operator";
@@ -61,11 +66,31 @@ export function currentSpread(observation: ClusterObservation): NodeSpread {
 }
 
 export function planSpread(observation: ClusterObservation): SpreadPlan {
-  const { spec, manager } = observation;
+  const { live, spec, manager } = observation;
   const zones = spec.nodes.zones.map(({ name }) => name);
   const current = currentSpread(observation);
-  const replaced = countReplaced(observation, current);
+  const hasMoves = Number(live.status?.featureLevel ?? 1) >= FAILOVER_LEVEL;
+  const replaced = hasMoves ? countUnlisted(current, zones) : 0;
   const grown = growSpread(current, zones, spec.nodes.replicas + replaced);
+  const { spread, lacking, unfilled } = planZoneFill(observation, grown);
+  // Without a manager, a zone whose StatefulSet was deleted cannot be told from one that is added.
+  const mayFill = hasMoves && manager.kind === "Leads";
+  const joined = placedMembers(observation).filter(({ place }) => zones.includes(place.zone)).length;
+  let awaited: string | undefined;
+  if (replaced > 0 && joined < spec.nodes.replicas) awaited = "the nodes that replace its zone";
+  else if (mayFill && lacking.length > 0) awaited = `the new nodes in ${lacking.join(", ")}`;
+  return { ...planSurplus(observation, mayFill ? spread : grown, awaited), unfilled };
+}
+
+/** Nodes in zones that the spec no longer has. Where replicas can move, as many new nodes come before these go. */
+function countUnlisted(current: NodeSpread, zones: readonly string[]): number {
+  return zones.length === 0 ? 0 : totalOf(new Map([...current].filter(([zone]) => !zones.includes(zone))));
+}
+
+/** What becomes of the nodes that are more than the spec wants. @param awaited new nodes that must join before a drain begins. */
+function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited: string | undefined): SurplusPlan {
+  const { spec, manager } = observation;
+  const zones = spec.nodes.zones.map(({ name }) => name);
   const still = { spread: grown, steps: [], leaving: new Map<string, string>() };
   if (spec.suspend) return still;
   const [first, ...others] = placesToGo(grown, zones, spec.nodes.replicas);
@@ -78,32 +103,13 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
     return pod === undefined ? still : { ...still, progress: `the manager is told that ${pod} has to go` };
   }
   const plan = planGoing(observation, grown, first ? [first, ...others] : []);
-  const joined = placedMembers(observation).filter(({ place }) => zones.includes(place.zone)).length;
-  if (replaced === 0 || joined >= spec.nodes.replicas || !plan.steps.some(({ kind }) => kind === "drain")) return plan;
+  const held = plan.steps.find(({ kind }) => kind === "drain");
+  if (awaited === undefined || held === undefined) return plan;
   const steps = plan.steps.filter(({ kind }) => kind !== "drain");
-  return { ...plan, steps, progress: `${pod} is drained when the nodes that replace its zone have joined` };
+  return { ...plan, steps, progress: `${held.node.name} is drained when ${awaited} have joined` };
 }
 
-/** Nodes in zones that the spec no longer has. Where replicas can move, as many new nodes come before these go. */
-function countReplaced({ live, spec }: ClusterObservation, current: NodeSpread): number {
-  const { zones } = spec.nodes;
-  if (zones.length === 0 || Number(live.status?.featureLevel ?? 1) < FAILOVER_LEVEL) return 0;
-  return totalOf(new Map([...current].filter(([zone]) => !zones.some(({ name }) => name === zone))));
-}
-
-/** In the order in which they go. */
-function placesToGo(spread: NodeSpread, zones: readonly string[], total: number): NodePlace[] {
-  const places: NodePlace[] = [];
-  const left = new Map(spread);
-  for (;;) {
-    const place = nextToGo(left, zones, total);
-    if (!place) return places;
-    places.push(place);
-    left.set(place.zone, place.ordinal);
-  }
-}
-
-function planGoing(observation: ClusterObservation, grown: NodeSpread, places: readonly NodePlace[]): SpreadPlan {
+function planGoing(observation: ClusterObservation, grown: NodeSpread, places: readonly NodePlace[]): SurplusPlan {
   const spread = new Map(grown);
   const leaving = new Map<string, string>();
   const going = new Set<string>();

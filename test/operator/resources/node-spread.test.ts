@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { growSpread, nextToGo, totalOf } from "../../../operator/resources/node-spread.ts";
+import { growSpread, placesToGo, shareOut, totalOf } from "../../../operator/resources/node-spread.ts";
 
 const zoneNames = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"), { maxLength: 4 });
 
@@ -24,7 +24,24 @@ test("the one that goes is the highest of the zone with the most, first of zones
     ["b", 3],
     ["old", 1],
   ]);
-  expect(nextToGo(spread, ["a", "b"], 5)).toEqual({ zone: "old", ordinal: 0 });
-  expect(nextToGo(spread, ["a", "b", "old"], 5)).toEqual({ zone: "b", ordinal: 2 });
-  expect(nextToGo(spread, ["a", "b", "old"], 6)).toBeUndefined();
+  expect(placesToGo(spread, ["a", "b"], 5)).toEqual([{ zone: "old", ordinal: 0 }]);
+  expect(placesToGo(spread, ["a", "b", "old"], 5)).toEqual([{ zone: "b", ordinal: 2 }]);
+  expect(placesToGo(spread, ["a", "b", "old"], 6)).toEqual([]);
+});
+
+test("added zones end at most one node below any other, and none of their new nodes is among those that go", () => {
+  const counts = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 3 });
+  const addedNames = fc.uniqueArray(fc.constantFrom("a", "n", "z"), { minLength: 1 });
+  fc.assert(
+    fc.property(counts, addedNames, (sizes, added) => {
+      const before = new Map(sizes.map((size, i) => [`m${i}`, size]));
+      const [zones, total] = [[...before.keys(), ...added], totalOf(before)];
+      const shares = shareOut(before, { zones, added, total });
+      const taken = added.map((zone) => [zone, shares.get(zone) ?? 0] as const);
+      for (const [, count] of taken) expect(count).toBeGreaterThanOrEqual(Math.max(...shares.values()) - 1);
+      const after = new Map([...before, ...taken]);
+      for (const { zone, ordinal } of placesToGo(after, zones, total)) after.set(zone, ordinal);
+      expect(after).toEqual(new Map([...shares, ...taken]));
+    }),
+  );
 });

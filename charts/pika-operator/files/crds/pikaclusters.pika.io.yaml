@@ -146,7 +146,7 @@ spec:
                       default: 3
                     zones:
                       type: array
-                      description: "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. The nodes of a zone that is removed are replaced in the others."
+                      description: "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. A zone that is added gets its share of the nodes; those of a zone that is removed are replaced in the others."
                       maxItems: 16
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
