@@ -16,6 +16,7 @@ import type { SnapshotCause, SnapshotWants } from "../wire/snapshot.ts";
 import type { Channel } from "./channel.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 import type { FollowerTrack } from "./core/follower-track.ts";
+import { isSnapshotCheaper } from "./core/learners.ts";
 import { compareLogs, probePositions } from "./core/log-comparison.ts";
 import type { Gate } from "./gate.ts";
 import { viewLog } from "./log-view.ts";
@@ -87,7 +88,8 @@ export class LeaderStream {
     const comparison = compareLogs(viewLog(log), message.last);
     switch (comparison.kind) {
       case "stream":
-        this.#stream(message.last);
+        if (this.#startsBySnapshot(message.last)) this.#copy("emptyFollower");
+        else this.#stream(message.last);
         return;
       case "probe":
         track.become("probing");
@@ -98,6 +100,12 @@ export class LeaderStream {
         if (this.#hasOwnTail(message.last)) this.#probeStart();
         else this.#copy(comparison.cause);
     }
+  }
+
+  #startsBySnapshot(theirs: LogPosition): boolean {
+    const { log, learner } = this.#options;
+    if (learner === undefined || theirs.index > 0) return false;
+    return isSnapshotCheaper({ entryCount: log.last.index, sizeBytes: log.sizeBytes });
   }
 
   /** Whether the follower has entries of an older term where this log went on in its own: nobody will ever have those. */

@@ -1,9 +1,20 @@
-/** What a topology says of learners. Pure. */
+/** Which replicas are learners, and how they are filled. Pure. */
 
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology.ts";
 
 const MIB = 1024 * 1024;
+/** Up to these sizes a log is replayed in less time than the flush and the syncs of a snapshot take. */
+const REPLAYED_ENTRIES = 1000;
+const REPLAYED_BYTES = 256 * 1024;
+
+/**
+ * Whether an empty learner gets a snapshot although the log has every entry. Executing the whole history again takes
+ * many times the CPU of copying the pages that it made.
+ */
+export function isSnapshotCheaper(slot: { readonly entryCount: number; readonly sizeBytes: number }): boolean {
+  return slot.entryCount > REPLAYED_ENTRIES || slot.sizeBytes > REPLAYED_BYTES;
+}
 
 export function isLearnerIn(
   topology: Topology | undefined,

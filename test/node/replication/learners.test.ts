@@ -5,11 +5,18 @@ import { CopyProgress, CopyTotals } from "../../../node/replication/core/copy-pr
 import { shareOfBandwidth } from "../../../node/replication/core/learners.ts";
 import { LearnerCluster, MIB, TARGET } from "../../support/learner-cluster.ts";
 
+/** The learner has the slot's first entry, so it goes on by the log, which is kept while it is away. */
+async function addBegunLearner(cluster: LearnerCluster, slot: number): Promise<void> {
+  cluster.addReplica(slot);
+  await cluster.run(slot, "SET", "first", "entry");
+  await cluster.passUntil(() => cluster.isInSync(slot) && cluster.replica(slot, TARGET).last.index > 0);
+}
+
 describe.each(["snapshot", "log"])("a copy by %s", (way) => {
   async function startFilled(...sizesMib: number[]): Promise<LearnerCluster> {
     const cluster = await LearnerCluster.start();
-    // Followers that are away keep the log.
-    if (way === "log") for (const slot of sizesMib.keys()) cluster.addReplica(slot);
+    if (way === "log") for (const slot of sizesMib.keys()) await addBegunLearner(cluster, slot);
+    cluster.learnedCount = 0;
     await cluster.crashNode(TARGET, "kill");
     for (const [slot, sizeMib] of sizesMib.entries()) await cluster.fill(slot, sizeMib * MIB);
     if (way === "snapshot") {
@@ -59,6 +66,23 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
   });
 });
 
+test.each([
+  ["a few small entries", 10, 10, "log"],
+  ["many entries", 1100, 10, "snapshot"],
+  ["many bytes", 40, 8192, "snapshot"],
+])("an empty learner whose leader's log has all of %s", async (_, count, valueBytes, way) => {
+  const cluster = await LearnerCluster.start();
+  await cluster.crashNode(TARGET, "kill");
+  cluster.addReplica(0);
+  for (let i = 0; i < count; i++) await cluster.run(0, "SET", `key-${i % 40}`, "x".repeat(valueBytes));
+  await cluster.pass(500);
+  expect(cluster.replica(0, 0).firstIndex).toBe(1);
+  await cluster.startNode(TARGET);
+  cluster.connect();
+  expect(await cluster.agrees(0)).toBe(true);
+  expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 1);
+});
+
 test("large copies wait for maxConcurrentMoves, and a follower's copy waits for nothing", async () => {
   const cluster = await LearnerCluster.start();
   for (const slot of [0, 1, 2]) {
@@ -80,8 +104,8 @@ test("large copies wait for maxConcurrentMoves, and a follower's copy waits for 
 
 test("a learner that is made a follower gets the rest of the log at full speed", async () => {
   const cluster = await LearnerCluster.start();
+  await addBegunLearner(cluster, 0);
   await cluster.crashNode(TARGET, "kill");
-  cluster.addReplica(0);
   await cluster.fill(0, 3 * MIB);
   await cluster.startNode(TARGET);
   cluster.connect();
