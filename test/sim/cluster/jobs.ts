@@ -21,11 +21,16 @@ const NODE_FLAGS = [
   "--external-memory-accounted-in-global-limit",
   "--no-incremental-marking",
   "--single-threaded-gc",
+  // Each run makes all its objects anew, and compiled code would be dropped with those of the last one.
+  "--no-flush-bytecode",
+  "--retain-maps-for-n-gc=1000",
+  "--invocation-count-for-maglev=50",
 ];
 
 /** The process ends when the caller stops reading. */
 export async function* runJob(job: Job): AsyncGenerator<SeedResult> {
-  const args = [...NODE_FLAGS, `${import.meta.dirname}/worker.ts`, JSON.stringify(job)];
+  const stacks = job.count === 1 ? [] : ["--stack-trace-limit=0"];
+  const args = [...NODE_FLAGS, ...stacks, `${import.meta.dirname}/worker.ts`, JSON.stringify(job)];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(child, "close");
   let count = 0;
