@@ -21,12 +21,14 @@ function pin(pid: number, cores: string): void {
   execFileSync("taskset", ["--all-tasks", "--pid", "--cpu-list", cores, `${pid}`]);
 }
 
-/** CPU seconds of both nodes for a million requests. */
+/** CPU seconds for a million requests, of the nodes that they pass through. */
 async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share: number): Promise<number> {
-  const { port } = (await cluster.roles())[load.at];
+  const roles = await cluster.roles();
+  const { port } = roles[load.at];
+  const nodes = load.at === "leader" ? [roles.leader] : cluster.nodes;
   const { command, pipeline } = load;
   const requests = share * (pipeline === 1 ? 100_000 : 800_000);
-  const cpu = () => cluster.nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
+  const cpu = () => nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
   const before = cpu();
   await runRedisBenchmark({
     port,
