@@ -12,8 +12,9 @@ export interface HashKey {
 
 /** The hash of `buf[start, end)`: an unsigned 32-bit number. */
 export function hash32(key: HashKey, buf: Uint8Array, start: number, end: number): number {
-  let v0 = key.k0;
-  let v1 = key.k1;
+  // The key's words may be above 2^31. Without `| 0` the compiler keeps the state as floating-point numbers.
+  let v0 = key.k0 | 0;
+  let v1 = key.k1 | 0;
   let v2 = 0x6c796765 ^ key.k0;
   let v3 = 0x74656462 ^ key.k1;
   const length = end - start;

@@ -30,6 +30,8 @@ const PAGE_STEP_BYTES = 512;
 /** Places of the pages' own table: at first, and at most (4 MiB; pages beyond that many share places). */
 const FIRST_PAGE_PLACES = 256;
 const MAX_PAGE_PLACES = 1 << 20;
+/** Three lines of memory. The processor fetches the rest of a longer value by itself. */
+const TOUCHED_BYTES = 160;
 const KEY_MASK = FLAG_PAGE | KEY_LENGTH_MASK;
 
 class Part {
@@ -113,6 +115,9 @@ export class ByteIndex {
       if (table[2 * at + 1] !== mixed) continue;
       const chunk = this.#slab.chunkOf(ref);
       const word = this.#slab.wordOf(ref);
+      // The value is read next. Its lines of memory are asked for with the header's, so that the waits overlap.
+      const last = word + (Math.min(chunk.itemBytes, TOUCHED_BYTES) >> 2) - 1;
+      this.touched = ((chunk.words[last] as number) ^ (chunk.words[(word + last) >> 1] as number)) & 1;
       if (((chunk.words[word + WORD_FLAGS] as number) & KEY_MASK) !== keyWord) continue;
       if (chunk.words[word + WORD_GENERATION] !== this.#generation) continue;
       if (hasBytes(chunk.buf, (word << 2) + ENTRY_HEADER_BYTES, buf, start, end)) return ref;

@@ -1,4 +1,4 @@
-/** What a node sets for its whole process, so that work beside the data's thread delays commands less. */
+/** What a node sets for its whole process, so that commands cost less and work beside the data's thread delays them less. */
 
 import { readdirSync, readFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
@@ -14,9 +14,12 @@ const NICEST = 19;
 /** What the heap and new buffers together may grow by between two full collections: this share of the memory, at most. */
 const GROWTH_SHARE = 1 / 12;
 const MAX_GROWTH_BYTES = 128 * MIB;
+/** V8's default of 920 bytes ends the inlining in the middle of a command's way, which is made of many small methods. */
+const INLINED_BYTES = 2500;
 
 /** Tunes now and from time to time, since threads are made as they are needed and the heap changes. */
 export function tuneProcess(clock: Clock, memoryBytes: number): void {
+  setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES}`);
   const tune = () => {
     setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size, memoryBytes)}`);
     lowerOtherThreads();

@@ -242,9 +242,9 @@ export class ReplyWriter {
   #digits(value: number): void {
     let size = 1;
     for (let limit = 10; value >= limit; limit *= 10) size++;
-    let rest = value;
+    let rest = value | 0;
     for (let at = this.length + size - 1; at >= this.length; at--) {
-      const next = Math.trunc(rest / 10);
+      const next = (rest / 10) | 0;
       this.buf[at] = 48 + rest - 10 * next;
       rest = next;
     }
