@@ -162,7 +162,8 @@ function requestOf(observation: TableObservation, hashPassword: (password: strin
     ...(manager.kind === "Leads" ? { adopt: manager.clusterId as NonNullable<PutTableRequest["adopt"]> } : {}),
     spec: {
       slots: spec.slots,
-      replicas: spec.replicas ?? null,
+      // The managers' default is one replica on one node, where a table that waits for a follower would refuse all writes.
+      replicas: spec.replicas ?? (spec.minInSyncReplicas ? spec.minInSyncReplicas + 1 : null),
       consistency: spec.consistency,
       clientRouting: spec.clientRouting,
       passwordHashes: text === undefined ? [] : [hashPassword(text)],

@@ -235,6 +235,22 @@ test("minInSyncReplicas waits for level 2 for any time, and is not stalled then 
   expect(plan(observeTable({ minInSyncReplicas: 0 })).desired?.spec).not.toHaveProperty("minInSyncReplicas");
 });
 
+test("a table that waits for a follower asks for two replicas, so that a scale-in to one node cannot take one away", () => {
+  const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel: "2" } };
+  const specs = [{}, { minInSyncReplicas: 1 }, { minInSyncReplicas: 1, replicas: 3 }];
+  expect(specs.map((spec) => plan(observeTable(spec, { cluster })).desired?.spec.replicas)).toEqual([null, 2, 3]);
+});
+
+test("a table with one replica says before any restart that its slots will pause", () => {
+  const riskOf = (replicas: number) => {
+    const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+    const known = { name: "orders", ...plan(observeTable()).desired, replicas, slots, isReady: true } as TableReply;
+    const now = observeTable({}, { manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes: [] } });
+    return tableStatusOf(now, plan(now)).conditions?.find(({ type }) => type === "AvailabilityAtRisk")?.reason;
+  };
+  expect([riskOf(1), riskOf(2)]).toEqual(["SingleReplica", undefined]);
+});
+
 test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])("%j is told from level 2 on", (spec) => {
   const at = (featureLevel: string, held = "") => {
     const { live: cluster } = observe({ nodes: {}, featureLevel: held });
