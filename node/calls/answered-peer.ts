@@ -4,26 +4,27 @@
  * Invariants
  * 1. A request is answered once, in any order. What this node does not lead, or of a table that it does not know, is
  *    refused: nothing was changed. What it is about to serve waits in its lane (routes.ts).
- * 2. A watch can be used only on the link that made it, and by one EXEC.
+ * 2. The id of a watch can be used only on the link that made it, and by one EXEC.
  */
 
 import type { Argv } from "../base/argv.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import { isErrorReply } from "../resp/reply-scan.ts";
 import type { Forward } from "../wire/forward.ts";
 import type { ForwardRun } from "../wire/forward-run.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { protocolError } from "../wire/protocol-error.ts";
-import type { Watch as WatchMessage } from "../wire/watch.ts";
+import type { LaneWatch, Watch as WatchMessage } from "../wire/watch.ts";
 import { MAX_IN_FLIGHT } from "./asked-peer.ts";
 import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { laneKey, PeerLanes } from "./peer-lanes.ts";
 import { RunReplies, sendForwardReply } from "./peer-replies.ts";
 import type { PeerRequests, Requested } from "./peer-requests.ts";
-import { type Reply, render, settledForPeer } from "./replies.ts";
-import { isBlocking, LARGE_BYTES, LED_SLOTS, watchCall } from "./slot-call.ts";
+import { joined, type Reply, render, settledForPeer } from "./replies.ts";
+import { type CallTarget, isBlocking, LARGE_BYTES, LED_SLOTS, type WatchCall, watchCall } from "./slot-call.ts";
 import type { Tables, TableView } from "./tables.ts";
 import { Watch, watchedBytesOf } from "./watch.ts";
 
@@ -89,33 +90,19 @@ export class AnsweredPeer {
   }
 
   onForward(id: number, forward: Forward): void {
-    if (this.#alone.has(id)) throw protocolError(`a second forward under the id ${id}`);
-    this.#checkRoom(1);
+    this.#checkAlone(id);
     const { world, requests } = this.#deps;
     const { protocol, scope, watchId } = forward;
     const slot = scope.slot === "leading" ? LED_SLOTS : scope.slot;
-    const key = laneKey(forward.lane, forward.table, slot);
     const table = this.#tableOf(forward.table);
-    // A watch that this link does not have is one that was never made here, and so it is not intact.
-    const watch = watchId === undefined ? undefined : (this.takeWatch(watchId) ?? new Watch());
-    const send = (reply: Reply) => {
-      this.#alone.delete(id);
-      sendForwardReply({ link: this.#link, id, epoch: world.routes.epoch }, reply, watch !== undefined);
-    };
-    const requested = table && requests.ofForward({ table, slot, protocol }, forward, watch);
+    const target = table && { table, slot, protocol };
+    const kept = watchId === undefined ? undefined : this.takeWatch(watchId);
+    const watch = kept ?? (target && this.#watchByMarks(target, forward));
     this.lanes.askedEpoch = forward.epoch;
-    let open: OpenCall | undefined;
-    const bytes = render(protocol, (reply) => {
-      open = this.#call(key, requested, reply);
-    });
-    if (open !== undefined) {
-      this.#alone.set(id, open);
-      this.#await(key, open, send);
-      return;
-    }
-    world.turn.noteReplyBeside(bytes.length);
-    const claim = typeof requested === "object" && bytes.length > 0 ? claimOf(requested) : NO_CLAIM;
-    world.turn.whenSafe(claim, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error) : []));
+    const requested = target && requests.ofForward(target, forward, watch);
+    this.#answerAlone({ id, key: laneKey(forward.lane, forward.table, slot) }, requested, (reply) =>
+      sendForwardReply({ link: this.#link, id, epoch: world.routes.epoch }, reply, watch !== undefined),
+    );
   }
 
   onCancel(id: number): void {
@@ -123,7 +110,31 @@ export class AnsweredPeer {
   }
 
   onWatch(id: number, message: WatchMessage): void {
-    this.#link.send("watchReply", id, { watchId: this.#makeWatch(message) });
+    const call = this.#watchCallOf(message);
+    const attempt = (reply: ReplyWriter) => call && this.#deps.world.local.attempt(call, AT_ONCE, reply);
+    const isMade = call !== undefined && this.#hasRoomFor(call) && render(2, attempt).length > 0;
+    this.#link.send("watchReply", id, { watchId: isMade ? this.#keep(call) : undefined });
+  }
+
+  onLaneWatch(id: number, message: LaneWatch): void {
+    this.#checkAlone(id);
+    const link = this.#link;
+    const call = this.#watchCallOf(message);
+    if (call !== undefined && !this.#hasRoomFor(call)) {
+      link.send("watchMade", id, { watchId: undefined });
+      return;
+    }
+    // It is kept from now on, so that its keys count while it waits in its lane.
+    const watchId = call && this.#keep(call);
+    this.lanes.askedEpoch = message.epoch;
+    this.#answerAlone({ id, key: message.lane }, call, (reply) => {
+      if (reply.length > 0 && !isErrorReply(joined(reply)))
+        link.send("watchMade", id, { watchId, mark: call?.watch.lastMark });
+      else {
+        if (watchId !== undefined) this.takeWatch(watchId);
+        sendForwardReply({ link, id, epoch: this.#deps.world.routes.epoch }, reply, false);
+      }
+    });
   }
 
   takeWatch(watchId: number): Watch | undefined {
@@ -146,6 +157,31 @@ export class AnsweredPeer {
 
   #checkRoom(count: number): void {
     if (this.#openCount + count > MAX_OPEN_CALLS) throw protocolError("more forwards than it may have in flight");
+  }
+
+  #checkAlone(id: number): void {
+    if (this.#alone.has(id)) throw protocolError(`a second forward under the id ${id}`);
+    this.#checkRoom(1);
+  }
+
+  /** Makes the call of the message `id` in the lane `key`, and gives its reply to `send` when that is safe. */
+  #answerAlone({ id, key }: { id: number; key: number }, requested: Requested, send: (reply: Reply) => void): void {
+    const { turn } = this.#deps.world;
+    let open: OpenCall | undefined;
+    const bytes = render(typeof requested === "object" ? requested.protocol : 2, (reply) => {
+      open = this.#call(key, requested, reply);
+    });
+    if (open !== undefined) {
+      this.#alone.set(id, open);
+      this.#await(key, open, (reply) => {
+        this.#alone.delete(id);
+        send(reply);
+      });
+      return;
+    }
+    turn.noteReplyBeside(bytes.length);
+    const claim = typeof requested === "object" && bytes.length > 0 ? claimOf(requested) : NO_CLAIM;
+    turn.whenSafe(claim, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error) : []));
   }
 
   /** As `Lane.call`. */
@@ -186,14 +222,30 @@ export class AnsweredPeer {
     else if (wasFull) queueMicrotask(() => this.#link.release());
   }
 
-  #makeWatch({ table: tableId, slot, keys }: WatchMessage): number | undefined {
+  /** The watch of an EXEC that this link does not keep. One that names an unknown id has no marks, so it is not intact. */
+  #watchByMarks(target: CallTarget, { watchId, since }: Forward): Watch | undefined {
+    return watchId === undefined && since === undefined ? undefined : new Watch(this.#deps.world.routes, target, since);
+  }
+
+  /** Undefined where the request is to be refused. The keys are copied, because a watch must not keep their whole frame. */
+  #watchCallOf({ table: tableId, slot, keys }: WatchMessage): WatchCall | undefined {
     const table = this.#tableOf(tableId);
+    if (table === undefined || slot >= table.slots) return undefined;
+    const target = { table, slot, protocol: 2 as const };
+    return watchCall(
+      target,
+      keys.map((key) => Buffer.from(key)),
+      new Watch(this.#deps.world.routes, target),
+    );
+  }
+
+  #hasRoomFor({ keys }: WatchCall): boolean {
+    return this.#watches.size < MAX_WATCHES && this.#watchedBytes + watchedBytesOf(keys) <= MAX_WATCHED_BYTES;
+  }
+
+  /** Gives the watch its id. */
+  #keep({ watch, keys }: WatchCall): number {
     const sizeBytes = watchedBytesOf(keys);
-    const isFull = this.#watches.size >= MAX_WATCHES || this.#watchedBytes + sizeBytes > MAX_WATCHED_BYTES;
-    if (table === undefined || isFull) return undefined;
-    const watch = new Watch();
-    const call = watchCall({ table, slot, protocol: 2 }, keys, watch);
-    if (render(2, (reply) => this.#deps.world.local.attempt(call, AT_ONCE, reply)).length === 0) return undefined;
     do this.#lastWatchId = (this.#lastWatchId % MAX_WATCH_ID) + 1;
     while (this.#watches.has(this.#lastWatchId));
     this.#watches.set(this.#lastWatchId, { watch, sizeBytes });

@@ -4,7 +4,7 @@ import type { PeerLink, PeerLinkEvents } from "../peers/peer-link.ts";
 import type { Forward } from "../wire/forward.ts";
 import type { ForwardRun } from "../wire/forward-run.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";
-import type { Unwatch, Watch } from "../wire/watch.ts";
+import type { LaneWatch, Unwatch, Watch } from "../wire/watch.ts";
 import { AnsweredPeer, type AnsweredPeerDeps } from "./answered-peer.ts";
 
 /** How long a node that stops waits for peers to take their last answers. */
@@ -27,6 +27,7 @@ export class Answerer implements PeerLinkEvents {
     forwardRun: (link: PeerLink, id: number, message: ForwardRun) => this.#peers.get(link)?.onRun(id, message),
     cancel: (link: PeerLink, id: number) => this.#peers.get(link)?.onCancel(id),
     watch: (link: PeerLink, id: number, message: Watch) => this.#peers.get(link)?.onWatch(id, message),
+    laneWatch: (link: PeerLink, id: number, message: LaneWatch) => this.#peers.get(link)?.onLaneWatch(id, message),
     unwatch: (link: PeerLink, _id: number, { watchId }: Unwatch) => void this.#peers.get(link)?.takeWatch(watchId),
     goodbyeReply: (link: PeerLink) => this.#noteLeft(link),
   };

@@ -10,8 +10,8 @@ import { type Forward, forwardPieces, forwardSizeBytes } from "../wire/forward.t
 import type { ForwardReply } from "../wire/forward-reply.ts";
 import type { ForwardRunReply } from "../wire/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
-import { LANES_VERSION } from "../wire/protocol-version.ts";
-import type { WatchReply } from "../wire/watch.ts";
+import { LANES_VERSION, WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
+import type { WatchMade } from "../wire/watch.ts";
 import { type AskedCall, AskedRuns } from "./asked-runs.ts";
 import { outcomeUnknownText } from "./refusals.ts";
 import { render } from "./replies.ts";
@@ -24,6 +24,7 @@ const MAX_LARGE_BYTES = 16 * 1024 * 1024;
 /** A peer that has left so many heartbeats unanswered may hang. A write that it were sent would have an unknown outcome. */
 const MAX_SILENT_ROUNDS = 3;
 const MAX_ID = 0xffffffff;
+const NO_WATCH = {};
 const OK = Buffer.from("+OK\r\n");
 
 export class AskedPeer {
@@ -78,13 +79,16 @@ export class AskedPeer {
     this.#runs.send();
     const { call } = asked;
     if (call.kind === "watch") {
-      this.link.send("watch", this.#register(asked), { table: call.table.id, slot: call.slot, keys: call.keys });
+      const id = this.#register(asked);
+      const message = { table: call.table.id, slot: call.slot, keys: call.keys };
+      if (this.link.version < WATCH_MARKS_VERSION) this.link.send("watch", id, message);
+      else this.link.send("laneWatch", id, { ...message, epoch: asked.epoch, lane: asked.laneNumber });
     } else if (call.kind === "batch") {
-      const watchId = call.watch?.takeId(this.link);
+      const watch = call.watch === undefined ? NO_WATCH : call.watch.takeFor(this.link);
       const commands = call.steps.map(({ argv }) => argv);
-      if (call.watch !== undefined && watchId === undefined) answerWatchBroken(asked);
-      else this.#forward(asked, commands, watchId);
-    } else this.#forward(asked, [call.argv], undefined);
+      if (watch === undefined) answerWatchBroken(asked);
+      else this.#forward(asked, commands, watch);
+    } else this.#forward(asked, [call.argv], NO_WATCH);
   }
 
   onReply(id: number, reply: ForwardReply): void {
@@ -103,9 +107,9 @@ export class AskedPeer {
     this.#answerGoodbye();
   }
 
-  onWatchReply(id: number, { watchId }: WatchReply): void {
+  onWatchReply(id: number, reply: WatchMade): void {
     const asked = this.#take(id);
-    if (asked?.call.kind === "watch") asked.call.watch.noteThere(this.link, watchId);
+    if (asked?.call.kind === "watch") asked.call.watch.noteThere(this.link, asked.call.keys, reply);
     asked?.onReply(OK, 0, OK.length);
   }
 
@@ -117,7 +121,11 @@ export class AskedPeer {
     this.#alone.clear();
   }
 
-  #forward(asked: AskedCall, commands: readonly Argv[], watchId: number | undefined): void {
+  #forward(
+    asked: AskedCall,
+    commands: readonly Argv[],
+    { watchId, since }: Partial<Pick<Forward, "watchId" | "since">>,
+  ): void {
     const { link } = this;
     const { call, epoch } = asked;
     if (call.weightBytes > LARGE_BYTES && forwardSizeBytes(commands) > MAX_MESSAGE_BYTES) {
@@ -133,6 +141,7 @@ export class AskedPeer {
       isExec: call.kind === "batch",
       watchId,
       lane: link.version >= LANES_VERSION ? asked.laneNumber : undefined,
+      since,
     };
     const id = this.#register(asked);
     if (isLarge(call)) {

@@ -9,7 +9,7 @@ import { isBarred, type LeaseRules } from "../meta/lease-rules.ts";
 import type { PeerLink, PeerLinkEvents } from "../peers/peer-link.ts";
 import type { ForwardReply } from "../wire/forward-reply.ts";
 import type { ForwardRunReply } from "../wire/forward-run.ts";
-import type { WatchReply } from "../wire/watch.ts";
+import type { WatchMade, WatchReply } from "../wire/watch.ts";
 import { AskedPeer } from "./asked-peer.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -34,6 +34,7 @@ export class Asker implements PeerLinkEvents {
     forwardRunLargeReply: (link: PeerLink, id: number, reply: ForwardRunReply) =>
       this.#peerOf(link)?.onRunReply(id, reply),
     watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
+    watchMade: (link: PeerLink, id: number, reply: WatchMade) => this.#peerOf(link)?.onWatchReply(id, reply),
     goodbye: (link: PeerLink) => this.#peerOf(link)?.onGoodbye(),
   };
 

@@ -3,6 +3,7 @@
 import type { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
 import type { DataCommand } from "../commands/command.ts";
+import { findKeyPositions } from "../commands/key-positions.ts";
 import { dataCommands } from "../commands/registry.ts";
 import { MAX_USER_KEY_BYTES } from "../engine/key-codec.ts";
 import { slotOf } from "../meta/slot.ts";
@@ -44,17 +45,9 @@ export class CommandShape {
     return slotCount === 1 ? 0 : slotOf(argv.buf, argv.start(key), argv.end(key), slotCount);
   }
 
-  /** Positions of the keys; undefined where the arguments make no sense: too few, or a key of MSET has no value. */
+  /** Positions of the keys; undefined where the arguments make no sense. */
   keyPositions(argv: Argv): readonly number[] | undefined {
-    const { keys } = this.command;
-    if (keys.kind === "none") return [];
-    if (keys.kind === "find") return keys.find(argv);
-    const last = keys.last < 0 ? argv.count + keys.last : keys.last;
-    const hasPartOfGroup = (last - keys.first + 1) % keys.step !== 0 && keys.last < 0;
-    if (last >= argv.count || hasPartOfGroup) return undefined;
-    const positions: number[] = [];
-    for (let index = keys.first; index <= last; index += keys.step) positions.push(index);
-    return positions;
+    return findKeyPositions(this.command.keys, argv);
   }
 
   #slotOfMany(argv: Argv, slotCount: number): number {

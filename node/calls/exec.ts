@@ -28,7 +28,7 @@ export class ExecCalls {
 
   /** A WATCH that fails makes the next EXEC answer nil, since the client may have sent that already. */
   watch(target: CallTarget, keys: readonly Buffer[], reply: ReplyWriter): Promise<Buffer> | undefined {
-    this.#watch ??= new Watch();
+    this.#watch ??= new Watch(this.#lane.world.routes, target);
     const watch = this.#watch;
     this.#watchedBytes += watchedBytesOf(keys);
     if (this.#watchedBytes > MAX_WATCHED_BYTES) {
@@ -81,9 +81,9 @@ export class ExecCalls {
    * EXEC: no change between the two is missed.
    */
   async #watchAnew(target: CallTarget, former: Watch): Promise<Buffer> {
-    const watch = new Watch();
+    const watch = new Watch(this.#lane.world.routes, target);
     this.#watch = watch;
-    const made = await this.#ask(watchCall(target, this.#keys, watch));
+    const made = await this.#ask(watchCall(target, [...this.#keys], watch));
     const tried = await this.#ask(batchCall(target, [], former));
     if (isErrorReply(tried) || isNilReply(tried)) watch.end();
     former.end();

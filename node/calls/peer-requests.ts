@@ -45,8 +45,10 @@ export class PeerRequests {
   }
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
-    if (forward.isExec) return this.#ofExec(target, forward.commands, watch);
     const { routes, split, waits } = this.#deps;
+    // A peer that is behind does not know whether the slot has lost writes since its watch began.
+    if (forward.since !== undefined && forward.epoch < routes.epoch) return undefined;
+    if (forward.isExec) return this.#ofExec(target, forward.commands, watch);
     const argv = forward.commands[0] as Argv;
     if (argv.count === 3 && argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "wait") {
       if (target.slot === LED_SLOTS && routes.hasFailover && forward.epoch !== routes.epoch) return undefined;

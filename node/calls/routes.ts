@@ -73,6 +73,11 @@ export class Routes {
     return this.#takeoverEpochs.get(table)?.get(slot) ?? 0;
   }
 
+  /** The term in which the topology has the slot led. */
+  termOf(table: TableId, slot: number): number | undefined {
+    return this.#topology?.assignments.get(table)?.[slot]?.term;
+  }
+
   isLocal(table: TableId, slot: number): boolean {
     return this.table?.find(table, slot).kind === "local";
   }

@@ -89,7 +89,7 @@ export function commandCall({ table, slot, protocol }: CallTarget, shape: Comman
 export function batchCall(target: CallTarget, steps: readonly BatchStep[], watch: Watch | undefined): BatchCall {
   const { table, slot, protocol } = target;
   const isWrite = steps.some(({ command }) => command.flags.includes("write"));
-  const weightBytes = steps.reduce((sum, { argv }) => sum + weigh(argv), 0);
+  const weightBytes = steps.reduce((sum, { argv }) => sum + weigh(argv), watch?.sizeBytes ?? 0);
   return { kind: "batch", table, slot, protocol, isWrite, weightBytes, steps, watch };
 }
 

@@ -1,31 +1,82 @@
 /**
- * Watched keys of one slot (WATCH … EXEC). Where this node leads the slot they are known by their version numbers.
- * Else the leader keeps them for this node, and they are lost with the link. A watch that is lost, or whose slot has
- * changed its leader, counts as touched: EXEC answers nil.
+ * Watched keys of one slot (WATCH … EXEC). The leader that was asked knows them by their version numbers: this node, or a
+ * peer that keeps them for this node. The versions are lost with that leadership, and with the link to the peer. Then the
+ * present leader looks into its log from the mark of each WATCH on (shard/watch-marks.ts).
+ *
+ * A watch counts as touched, so that EXEC answers nil, where its versions are lost and
+ * - a WATCH has no mark, or the present leader speaks a protocol without marks;
+ * - the slot may have lost writes since, by a failover or a restart. The client may have read one of them.
  */
 
+import type { TableId } from "../meta/ids.ts";
+import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { SlotExecutor } from "../shard/executor.ts";
+import { WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
+import type { WatchMade, WatchSince } from "../wire/watch.ts";
 
 /** Counted for each watched key beside its bytes. */
 const KEY_BYTES = 64;
 
+/** What the topologies so far say of the slots' leaders (routes.ts). */
+interface SlotTerms {
+  readonly epoch: number;
+  takeoverEpoch(table: TableId, slot: number): number;
+  termOf(table: TableId, slot: number): number | undefined;
+}
+
+interface WatchTarget {
+  readonly table: { readonly id: TableId };
+  readonly slot: number;
+}
+
+/** What a leader on this node knows of the keys. */
+interface Versions {
+  readonly executor: SlotExecutor;
+  readonly interruptionCount: number;
+  /** By the bytes of each key as latin1. */
+  readonly byName: Map<string, number>;
+}
+
 export class Watch {
+  /** What its keys count as against a limit of memory. */
+  sizeBytes = 0;
+  readonly #routes: SlotTerms;
+  readonly #target: WatchTarget;
+  /** It began at this epoch or a later one. */
+  readonly #epoch: number;
+  /** One for each WATCH; undefined once one of them had no mark. */
+  #marked: MarkedKeys[] | undefined = [];
   #isBroken = false;
-  /** The version of each key, by its bytes as latin1. */
-  #here: { readonly executor: SlotExecutor; readonly versions: Map<string, number> } | undefined;
+  /** At most one of these two is set, and that one has all keys. */
+  #here: Versions | undefined;
   #there: { readonly link: PeerLink; readonly id: number } | undefined;
+
+  /** @param since is what a peer says of a watch that began there. */
+  constructor(routes: SlotTerms, target: WatchTarget, since?: WatchSince) {
+    this.#routes = routes;
+    this.#target = target;
+    this.#epoch = since?.epoch ?? routes.epoch;
+    for (const { keys, mark } of since?.watched ?? []) this.#note(keys, mark);
+  }
 
   /** Whether a peer keeps it. */
   get isThere(): boolean {
     return this.#there !== undefined;
   }
 
+  get lastMark(): WatchMark | undefined {
+    return this.#marked?.at(-1)?.mark;
+  }
+
   /** A key that is watched already keeps its first version. */
   addHere(executor: SlotExecutor, keys: readonly Buffer[]): void {
-    this.#here ??= { executor, versions: new Map() };
-    if (this.#here.executor !== executor) this.end();
-    const { versions } = this.#here;
+    const { interruptionCount } = executor;
+    this.#here = this.#isEmpty ? { executor, interruptionCount, byName: new Map() } : this.#versionsAt(executor);
+    this.#forgetThere();
+    this.#note(keys, executor.markWatch(keys));
+    const versions = this.#here?.byName;
+    if (versions === undefined) return;
     for (const key of keys) {
       const name = key.toString("latin1");
       if (!versions.has(name)) versions.set(name, executor.watchVersion(key));
@@ -33,32 +84,78 @@ export class Watch {
   }
 
   isIntactHere(executor: SlotExecutor): boolean {
-    if (this.#isBroken || this.#here?.executor !== executor) return false;
-    for (const [name, version] of this.#here.versions) {
+    if (this.#isBroken) return false;
+    const versions = this.#versionsAt(executor)?.byName;
+    if (versions === undefined) return this.#isIntactInLog(executor);
+    for (const [name, version] of versions) {
       if (executor.watchVersion(Buffer.from(name, "latin1")) !== version) return false;
     }
     return true;
   }
 
-  /** A peer has made the watch under this id; undefined where it could not. */
-  noteThere(link: PeerLink, id: number | undefined): void {
-    if (id !== undefined) this.#there = { link, id };
-    if (id === undefined || this.#isBroken || this.#here !== undefined) this.end();
+  /** A peer has answered a WATCH of these keys. */
+  noteThere(link: PeerLink, keys: readonly Buffer[], { watchId, mark }: WatchMade): void {
+    this.#forgetThere();
+    this.#here = undefined;
+    if (watchId !== undefined) this.#there = { link, id: watchId };
+    if (this.#isBroken || !this.#isEmpty) this.#forgetThere();
+    this.#note(keys, mark);
   }
 
-  /** The id for an EXEC that is sent over `link` now and uses the watch up; undefined where it is not kept there. */
-  takeId(link: PeerLink): number | undefined {
-    const id = this.#there?.link === link ? this.#there.id : undefined;
-    if (id !== undefined) this.#there = undefined;
-    this.end();
-    return id;
+  /**
+   * How an EXEC that is sent over `link` now names the watch; undefined where it counts as touched. An id is used up by
+   * that, so an EXEC that comes back goes by the marks.
+   */
+  takeFor(link: PeerLink): { readonly watchId?: number; readonly since?: WatchSince } | undefined {
+    if (this.#there?.link === link) {
+      const watchId = this.#there.id;
+      this.#there = undefined;
+      return { watchId };
+    }
+    this.#forgetThere();
+    const since = link.version >= WATCH_MARKS_VERSION ? this.#since() : undefined;
+    return since && { since };
   }
 
   /** Lets go of what a peer keeps. From now on it counts as touched. */
   end(): void {
+    this.#forgetThere();
+    this.#isBroken = true;
+  }
+
+  get #isEmpty(): boolean {
+    return this.#marked?.length === 0;
+  }
+
+  #note(keys: readonly Buffer[], mark: WatchMark | undefined): void {
+    this.sizeBytes += watchedBytesOf(keys);
+    if (mark === undefined) this.#marked = undefined;
+    else this.#marked?.push({ keys, mark });
+  }
+
+  #versionsAt(executor: SlotExecutor): Versions | undefined {
+    const here = this.#here;
+    return here?.executor === executor && here.interruptionCount === executor.interruptionCount ? here : undefined;
+  }
+
+  #isIntactInLog(executor: SlotExecutor): boolean {
+    const since = this.#since();
+    // A leader that has restarted while the managers were away leads in a term of its own, and no topology tells of that.
+    const isAssigned = executor.log.leadTerm === this.#routes.termOf(this.#target.table.id, this.#target.slot);
+    return since !== undefined && isAssigned && executor.areUnchanged(since.watched);
+  }
+
+  /** Undefined where no log can show that the watch is intact. */
+  #since(): WatchSince | undefined {
+    const { table, slot } = this.#target;
+    const mayLackWrites = this.#routes.takeoverEpoch(table.id, slot) > this.#epoch;
+    if (this.#isBroken || this.#marked === undefined || this.#isEmpty || mayLackWrites) return undefined;
+    return { epoch: this.#epoch, watched: this.#marked };
+  }
+
+  #forgetThere(): void {
     this.#there?.link.send("unwatch", 0, { watchId: this.#there.id });
     this.#there = undefined;
-    this.#isBroken = true;
   }
 }
 

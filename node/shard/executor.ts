@@ -9,6 +9,7 @@
 import type { Argv } from "../base/argv.ts";
 import type { DataCommand } from "../commands/command.ts";
 import type { TableId } from "../meta/ids.ts";
+import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 
 /**
@@ -55,6 +56,10 @@ export interface SlotExecutor {
   readonly isServing: boolean;
   /** The last entry that is executed, this turn's included. */
   readonly state: { readonly index: number };
+  /** The term that it leads in. */
+  readonly log: { readonly leadTerm: number };
+  /** Grows when its role changes or a turn is undone. The versions of watched keys are lost then. */
+  readonly interruptionCount: number;
   /** Why the last call answered `refused`. */
   readonly refusal: Refusal | undefined;
   /** Runs one command and, if it changed data, makes its log entry. */
@@ -76,6 +81,10 @@ export interface SlotExecutor {
    * equals no version, where that cannot be known now.
    */
   watchVersion(key: Buffer): number;
+  /** What a later leader needs to tell whether the keys have changed from now on; undefined where they cannot be read now. */
+  markWatch(keys: readonly Buffer[]): WatchMark | undefined;
+  /** Whether the log shows that no key has changed since its mark. False also where it cannot show that in one turn. */
+  areUnchanged(watched: readonly MarkedKeys[]): boolean;
   /** Calls `changed` once, after the next commit that touches the key. Returns how to forget it. For WATCH and blocked clients. */
   onTouched(key: Buffer, changed: () => void): () => void;
   /** Records, expired ones that are not collected yet included. */

@@ -18,8 +18,8 @@ import { BLOCK, type DataCommand } from "../commands/command.ts";
 import { LONG, WHOLE_REPLY } from "../commands/reply-part.ts";
 import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/write-slices.ts";
 import { lookups } from "../datatypes/record.ts";
-import { recordExpireAtMs } from "../engine/record-format.ts";
 import { MISS } from "../engine/transaction.ts";
+import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { executeInBatch, type MutableState, replayEntry, seedInBatch } from "./entry-replay.ts";
 import type { LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
@@ -30,9 +30,10 @@ import type { PreparedWrite, RunHost } from "./long-run.ts";
 import { isLongWrite, LongWrite } from "./long-write.ts";
 import type { ReplicaRole } from "./replica-log.ts";
 import type { ShardNode } from "./shard-node.ts";
-import { MAX_MISSES, peekRecord, type SlotData, type SlotState } from "./slot-data.ts";
+import { MAX_MISSES, type SlotData, type SlotState } from "./slot-data.ts";
 import { replayUpTo } from "./slot-replay.ts";
 import { SteadyTime } from "./steady-time.ts";
+import { areUnchanged, markKeys, readExpireAtMs } from "./watch-marks.ts";
 
 /** A command or EXEC whose arguments take more cannot be logged as one entry. */
 const MAX_ENTRY_BYTES = MAX_BODY_BYTES - 1024 * 1024;
@@ -254,12 +255,20 @@ export class SlotShard implements SlotExecutor, RunHost {
     const nowMs = this.nowMs();
     this.#watchers ??= new KeyWatchers();
     try {
-      return this.#watchers.versionOf(key, nowMs, () => this.#expireAtMs(key));
+      return this.#watchers.versionOf(key, nowMs, () => readExpireAtMs(this, key));
     } catch (thrown) {
       // Only while the database is closed: nothing can be read then.
       if (thrown !== MISS) throw thrown;
       return Number.NaN;
     }
+  }
+
+  markWatch(keys: readonly Buffer[]): WatchMark | undefined {
+    return markKeys(this, keys);
+  }
+
+  areUnchanged(watched: readonly MarkedKeys[]): boolean {
+    return areUnchanged(this.#node, this, watched);
   }
 
   onTouched(key: Buffer, changed: () => void): () => void {
@@ -461,12 +470,6 @@ export class SlotShard implements SlotExecutor, RunHost {
   #refuseWith(error: string): "refused" {
     this.refusal = { reason: "limit", error };
     return "refused";
-  }
-
-  #expireAtMs(key: Buffer): number | undefined {
-    const value = peekRecord(this.data, key, this.nowMs());
-    if (value === MISS) throw MISS;
-    return value && recordExpireAtMs(value, 0);
   }
 
   /** One replay at a time: others wait for it, and only who started it is told of its failure. */

@@ -11,13 +11,15 @@ import type { ByteReader } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
+import { readWatchSince, type WatchSince, writeWatchSince } from "./watch.ts";
 
 const EVERY_LED_SLOT = 0xffff;
 const FLAG_RESP3 = 1;
 const FLAG_EXEC = 2;
 const FLAG_WATCH = 4;
 const FLAG_LANE = 8;
-const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH | FLAG_LANE;
+const FLAG_SINCE = 16;
+const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH | FLAG_LANE | FLAG_SINCE;
 /** A longer argument of a large message is a piece of its own, and is not copied. */
 const COPIED_ARGUMENT_BYTES = 4096;
 
@@ -33,9 +35,11 @@ export interface Forward {
   readonly watchId: number | undefined;
   /** Absent before protocol 4. */
   readonly lane?: number | undefined;
+  /** In place of `watchId`, from protocol 5 on. */
+  readonly since?: WatchSince | undefined;
 }
 
-/** An upper bound of the payload's bytes. */
+/** An upper bound of the payload's bytes without `since`. */
 export function forwardSizeBytes(commands: readonly Argv[]): number {
   let size = 32;
   for (const argv of commands) size += 8 + 8 * argv.count + argv.sizeBytes();
@@ -55,6 +59,7 @@ export const forwardCodec: MessageCodec<Forward> = {
     if (flags > KNOWN_FLAGS) throw protocolError("a forward with unknown flags");
     const watchId = flags & FLAG_WATCH ? input.u32() : undefined;
     const lane = flags & FLAG_LANE ? input.u32() : undefined;
+    const since = flags & FLAG_SINCE ? readWatchSince(input) : undefined;
     const commands = readCommands(input);
     const isExec = (flags & FLAG_EXEC) !== 0;
     if (!isExec && commands.length !== 1) throw protocolError(`${commands.length} commands that are no EXEC`);
@@ -67,6 +72,7 @@ export const forwardCodec: MessageCodec<Forward> = {
       isExec,
       watchId,
       lane,
+      since,
     };
   },
 };
@@ -94,10 +100,14 @@ function writeHeader(out: ByteWriter, m: Forward): void {
   out.u32(m.table);
   out.u16(m.scope.slot === "leading" ? EVERY_LED_SLOT : m.scope.slot);
   out.u64(m.epoch);
-  const following = (m.watchId === undefined ? 0 : FLAG_WATCH) | (m.lane === undefined ? 0 : FLAG_LANE);
+  const following =
+    (m.watchId === undefined ? 0 : FLAG_WATCH) |
+    (m.since === undefined ? 0 : FLAG_SINCE) |
+    (m.lane === undefined ? 0 : FLAG_LANE);
   out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.isExec ? FLAG_EXEC : 0) | following);
   if (m.watchId !== undefined) out.u32(m.watchId);
   if (m.lane !== undefined) out.u32(m.lane);
+  if (m.since !== undefined) writeWatchSince(out, m.since);
   out.varint(m.commands.length);
 }
 

@@ -29,7 +29,7 @@ import {
   snapshotOfferCodec,
   snapshotWantsCodec,
 } from "./snapshot.ts";
-import { unwatchCodec, watchCodec, watchReplyCodec } from "./watch.ts";
+import { laneWatchCodec, unwatchCodec, watchCodec, watchMadeCodec, watchReplyCodec } from "./watch.ts";
 
 /** Messages of the handshake: the only ones before a link is open, and never after. */
 export const HANDSHAKE_MESSAGES = {
@@ -58,6 +58,8 @@ export const MESSAGES = {
   forwardRun: { type: 0x16, sentBy: "dialer", codec: forwardRunCodec },
   forwardRunReply: { type: 0x17, sentBy: "acceptor", codec: forwardRunReplyCodec },
   forwardRunLargeReply: { type: 0x18, sentBy: "acceptor", codec: forwardRunReplyCodec },
+  laneWatch: { type: 0x19, sentBy: "dialer", codec: laneWatchCodec },
+  watchMade: { type: 0x1a, sentBy: "acceptor", codec: watchMadeCodec },
   binlogSyncOpen: { type: 0x20, sentBy: "dialer", codec: binlogSyncOpenCodec },
   binlogSync: { type: 0x21, sentBy: "acceptor", codec: binlogSyncCodec },
   binlogSyncAck: { type: 0x22, sentBy: "dialer", codec: binlogSyncAckCodec },

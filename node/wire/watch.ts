@@ -1,11 +1,18 @@
 /**
- * Watch, WatchReply, Unwatch: WATCH of keys whose slot the acceptor leads (docs/formats/peer-wire.md).
+ * WATCH of keys whose slot the acceptor leads (docs/formats/peer-wire.md): Watch and WatchReply, from protocol 5 on
+ * LaneWatch and WatchMade in their place, Unwatch, and the marks that a Forward carries to a new leader.
  *
  * Example: watch `k` in slot 3 of table 1 = `00 00 00 01  00 03  01  01 6b`; made as 7 = `01 00 00 00 07`.
  */
 
+import type { ByteReader } from "../base/byte-reader.ts";
+import type { ByteWriter } from "../base/byte-writer.ts";
+import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
+import { readPosition, writePosition } from "./binlog-sync.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
+
+const MARK_BYTES = 36;
 
 export interface Watch {
   readonly table: number;
@@ -17,17 +24,9 @@ export const watchCodec: MessageCodec<Watch> = {
   write(out, m) {
     out.u32(m.table);
     out.u16(m.slot);
-    out.varint(m.keys.length);
-    for (const key of m.keys) out.bytes(key, 0, key.length);
+    writeKeys(out, m.keys);
   },
-  read(input) {
-    const table = input.u32();
-    const slot = input.u16();
-    const count = input.count(1);
-    const keys: Buffer[] = [];
-    for (let i = 0; i < count; i++) keys.push(input.bytes());
-    return { table, slot, keys };
-  },
+  read: (input) => ({ table: input.u32(), slot: input.u16(), keys: readKeys(input) }),
 };
 
 export interface WatchReply {
@@ -56,3 +55,78 @@ export const unwatchCodec: MessageCodec<Unwatch> = {
   write: (out, m) => out.u32(m.watchId),
   read: (input) => ({ watchId: input.u32() }),
 };
+
+/** A Watch that keeps its place among the forwards of its client, and waits or is refused as they are. */
+export interface LaneWatch extends Watch {
+  readonly epoch: number;
+  readonly lane: number;
+}
+
+export const laneWatchCodec: MessageCodec<LaneWatch> = {
+  write(out, m) {
+    out.u64(m.epoch);
+    out.u32(m.lane);
+    watchCodec.write(out, m);
+  },
+  read: (input) => ({ epoch: input.u64(), lane: input.u32(), ...watchCodec.read(input) }),
+};
+
+export interface WatchMade extends WatchReply {
+  readonly mark?: WatchMark | undefined;
+}
+
+export const watchMadeCodec: MessageCodec<WatchMade> = {
+  write(out, m) {
+    watchReplyCodec.write(out, m);
+    out.u8(m.mark === undefined ? 0 : 1);
+    if (m.mark !== undefined) writeMark(out, m.mark);
+  },
+  read(input) {
+    const { watchId } = watchReplyCodec.read(input);
+    const markCount = input.u8();
+    if (markCount > 1) throw protocolError("a watch with several marks");
+    return { watchId, mark: markCount === 1 ? readMark(input) : undefined };
+  },
+};
+
+/** A watch that the acceptor does not keep, as part of a Forward. */
+export interface WatchSince {
+  /** The dialer's epoch at the first WATCH. */
+  readonly epoch: number;
+  /** The oldest first. */
+  readonly watched: readonly MarkedKeys[];
+}
+
+export function writeWatchSince(out: ByteWriter, { epoch, watched }: WatchSince): void {
+  out.u64(epoch);
+  out.varint(watched.length);
+  for (const { mark, keys } of watched) {
+    writeMark(out, mark);
+    writeKeys(out, keys);
+  }
+}
+
+export function readWatchSince(input: ByteReader): WatchSince {
+  const epoch = input.u64();
+  const length = input.count(MARK_BYTES);
+  return { epoch, watched: Array.from({ length }, () => ({ mark: readMark(input), keys: readKeys(input) })) };
+}
+
+function writeMark(out: ByteWriter, mark: WatchMark): void {
+  writePosition(out, mark.position);
+  out.u64(mark.lastExpiredMs);
+  out.u64(mark.nextExpiryMs);
+}
+
+function readMark(input: ByteReader): WatchMark {
+  return { position: readPosition(input), lastExpiredMs: input.u64(), nextExpiryMs: input.u64() };
+}
+
+function writeKeys(out: ByteWriter, keys: readonly Buffer[]): void {
+  out.varint(keys.length);
+  for (const key of keys) out.bytes(key, 0, key.length);
+}
+
+function readKeys(input: ByteReader): Buffer[] {
+  return Array.from({ length: input.count(1) }, () => input.bytes());
+}

@@ -63,6 +63,30 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     expect(await cluster.underLoad([steps])).toEqual([]);
   });
 
+  test("keeps a watch across a hand-over, at the old leader, the new one and a third node", async () => {
+    const [key = ""] = cluster.keys;
+    const isLeading = async () => (await Promise.all(cluster.nodes.map(keysLedBy))).map((led) => led.includes(key));
+    const [kept, changed] = [`{${key}} kept`, `{${key}} changed`];
+    const watches = cluster.nodes.flatMap((name) => [kept, changed].map((watched) => ({ name, watched })));
+    const handedOver = Promise.withResolvers<void>();
+    let watchCount = 0;
+    const results = watches.map(({ name, watched }) =>
+      cluster.at(name, async (redis) => {
+        await redis.watch(watched);
+        watchCount++;
+        await handedOver.promise;
+        return (await redis.multi().set(`{${key}} ${name}`, 1).exec()) !== null;
+      }),
+    );
+    await waitFor(() => watchCount === watches.length);
+    await cluster.at("a", (redis) => redis.pipeline().set(changed, 1).del(changed).exec());
+    const before = await isLeading();
+    await repeatUntilDone("failover", "default/0");
+    await expect.poll(isLeading, PATIENT).not.toEqual(before);
+    handedOver.resolve();
+    expect(await Promise.all(results)).toEqual(watches.map(({ watched }) => watched === kept));
+  });
+
   test("leaves a killed node its slots until a person runs pika failover", async () => {
     await cluster.whenReady(3);
     await cluster.fill("before the kill");

@@ -102,6 +102,7 @@ async function whyRefused(who: { cluster: ClusterId; node: NodeId; secret: strin
         forwardRunReply: ignore,
         forwardRunLargeReply: ignore,
         watchReply: ignore,
+        watchMade: ignore,
       },
       listeners: [],
     },

@@ -96,7 +96,7 @@ function counter(redis: Redis | Cluster): () => Promise<void> {
   };
 }
 
-/** An EXEC after WATCH may answer nil at a hand-over, and then has done nothing. */
+/** Nobody else writes its keys, so no hand-over makes its EXEC answer nil. */
 function transactor(redis: Redis, followers: number): () => Promise<void> {
   const counts = TAGS.map(() => 0);
   let turn = 0;
@@ -104,8 +104,7 @@ function transactor(redis: Redis, followers: number): () => Promise<void> {
     const slot = turn++ % TAGS.length;
     const [key, count] = [`{${TAGS[slot]}}pairs`, counts[slot] ?? 0];
     await redis.watch(key);
-    const addTwo = () => redis.multi().incr(key).incr(key).exec();
-    const replies = (await addTwo()) ?? (await addTwo());
+    const replies = await redis.multi().incr(key).incr(key).exec();
     assert.deepEqual(replies?.flat(), [null, count + 1, null, count + 2]);
     counts[slot] = count + 2;
     assert((await redis.wait(followers, 0)) >= followers);

@@ -1,12 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
+import { Routes } from "../../node/calls/routes.ts";
 import { Watch } from "../../node/calls/watch.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
 import { progressOf } from "../../node/replication/core/follower-track.ts";
 import { budget } from "../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
 import { LOG_DIRECTORY, TABLE } from "../support/test-log.ts";
+import { nodeIdOf } from "../support/topology-arbitrary.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 test("what was written is there after a stop, a kill and a loss of power", async () => {
@@ -133,8 +135,10 @@ async function withClosedDatabase(): Promise<{ node: TestDataPlane; makeRoom: ()
 test("a WATCH while a full disk keeps the database closed ends its EXEC with nil, and nothing else", async () => {
   const { node, makeRoom } = await withClosedDatabase();
   const { shard } = node.replica(0);
-  const watch = new Watch();
+  const routes = new Routes(nodeIdOf(1), node.clock);
+  const watch = new Watch(routes, { table: { id: TABLE }, slot: 0 });
   watch.addHere(shard, [Buffer.from("a")]);
+  expect(watch.lastMark).toBeUndefined();
   expect(watch.isIntactHere(shard)).toBe(false);
   expect(await node.run(1, "GET", "b")).toBe("$1\r\n1\r\n");
   await makeRoom();

@@ -51,6 +51,11 @@ export const anyBytes = fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.f
 export const anyId128 = fc
   .uint8Array({ minLength: 16, maxLength: 16 })
   .map((bytes) => Buffer.from(bytes).toString("hex"));
+export const anyWatchMark = fc.record({
+  position: fc.record({ term: anyU64, index: anyU64, crc: anyU32 }),
+  lastExpiredMs: anyU64,
+  nextExpiryMs: anyU64,
+});
 
 export function describeCodec<T>(suite: CodecCase<T>): void {
   const { name, codec, golden, arbitrary, normalize = (message: T) => message } = suite;

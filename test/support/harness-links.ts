@@ -17,6 +17,8 @@ export interface HarnessLinkOptions {
 export class HarnessLinks {
   /** The names of the commands that have arrived at peers. */
   arrived: string[] = [];
+  /** How many LaneWatch messages have arrived at peers. */
+  watchCount = 0;
   /** Sees each request before its node does, and may give that another one. */
   onRequest: (<M extends Forward | ForwardRun>(message: M) => M) | undefined;
   readonly peers: PeerNode[] = [];
@@ -24,7 +26,7 @@ export class HarnessLinks {
   async start(nodes: readonly Calls[], options: HarnessLinkOptions = {}): Promise<void> {
     const limits = { maxSilentIntervals: 1000, ...options.limits };
     for (const [index, calls] of nodes.entries()) {
-      const { forward, forwardRun } = calls.answerer.handlers;
+      const { forward, forwardRun, laneWatch } = calls.answerer.handlers;
       const peer = new PeerNode({
         ...options,
         number: index + 1,
@@ -33,6 +35,10 @@ export class HarnessLinks {
         handlers: {
           forward: (link, id, message) => forward(link, id, this.#note(message, message.commands.length)),
           forwardRun: (link, id, message) => forwardRun(link, id, this.#note(message, message.count)),
+          laneWatch: (link, id, message) => {
+            this.watchCount++;
+            laneWatch(link, id, message);
+          },
         },
       });
       this.peers.push(peer);

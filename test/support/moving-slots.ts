@@ -8,6 +8,7 @@ import type { Followers } from "../../node/calls/held-replies.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
 import { waitForFollowers } from "../../node/replication/follower-waits.ts";
+import type { HarnessLinkOptions } from "./harness-links.ts";
 import { MapExecutors } from "./map-executors.ts";
 import { Harness, type HarnessNode } from "./server-harness.ts";
 import { VirtualClock } from "./virtual-clock.ts";
@@ -31,10 +32,11 @@ export class MovingSlots {
   #leases: LeaseRules = { granters: [], sinceEpoch: 1, bars: {}, detectionMs: 2000 };
   #afterExecution: (() => void) | undefined;
 
-  constructor() {
+  constructor(links: HarnessLinkOptions = {}) {
     const { clock } = this;
     this.harness = new Harness({
       clock,
+      links,
       nodeCount: 3,
       tables: [{ name: "default", slots: 4 }],
       waitFollowers: (node) => (question) => {
@@ -70,6 +72,11 @@ export class MovingSlots {
     return this.#listeners.size;
   }
 
+  /** The slot's leader has restarted and leads in a term that no topology has. */
+  raiseTerm(slot: number): void {
+    this.#data.add(TABLE, slot).log.leadTerm++;
+  }
+
   indexOf(slot: number): number {
     return this.#data.find(TABLE, slot)?.state.index ?? 0;
   }
@@ -100,7 +107,7 @@ export class MovingSlots {
     const { topology } = this.harness;
     const node = this.node(to).id;
     this.serve(slot, undefined);
-    this.#data.add(TABLE, slot);
+    this.#data.add(TABLE, slot).log.leadTerm++;
     const slots = (topology.value.assignments.get(TABLE) ?? []).map((old, i) =>
       i === slot ? { ...old, term: old.term + 1, replicas: old.replicas.map((one) => ({ ...one, node })) } : old,
     );

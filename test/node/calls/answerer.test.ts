@@ -246,6 +246,25 @@ test.each([
   expect([watch(key), watch(key)]).toEqual([count + 1, Number.NaN]);
 });
 
+test("a watch in a lane counts against the link's limit, unless it is refused", async () => {
+  const { answerer, executor, link, watch } = await start();
+  const key = Buffer.alloc(32 * 1024);
+  const keys = new Array<Buffer>(2044).fill(key);
+  const ask = (id: number) => {
+    const texts: string[] = [];
+    link.answers.set(id, texts);
+    answerer.handlers.laneWatch(link, id, { table: 1, slot: 0, epoch: 1, lane: id, keys });
+    return texts;
+  };
+  executor.isServing = false;
+  const held = ask(101);
+  await expectAnswers(ask(102), ["undefined"]);
+  answerer.handlers.cancel(link, 101);
+  await expectAnswers(held, ["refused"]);
+  executor.isServing = true;
+  expect(watch(key)).toBe(2);
+});
+
 test("a reply that is too large for a message becomes an error", () => {
   let sent = "";
   const sendLarge = (_name: string, _id: number, pieces: readonly Buffer[]) => {

@@ -74,15 +74,15 @@ describe("a link that breaks", () => {
     expect(client.received).toMatch(/^-TRYAGAIN /);
   });
 
-  it("ends what is blocked at the leader, and loses the watches", async () => {
+  it("ends what is blocked at the leader, and loses no watch", async () => {
     const { own, links, client, atLeader } = await start();
     await client.send(command("WATCH", "a")).expect("+OK\r\n");
     const blocked = (await own.raw(1)).send(command("BLPOP", "l", 0));
     await waitFor(() => links.arrived.length === 1);
     links.cut();
     await blocked.expect("-ERR outcome unknown");
-    await client.send(EXEC_SET).expect("+OK\r\n+QUEUED\r\n*-1\r\n");
-    await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l", "a")).expect(":1\r\n:1\r\n");
+    await client.send(EXEC_SET).expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+    await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l", "a")).expect(":1\r\n:2\r\n");
   });
 });
 

@@ -147,13 +147,6 @@ describe.each([0, 1])("across hand-overs, at node %i", (node) => {
     await hasty.send("LLEN b\r\n").expect(":1\r\n");
   });
 
-  test.each([[[2]], [[1]], [[2, 0]]])("a watch is broken when its slot goes to %j", async (nodes) => {
-    const client = await start(node);
-    await client.send("WATCH b\r\n").expect("+OK\r\n");
-    for (const to of nodes) cluster.move(0, to);
-    await client.send("MULTI\r\nINCR b\r\nEXEC\r\nEXISTS b\r\n").expect("+OK\r\n+QUEUED\r\n*-1\r\n:0\r\n");
-  });
-
   test("WAIT counts at the new leader", async () => {
     const client = await start(node);
     cluster.acknowledge(0);

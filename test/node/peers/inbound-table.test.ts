@@ -26,6 +26,7 @@ function tableOf(seen: unknown[]) {
     forwardRun: ignore,
     cancel: ignore,
     watch: ignore,
+    laneWatch: ignore,
     unwatch: (source, id, message) => seen.push([source, id, message.watchId]),
   });
 }

@@ -4,7 +4,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { ByteReader } from "../../../node/base/byte-reader.ts";
 import { type Forward, forwardCodec, forwardSizeBytes } from "../../../node/wire/forward.ts";
 import { protocolError } from "../../../node/wire/protocol-error.ts";
-import { anyBytes, anyU32, anyU64, describeCodec, encodeMessage } from "../../support/codec-suite.ts";
+import { anyBytes, anyU32, anyU64, anyWatchMark, describeCodec, encodeMessage } from "../../support/codec-suite.ts";
 
 const anyCommand = fc.array(anyBytes, { minLength: 1, maxLength: 20 }).map((parts) => Argv.of(...parts));
 const anyCommands = fc.oneof(
@@ -22,6 +22,10 @@ const anyHeader = fc.record({
 const anyForward: fc.Arbitrary<Forward> = fc
   .tuple(anyHeader, anyCommands)
   .map(([header, commands]) => ({ ...header, ...commands }));
+const anySince = fc.record({
+  epoch: anyU64,
+  watched: fc.array(fc.record({ mark: anyWatchMark, keys: fc.array(anyBytes, { maxLength: 3 }) }), { maxLength: 3 }),
+});
 
 const partsOf = (m: Forward) => ({
   ...m,
@@ -43,7 +47,9 @@ describeCodec({
     },
     hex: "00000001 0003 0000000000000009 00 01 02 03474554 016b",
   },
-  arbitrary: anyForward,
+  arbitrary: fc
+    .tuple(anyForward, fc.option(anySince, { nil: undefined }))
+    .map(([m, since]): Forward => ({ ...m, since })),
   normalize: partsOf,
 });
 

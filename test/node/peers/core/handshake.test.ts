@@ -89,8 +89,8 @@ describe("the handshake", () => {
 
   it("opens both sides when everything fits", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 4 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 4 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 5 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 5 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 
@@ -98,8 +98,8 @@ describe("the handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "49baa1483085f47d0f905f99c1e6bed5b6837a0037d4fd06ec9294341a4f75ea",
-      "bc291721493c33ca2141a58397d0d8ab9f71ee1f6f55a114e86a35b96bff52ff",
+      "6b08f0651009cc70fd1597a571bb58bebab0d7eee02fceb395783a5b60aecf8c",
+      "09e55d361cfefd5199ab55a0023171eda5366f4cb4bd78dba9292ba827570080",
     ]);
   });
 

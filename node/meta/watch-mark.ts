@@ -1,0 +1,17 @@
+/** What a WATCH remembers of its slot, so that a later leader can tell whether its keys have changed. */
+
+/** Times are ms since 1970, and 0 stands for none. */
+export interface WatchMark {
+  /** The last entry of the slot's log. */
+  readonly position: { readonly term: number; readonly index: number; readonly crc: number };
+  /** The latest expiry among the records that had expired and were not removed yet. */
+  readonly lastExpiredMs: number;
+  /** The earliest expiry among the others. */
+  readonly nextExpiryMs: number;
+}
+
+/** The keys of one WATCH. */
+export interface MarkedKeys {
+  readonly keys: readonly Buffer[];
+  readonly mark: WatchMark;
+}

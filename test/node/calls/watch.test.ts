@@ -1,0 +1,200 @@
+/** WATCH and EXEC while their slot changes its leader. */
+
+import fc from "fast-check";
+import { afterEach, describe, expect, test } from "vitest";
+import { MovingSlots } from "../../support/moving-slots.ts";
+import { budget, hangLimitMs } from "../../support/random-budget.ts";
+import type { RawClient } from "../../support/server-harness.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const OK = "+OK\r\n";
+const EXEC = "MULTI\r\nINCR {b}runs\r\nEXEC\r\n";
+const QUEUED = "+OK\r\n+QUEUED\r\n";
+const NIL = `${QUEUED}*-1\r\n`;
+const ran = (count: number) => `${QUEUED}*1\r\n:${count}\r\n`;
+
+let cluster: MovingSlots;
+afterEach(async () => {
+  const stopped = cluster.harness.stop();
+  await cluster.clock.advanceAsync(2000);
+  await stopped;
+});
+
+/** Two clients at the node. Node 0 leads slot 0, which has the key `b` and all with that tag. */
+async function start(node: number, { minInSync = 0, version = 5 } = {}) {
+  cluster = await new MovingSlots({ version }).start(minInSync);
+  return { client: await cluster.harness.raw(node), other: await cluster.harness.raw(node) };
+}
+
+async function expectOneRun(client: RawClient): Promise<void> {
+  await client.expect(ran(1));
+  await client.send("GET {b}runs\r\n").expect("$1\r\n1\r\n");
+}
+
+describe.each([0, 1])("for a client at node %i", (node) => {
+  describe.each([[[2]], [[1]], [[2, 0]], [[1, 2]]])("whose slot goes to %j", (leaders) => {
+    test.each([0, 1])("EXEC runs if only other keys were written, with %i followers in sync", async (minInSync) => {
+      const { client, other } = await start(node, { minInSync });
+      await client.send("SET b 1 EX 1000\r\nWATCH b {b}absent\r\n").expect(OK + OK);
+      for (const to of leaders) {
+        await other.send("SET {b}other b\r\n").expect(OK);
+        cluster.move(0, to);
+      }
+      // This write and the EXEC come in one turn, so the log is read beyond what is in its file.
+      await client.send(`SET {b}other 1\r\n${EXEC}`).expect(OK);
+      await expectOneRun(client);
+    });
+
+    test.each(["before", "after"])("EXEC answers nil if a key was changed and changed back %s", async (when) => {
+      const { client, other } = await start(node);
+      await client.send("SET b 1\r\nWATCH b\r\n").expect(OK + OK);
+      const change = () => other.send("SET b 2\r\nSET b 1\r\n").expect(OK + OK);
+      if (when === "before") await change();
+      for (const to of leaders) cluster.move(0, to);
+      if (when === "after") await change();
+      await client.send(`${EXEC}EXISTS {b}runs\r\n`).expect(`${NIL}:0\r\n`);
+    });
+  });
+
+  test.each([[[2]], [[1]], [[2, 0]]])("an EXEC at the fence runs once when the slot goes to %j", async (leaders) => {
+    const { client } = await start(node);
+    await client.send("WATCH b\r\n").expect(OK);
+    await cluster.fence(0);
+    client.send(EXEC);
+    for (const to of leaders) {
+      await cluster.settle();
+      cluster.assign(0, to);
+    }
+    await cluster.settle();
+    cluster.serve(0, leaders.at(-1));
+    await expectOneRun(client);
+  });
+
+  test.each([0, 1, 2])("a WATCH at the fence is made when node %i serves", async (to) => {
+    const { client } = await start(node);
+    await cluster.fence(0);
+    client.send("WATCH b\r\n");
+    if (node === 1) await waitFor(() => cluster.harness.links.watchCount === 1);
+    await cluster.settle();
+    if (to === 0) cluster.serve(0, 0);
+    else cluster.move(0, to);
+    await client.expect(OK);
+    await expectOneRun(client.send(EXEC));
+  });
+
+  test.each([1, 2])(
+    "a failover to node %i, which may have lost a write of the key, makes EXEC answer nil",
+    async (to) => {
+      const { client } = await start(node);
+      await client.send("WATCH b\r\n").expect(OK);
+      cluster.bar(0);
+      cluster.move(0, to);
+      await client.send(EXEC).expect(NIL);
+      await client.send("WATCH b\r\n").expect(OK);
+      cluster.move(0, 3 - to);
+      await expectOneRun(client.send(EXEC));
+    },
+  );
+
+  test("a key that was written before its own WATCH does not count as changed", async () => {
+    const { client } = await start(node);
+    await client.send("WATCH {b}1\r\nWATCH {b}2\r\nSET b 1\r\n").expect(OK.repeat(3));
+    cluster.move(0, 2);
+    await client.send("WATCH b\r\n").expect(OK);
+    cluster.move(0, 1);
+    await expectOneRun(client.send(EXEC));
+  });
+
+  test("a leader that has restarted without the managers makes EXEC answer nil", async () => {
+    const { client } = await start(node);
+    await client.send("WATCH b\r\n").expect(OK);
+    cluster.raiseTerm(0);
+    await client.send(EXEC).expect(NIL);
+  });
+
+  test("a new leader that speaks protocol 4 makes EXEC answer nil", async () => {
+    const { client } = await start(node, { version: 4 });
+    await client.send("WATCH b\r\n").expect(OK);
+    cluster.move(0, 2);
+    await client.send(EXEC).expect(NIL);
+    await client.send("WATCH b\r\n").expect(OK);
+    await expectOneRun(client.send(EXEC));
+    expect(cluster.harness.links.watchCount).toBe(0);
+  });
+});
+
+test("an EXEC that is on the wire during a hand-over runs once", async () => {
+  const { client } = await start(1);
+  await client.send("WATCH b\r\n").expect(OK);
+  const release = cluster.harness.links.hold("requests");
+  client.send(EXEC);
+  await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 1);
+  cluster.move(0, 2);
+  release();
+  await expectOneRun(client);
+});
+
+test("a node that has not heard of a failover yet gets no EXEC through", async () => {
+  const { client } = await start(1);
+  const { topology, links } = cluster.harness;
+  await client.send("WATCH b\r\n").expect(OK);
+  cluster.move(0, 2);
+  topology.lag(1);
+  // Node 2 restarts, which all nodes but itself see as a takeover.
+  cluster.move(0, 2);
+  client.send(EXEC);
+  await waitFor(() => links.arrived.length === 1);
+  await cluster.settle();
+  topology.catchUp(1);
+  await client.expect(NIL);
+});
+
+const anyKey = fc.constantFrom("{b}1", "{b}2", "{b}3", "{b}4");
+const anyStep = fc.oneof(
+  fc.record({ kind: fc.constant("watch" as const), key: anyKey }),
+  fc.record({ kind: fc.constantFrom("set" as const, "del" as const), key: anyKey }),
+  fc.record({ kind: fc.constant("handOver" as const), by: fc.constantFrom(1, 2) }),
+);
+const anyRound = fc.record({
+  node: fc.nat(2),
+  first: anyKey,
+  steps: fc.array(anyStep, { maxLength: 8 }),
+  isExecFenced: fc.boolean(),
+});
+
+test(
+  "EXEC runs exactly if no watched key has changed, wherever the hand-overs fall",
+  async () => {
+    const { other } = await start(1);
+    const clients = await Promise.all([0, 1, 2].map((node) => cluster.harness.raw(node)));
+    const present = new Set<string>();
+    let [leader, runCount] = [0, 0];
+    const handOver = (by: number) => {
+      leader = (leader + by) % 3;
+      cluster.move(0, leader);
+    };
+    const property = fc.asyncProperty(anyRound, async ({ node, first, steps, isExecFenced }) => {
+      const client = clients[node] as RawClient;
+      const watched = new Set<string>();
+      let isTouched = false;
+      for (const step of [{ kind: "watch", key: first } as const, ...steps]) {
+        if (step.kind === "handOver") handOver(step.by);
+        else if (step.kind === "watch") {
+          await client.send(`WATCH ${step.key}\r\n`).expect(OK);
+          watched.add(step.key);
+        } else {
+          const isChange = step.kind === "set" ? Boolean(present.add(step.key)) : present.delete(step.key);
+          if (step.kind === "set") await other.send(`SET ${step.key} same\r\n`).expect(OK);
+          else await other.send(`DEL ${step.key}\r\n`).expect(`:${Number(isChange)}\r\n`);
+          isTouched ||= isChange && watched.has(step.key);
+        }
+      }
+      if (isExecFenced) await cluster.fence(0);
+      await client.send(EXEC).expect(QUEUED);
+      if (isExecFenced) handOver(1);
+      await client.expect(isTouched ? "*-1\r\n" : `*1\r\n:${++runCount}\r\n`);
+    });
+    await fc.assert(property, { numRuns: budget(200), endOnFailure: true });
+  },
+  hangLimitMs(),
+);
