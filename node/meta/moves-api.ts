@@ -55,7 +55,7 @@ const obstacleSchema = z.object({
 export type Obstacle = z.infer<typeof obstacleSchema>;
 
 export const moveSummarySchema = z.object({
-  /** Replicas that are moving, and replicas that will move without a person's word. */
+  /** Replicas that are moving or being added, and replicas that will move without a person's word. */
   running: countSchema,
   pending: countSchema,
   /** What these still have to copy. */

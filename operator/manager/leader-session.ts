@@ -376,6 +376,7 @@ export class LeaderSession {
           nowMs: clock.wallMs(),
           isFenced: this.leadership.fencesOf(state),
           mayPlace: isSettled,
+          disks: this.mover.disksOf(state),
         });
         const next = this.mover.plan(state, placed, isSettled);
         this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);

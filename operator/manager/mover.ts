@@ -5,24 +5,25 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
-import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
-import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../node/meta/manager-api.ts";
-import type { CopyReport, MoveSummary, Obstacle } from "../../node/meta/moves-api.ts";
-import { joiningOf } from "../../node/meta/slot-moves.ts";
-import type { Replica, TopologyNode } from "../../node/meta/topology.ts";
+import type { NodeId, TableId } from "../../node/meta/ids.ts";
+import type { HeartbeatRequest } from "../../node/meta/manager-api.ts";
+import type { MoveSummary, Obstacle } from "../../node/meta/moves-api.ts";
+import type { TopologyNode } from "../../node/meta/topology.ts";
 import { type ClusterState, placementOf, usableNodes, withMoves } from "./core/cluster-state.ts";
+import { bookRooms } from "./core/disk-rooms.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { Takers } from "./core/hand-overs.ts";
 import { holdingsOf } from "./core/holdings.ts";
 import type { MoveView } from "./core/move-layout.ts";
-import { beginMoves, findMoving } from "./core/move-marks.ts";
+import { beginMoves } from "./core/move-marks.ts";
 import { chooseStarts, explainWaits } from "./core/move-starts.ts";
 import { PLACEMENT_WAIT_MS } from "./core/plan.ts";
 import { type MovePlan, planMoves } from "./core/plan-moves.ts";
-import { findSlots, type PlacedSlot } from "./core/slot-changes.ts";
+import type { DiskView } from "./core/room-ledger.ts";
 import type { PlannedMove } from "./core/table-balance.ts";
-import { FailedMoves, MAX_FAILURES } from "./failed-moves.ts";
+import { FailedMoves } from "./failed-moves.ts";
 import type { HeartbeatBook } from "./heartbeats.ts";
+import { MoveProgress } from "./move-progress.ts";
 import { RunningMoves } from "./running-moves.ts";
 import { SlotLoadBook } from "./slot-load-book.ts";
 
@@ -45,23 +46,21 @@ export class Mover {
   /** As of the last plan; undefined while none can be made. */
   summary: MoveSummary | undefined;
   readonly failed = new FailedMoves();
+  readonly progress: MoveProgress;
   readonly running: RunningMoves;
   readonly #deps: MoverDeps;
   readonly #loads = new SlotLoadBook();
-  readonly #copies = new Map<NodeId, ReadonlyMap<ReplicaId, CopyReport>>();
   readonly #pinnedMs = new Map<string, number>();
   #unfitMs = new Map<NodeId, number>();
-  /** Targets of moves that were not in sync at the last plan. */
-  #awaited = new Set<ReplicaId>();
   /** Since when other nodes are there than the spec asks for, and which. */
   #unsettled = { key: "", sinceMs: 0 };
-  #progressedMs: number | undefined;
 
   constructor(deps: MoverDeps) {
     this.#deps = deps;
+    this.progress = new MoveProgress({ ...deps, loads: this.#loads });
     this.running = new RunningMoves({
       electedMs: deps.clock.monotonicMs(),
-      copyOf: (replica) => this.#copyOf(replica),
+      progress: this.progress,
       onFailed: (move) => {
         deps.logger.warn({ ...move }, "a move was given up");
         this.failed.add(move);
@@ -72,14 +71,7 @@ export class Mover {
   /** Says whether a copy has ended, so that the next one could begin. */
   noteHeartbeat(request: HeartbeatRequest, nowMs: number): boolean {
     this.#loads.note(request, nowMs);
-    const isFurther = ({ replica, copiedBytes, failure }: CopyReport) =>
-      (failure?.count ?? 0) < MAX_FAILURES &&
-      copiedBytes > (this.#copies.get(request.nodeId)?.get(replica)?.copiedBytes ?? 0);
-    if (request.copies?.some(isFurther)) this.#progressedMs = Math.round(this.#deps.clock.wallMs());
-    this.#copies.set(request.nodeId, new Map(request.copies?.map((copy) => [copy.replica, copy])));
-    return (
-      request.positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && this.#awaited.delete(id)).length > 0
-    );
+    return this.progress.note(request);
   }
 
   pin(table: TableId, slot: number): void {
@@ -94,22 +86,10 @@ export class Mover {
 
   viewOf(state: ClusterState): FailoverView & MoveView {
     const view = this.#deps.viewOf(state);
-    const incoming = new Map<NodeId, number>();
-    for (const placed of findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner))) {
-      for (const replica of placed.slot.replicas) {
-        incoming.set(
-          replica.node,
-          (incoming.get(replica.node) ?? 0) + this.bytesOf(placed) - this.copiedBytesOf(placed, replica.id),
-        );
-      }
-    }
     return {
       ...view,
       isUp: (node) => view.isAlive(node) && !view.isAbsent(node),
-      roomOf: (node) => {
-        const { roomBytes = Number.POSITIVE_INFINITY, diskBytes = 0 } = this.#deps.heartbeats.of(node)?.load ?? {};
-        return (1 - SPARE_SHARE) * roomBytes - SPARE_SHARE * diskBytes - (incoming.get(node) ?? 0);
-      },
+      ...this.#bookRooms(state),
       loadsOf: (table) => this.#loads.of(table),
       isShunned: (table, slot, to) =>
         this.failed.isShunned(table, slot, to) || view.nowMs - (this.#unfitMs.get(to) ?? view.nowMs) >= UNFIT_MS,
@@ -117,15 +97,31 @@ export class Mover {
     };
   }
 
-  bytesOf({ table, index }: PlacedSlot): number {
-    return this.#loads.of(table)?.bytes[index] ?? 0;
+  /** For adding missing replicas. Rooms are booked only when one is asked for, since most plans add none. */
+  disksOf(committed: ClusterState): DiskView {
+    let rooms: Pick<DiskView, "roomOf"> | undefined;
+    const book = () => {
+      this.#loads.read(committed);
+      rooms ??= this.#bookRooms(committed);
+      return rooms;
+    };
+    return {
+      roomOf: (node) => book().roomOf(node),
+      loadsOf: (table) => {
+        this.#loads.read(committed);
+        return this.#loads.of(table);
+      },
+    };
   }
 
-  /** How much of the slot a replica has; all, unless it is a learner. */
-  copiedBytesOf(placed: PlacedSlot, replica: ReplicaId | undefined): number {
-    const learner = placed.slot.replicas.find(({ id, isLearner }) => isLearner && id === replica);
-    if (learner === undefined || this.#isInSync(learner.id)) return this.bytesOf(placed);
-    return Math.min(this.bytesOf(placed), this.#copyOf(learner)?.copiedBytes ?? 0);
+  #bookRooms(state: ClusterState): Pick<MoveView, "roomOf" | "overflowsOf"> {
+    return bookRooms(state, {
+      freeBytesOf: (node) => {
+        const { roomBytes = Number.POSITIVE_INFINITY, diskBytes = 0 } = this.#deps.heartbeats.of(node)?.load ?? {};
+        return (1 - SPARE_SHARE) * roomBytes - SPARE_SHARE * diskBytes;
+      },
+      missingBytesOf: (placed, replica) => this.progress.missingBytesOf(placed, replica),
+    });
   }
 
   /** @param planned what the other plans have made of `committed`. @param isSettled all nodes that live have been heard. */
@@ -139,6 +135,7 @@ export class Mover {
     const takers = new Takers(planned, view).nodes;
     const unfit = planned.nodes.keys().filter((node) => view.isUp(node) && !takers.has(node));
     this.#unfitMs = new Map(unfit.map((node) => [node, this.#unfitMs.get(node) ?? view.nowMs]));
+    this.progress.watch(committed, view);
     this.running.watch(committed, view);
     const state = this.running.advance(planned, view);
     const plan = planMoves(state, view);
@@ -169,61 +166,37 @@ export class Mover {
     plan: MovePlan & { readonly pending: readonly PlannedMove[] },
     view: FailoverView & MoveView,
   ): ClusterState {
-    const moving = findMoving(state);
+    const { count: running, missingBytes, missingShare } = this.progress.measure(state);
     const pending = plan.pending.reduce((sum, { slotCount }) => sum + slotCount, 0);
-    let bytes = plan.pending.reduce((sum, move) => sum + move.bytes, 0);
-    let left = pending;
-    for (const placed of moving) {
-      const missingBytes = this.bytesOf(placed) - this.copiedBytesOf(placed, placed.slot.move?.to);
-      bytes += missingBytes;
-      if (joiningOf(placed.slot) !== undefined) left += (missingBytes + 1) / (this.bytesOf(placed) + 1);
-    }
-    this.#awaited = new Set(moving.flatMap(({ slot }) => joiningOf(slot) ?? []).filter((id) => !this.#isInSync(id)));
+    const bytes = plan.pending.reduce((sum, move) => sum + move.bytes, missingBytes);
+    const left = pending + missingShare;
     const { wish, total: before = 0 } = state.settings.moves ?? {};
-    const total = moving.length + pending === 0 ? undefined : Math.max(before, moving.length + pending);
+    const total = running + pending === 0 ? undefined : Math.max(before, running + pending);
     // Nothing is planned for a node that has just come, until the others have links to it.
     const isJoining = ({ id }: TopologyNode) =>
       view.isAlive(id) && !view.isUp(id) && holdingsOf(state, id).length === 0;
-    const isBalanced = moving.length + plan.moves.length === 0 && !usableNodes(state).some(isJoining);
+    const isBalanced = running + plan.moves.length === 0 && !usableNodes(state).some(isJoining);
     const obstacles = [
       ...(wish === "cancel" ? explainCancelled(state, plan.moves) : []),
       ...this.failed.explain(state),
-      ...this.#explainCopies(state),
+      ...this.progress.explainFailures(state),
       ...plan.obstacles,
       ...explainWaits(state, plan.pending, view),
+      ...this.running.explainOverdue(state, view),
     ].slice(0, MAX_OBSTACLES);
     const percent = total === undefined ? 100 : Math.min(95, 5 * Math.floor(20 * (1 - left / total)));
     this.summary = {
-      running: moving.length,
+      running,
       pending,
       bytes,
       percent,
       isBalanced,
       obstacles,
-      progressedMs: this.#progressedMs,
+      progressedMs: this.progress.progressedMs,
     };
     // A cancellation outlasts a node that is away for a moment, although nothing is planned for that one meanwhile.
     const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
     return withMoves(state, { total, wish: isOver ? undefined : wish });
-  }
-
-  /** Copies that belong to no move go on trying, since their slots lack a replica. */
-  #explainCopies(state: ClusterState): Obstacle[] {
-    return usableNodes(state).flatMap(({ id, name }) => {
-      const failing = [...(this.#copies.get(id)?.values() ?? [])].filter(
-        ({ failure }) => (failure?.count ?? 0) >= MAX_FAILURES,
-      );
-      const text = `${name} keeps failing to copy ${failing.length} slots (${failing[0]?.failure?.reason}): mend that, or run \`pika drain ${name}\``;
-      return failing.length === 0 ? [] : [{ reason: "MoveFailed", text, nodes: [] }];
-    });
-  }
-
-  #copyOf({ id, node }: Replica): CopyReport | undefined {
-    return this.#copies.get(node)?.get(id);
-  }
-
-  #isInSync(replica: ReplicaId): boolean {
-    return this.#deps.heartbeats.positionOf(replica)?.state === REPLICA_IN_SYNC;
   }
 }
 

@@ -6,21 +6,23 @@
 import { present } from "../../node/base/assert.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import { isBarred } from "../../node/meta/lease-rules.ts";
-import type { CopyReport } from "../../node/meta/moves-api.ts";
+import type { Obstacle } from "../../node/meta/moves-api.ts";
 import type { Replica, SlotAssignment } from "../../node/meta/topology.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { isInSyncNow, nameSuccessors } from "./core/hand-overs.ts";
 import { findMoving, finishMove, stageOf, undoMove } from "./core/move-marks.ts";
-import { findSlots, leaderNodeOf, type PlacedSlot } from "./core/slot-changes.ts";
+import { listNames } from "./core/plan-moves.ts";
+import { leaderNodeOf, type PlacedSlot } from "./core/slot-changes.ts";
 import { isLed } from "./core/status.ts";
 import { isAllowed } from "./core/table-nodes.ts";
 import { changeGroups, type Group, nodeOf, type SlotChange } from "./core/together.ts";
 import { type FailedMove, MAX_FAILURES } from "./failed-moves.ts";
+import type { MoveProgress } from "./move-progress.ts";
 
 export interface RunningMovesDeps {
   readonly electedMs: number;
-  readonly copyOf: (replica: Replica) => CopyReport | undefined;
+  readonly progress: MoveProgress;
   readonly onFailed: (move: FailedMove) => void;
 }
 
@@ -28,8 +30,11 @@ export interface RunningMovesDeps {
 const AWAY_MS = 5 * 60 * 1000;
 /** The old replica stays so much longer, in which time the new one has synced its log under `fsync: everysec`. */
 const LINGER_MS = 1200;
+/** A removal that has waited so long for replicas to catch up is told. */
+const OVERDUE_MS = 60_000;
 
-interface Progress {
+/** What has been seen of the hand-over and the removal of one move. */
+interface Departure {
   readonly term: number;
   /** Terms in which a hand-over was under way. */
   readonly handOverTerms: Set<number>;
@@ -44,9 +49,7 @@ export class RunningMoves {
   finishedCount = 0;
   readonly #deps: RunningMovesDeps;
   /** By the replica that goes. */
-  #progress = new Map<ReplicaId | undefined, Progress>();
-  /** When any copy or move last got on. One copy may stand still for long, while it waits for others. */
-  #advanced = { sum: 0, atMs: 0 };
+  #departures = new Map<ReplicaId | undefined, Departure>();
 
   constructor(deps: RunningMovesDeps) {
     this.#deps = deps;
@@ -54,34 +57,21 @@ export class RunningMoves {
 
   /** @param state as it is committed. */
   watch(state: ClusterState, view: FailoverView): void {
-    const sum = findSlots(
-      state,
-      ({ move, replicas }) => move !== undefined || replicas.some(({ isLearner }) => isLearner),
-    )
-      .flatMap(({ slot }) => slot.replicas.filter(({ node }) => view.isAlive(node)))
-      .reduce(
-        (all, one) =>
-          all +
-          1 +
-          (one.isLearner ? (this.#deps.copyOf(one)?.copiedBytes ?? 0) + (view.positionOf(one.id)?.index ?? 0) : 0),
-        0,
-      );
-    if (sum !== this.#advanced.sum) this.#advanced = { sum, atMs: view.nowMs };
-    const known = this.#progress;
-    this.#progress = new Map();
+    const known = this.#departures;
+    this.#departures = new Map();
     for (const { slot } of findMoving(state)) {
       const { term, move } = slot;
       const before = known.get(move?.from);
-      const progress: Progress =
+      const departure: Departure =
         before?.term === term ? before : { term, handOverTerms: before?.handOverTerms ?? new Set() };
-      this.#progress.set(move?.from, progress);
-      if (stageOf(slot) === "handingOver" && slot.successor !== undefined) progress.handOverTerms.add(term);
+      this.#departures.set(move?.from, departure);
+      if (stageOf(slot) === "handingOver" && slot.successor !== undefined) departure.handOverTerms.add(term);
       const leader = slot.replicas[slot.leader];
       if (stageOf(slot) !== "removing" || leader === undefined) continue;
-      progress.epoch ??= state.epoch;
-      progress.sinceMs ??= view.nowMs;
-      const isKnown = isLed(slot, view) && (view.reportOf(leader.node)?.keptEpoch ?? 0) >= progress.epoch;
-      if (isKnown) progress.index ??= view.positionOf(leader.id)?.index;
+      departure.epoch ??= state.epoch;
+      departure.sinceMs ??= view.nowMs;
+      const isKnown = isLed(slot, view) && (view.reportOf(leader.node)?.keptEpoch ?? 0) >= departure.epoch;
+      if (isKnown) departure.index ??= view.positionOf(leader.id)?.index;
     }
   }
 
@@ -89,12 +79,31 @@ export class RunningMoves {
     const moving = findMoving(before);
     if (moving.length === 0) return before;
     const state = changeGroups(before, moving, (group) => this.#decide(before, group, view));
-    if (state !== before) this.#advanced.atMs = view.nowMs;
+    if (state !== before) this.#deps.progress.noteStep();
     return nameSuccessors(
       state,
       { slots: findMoving(state).filter(({ slot }) => stageOf(slot) === "handingOver") },
       view,
     );
+  }
+
+  /** The removals that have long been waiting for replicas which live and do not catch up. */
+  explainOverdue(state: ClusterState, view: FailoverView): Obstacle[] {
+    const waiting = findMoving(state).flatMap(({ slot }) => {
+      const { sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
+      if (view.nowMs - sinceMs < OVERDUE_MS || !isLed(slot, view)) return [];
+      const behind = slot.replicas.filter(
+        (one) =>
+          one.id !== slot.move?.from && !one.isLearner && view.isAlive(one.node) && !isInSyncNow(slot, one, view),
+      );
+      return behind.length === 0 ? [] : [{ from: nodeOf(slot, slot.move?.from), behind }];
+    });
+    if (waiting.length === 0) return [];
+    const namesOf = (nodes: readonly (NodeId | undefined)[]) =>
+      [...new Set(nodes)].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
+    const late = listNames(namesOf(waiting.flatMap(({ behind }) => behind.map(({ node }) => node))));
+    const text = `${waiting.length} replicas stay until those on ${late} have caught up: check the links and disks there`;
+    return [{ reason: "NodeAway", text, nodes: namesOf(waiting.map(({ from }) => from)) }];
   }
 
   #decide(state: ClusterState, group: Group, view: FailoverView): SlotChange | undefined {
@@ -122,21 +131,18 @@ export class RunningMoves {
   }
 
   #failureOf(slot: SlotAssignment, view: FailoverView): string | undefined {
-    const isStalled = stageOf(slot) !== "removing" && view.nowMs - this.#advanced.atMs >= AWAY_MS;
+    const isStalled = stageOf(slot) !== "removing" && this.#deps.progress.idleMs >= AWAY_MS;
     const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
     if (isStalled && areAlive) return "no progress for five minutes; check the link between the nodes";
-    const handOverCount = this.#progress.get(slot.move?.from)?.handOverTerms.size ?? 0;
+    const handOverCount = this.#departures.get(slot.move?.from)?.handOverTerms.size ?? 0;
     if (stageOf(slot) === "handingOver" && handOverCount >= MAX_FAILURES)
       return `${MAX_FAILURES} times no follower caught up for the hand-over`;
     const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
-    const failure = learner && this.#deps.copyOf(learner)?.failure;
-    return failure !== undefined && failure.count >= MAX_FAILURES
-      ? `${failure.count} times: ${failure.reason}`
-      : undefined;
+    return learner && this.#deps.progress.failureOf(learner);
   }
 
   #mayRemove(state: ClusterState, { table, slot }: PlacedSlot, view: FailoverView): boolean {
-    const { term, index, sinceMs = view.nowMs } = this.#progress.get(slot.move?.from) ?? {};
+    const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
     // A node that is absent or barred may have died since its last report.
@@ -173,7 +179,7 @@ export class RunningMoves {
     );
     if (state.settings.leases?.bars[from.node] === undefined || from.isLearner || isInSyncNow(slot, from, view))
       return false;
-    const waitedMs = view.nowMs - (this.#progress.get(from.id)?.sinceMs ?? view.nowMs);
+    const waitedMs = view.nowMs - (this.#departures.get(from.id)?.sinceMs ?? view.nowMs);
     return waitedMs < AWAY_MS && !this.#isLongAway(from.node, view);
   }
 

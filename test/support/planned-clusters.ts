@@ -14,6 +14,7 @@ import { clusterWith, planContext, registerRequest, withTable } from "./cluster-
 export const ALL_WELL: MoveView = {
   isUp: () => true,
   roomOf: () => Number.POSITIVE_INFINITY,
+  overflowsOf: () => [],
   loadsOf: () => undefined,
   isShunned: () => false,
   isPinned: () => false,

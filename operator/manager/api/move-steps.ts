@@ -48,7 +48,7 @@ export function answerMoves(question: Question): ApiReply {
   const view = { ...mover.viewOf(state), isShunned: () => false, isPinned: () => false };
   for (const placed of findSlots(state, () => true)) {
     const { slot, index } = placed;
-    const bytes = mover.bytesOf(placed);
+    const bytes = mover.progress.bytesOf(placed);
     for (const { id, node } of slot.replicas) {
       if (id !== slot.move?.to) count(node, "before", [1, bytes]);
       if (id !== slot.move?.from) count(node, "after", [1, bytes]);
@@ -62,7 +62,7 @@ export function answerMoves(question: Question): ApiReply {
       from,
       to,
       bytes,
-      copiedBytes: mover.copiedBytesOf(placed, slot.move.to),
+      copiedBytes: bytes - mover.progress.missingBytesOf(placed, slot.move.to),
       stage: stageOf(slot),
     });
   }

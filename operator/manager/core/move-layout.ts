@@ -16,10 +16,17 @@ export interface SlotLoads {
   readonly opsPerSecond: Float64Array;
 }
 
+/** A replica that was added to a node whose disk has no room for it. */
+export interface Overflow {
+  readonly slot: number;
+  readonly node: NodeId;
+}
+
 export interface MoveView {
   isUp(node: NodeId): boolean;
   /** What may still be copied to the node; Infinity where that is not known. */
   roomOf(node: NodeId): number;
+  overflowsOf(table: TableId): readonly Overflow[];
   loadsOf(table: TableId): SlotLoads | undefined;
   /** Whether a move of the slot to that node has failed. */
   isShunned(table: TableId, slot: number, to: NodeId): boolean;

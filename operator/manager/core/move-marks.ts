@@ -6,7 +6,7 @@
 import { present } from "../../../node/base/assert.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { joiningOf } from "../../../node/meta/slot-moves.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import { keepReplicas, ReplicaIdSource } from "./placement.ts";
 import { changeSlots, findSlots, type PlacedSlot } from "./slot-changes.ts";
@@ -20,6 +20,16 @@ export function stageOf(slot: SlotAssignment): "copying" | "handingOver" | "remo
 
 export function findMoving(state: ClusterState): PlacedSlot[] {
   return findSlots(state, ({ move }) => move !== undefined);
+}
+
+/** The slots that move, and those to which a replica is being added. */
+export function findChanging(state: ClusterState): PlacedSlot[] {
+  return findSlots(state, ({ move, replicas }) => move !== undefined || replicas.some(({ isLearner }) => isLearner));
+}
+
+/** The learners that belong to no move: they are there for a higher count, or for a replica that was lost. */
+export function addedTo({ replicas, move }: SlotAssignment): Replica[] {
+  return replicas.filter(({ id, isLearner }) => isLearner && id !== move?.from && id !== move?.to);
 }
 
 export function slotsOf(state: ClusterState, { table, slot: first, slotCount }: PlannedMove): PlacedSlot[] {

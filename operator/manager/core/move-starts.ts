@@ -1,5 +1,6 @@
 /** Which planned moves begin now. Pure. */
 
+import { present } from "../../../node/base/assert.ts";
 import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { Obstacle } from "../../../node/meta/moves-api.ts";
@@ -8,7 +9,7 @@ import { type ClusterState, placementOf } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { isInSyncNow, Takers } from "./hand-overs.ts";
 import type { MoveView } from "./move-layout.ts";
-import { findMoving, slotsOf, stageOf } from "./move-marks.ts";
+import { addedTo, findChanging, findMoving, slotsOf, stageOf } from "./move-marks.ts";
 import { listNames } from "./plan-moves.ts";
 import { leaderNodeOf } from "./slot-changes.ts";
 import { isLed } from "./status.ts";
@@ -70,7 +71,7 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 
-/** The moves that wait for a node: the slot's leader, a replica that is to stay, or one that may have writes to set aside. */
+/** The moves and added replicas that wait for a node: the slot's leader, a replica that is to stay, or one that may have writes to set aside. */
 export function explainWaits(state: ClusterState, planned: readonly PlannedMove[], view: MoveView): Obstacle[] {
   const away = new Set<NodeId | undefined>();
   const kept = new Set<NodeId | undefined>();
@@ -80,20 +81,33 @@ export function explainWaits(state: ClusterState, planned: readonly PlannedMove[
     away.add(needed);
     kept.add(from);
   };
-  for (const { table, slot, from } of planned) {
-    const assignment = state.assignments.get(table)?.[slot];
-    if (assignment !== undefined) look(from, leaderNodeOf(assignment));
+  const unled = new Set<SlotAssignment>();
+  const keptByUnled = new Set<NodeId | undefined>();
+  const lookAtLeader = (from: NodeId | undefined, slot: SlotAssignment): void => {
+    look(from, leaderNodeOf(slot));
+    if (slot.leader >= 0) return;
+    unled.add(slot);
+    keptByUnled.add(from);
+  };
+  for (const move of planned) {
+    const slots = state.assignments.get(move.table) ?? [];
+    for (let i = move.slot; i < move.slot + move.slotCount; i++) lookAtLeader(move.from, present(slots[i], "a slot"));
   }
-  for (const { slot } of findMoving(state)) {
+  for (const { slot } of findChanging(state)) {
     const from = nodeOf(slot, slot.move?.from);
-    const mayHaveTail = stageOf(slot) === "removing" && state.settings.leases?.bars[from ?? ""] !== undefined;
-    const staying =
-      stageOf(slot) === "removing" ? slot.replicas.map(({ node }) => node).filter((node) => node !== from) : [];
-    for (const needed of [leaderNodeOf(slot), nodeOf(slot, slot.move?.to), mayHaveTail && from, ...staying])
-      if (needed) look(from, needed);
+    const isRemoving = from !== undefined && stageOf(slot) === "removing";
+    const mayHaveTail = isRemoving && state.settings.leases?.bars[from] !== undefined;
+    const staying = isRemoving ? slot.replicas.map(({ node }) => node).filter((node) => node !== from) : [];
+    lookAtLeader(from, slot);
+    for (const { node } of addedTo(slot)) look(undefined, node);
+    for (const needed of [nodeOf(slot, slot.move?.to), mayHaveTail && from, ...staying]) if (needed) look(from, needed);
   }
   const namesOf = (nodes: typeof away) =>
     [...nodes].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
   const text = `moves wait for nodes that are away (${listNames(namesOf(away))}): bring them back, or run \`pika retire NODE --force\``;
-  return away.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }];
+  const unledText = `moves wait for ${unled.size} slots that have no leader: \`pika status\` says what these need`;
+  return [
+    ...(away.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }]),
+    ...(unled.size === 0 ? [] : [{ reason: "NodeAway", text: unledText, nodes: namesOf(keptByUnled) }]),
+  ];
 }

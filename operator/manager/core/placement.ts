@@ -8,6 +8,7 @@
 import { assert, present } from "../../../node/base/assert.ts";
 import { type NodeId, type ReplicaId, replicaId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { TableRoom } from "./room-ledger.ts";
 
 export interface PlacementNode {
   readonly id: NodeId;
@@ -179,6 +180,8 @@ export interface RepairInput extends PlacementInput {
   readonly isAlive?: (node: NodeId) => boolean;
   /** Whether the feature level has moves. New replicas are then learners, and surplus ones are left to the plan of moves. */
   readonly hasMoves?: boolean;
+  /** Absent: every disk has room. */
+  readonly room?: TableRoom | undefined;
 }
 
 /**
@@ -246,7 +249,7 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
     ? input.replicas + Number(led.move?.to !== undefined)
     : Math.min(input.replicas, input.nodes.length);
   if (!input.hasMoves && led.replicas.length > input.replicas) return removeSurplus(led, context);
-  if (led.replicas.length < wanted) return addMissing(led, wanted, context);
+  if (led.replicas.length < wanted) return addMissing(led, { wanted, had: slot.replicas.length }, context);
   return led;
 }
 
@@ -265,23 +268,36 @@ export function keepReplicas({ move, ...slot }: SlotAssignment, isKept: (replica
   };
 }
 
-function addMissing(slot: SlotAssignment, wanted: number, context: RepairContext): SlotAssignment {
+/**
+ * A new replica waits for a node with room, unless it stands in for one that the slot `had`. A failover counts the replicas that
+ * may have acknowledged a write, so a lost one must not vanish from that count. The plan of moves finds such a replica a better node.
+ */
+function addMissing(
+  slot: SlotAssignment,
+  { wanted, had }: { readonly wanted: number; readonly had: number },
+  context: RepairContext,
+): SlotAssignment {
   const { input, table, slotIndex } = context;
   const group = slot.replicas.map(({ node }) => node);
   const replicas = [...slot.replicas];
+  const chooseAmong = (isFit: (node: NodeId) => boolean) => {
+    const nodes = input.nodes.filter(({ id }) => group.includes(id) || isFit(id));
+    return input.isTogether
+      ? nodes.find(({ id }) => !group.includes(id))?.id
+      : chooseNode(group, { nodes, loads: input.loads, table, rotation: slotIndex });
+  };
+  const choose = (isFit: (node: NodeId) => boolean) =>
+    chooseAmong((node) => isFit(node) && (!input.hasMoves || input.isAlive?.(node) === true)) ?? chooseAmong(isFit);
   while (group.length < wanted) {
-    const choose = (nodes: readonly PlacementNode[]) =>
-      input.isTogether
-        ? nodes.find(({ id }) => !group.includes(id))?.id
-        : chooseNode(group, { nodes, loads: input.loads, table, rotation: slotIndex });
     const chosen =
-      choose(input.nodes.filter(({ id }) => group.includes(id) || !input.hasMoves || input.isAlive?.(id))) ??
-      choose(input.nodes);
+      choose((node) => input.room?.fits(slotIndex, node) ?? true) ??
+      (group.length < had ? choose(() => true) : undefined);
     if (chosen === undefined) break;
     group.push(chosen);
     replicas.push({ id: input.ids.take(), node: chosen, ...(input.hasMoves && { isLearner: true }) });
     table.addReplica(chosen, false);
     input.loads.addReplica(chosen, false);
+    input.room?.take(slotIndex, chosen);
   }
   return replicas.length === slot.replicas.length ? slot : { ...slot, replicas };
 }

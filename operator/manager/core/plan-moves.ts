@@ -45,7 +45,7 @@ function isEven({ totals, nodes, isUp }: Fleet): boolean {
   return Math.max(...all) - Math.min(...all) < 1 + Math.max(1, TOTAL_SLACK * Math.max(...all));
 }
 
-function explain(fleet: Fleet, record: TableRecord, { stuck, full }: Shortfall): Obstacle[] {
+function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount }: Shortfall): Obstacle[] {
   const { name: table, replicas } = record.table;
   const allowed = fleet.nodes.filter((node) => isAllowed(record, node));
   const kept = [...stuck].filter(([node]) => fleet.node(node).state !== "retired");
@@ -68,7 +68,8 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full }: Shortfall):
     );
   } else if (firstFull !== undefined) {
     const lack = explainRoom(fleet.node(firstFull[0]).name, at(fleet.rooms, firstFull[0]), firstFull[1]);
-    say("NoRoom", `${lack}${staying}: enlarge the volumes, or add nodes`);
+    const lacking = lackingCount === 0 ? "" : `, ${count === 0 ? "so" : "and"} ${lackingCount} slots lack a replica`;
+    say("NoRoom", `${lack}${staying}${lacking}: enlarge the volumes, or add nodes`);
   } else if (count > 0) {
     say("NodeAway", `the nodes that could take it are away or have failed to${staying}: bring them back, or add nodes`);
   }

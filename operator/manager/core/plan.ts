@@ -19,6 +19,7 @@ import {
   usableNodes,
 } from "./cluster-state.ts";
 import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement.ts";
+import { type DiskView, RoomLedger } from "./room-ledger.ts";
 import { chooseHome, isAllowed } from "./table-nodes.ts";
 
 export interface PlanContext extends Observations {
@@ -31,6 +32,8 @@ export interface PlanContext extends Observations {
    * do not know since they were put back from an older copy (tables that are wished anew may be there).
    */
   readonly mayPlace: boolean;
+  /** Absent: every disk has room. It is heeded from the feature level of moves on. */
+  readonly disks?: DiskView;
 }
 
 /** A table that was asked for waits so long for nodes that are expected; then those that are there take it. */
@@ -149,6 +152,8 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
     loads ??= loadsOf(state);
     return loads;
   };
+  const hasMoves = state.settings.featureLevel >= FAILOVER_LEVEL;
+  const ledger = hasMoves && context.disks ? new RoomLedger(context.disks) : undefined;
   let assignments: Map<TableId, readonly SlotAssignment[]> | undefined;
   for (const [id, slots] of state.assignments) {
     const record = present(state.tables.get(id), "a placed table");
@@ -170,7 +175,8 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       reportedTerm,
       isInSync,
       isAlive: context.isAlive,
-      hasMoves: state.settings.featureLevel >= FAILOVER_LEVEL,
+      hasMoves,
+      room: ledger?.forTable(id, isTogether ? slots : undefined),
     });
     if (repaired === slots) continue;
     assignments ??= new Map(state.assignments);

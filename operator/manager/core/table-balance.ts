@@ -27,6 +27,8 @@ export interface Shortfall {
   readonly stuck: Map<number, number>;
   /** Nodes that were passed over, with the bytes that they had no room for. */
   readonly full: Map<number, number>;
+  /** Slots that lack a replica, because no node has room for it. */
+  lackingCount: number;
 }
 
 /** Bytes and load are taken to be uncertain by these shares, so that their ups and downs move nothing back and forth. */
@@ -57,7 +59,7 @@ interface Rings {
 }
 
 export class TableBalance {
-  readonly shortfall: Shortfall = { stuck: new Map(), full: new Map() };
+  readonly shortfall: Shortfall = { stuck: new Map(), full: new Map(), lackingCount: 0 };
   readonly #fleet: Fleet;
   readonly #layout: TableLayout;
   readonly #moves: PlannedMove[];
@@ -84,11 +86,12 @@ export class TableBalance {
     for (let cell = 0; cell < layout.cells.length; cell++) this.#weigh(cell, 1);
   }
 
-  /** Removes surplus replicas, and moves those that are on a wrong node or crowd a zone. */
+  /** Removes surplus replicas, and moves those that are on a wrong node, crowd a zone or do not fit their disk. */
   comply(): void {
     const { cells, width, unitCount, record } = this.#layout;
     const { zones } = this.#fleet;
     const hasZones = this.#takers.some((node) => zones[node] !== zones[this.#takers[0] as number]);
+    const short: number[] = [];
     for (let unit = 0; unit < unitCount; unit++) {
       let count = 0;
       let isWrong = false;
@@ -98,7 +101,33 @@ export class TableBalance {
         isWrong ||= !this.#allowed[at(cells, cell)] || (hasZones && this.#crowdOf(cell) > 0);
       }
       if (isWrong || count > record.table.replicas) this.#mend(unit, count - record.table.replicas);
+      if (count < record.table.replicas) short.push(unit);
     }
+    const lacking = new Set(this.#moveOverflows());
+    // A missing replica is added wherever there is room (placement.ts), so one slot tells why they all still lack it.
+    const [first] = short;
+    if (first !== undefined && !this.#takers.some((node) => this.#takes(node, first)))
+      for (const unit of short) lacking.add(unit);
+    this.shortfall.lackingCount = lacking.size * this.#layout.slotsPerUnit;
+  }
+
+  /** Gives the units for whose added replica no other node has room either. */
+  #moveOverflows(): number[] {
+    const { cells, width, moved, record, slotsPerUnit } = this.#layout;
+    const left = new Set<number>();
+    for (const { slot, node } of this.#fleet.view.overflowsOf(record.table.id)) {
+      const unit = Math.floor(slot / slotsPerUnit);
+      const from = this.#fleet.numbers.get(node) ?? NO_NODE;
+      const cell = unit * width + cells.subarray(unit * width, (unit + 1) * width).indexOf(from);
+      if (cell < unit * width || moved[cell] === 1 || left.has(unit)) continue;
+      const to = this.#findTarget(cell, width);
+      if (to !== NO_NODE) this.#move(cell, to, true);
+      else {
+        this.shortfall.full.set(from, this.#layout.bytesOf(unit));
+        left.add(unit);
+      }
+    }
+    return [...left];
   }
 
   /** The fullest node gives to the emptiest, for as long as that gains something within the table, or over all tables. */

@@ -236,6 +236,28 @@ describe("faults", () => {
     expect(play.holds[2]).toBe(5);
   });
 
+  test("moves that wait for slots without a leader say so", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 }, MANUAL);
+    play.node(2).pulse = "gone";
+    await play.pass(8000);
+    await play.join("demo-nodes-2");
+    await play.pass(4000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { text: expect.stringContaining("5 slots that have no leader") },
+    ]);
+  });
+
+  test("a removal that waits for a follower which does not catch up says so", async () => {
+    const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
+    const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
+    Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
+    await drain(play, leader);
+    await play.pass(70_000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { nodes: [`demo-nodes-${leader}`], text: expect.stringContaining(`demo-nodes-${follower}`) },
+    ]);
+  });
+
   test("copies that stand still are given up and told", async () => {
     const { play } = await amidCopies();
     await play.pass(301_000);
@@ -249,6 +271,67 @@ describe("faults", () => {
     expect(play.holds[3]).toBe(2);
     await play.pass(15_000);
     expect(play.holds[3]).toBe(0);
+  });
+});
+
+describe("replicas that are added", () => {
+  /** Each of the 16 slots has 100 MiB. A node reports so much room that the manager may fill it with `counts[number]` more. */
+  async function withRoom(play: ScriptedNodes, counts: Record<number, number>) {
+    play.slotBytes = 100 * MiB;
+    for (const [number, count] of Object.entries(counts)) {
+      const roomBytes = Math.round(((count + 0.5) * 100 * MiB) / 0.9);
+      Object.assign(play.node(Number(number)), { roomBytes, copying: { copiedBytes: 0 } });
+    }
+    await play.pass(1000);
+  }
+
+  test("by a higher count go where there is room, are shown as progress, and the rest is told", async () => {
+    const play = await ScriptedNodes.start(4, { replicas: 1 }, MANUAL);
+    await withRoom(play, { 0: 1, 1: 1, 2: 1, 3: 3 });
+    await declare(play, { replicas: 2 });
+    await play.pass(1000);
+    expect([play.holds, summaryOf(play)]).toMatchObject([[5, 5, 5, 7], { running: 6, bytes: 600 * MiB, percent: 0 }]);
+    const text = /room for 5\d MiB, and a move needs 100 MiB, so 10 slots lack a replica: enlarge/;
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ reason: "NoRoom", text: expect.stringMatching(text) }]);
+    for (const number of [0, 1, 2, 3]) Object.assign(play.node(number), { roomBytes: undefined });
+    for (const number of [0, 1, 2, 3]) play.node(number).copying = { copiedBytes: 50 * MiB };
+    await play.pass(1000);
+    expect(summaryOf(play)).toMatchObject({ running: 16, percent: 45, isBalanced: false, obstacles: [] });
+  });
+
+  test("to a table that leads together go to a node with room for all of it", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1, leaders: "Together" });
+    await withRoom(play, { 1: 15, 2: 16 });
+    await declare(play, { replicas: 2, leaders: "Together" });
+    await play.pass(1000);
+    expect(play.holds).toEqual([16, 0, 16]);
+  });
+
+  test("for a lost disk are there at once without room, and move on when another node has some", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, MANUAL);
+    await withRoom(play, {});
+    play.node(2).pulse = "gone";
+    await play.pass(8000);
+    play.check = () => expect(play.slots.every(({ replicas }) => replicas.length >= 3)).toBe(true);
+    await play.join("demo-nodes-2");
+    await withRoom(play, { 3: 10 });
+    expect([play.holds, summaryOf(play)?.obstacles]).toMatchObject([
+      [16, 16, 0, 16],
+      [{ reason: "NoRoom", text: expect.stringContaining("6 slots lack a replica") }],
+    ]);
+    await play.join();
+    await play.pass(10_000);
+    expect(play.holds).toEqual([16, 16, 0, 10, 6]);
+  });
+
+  test("on a node that is away say what they wait for", async () => {
+    const play = await ScriptedNodes.start(3, {}, MANUAL);
+    play.node(2).pulse = "gone";
+    await play.pass(4000);
+    await declare(play, { replicas: 3 });
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { reason: "NodeAway", text: expect.stringContaining("nodes-2") },
+    ]);
   });
 });
 
