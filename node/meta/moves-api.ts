@@ -45,7 +45,7 @@ export type CopyReport = z.infer<typeof copyReportSchema>;
 
 /** Something that the declared state asks for and that cannot be done. `text` has the numbers and the way out. */
 const obstacleSchema = z.object({
-  /** `TooFewNodes`, `TooFewZones`, `NoRoom`, `NodeAway`, `MoveFailed` or `Cancelled`. Later versions may add others. */
+  /** `TooFewNodes`, `TooFewZones`, `NoRoom`, `NodeAway`, `MoveFailed`, `Cancelled` or `Restored`. Later versions may add others. */
   reason: z.string(),
   text: z.string(),
   table: tableNameSchema.optional(),

@@ -7,12 +7,13 @@ import type { Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
 import type { HeartbeatRequest } from "../../node/meta/manager-api.ts";
-import type { MoveSummary, Obstacle } from "../../node/meta/moves-api.ts";
+import type { MoveSummary } from "../../node/meta/moves-api.ts";
 import type { TopologyNode } from "../../node/meta/topology.ts";
-import { type ClusterState, placementOf, usableNodes, withMoves } from "./core/cluster-state.ts";
+import { type ClusterState, usableNodes, withMoves } from "./core/cluster-state.ts";
 import { bookRooms } from "./core/disk-rooms.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { Takers } from "./core/hand-overs.ts";
+import { holdMoves } from "./core/held-moves.ts";
 import { holdingsOf } from "./core/holdings.ts";
 import type { MoveView } from "./core/move-layout.ts";
 import { beginMoves } from "./core/move-marks.ts";
@@ -139,13 +140,11 @@ export class Mover {
     this.running.watch(committed, view);
     const state = this.running.advance(planned, view);
     const plan = planMoves(state, view);
-    const { wish } = state.settings.moves ?? {};
-    const isEvening = wish === "rebalance" || placementOf(state.settings).rebalance === "Automatic";
-    const due = wish === "cancel" ? [] : plan.moves.filter(({ isNeeded }) => isNeeded || isEvening);
-    const isPatient = this.#expectsNodes(state, view) && wish !== "rebalance";
+    const { due, obstacles: holds } = holdMoves(state, plan.moves);
+    const isPatient = this.#expectsNodes(state, view) && state.settings.moves?.wish !== "rebalance";
     const starts = new Set(chooseStarts(state, isPatient ? due.filter(({ isNeeded }) => isNeeded) : due, view));
     const pending = due.filter((move) => !starts.has(move));
-    return this.#summarize(beginMoves(state, [...starts]), { ...plan, pending }, view);
+    return this.#summarize(beginMoves(state, [...starts]), { ...plan, pending, holds }, view);
   }
 
   /** Whether nodes are about to come or go. What is evened out before that would move twice. */
@@ -163,7 +162,7 @@ export class Mover {
   /** Gives the state with the count that progress is measured against. */
   #summarize(
     state: ClusterState,
-    plan: MovePlan & { readonly pending: readonly PlannedMove[] },
+    plan: MovePlan & { readonly pending: readonly PlannedMove[]; readonly holds: MovePlan["obstacles"] },
     view: FailoverView & MoveView,
   ): ClusterState {
     const { count: running, missingBytes, missingShare } = this.progress.measure(state);
@@ -177,7 +176,7 @@ export class Mover {
       view.isAlive(id) && !view.isUp(id) && holdingsOf(state, id).length === 0;
     const isBalanced = running + plan.moves.length === 0 && !usableNodes(state).some(isJoining);
     const obstacles = [
-      ...(wish === "cancel" ? explainCancelled(state, plan.moves) : []),
+      ...plan.holds,
       ...this.failed.explain(state),
       ...this.progress.explainFailures(state),
       ...plan.obstacles,
@@ -198,13 +197,4 @@ export class Mover {
     const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
     return withMoves(state, { total, wish: isOver ? undefined : wish });
   }
-}
-
-function explainCancelled(state: ClusterState, moves: readonly PlannedMove[]): Obstacle[] {
-  const count = moves.reduce((sum, { slotCount }) => sum + slotCount, 0);
-  const kept = new Set(moves.filter(({ isNeeded }) => isNeeded).map(({ from }) => from));
-  const nodes = [...kept].flatMap((node) => state.nodes.get(node)?.node.name ?? []);
-  return count === 0
-    ? []
-    : [{ reason: "Cancelled", text: `${count} moves were cancelled: \`pika rebalance\` takes them up again`, nodes }];
 }

@@ -15,8 +15,9 @@ import {
   type TableSpec,
 } from "../../node/meta/manager-api.ts";
 import type { CopyReport } from "../../node/meta/moves-api.ts";
+import { encodeTopology } from "../../node/meta/topology-codec.ts";
 import { matchRoute } from "../../operator/manager/api/routes.ts";
-import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
+import { type ClusterState, toTopology } from "../../operator/manager/core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../operator/manager/core/slot-changes.ts";
 import { LeaderSession } from "../../operator/manager/leader-session.ts";
 import type { Pulse } from "../../operator/manager/node-pulse.ts";
@@ -142,6 +143,23 @@ export class ScriptedNodes {
     await this.#session.load(CLUSTER);
   }
 
+  /** Gives a function that puts this copy back under a new manager, and lets a node tell what it lacks. */
+  async copyMetadata(): Promise<() => Promise<void>> {
+    const store = this.#store;
+    const { entries } = await store.list(keys.all);
+    return async () => {
+      const later = this.state;
+      this.session.close();
+      await store.commit({ compares: [], writes: entries.map(({ key, value }) => ({ kind: "put", key, value })) });
+      await this.elect();
+      for (const [number, node] of this.#nodes.entries()) {
+        const replicas = this.#positions(node, [...later.assignments.values()].flat());
+        await this.session.register(registerRequest(number, { maxFeatureLevel: 2, knownEpoch: later.epoch, replicas }));
+      }
+      await this.session.tellTopology({ topology: encodeTopology(toTopology(later, [])) });
+    };
+  }
+
   /** A new node. Under a name that is known it stands for a node that lost its disk. */
   async join(name = `demo-nodes-${this.#nodes.length}`): Promise<void> {
     const number = this.#nodes.length;
@@ -229,8 +247,8 @@ export class ScriptedNodes {
     });
   }
 
-  #positions(node: ScriptedNode): ReplicaPosition[] {
-    return this.slots.flatMap((slot) => {
+  #positions(node: ScriptedNode, slots = this.slots): ReplicaPosition[] {
+    return slots.flatMap((slot) => {
       const leader = leaderNodeOf(slot);
       const following = node.heardMs.get(leader) === this.clock.monotonicMs() ? REPLICA_IN_SYNC : REPLICA_ORPHANED;
       const state = leader === node.nodeId ? REPLICA_IN_SYNC : (node.followerState ?? following);

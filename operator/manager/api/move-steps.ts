@@ -97,7 +97,10 @@ export async function answerRebalance(question: Question): Promise<ApiReply> {
   const refusal = refusalOf(question);
   if (refusal !== undefined) return refusal;
   question.session.mover.forget();
-  await question.session.step((state) => ({ ok: true, state: withMoves(state, { wish: "rebalance" }) }));
+  await question.session.step((state) => ({
+    ok: true,
+    state: withMoves(state, { wish: "rebalance", stale: undefined }),
+  }));
   return answerMoves(question);
 }
 

@@ -32,6 +32,7 @@ import {
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
 import { isAhead } from "./plan.ts";
 import { leaderNodeOf } from "./slot-changes.ts";
+import { markStale } from "./stale-wishes.ts";
 
 export interface AdoptionInput {
   readonly nowMs: number;
@@ -60,7 +61,7 @@ export function adoptTopology(before: ClusterState, found: Topology, input: Adop
   state = adoptNodes(state, found, input);
   state = freeIds(dropDeleted(state, found), found);
   for (const table of listFormerTables(found)) state = adoptTable(state, table, { found, input });
-  return closeGaps(adoptSettings(state, found, input), found);
+  return closeGaps(markStale(adoptSettings(state, found, input), found, input.wasWished), found);
 }
 
 /** Whether there would be more tables or members than a cluster may have. */

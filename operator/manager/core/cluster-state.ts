@@ -51,11 +51,16 @@ export interface Settings {
   readonly moves?: MoveSettings | undefined;
 }
 
+/** Names what is declared: the cluster's spec, a table's spec, or whether a node is drained. */
+export type WishId = "cluster" | TableId | NodeId;
+
 interface MoveSettings {
   /** A person's last word, until the cluster is balanced. */
   readonly wish?: "rebalance" | "cancel" | undefined;
   /** The most moves that were open at once since the cluster was last at rest. */
   readonly total?: number | undefined;
+  /** See stale-wishes.ts. Absent instead of empty. */
+  readonly stale?: WishId[] | undefined;
 }
 
 export interface Counters {
@@ -136,7 +141,7 @@ export function placementOf({ desired }: Settings): ClusterPlacement {
 export function withMoves(state: ClusterState, change: MoveSettings): ClusterState {
   const before = state.settings.moves ?? {};
   const moves = { ...before, ...change };
-  return moves.wish === before.wish && moves.total === before.total
+  return moves.wish === before.wish && moves.total === before.total && moves.stale === before.stale
     ? state
     : { ...state, settings: { ...state.settings, moves } };
 }

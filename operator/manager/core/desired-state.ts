@@ -25,6 +25,7 @@ import {
   withoutTable,
 } from "./cluster-state.ts";
 import { defaultReplicas, findLaterField, wantedReplicas } from "./plan.ts";
+import { confirmWish } from "./stale-wishes.ts";
 
 export interface DesiredFault {
   readonly code: "GenerationTooOld" | "OtherOwner" | "Immutable" | "NotSupported" | "NotFound";
@@ -62,7 +63,8 @@ function intentFault(
   return { code: "OtherOwner", message, path: wish.adopt === undefined ? "owner" : "adopt" };
 }
 
-export function putCluster(state: ClusterState, request: PutClusterRequest): DesiredResult {
+export function putCluster(stored: ClusterState, request: PutClusterRequest): DesiredResult {
+  const state = confirmWish(stored, "cluster");
   const current = state.settings.desired;
   const fault = current && intentFault(state, "the cluster", { current, wish: request });
   if (fault) return { ok: false, fault };
@@ -116,8 +118,10 @@ export interface PutTableInput {
   readonly hashSeed: string;
 }
 
-export function putTable(state: ClusterState, input: PutTableInput): DesiredResult {
+export function putTable(stored: ClusterState, input: PutTableInput): DesiredResult {
   const { name, request } = input;
+  const current = findTable(stored, name);
+  const state = current === undefined ? stored : confirmWish(stored, current.table.id);
   const { owner, generation, spec } = request;
   if (spec.consistency !== "Asynchronous") {
     return refuse("NotSupported", "consistent tables are not built yet; use Asynchronous", "spec.consistency");
@@ -129,7 +133,6 @@ export function putTable(state: ClusterState, input: PutTableInput): DesiredResu
     const text = `${field} needs feature level ${FAILOVER_LEVEL}: wait until all processes are upgraded and the level has risen`;
     return refuse("NotSupported", text, `spec.${field}`);
   }
-  const current = findTable(state, name);
   if (current === undefined) return createTable(state, input);
   const fault = intentFault(state, `table ${name}`, { current, wish: request });
   if (fault) return { ok: false, fault };

@@ -18,6 +18,7 @@ import {
 } from "./cluster-state.ts";
 import { holdingsOf, slotsWithoutSuccessor, unsafeHoldings } from "./holdings.ts";
 import { cancelMoves } from "./move-marks.ts";
+import { confirmWish } from "./stale-wishes.ts";
 
 export interface StepFault {
   readonly code:
@@ -59,9 +60,10 @@ export function drainNode(state: ClusterState, idOrName: string, request: DrainR
   const { node } = record;
   if (node.state === "retired") return refuse("NodeRetired", `node ${node.name} (${node.id}) is retired, for ever`);
   const wanted = request.isDraining ? "draining" : "active";
-  if (node.state === wanted) return { ok: true, state };
+  const confirmed = confirmWish(state, node.id);
+  if (node.state === wanted) return { ok: true, state: confirmed };
   const drainedBy = request.isDraining ? request.owner : undefined;
-  const moving = request.isDraining ? resumeMoves(state) : cancelMoves(state, node.id);
+  const moving = request.isDraining ? resumeMoves(confirmed) : cancelMoves(confirmed, node.id);
   return epochFault(state, request.expectedEpoch) ?? change(moving, record, { state: wanted, drainedBy });
 }
 

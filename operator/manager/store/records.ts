@@ -15,7 +15,9 @@ import {
   countSchema,
   gapsSchema,
   leaseRulesSchema,
+  nodeIdSchema,
   startIdSchema,
+  tableIdSchema,
   urlSchema,
 } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology.ts";
@@ -39,7 +41,13 @@ const RECORDS = {
     configEpoch: countSchema.optional(),
     credentialsEpoch: countSchema.optional(),
     leases: leaseRulesSchema.optional(),
-    moves: z.object({ wish: z.enum(["rebalance", "cancel"]).optional(), total: countSchema.optional() }).optional(),
+    moves: z
+      .object({
+        wish: z.enum(["rebalance", "cancel"]).optional(),
+        total: countSchema.optional(),
+        stale: z.array(z.union([z.literal("cluster"), tableIdSchema, nodeIdSchema])).optional(),
+      })
+      .optional(),
   }),
   node: z.object({
     node: topologyNodeSchema,
