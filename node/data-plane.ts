@@ -70,6 +70,8 @@ export interface DataPlaneDeps {
   readonly files: FileSystem;
   /** See ShardNodeDeps. */
   readonly coreWaitMs?: () => number;
+  /** See SlotCopiesDeps. */
+  readonly onCopied?: (count: number, sizeBytes: number) => void;
   /** Seeds of random commands. */
   readonly seeds: Prng;
   /** The command registry. */
@@ -301,7 +303,14 @@ export class DataPlane implements Service {
     });
     const shards = new Shards(node);
     const { engine } = this;
-    const copies: SlotCopies = new EngineSlotCopies({ engine, store, node, shards, room });
+    const copies: SlotCopies = new EngineSlotCopies({
+      engine,
+      store,
+      node,
+      shards,
+      room,
+      onCopied: this.#deps.onCopied,
+    });
     const host = new SlotHost({
       engine,
       node,

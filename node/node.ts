@@ -24,7 +24,9 @@ import { DataPlane } from "./data-plane.ts";
 import { DataDirectory } from "./engine/data-directory.ts";
 import { openTablesWithin } from "./engine/engine-options.ts";
 import { LevelStore } from "./engine/leveldb-store.ts";
+import { BufferSweeper } from "./limits/buffer-sweeper.ts";
 import { DiskUse } from "./limits/disk-use.ts";
+import { heapCollector } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
 import { hashKeyOf } from "./member/known-topology.ts";
@@ -237,6 +239,7 @@ class PikaNode implements RunningNode {
     const { fsync, segmentBytes, followerLogBytes, copyLogBytes, diskWatermarkBytes } = this.#options;
     const registry = new CommandRegistry<never>(dataCommands);
     const { node } = directory.identity;
+    const sweeper = new BufferSweeper(heapCollector("young"));
     const plane = new DataPlane(
       {
         paths: { root: directory.path, binlog: directory.binlogPath, lostWrites: directory.lostWritesPath },
@@ -259,9 +262,11 @@ class PikaNode implements RunningNode {
           writeBufferBytes,
           blockCacheBytes,
           maxOpenFiles: openTablesWithin(indexBytes),
+          onIterated: sweeper.note,
         }),
         files: new NodeFileSystem(),
         coreWaitMs: measureCoreWaitMs,
+        onCopied: sweeper.note,
         seeds: new Prng(randomBytes(4).readUInt32LE()),
         resolve: (argv) => registry.resolve(argv),
         logger: this.#log,

@@ -27,6 +27,8 @@ export interface LevelStoreOptions {
    * each read.
    */
   readonly maxOpenFiles?: number;
+  /** Is told of the entries that an iterator has read. Each has buffers of its own. */
+  readonly onIterated?: (count: number, sizeBytes: number) => void;
 }
 
 type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
@@ -274,7 +276,7 @@ export class LevelStore implements Store {
     const iterator = this.#opened().iterator({
       gte: range.gte,
       lt: range.lt,
-      highWaterMarkBytes: range.stepBytes ?? HIGH_WATER_BYTES,
+      highWaterMarkBytes: HIGH_WATER_BYTES,
       ...(range.limit === undefined ? {} : { limit: range.limit }),
       snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
     });
@@ -283,8 +285,9 @@ export class LevelStore implements Store {
       next: (count, maxBytes = Number.POSITIVE_INFINITY) =>
         this.#convert("reading a range", async () => {
           const entries: StoreEntry[] = [];
+          let sizeBytes = 0;
           // The library ends a slice early when it has HIGH_WATER_BYTES.
-          for (let sizeBytes = 0; entries.length < count && sizeBytes < maxBytes; ) {
+          while (entries.length < count && sizeBytes < maxBytes) {
             const slice = await iterator.nextv(count - entries.length);
             if (slice.length === 0) break;
             for (const [key, value] of slice) {
@@ -292,6 +295,7 @@ export class LevelStore implements Store {
               sizeBytes += value.length;
             }
           }
+          this.#options.onIterated?.(entries.length, sizeBytes);
           return entries;
         }),
       close: () => iterator.close(),

@@ -23,8 +23,6 @@ export interface StoreRange {
   readonly lt: Buffer;
   /** Highest number of entries; all when absent. */
   readonly limit?: number;
-  /** By how much a slice may exceed its `maxBytes`, beside its last value. */
-  readonly stepBytes?: number;
 }
 
 export interface StoreEntry {

@@ -75,8 +75,9 @@ export function collectInSteps(): void {
   }
 }
 
-/** Collects this process's heap at once, which holds the thread for ten milliseconds or more. */
-export function heapCollector(): () => void {
+/** Collects this process's heap at once. The whole holds the thread for ten milliseconds or more, the young objects for about one. */
+export function heapCollector(part: "whole" | "young" = "whole"): () => void {
   setFlagsFromString("--expose-gc");
-  return runInNewContext("gc") as () => void;
+  const collect = runInNewContext("gc") as (options?: { readonly type: "minor" }) => void;
+  return part === "whole" ? () => collect() : () => collect({ type: "minor" });
 }

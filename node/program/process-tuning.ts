@@ -20,6 +20,9 @@ const INLINED_BYTES = 2500;
 /** Tunes now and from time to time, since threads are made as they are needed and the heap changes. */
 export function tuneProcess(clock: Clock, memoryBytes: number): void {
   setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES}`);
+  // What lives long in a node is outside the heap. V8 would take a burst for a sign that objects of its kind live long, make
+  // all later ones old from the start, and free their buffers only by full collections.
+  setFlagsFromString("--no-allocation-site-pretenuring");
   const tune = () => {
     setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size, memoryBytes)}`);
     lowerOtherThreads();

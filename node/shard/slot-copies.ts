@@ -20,12 +20,13 @@ import { generationRange, RECORD_KEY_OFFSET, recordRange, slotKey } from "../eng
 import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
 import { decodeSlotRecord, type SlotRecord } from "../engine/slot-record.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
-import type { Store, StoreIterator, StoreSnapshot } from "../engine/store.ts";
+import type { Store, StoreSnapshot } from "../engine/store.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { sizeOfEntries } from "./copy-ranges.ts";
 import type { DiskRoom } from "./disk-room.ts";
-import { IncomingCopy, readSlice } from "./incoming-copy.ts";
+import { IncomingCopy } from "./incoming-copy.ts";
+import { OutgoingCopy } from "./outgoing-copy.ts";
 import type {
   RangeComparison,
   SnapshotEntry,
@@ -40,8 +41,6 @@ import type { SlotCopies } from "./slot-replica.ts";
 import type { SlotShard } from "./slot-shard.ts";
 import { SnapshotTransaction } from "./snapshot-transaction.ts";
 
-/** Two reads fill a chunk of a snapshot. */
-const READ_STEP_BYTES = 52 * 1024;
 const DIGEST_BYTES = 32;
 /** Records digested between two turns of the event loop. */
 const DIGEST_SLICE = 256;
@@ -52,6 +51,8 @@ export interface SlotCopiesDeps {
   readonly node: ShardNode;
   readonly shards: Shards;
   readonly room: DiskRoom;
+  /** Is told of the entries of a snapshot that were written. The buffers that they came in are garbage then. */
+  readonly onCopied?: ((count: number, sizeBytes: number) => void) | undefined;
 }
 
 export class EngineSlotCopies implements SlotCopies {
@@ -68,11 +69,9 @@ export class EngineSlotCopies implements SlotCopies {
   /** @throws OperatingError StoreFull, when what is dirty cannot be flushed. */
   async open(shard: SlotShard): Promise<SnapshotSource> {
     const { snapshot, record } = await this.#freeze(shard);
-    const iterator =
-      record &&
-      this.#deps.store.iterate({ ...generationRange(record.generation), stepBytes: READ_STEP_BYTES }, snapshot);
+    const iterator = record && this.#deps.store.iterate(generationRange(record.generation), snapshot);
     await snapshot.close();
-    return new EngineSnapshotSource(iterator, record);
+    return new OutgoingCopy(iterator, record);
   }
 
   async install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
@@ -142,41 +141,6 @@ export class EngineSlotCopies implements SlotCopies {
   }
 }
 
-class EngineSnapshotSource implements SnapshotSource {
-  readonly position;
-  readonly termEnds;
-  readonly nowMs: number;
-  readonly keyCount: number;
-  readonly expiringCount: number;
-  readonly sizeBytes: number;
-  readonly #iterator: StoreIterator | undefined;
-
-  constructor(iterator: StoreIterator | undefined, record: SlotRecord | undefined) {
-    this.position = record?.applied ?? { term: 0, index: 0, crc: 0 };
-    this.termEnds = record?.termEnds;
-    this.nowMs = record?.nowMs ?? 0;
-    this.keyCount = record?.keyCount ?? 0;
-    this.expiringCount = record?.expiringCount ?? 0;
-    this.sizeBytes = record?.sizeBytes ?? 0;
-    this.#iterator = iterator;
-  }
-
-  async next(maxBytes: number): Promise<readonly SnapshotEntry[]> {
-    const found: SnapshotEntry[] = [];
-    for (let sizeBytes = 0; sizeBytes < maxBytes; ) {
-      const entries = await readSlice(this.#iterator, maxBytes - sizeBytes);
-      if (entries.length === 0) break;
-      found.push(...entries);
-      sizeBytes += sizeOfEntries(entries);
-    }
-    return found;
-  }
-
-  async close(): Promise<void> {
-    await this.#iterator?.close();
-  }
-}
-
 class EngineSnapshotSink implements SnapshotSink {
   readonly #deps: SlotCopiesDeps;
   readonly #shard: SlotShard;
@@ -208,6 +172,7 @@ class EngineSnapshotSink implements SnapshotSink {
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
     assert(!this.#isEnded, "a snapshot that has ended takes no more");
     await this.#copy.write(entries);
+    this.#deps.onCopied?.(entries.length, sizeOfEntries(entries));
   }
 
   async commit(): Promise<void> {

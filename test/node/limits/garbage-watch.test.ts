@@ -45,6 +45,7 @@ test("a peak that goes by itself is no reason", async () => {
 test.each([
   ["at once", heapCollector()],
   ["in steps", collectInSteps],
+  ["of the young objects", heapCollector("young")],
 ])("a collection %s frees buffers that nobody refers to", async (_, collect) => {
   let held: Buffer[] | undefined = Array.from({ length: 10 }, () => Buffer.alloc(10 * MIB));
   const before = process.memoryUsage().arrayBuffers;
