@@ -275,6 +275,7 @@ export class FollowerStream {
     this.copy.copiedBytes = 0;
     const stream = this.id;
     const receiver = new SnapshotReceiver(this.log, message, {
+      clock: this.#host.clock,
       refuse: (sizeBytes) => (this.isLearner ? this.log.refuseCopy(sizeBytes) : undefined),
       onCopied: (sizeBytes) => this.copy.noteReceived(sizeBytes),
       onCompared: (comparison) => {

@@ -4,6 +4,7 @@
  * cancelled, and discarded if it fails here. What waits is bounded by the sender's window, which answers open.
  */
 
+import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import { sizeOfEntries } from "../shard/copy-ranges.ts";
 import type { RangeComparison, ReplicaLog, SnapshotSink } from "../shard/replica-log.ts";
@@ -13,8 +14,11 @@ import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotEntry, Snapshot
 const MAX_WAITING = 64;
 /** Chunks that have come meanwhile share one synced write, up to half of the sender's window. */
 const WRITE_BYTES = 1536 * 1024;
+/** Fewer wait so long for more. A throttled copy would else sync the disk for each chunk. */
+const GATHER_MS = 25;
 
-export interface SnapshotReceiverEvents {
+export interface SnapshotReceiverDeps {
+  readonly clock: Clock;
   /** Why so many more bytes may not be written; undefined if they may. */
   refuse(sizeBytes: number): string | undefined;
   onCopied(sizeBytes: number): void;
@@ -32,7 +36,7 @@ export interface SnapshotReceiverEvents {
 export class SnapshotReceiver {
   readonly #log: ReplicaLog;
   readonly #begin: SnapshotBegin;
-  readonly #events: SnapshotReceiverEvents;
+  readonly #deps: SnapshotReceiverDeps;
   readonly #cancelled = new AbortController();
   readonly #waiting: (SnapshotChunk | SnapshotOffer)[] = [];
   #end: SnapshotEnd | undefined;
@@ -42,10 +46,10 @@ export class SnapshotReceiver {
   #isOver = false;
   #wake: (() => void) | undefined;
 
-  constructor(log: ReplicaLog, begin: SnapshotBegin, events: SnapshotReceiverEvents) {
+  constructor(log: ReplicaLog, begin: SnapshotBegin, deps: SnapshotReceiverDeps) {
     this.#log = log;
     this.#begin = begin;
-    this.#events = events;
+    this.#deps = deps;
   }
 
   /** False where the chunk is not the next one, or too many wait. */
@@ -93,7 +97,7 @@ export class SnapshotReceiver {
       signal.throwIfAborted();
       await sink.commit();
       sink = undefined;
-      this.#events.onCommitted();
+      this.#deps.onCommitted();
     } catch (error) {
       if (error !== signal.reason) failure = messageOf(error);
     }
@@ -104,19 +108,16 @@ export class SnapshotReceiver {
     }
     if (this.#isOver) return;
     this.#isOver = true;
-    if (failure === undefined) this.#events.onInstalled();
-    else this.#events.onFailed(failure);
+    if (failure === undefined) this.#deps.onInstalled();
+    else this.#deps.onFailed(failure);
   }
 
   /** Works off what comes, until the end was told or it is cancelled. */
   async #takeAll(sink: SnapshotSink): Promise<void> {
     while (!this.#isOver) {
       if (this.#waiting.length > 0) await this.#takeWaiting(sink);
-      else if (this.#end === undefined) {
-        const { promise, resolve } = Promise.withResolvers<void>();
-        this.#wake = resolve;
-        await promise;
-      } else if (this.#end.entryCount === this.#entryCount) return;
+      else if (this.#end === undefined) await this.#untilWoken();
+      else if (this.#end.entryCount === this.#entryCount) return;
       else throw new OperatingError("SnapshotRefused", "the snapshot lacks entries");
     }
   }
@@ -124,31 +125,45 @@ export class SnapshotReceiver {
   async #takeWaiting(sink: SnapshotSink): Promise<void> {
     const chunks: SnapshotChunk[] = [];
     let sizeBytes = 0;
+    let mayWait = true;
+    const timer = this.#deps.clock.after(GATHER_MS, () => {
+      mayWait = false;
+      this.#goOn();
+    });
     while (sizeBytes < WRITE_BYTES && !this.#isOver) {
       const next = this.#waiting.shift();
-      if (next === undefined) break;
-      if ("ranges" in next) {
+      if (next === undefined) {
+        if (!mayWait || this.#end !== undefined) break;
+        await this.#untilWoken();
+      } else if ("ranges" in next) {
         const comparison = await sink.compare(next.ranges);
         this.#entryCount += comparison.keptCount;
-        if (!this.#isOver) this.#events.onCompared(comparison);
+        if (!this.#isOver) this.#deps.onCompared(comparison);
       } else {
         chunks.push(next);
         sizeBytes += sizeOfEntries(next.entries);
       }
     }
+    timer.cancel();
     if (chunks.length === 0) return;
     this.#checkRoom(sizeBytes);
     const entries = ([] as SnapshotEntry[]).concat(...chunks.map((chunk) => chunk.entries));
     await sink.write(entries);
     this.#entryCount += entries.length;
     this.#writtenCount += chunks.length;
-    this.#events.onCopied(sizeBytes);
-    if (!this.#isOver) this.#events.onTaken(this.#writtenCount);
+    this.#deps.onCopied(sizeBytes);
+    if (!this.#isOver) this.#deps.onTaken(this.#writtenCount);
   }
 
   #checkRoom(sizeBytes: number): void {
-    const refusal = this.#events.refuse(sizeBytes);
+    const refusal = this.#deps.refuse(sizeBytes);
     if (refusal !== undefined) throw new OperatingError("SnapshotRefused", refusal);
+  }
+
+  #untilWoken(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
   }
 
   #goOn(): void {
