@@ -38,49 +38,98 @@ interface Shape {
 const SLOTS = 4;
 const [MOVED_KEY = "", ...OTHER_KEYS] = keysOf("default", SLOTS);
 const NO_LIMIT = 10_000;
-const BEFORE_MS = 5000;
+const BEFORE_MS = 10_000;
 const DEADLINE_MS = 3_600_000;
 const FIELDS_PER_COMMAND = 1000;
-const HEAD = `Two nodes and a table of ${SLOTS} slots × 1. One slot of random values moves to the other node at the default limit, and back without one.
-The time runs from the request until the old replica is removed. Meanwhile each node is sent a GET of another slot every 10 ms.
-The drop lasts until both nodes are idle again. CPU and tables are of both nodes, memory of the larger.
+const METHOD = `Two nodes and a table of ${SLOTS} slots × 1. The time runs from the request until the old replica is removed. Meanwhile each node is
+sent a GET of another slot every 10 ms. So is a bystander, a node of another cluster on the same cores: its p99 is what sharing the machine costs.
+CPU and tables are of source and target, memory of the larger.`;
+const COLUMNS = [
+  ...["slot", "limit MiB/s", "MB", "s", "MB/s", "CPU s", "p99 ms before", "bystander's p99 ms", "p99 ms", "longest ms"],
+  "RssAnon MiB",
+];
+const DROP_COLUMNS = ["drop: s", "drop: p99 ms", "tables after it, MB"];
+const LARGE_STRING_BYTES = 4_000_000;
 
-| slot | limit MiB/s | MB | s | MB/s | CPU s | p99 ms before | p99 ms | longest ms | RssAnon MiB | drop: s | drop: p99 ms | tables after it, MB |
-|---|---|---|---|---|---|---|---|---|---|---|---|---|`;
+interface Stage {
+  readonly cluster: BenchCluster;
+  readonly bystander: BenchCluster;
+  readonly manager: ManagerClient;
+}
 
 export async function benchMoves(options: MoveOptions): Promise<string> {
-  const rows = [HEAD];
+  const rows: string[] = [];
   const judged: Judged[] = [];
   for (const shape of shapesOf(options).filter(({ count }) => count > 0)) {
-    const cluster = new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1 });
-    let manager: ManagerClient | undefined;
-    try {
-      await cluster.start(await findFreePorts(50));
-      manager = cluster.connectManagers();
-      await setLimit(manager, NO_LIMIT);
-      await fill(cluster, shape);
+    await onStage(shape, async (stage) => {
       for (const limit of [DEFAULT_PLACEMENT.bandwidthMiBps, NO_LIMIT]) {
-        const { row, rate, ratio } = await measureMove({ cluster, manager }, shape, limit);
-        process.stdout.write(`${row}\n`);
-        rows.push(row);
-        const what = `${shape.name}, ${limit === NO_LIMIT ? "no" : "default"} limit`;
+        const { cells, rate, ratios } = await measureMove(stage, shape, limit);
+        const drop = await probe(stage, () => untilIdle(stage.cluster));
+        rows.push(rowOf([...cells, drop.seconds, drop.p99Ms, stage.cluster.tableBytes() / 1e6]));
+        process.stdout.write(`${rows.at(-1)}\n`);
         if (limit === NO_LIMIT)
-          judged.push({ what: `${what}: MB/s`, value: rate, text: rate.toFixed(0), floor: 50, goal: 150 });
-        judged.push({
-          what: `${what}: p99 against before`,
-          value: ratio,
-          text: ratio.toFixed(1),
-          floor: 3,
-          goal: 1.5,
-          isCost: true,
-        });
+          judged.push({ what: `${shape.name}: MB/s`, value: rate, text: rate.toFixed(0), floor: 50, goal: 150 });
+        else {
+          for (const [other, value] of Object.entries(ratios)) {
+            const what = `${shape.name}, default limit: p99 against ${other}`;
+            judged.push({ what, value, text: value.toFixed(1), floor: 3, goal: 1.5, isCost: true });
+          }
+        }
       }
-    } finally {
-      manager?.close();
-      await cluster.remove();
-    }
+    });
   }
-  return `${rows.join("\n")}\n\n${formatJudgement(judged)}`;
+  const what =
+    "A slot of random values moves at the default limit, and back without one. The drop lasts until both nodes are idle again.";
+  return `${METHOD}\n${what}\n\n${tableOf([...COLUMNS, ...DROP_COLUMNS], rows)}\n\n${formatJudgement(judged)}`;
+}
+
+/** Its values compress well, so that both replicas fit a small disk. */
+export async function benchLargeMove(sizeBytes: number): Promise<string> {
+  const keyOf = (number: number) => `{${MOVED_KEY}}${number}`;
+  const text = Array.from({ length: LARGE_STRING_BYTES / 4000 }, () => randomText(400).repeat(10)).join("");
+  const count = Math.ceil(sizeBytes / LARGE_STRING_BYTES);
+  const shape: Shape = {
+    name: `${count} strings of ${LARGE_STRING_BYTES / 1e6} MB`,
+    count,
+    batchCount: 4,
+    write: (number) => (number === 0 ? ["SET", keyOf(0), text] : ["COPY", keyOf(0), keyOf(number)]),
+    check: ["DBSIZE"],
+  };
+  const row = await onStage(shape, async (stage) => {
+    const { cells } = await measureMove(stage, shape, NO_LIMIT);
+    const client = await RespClient.connect((await stage.cluster.roles()).leader.port);
+    for (let number = count - 1; number >= 0; number -= 100)
+      assert((await client.call("GET", keyOf(number))) === text, "each hundredth string is read back whole");
+    client.close();
+    return rowOf(cells);
+  });
+  const what =
+    "The method is that of the section above. The values compress to about a sixth on disk, but not on their way.";
+  return `${what}\n\n${tableOf(COLUMNS, [row])}`;
+}
+
+async function onStage<T>(shape: Shape, measure: (stage: Stage) => Promise<T>): Promise<T> {
+  const cluster = new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1 });
+  const bystander = new BenchCluster({ nodeCount: 1, slotCount: SLOTS, replicaCount: 1 });
+  let manager: ManagerClient | undefined;
+  try {
+    for (const one of [cluster, bystander]) await one.start(await findFreePorts(50));
+    manager = cluster.connectManagers();
+    await setLimit(manager, NO_LIMIT);
+    await fill(cluster, shape);
+    return await measure({ cluster, bystander, manager });
+  } finally {
+    manager?.close();
+    for (const one of [cluster, bystander]) await one.remove();
+  }
+}
+
+function rowOf(cells: readonly (string | number)[]): string {
+  return `| ${cells.map((one) => (typeof one === "string" ? one : one.toFixed(one < 20 ? 1 : 0))).join(" | ")} |`;
+}
+
+function tableOf(columns: readonly string[], rows: readonly string[]): string {
+  return [rowOf(columns), `|${"---|".repeat(columns.length)}`, ...rows].join("\n");
 }
 
 function shapesOf({ slotBytes, valueBytes, fieldCount, stringBytes }: MoveOptions): Shape[] {
@@ -139,50 +188,33 @@ async function fill(cluster: BenchCluster, { name, count, batchCount, write }: S
   process.stdout.write(`${name}: filled in ${((performance.now() - fromMs) / 1000).toFixed(0)} s\n`);
 }
 
-async function measureMove(
-  { cluster, manager }: { cluster: BenchCluster; manager: ManagerClient },
-  shape: Shape,
-  limit: number,
-) {
+async function measureMove(stage: Stage, shape: Shape, limit: number) {
+  const { cluster, manager } = stage;
   await setLimit(manager, limit);
   const { leader, other } = await cluster.roles();
   const client = await RespClient.connect(other.port);
   const expected = await client.call(...shape.check);
-  const before = await probe(cluster, () => pause(BEFORE_MS));
+  const before = await probe(stage, () => pause(BEFORE_MS));
   const megabytes = (await manager.table("default")).bytes / 1e6;
   const [from, to] = await Promise.all([manager.node(leader.name), manager.node(other.name)]);
-  const move = await probe(cluster, async () => {
+  const move = await probe(stage, async () => {
     await manager.moveSlot("default", 0, { expectedEpoch: (await manager.cluster()).epoch, from: from.id, to: to.id });
     await until(100, async () => !(await manager.table("default")).slots.migrating);
   });
-  const drop = await probe(cluster, () => untilIdle(cluster));
   assert((await cluster.roles()).leader === other, "the slot has moved");
   assert((await client.call(...shape.check)) === expected, "the slot has its data");
   client.close();
   const rate = megabytes / move.seconds;
-  const figures = [
-    megabytes,
-    move.seconds,
-    rate,
-    move.cpuSeconds,
-    before.p99Ms,
-    move.p99Ms,
-    move.longestMs,
-    move.memoryMib,
-    drop.seconds,
-    drop.p99Ms,
-    cluster.tableBytes() / 1e6,
-  ];
   const cells = [
-    shape.name,
-    limit === NO_LIMIT ? "none" : limit,
-    ...figures.map((one) => one.toFixed(one < 20 ? 1 : 0)),
+    ...[shape.name, limit === NO_LIMIT ? "none" : `${limit}`, megabytes, move.seconds, rate, move.cpuSeconds],
+    ...[before.p99Ms, move.bystanderP99Ms, move.p99Ms, move.longestMs, move.memoryMib],
   ];
-  return { row: `| ${cells.join(" | ")} |`, rate, ratio: move.p99Ms / before.p99Ms };
+  const ratios = { before: move.p99Ms / before.p99Ms, "the bystander": move.p99Ms / move.bystanderP99Ms };
+  return { cells, rate, ratios };
 }
 
-async function probe(cluster: BenchCluster, work: () => Promise<void>) {
-  const plan: ProbePlan = { nodes: cluster.nodes, keys: OTHER_KEYS };
+async function probe({ cluster, bystander }: Stage, work: () => Promise<void>) {
+  const plan: ProbePlan = { nodes: [...bystander.nodes, ...cluster.nodes], keys: OTHER_KEYS };
   const child = fork(join(import.meta.dirname, "large-values-probe.ts"), [JSON.stringify(plan)]);
   try {
     await once(child, "message");
@@ -192,9 +224,11 @@ async function probe(cluster: BenchCluster, work: () => Promise<void>) {
     child.send("stop");
     const result = present<ProbeResult>((await once(child, "message"))[0], "the probe's result");
     assert(result.errors.length === 0, `no GET fails, but one got ${result.errors[0]}`);
-    const all = result.latenciesMs.flat();
+    const [beside = [], ...own] = result.latenciesMs;
+    const all = own.flat();
     return {
       ...spent,
+      bystanderP99Ms: percentileOf(beside, 99),
       p99Ms: percentileOf(all, 99),
       longestMs: percentileOf(all, 100),
       memoryMib: result.peakRssAnonBytes / 2 ** 20,

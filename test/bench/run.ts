@@ -1,7 +1,7 @@
 /**
  * `make bench`: measures beside redis-server and writes docs/benchmarks.md.
  * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` and `--quick` make it shorter, `--long`
- * takes ten minutes a load and 10 GB of data. The part `large-database` writes 100 GB and runs only where it is named.
+ * takes ten minutes a load and 10 GB of data. The parts `large-database` and `large-move` run only where they are named.
  * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-fields 10000000` and `--move-string-mib 256`; 0 leaves a row out.
  */
 
@@ -20,7 +20,7 @@ import { benchLargeValues } from "./large-values.ts";
 import { benchLargerThanCache } from "./larger-than-cache.ts";
 import { loadsOf } from "./loads.ts";
 import { benchMemory } from "./memory.ts";
-import { benchMoves, type MoveOptions } from "./moves.ts";
+import { benchLargeMove, benchMoves, type MoveOptions } from "./moves.ts";
 import { describeMachine, formatTable, writeSection } from "./report.ts";
 import { benchRestart } from "./restart.ts";
 import { OK_SERVER, pikaNode, REDIS, type ServerCommand, ServerProcess } from "./server-process.ts";
@@ -59,6 +59,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   restart: ["Restart after a kill", benchRestart],
   failover: ["Failover and hand-over", benchFailover],
   moves: ["Moving a slot", benchMoves],
+  "large-move": ["Moving a slot of 50 GB", (options) => benchLargeMove(options.isQuick ? 1e9 : 50e9)],
   memory: ["Memory", benchMemory],
   "empty-slots": ["Empty slots", benchEmptySlots],
 };
@@ -66,6 +67,9 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
 function besideRedis(loads: readonly Load[], options: BenchOptions): Promise<string> {
   return sideBySide([REDIS, pikaNode()], loads, { ...options, judge: judgeBesideRedis });
 }
+
+/** These fill tens of gigabytes. */
+const ONLY_BY_NAME = new Set(["large-database", "large-move"]);
 
 function localLoads(options: BenchOptions): Load[] {
   const pipelines = options.isQuick ? [1, 16] : [1, 16, 100];
@@ -123,7 +127,7 @@ async function main(): Promise<void> {
     fieldCount: Number(values["move-fields"]),
     stringBytes: Number(values["move-string-mib"]) * 2 ** 20,
   };
-  const names = positionals.length > 0 ? positionals : Object.keys(PARTS).filter((name) => name !== "large-database");
+  const names = positionals.length > 0 ? positionals : Object.keys(PARTS).filter((name) => !ONLY_BY_NAME.has(name));
   for (const name of names) {
     const part = PARTS[name];
     if (!part) throw new Error(`no bench ${name}; there are ${Object.keys(PARTS).join(", ")}`);
@@ -133,7 +137,7 @@ async function main(): Promise<void> {
     const from = performance.now();
     const text = await run(options);
     say(`${text}\n(${((performance.now() - from) / 1000).toFixed(0)} s)\n`);
-    writeSection(name, `## ${title}\n${describeMachine()} Runs: ${name === "moves" ? 1 : options.rounds}.\n\n${text}`);
+    writeSection(name, `## ${title}\n${describeMachine()} Runs: ${/move/.test(name) ? 1 : options.rounds}.\n\n${text}`);
   }
 }
 
