@@ -45,7 +45,6 @@ test("a peak that goes by itself is no reason", async () => {
 test.each([
   ["at once", heapCollector()],
   ["in steps", collectInSteps],
-  ["of the young objects", heapCollector("young")],
 ])("a collection %s frees buffers that nobody refers to", async (_, collect) => {
   let held: Buffer[] | undefined = Array.from({ length: 10 }, () => Buffer.alloc(10 * MIB));
   const before = process.memoryUsage().arrayBuffers;
@@ -54,4 +53,13 @@ test.each([
   collect();
   // The buffers are freed on another thread.
   await waitFor(() => before - process.memoryUsage().arrayBuffers > 80 * MIB);
+});
+
+test("a collection of the young objects frees new buffers", async () => {
+  const collectYoung = heapCollector("young");
+  heapCollector()();
+  for (let count = 0; count < 4; count++) Buffer.allocUnsafeSlow(MIB);
+  const before = process.memoryUsage().arrayBuffers;
+  collectYoung();
+  await waitFor(() => before - process.memoryUsage().arrayBuffers > 3 * MIB);
 });
