@@ -30,7 +30,7 @@ export type ManagerPort = ScalingDeps["manager"] & {
   moves(): Promise<Pick<MovesReply, "count">>;
   cluster(): Promise<Pick<ClusterReply, "generation">>;
   putCluster(request: PutClusterRequest): Promise<unknown>;
-  tables(): Promise<readonly Pick<TableReply, "name" | "owner" | "spec" | "isTogether">[]>;
+  tables(): Promise<readonly Pick<TableReply, "name" | "owner" | "generation" | "spec" | "isTogether">[]>;
   putTable(name: string, request: PutTableRequest): Promise<unknown>;
 };
 
@@ -271,7 +271,8 @@ export class LocalCluster {
       .map((table) => ({ name: table.name, spec: this.#specOf(table) }))
       .filter(({ name, spec }) => {
         const has = before.get(name);
-        return has?.owner !== owner || !isDeepStrictEqual(has.spec, spec);
+        // A restore sets the generation to 0, and the table's moves wait until it is declared again.
+        return has?.owner !== owner || has.generation === 0 || !isDeepStrictEqual(has.spec, spec);
       });
     const atOnce = changed.length > FEW_TABLES ? TABLES_AT_ONCE : 1;
     for (let done = 0; done < changed.length; done += atOnce) {

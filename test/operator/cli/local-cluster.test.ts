@@ -196,7 +196,7 @@ describe("LocalCluster", () => {
   test("tells the manager only of tables that it has otherwise", async () => {
     const ways = { consistency: "Asynchronous", clientRouting: "Forward" } as const;
     const spec = { ...ways, slots: 4, replicas: 1, passwordHashes: ["hash of pw"] };
-    const has = { name: "orders", owner: "local/demo", spec };
+    const has = { name: "orders", owner: "local/demo", generation: 1, spec };
     const putsWith = async (known: typeof has) => {
       const { applied, calls, clock } = setUp({ tables: async () => [known] });
       await run(clock, applied);
@@ -206,6 +206,7 @@ describe("LocalCluster", () => {
     const put = ["table orders hash of pw"];
     expect(await putsWith({ ...has, spec: { ...spec, passwordHashes: ["another"] } })).toEqual(put);
     expect(await putsWith({ ...has, owner: "somebody" })).toEqual(put);
+    expect(await putsWith({ ...has, generation: 0 })).toEqual(put);
     expect(await putsWith({ ...has, name: "others" })).toEqual(put);
   });
 
