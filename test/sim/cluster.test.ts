@@ -14,6 +14,12 @@ test(`clusters keep their promises, from seed ${first} on`, { timeout: 2 * hangL
   expect(reached).toEqual(expect.arrayContaining(["failovers", "hand-overs", "copies", "moves", "writes"]));
 });
 
+test(`an autoscaler's changes go unnoticed, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
+  const results = await Array.fromAsync(runJob({ first, count: budget(10), story: "autoscaler" }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.some(({ counts }) => counts.moves)).toBe(true);
+});
+
 test("a seed gives the same trace twice, whatever ran before it", { timeout: hangLimitMs() }, async () => {
   const traces = await Array.fromAsync(runJob({ first, count: 4 }), ({ trace }) => trace);
   expect(await Array.fromAsync(runJob({ first: first + 2, count: 2 }), ({ trace }) => trace)).toEqual(traces.slice(2));

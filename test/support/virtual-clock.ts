@@ -36,7 +36,7 @@ export class VirtualClock implements Clock {
     pending[at] = timer;
     return {
       cancel: () => {
-        const index = pending.indexOf(timer);
+        const index = pending.lastIndexOf(timer);
         if (index >= 0) pending.splice(index, 1);
       },
     };

@@ -78,8 +78,13 @@ export class Cluster {
     await world.reach(CONVERGE_MS, () => (this.invariants.newest?.leases ? undefined : "there are no leases"));
     this.putTable(shape.replicas);
     await this.converge();
-    this.#load = every(world.clock, COMMAND_EVERY_MS, () => this.sendCommand());
+    this.sendCommandsEvery(COMMAND_EVERY_MS);
     await world.pass(600);
+  }
+
+  sendCommandsEvery(pauseMs: number): void {
+    this.#load?.cancel();
+    this.#load = every(this.world.clock, pauseMs, () => this.sendCommand());
   }
 
   sendCommand(): void {

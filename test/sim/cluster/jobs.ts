@@ -9,6 +9,7 @@ export interface Job {
   readonly first: number;
   readonly count: number;
   readonly mutant?: string | undefined;
+  readonly story?: string | undefined;
   /** The trace goes to standard error. */
   readonly isTraced?: boolean;
 }

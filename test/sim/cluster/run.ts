@@ -8,6 +8,7 @@ const PROGRESS_EVERY = 250;
 const first = readCount("FIRST", 1);
 const count = readCount("SEEDS", 1000);
 const mutant = process.env.MUTANT || undefined;
+const story = process.env.STORY || undefined;
 
 function readCount(name: string, usual: number): number {
   const value = Number(process.env[name] || usual);
@@ -20,7 +21,7 @@ function say(line: string): void {
 }
 
 function replayOf(seed: number, name: string | undefined): string {
-  return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}`;
+  return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}${story ? ` STORY=${story}` : ""}`;
 }
 
 async function simulate(): Promise<boolean> {
@@ -32,6 +33,7 @@ async function simulate(): Promise<boolean> {
       first: first + offset,
       count: Math.min(share, count - offset),
       mutant,
+      story,
       isTraced: count === 1,
     })) {
       sum.cpuMs += result.cpuMs;

@@ -1,6 +1,7 @@
 /** The stories that a seed chooses from. Storms mix all faults; the others have few, and so can demand more. */
 
 import { present } from "../../../node/base/assert.ts";
+import { every } from "../../../node/base/clock.ts";
 import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
 import { stageOf } from "../../../operator/manager/core/move-marks.ts";
 import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
@@ -16,7 +17,8 @@ type FaultName = keyof typeof FAULTS;
 const REPLACED_MS = DETECTION_MS + GRANT_MS + 1000;
 /** A node that has just registered is not missed for so long. */
 const EXCUSED_MS = 3000;
-const UNTIL_THE_END_MS = 1e6;
+const HOUR_MS = 3_600_000;
+const UNTIL_THE_END_MS = 10 * HOUR_MS;
 
 function pickLeader(cluster: Cluster): Machine {
   return cluster.leaderOf(cluster.world.pick(cluster.slots)) ?? cluster.world.pick(cluster.machines);
@@ -64,15 +66,47 @@ async function plannedChanges(cluster: Cluster): Promise<void> {
   await finishUnnoticed(cluster);
 }
 
-async function managersAway(cluster: Cluster): Promise<void> {
+async function managersAway(cluster: Cluster, durationMs?: number): Promise<void> {
   const { world, clients } = cluster;
   const before = JSON.stringify(cluster.slots);
   await inflict(cluster, world.pick(["killManagers", "storeAway", "pauseManager"]));
-  await world.pass(world.pick([4000, 4000, 8000, 20_000]));
+  await world.pass(durationMs ?? world.pick([4000, 4000, 8000, 20_000]));
   await finishUnnoticed(cluster);
   if (JSON.stringify(cluster.slots) !== before) world.fail("managers away: the slots have changed");
   if (clients.commands.some(({ sentMs, repliedMs }) => repliedMs - sentMs > 100))
     world.fail("managers away: a client waited");
+}
+
+async function managersAwayForHours(cluster: Cluster): Promise<void> {
+  cluster.sendCommandsEvery(5000);
+  await inflict(cluster, "storeAway");
+  await inflict(cluster, "killManagers");
+  await managersAway(cluster, 2 * HOUR_MS);
+}
+
+/** The wanted number of nodes changes at any moment. As the operator does, it drains the highest and takes drains back. */
+async function autoscaler(cluster: Cluster): Promise<void> {
+  const { world, machines, invariants } = cluster;
+  let wanted = machines.length;
+  const declare = () => {
+    cluster.grow(Math.max(wanted, machines.length));
+    for (const [at, { id }] of machines.entries()) {
+      const state = cluster.managers.session?.state?.nodes.get(id)?.node.state;
+      if (state !== undefined && (state === "draining") !== at >= wanted) cluster.drain(id, at >= wanted);
+    }
+  };
+  for (let count = 0; count < 12; count++) {
+    wanted = Math.max(cluster.shape.replicas, world.pick([2, 3, 4, 5]));
+    declare();
+    const { newest } = invariants;
+    await world.pass(world.pick([50, 600, 1500]));
+    if (world.pick([true, false])) await world.pass(1000, () => invariants.newest !== newest);
+  }
+  every(world.clock, 100, declare);
+  await world.pass(1000);
+  await finishUnnoticed(cluster);
+  if (machines.slice(wanted).some(({ id }) => cluster.slots.some((slot) => replicaOn(slot, id))))
+    world.fail("late: a node above the wanted number holds a replica");
 }
 
 async function oneDeath(cluster: Cluster): Promise<void> {
@@ -166,11 +200,19 @@ const STORIES = [
   deathDuringMove,
 ];
 
+/** These take longer, and run only where they are named. */
+const OTHER_STORIES = [managersAwayForHours, autoscaler];
+
+/** @param story without it the seed chooses. */
 export function chooseScenario(
   world: SimulatedWorld,
   seed: number,
+  story?: string,
 ): { readonly shape: Shape; readonly play: (cluster: Cluster) => Promise<void> } {
-  const play = present(STORIES[seed % STORIES.length], "a story");
+  const play = present(
+    story ? [...STORIES, ...OTHER_STORIES].find(({ name }) => name === story) : STORIES[seed % STORIES.length],
+    "a story of scenarios.ts",
+  );
   const nodes = world.pick(play === oneDeath || play === hiddenLeader ? [3, 3, 4, 5] : [2, 3, 3, 3, 4, 5]);
   const usual =
     play === deathDuringMove ? Math.min(nodes - 1, world.pick([1, 2, 3, 3])) : Math.min(nodes, world.pick([2, 3]));

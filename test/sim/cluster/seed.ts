@@ -30,10 +30,10 @@ function combineSignals(signals: Iterable<AbortSignal>): AbortSignal {
   return combined.signal;
 }
 
-export async function runSeed(seed: number, print?: (line: string) => void): Promise<SeedResult> {
+export async function runSeed(seed: number, story?: string, print?: (line: string) => void): Promise<SeedResult> {
   const before = process.cpuUsage();
   const world = new SimulatedWorld(seed, print);
-  const { shape, play } = chooseScenario(world, seed);
+  const { shape, play } = chooseScenario(world, seed, story);
   const cluster = new Cluster(world, shape);
   const fail = (error: unknown) => {
     print?.(String((error as Error).stack));

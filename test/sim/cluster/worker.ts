@@ -1,12 +1,14 @@
 /** A process that runs the seeds of one job, and prints a line of JSON for each. */
 
+// Checking the managers' messages is a tenth of a run. Compiled schemas do the same in far less time.
+import "zod/compile";
 import type { Job } from "./jobs.ts";
 import { plant } from "./mutants.ts";
 
-const { first, count, mutant, isTraced }: Job = JSON.parse(process.argv[2] ?? "");
+const { first, count, mutant, story, isTraced }: Job = JSON.parse(process.argv[2] ?? "");
 if (mutant !== undefined) plant(mutant);
 const { runSeed } = await import("./seed.ts");
 const print = isTraced ? (line: string) => process.stderr.write(`${line}\n`) : undefined;
 for (let seed = first; seed < first + count; seed++) {
-  process.stdout.write(`${JSON.stringify(await runSeed(seed, print))}\n`);
+  process.stdout.write(`${JSON.stringify(await runSeed(seed, story, print))}\n`);
 }
