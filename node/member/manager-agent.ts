@@ -170,7 +170,8 @@ export class ManagerAgent implements Service, TopologySource {
 
   /** Sends the next heartbeat as soon as the last one is answered. */
   hurry(): void {
-    this.#hurried.abort();
+    // Without a reason each call would make an exception with its stack.
+    this.#hurried.abort("hurried");
   }
 
   /** Base URLs of all managers that are known. */
