@@ -43,6 +43,8 @@ export class Machine {
   maxDiskMs = 5;
   /** When its log last went beyond the bound of what is kept for others. */
   droppedLogMs = Number.NEGATIVE_INFINITY;
+  /** When its log last let go of a segment, which is usual once every follower has its entries. */
+  trimmedLogMs = Number.NEGATIVE_INFINITY;
   #hadCountedLoss = false;
 
   constructor(around: Surroundings, host: string) {
