@@ -1,4 +1,4 @@
-/** Clients that write through the Service of a cluster cause no write to the Kubernetes API. */
+/** Clients that write through the Service of a cluster cause no write to the Kubernetes API, but for the number of their keys. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
@@ -10,6 +10,8 @@ import { waitFor } from "../support/wait-for.ts";
 const WATCHED_MS = 60_000;
 /** What it has to say of the cluster's start is said when it said nothing for so long. */
 const QUIET_MS = 6000;
+/** A table that grows gets a status at most every 20 seconds, so a minute can begin and end with one. */
+const MAX_KEY_WRITES = 4;
 
 const clock = new SystemClock();
 
@@ -20,8 +22,8 @@ describe.runIf(hasCluster())("while clients write", () => {
   });
   afterAll(() => shop?.close());
 
-  /** Requests of the operator so far, its Lease apart: those that change something, and all. */
-  const countRequests = async (): Promise<{ readonly writes: number; readonly looks: number }> => {
+  /** The operator's writes so far, without its Lease and with those to tables apart, and its reconciles. */
+  const countRequests = async (): Promise<Record<"writes" | "tableWrites" | "looks", number>> => {
     const url = `http://${shop.operator.status.podIP}:9240/metrics`;
     const script = `fetch("${url}").then((answer) => answer.text()).then(console.log)`;
     const lines = (await shop.stage.cluster.tree.run([process.execPath, "-e", script])).split("\n");
@@ -30,12 +32,13 @@ describe.runIf(hasCluster())("while clients write", () => {
         .filter((line) => pattern.test(line) && !except?.test(line))
         .reduce((total, line) => total + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
     return {
-      writes: sum(/^pika_operator_api_requests_total\{/, /verb="(get|list|watch)"|resource="leases"/),
+      writes: sum(/^pika_operator_api_requests_total\{/, /verb="(get|list|watch)"|resource="(leases|pikatables)/),
+      tableWrites: sum(/^pika_operator_api_requests_total\{.*resource="pikatables/, /verb="(get|list|watch)"/),
       looks: sum(/^controller_runtime_reconcile_total\{/),
     };
   };
 
-  test("the API is written nothing for a minute, and no client sees an error", async () => {
+  test("the API is told only of the keys for a minute, and no client sees an error", async () => {
     const report = await shop.underLoad("rest", async () => {
       let last = { writes: -1, sinceMs: 0 };
       const isQuiet = async (): Promise<boolean> => {
@@ -50,6 +53,7 @@ describe.runIf(hasCluster())("while clients write", () => {
       await waitFor(() => clock.monotonicMs() > untilMs, { timeoutMs: 2 * WATCHED_MS });
       const after = await countRequests();
       expect(after.writes).toBe(before.writes);
+      expect(after.tableWrites - before.tableWrites).toBeOneOf([1, 2, 3, MAX_KEY_WRITES]);
       expect(after.looks).toBeGreaterThan(before.looks);
     });
     expect(report.errors).toEqual({});
