@@ -1,7 +1,8 @@
 /** The program as people install it outside of a checkout: from an archive of `npm pack`, and from a git URL. */
 
 import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { Redis } from "ioredis";
@@ -13,7 +14,8 @@ import { canRun } from "../support/not-run.ts";
 const INSTALL_MS = 900_000;
 
 const folder = mkdtempSync(join(tmpdir(), "pika-installed-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+// A disk that discards the blocks of each deleted file takes more than a minute for these, one after the other.
+afterAll(() => rm(folder, { recursive: true, force: true }), INSTALL_MS);
 
 /** What a person's shell has: nothing of this checkout, and npm that was told to take packages from git. */
 const environment = {
