@@ -182,6 +182,7 @@ export class Mover {
       ...plan.obstacles,
       ...explainWaits(state, plan.pending, view),
       ...this.running.explainOverdue(state, view),
+      ...this.running.explainRelieved(state),
     ].slice(0, MAX_OBSTACLES);
     const percent = total === undefined ? 100 : Math.min(95, 5 * Math.floor(20 * (1 - left / total)));
     this.summary = {

@@ -32,6 +32,8 @@ const AWAY_MS = 5 * 60 * 1000;
 const LINGER_MS = 1200;
 /** A removal that has waited so long for replicas to catch up is told. */
 const OVERDUE_MS = 60_000;
+/** A node that stops is relieved, too, but is back or away by then. */
+const RELIEF_MS = 10_000;
 
 /** What has been seen of the hand-over and the removal of one move. */
 interface Departure {
@@ -99,11 +101,35 @@ export class RunningMoves {
       return behind.length === 0 ? [] : [{ from: nodeOf(slot, slot.move?.from), behind }];
     });
     if (waiting.length === 0) return [];
-    const namesOf = (nodes: readonly (NodeId | undefined)[]) =>
-      [...new Set(nodes)].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
-    const late = listNames(namesOf(waiting.flatMap(({ behind }) => behind.map(({ node }) => node))));
+    const late = listNames(
+      namesOf(
+        state,
+        waiting.flatMap(({ behind }) => behind.map(({ node }) => node)),
+      ),
+    );
     const text = `${waiting.length} replicas stay until those on ${late} have caught up: check the links and disks there`;
-    return [{ reason: "NodeAway", text, nodes: namesOf(waiting.map(({ from }) => from)) }];
+    return [
+      {
+        reason: "NodeAway",
+        text,
+        nodes: namesOf(
+          state,
+          waiting.map(({ from }) => from),
+        ),
+      },
+    ];
+  }
+
+  /** The replicas that cannot go because they lead, and all others are on nodes that a person has relieved. */
+  explainRelieved(state: ClusterState): Obstacle[] {
+    if (this.#deps.progress.idleMs < RELIEF_MS) return [];
+    const waiting = findMoving(state)
+      .map(({ slot }) => slot)
+      .filter((slot) => lacksWillingHeir(state, slot));
+    if (waiting.length === 0) return [];
+    const relieved = namesOf(state, waiting.flatMap(heirsOf));
+    const text = `${waiting.length} replicas stay because they lead and ${listNames(relieved)} may not: run \`pika handover ${relieved[0]} --undo\``;
+    return [{ reason: "NodeAway", text, nodes: namesOf(state, waiting.map(leaderNodeOf)) }];
   }
 
   #decide(state: ClusterState, group: Group, view: FailoverView): SlotChange | undefined {
@@ -115,7 +141,9 @@ export class RunningMoves {
     if (to === undefined) {
       if (slot.replicas.length <= record.table.replicas) return undoMove;
     } else if (to !== leaderNodeOf(slot)) {
-      const reason = group.map((placed) => this.#failureOf(placed.slot, view)).find((text) => text !== undefined);
+      const reason = group
+        .map((placed) => this.#failureOf(state, placed.slot, view))
+        .find((text) => text !== undefined);
       if (reason !== undefined) this.#deps.onFailed({ table, slot: index, from, to, reason, atMs: view.nowMs });
       const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
       // Without the target too few followers count, and the old replica could take its place again.
@@ -130,7 +158,8 @@ export class RunningMoves {
     return finishMove;
   }
 
-  #failureOf(slot: SlotAssignment, view: FailoverView): string | undefined {
+  #failureOf(state: ClusterState, slot: SlotAssignment, view: FailoverView): string | undefined {
+    if (lacksWillingHeir(state, slot)) return undefined;
     const isStalled = stageOf(slot) !== "removing" && this.#deps.progress.idleMs >= AWAY_MS;
     const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
     if (isStalled && areAlive) return "no progress for five minutes; check the link between the nodes";
@@ -186,4 +215,17 @@ export class RunningMoves {
   #isLongAway(node: NodeId, view: FailoverView): boolean {
     return view.nowMs - (view.reportOf(node)?.lastHeardMs ?? this.#deps.electedMs) >= AWAY_MS;
   }
+}
+
+/** The nodes of the replicas that stay. */
+function heirsOf({ replicas, move }: SlotAssignment): NodeId[] {
+  return replicas.filter(({ id }) => id !== move?.from).map(({ node }) => node);
+}
+
+function lacksWillingHeir(state: ClusterState, slot: SlotAssignment): boolean {
+  return stageOf(slot) === "handingOver" && heirsOf(slot).every((node) => state.nodes.get(node)?.isRelieved);
+}
+
+function namesOf(state: ClusterState, nodes: readonly (NodeId | undefined)[]): string[] {
+  return [...new Set(nodes)].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
 }

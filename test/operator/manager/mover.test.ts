@@ -57,6 +57,22 @@ describe("the declared state", () => {
     expect(play.state).toBe(state);
   });
 
+  test("a replica that is to go and has taken the lead from a relieved node says what it waits for", async () => {
+    const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
+    const leader = `demo-nodes-${play.leads.indexOf(1)}`;
+    const relieve = (isRelieved: boolean) => play.post(`/v1/nodes/${leader}/hand-over`, { isRelieved });
+    await declare(play, { slots: 1, replicas: 1 });
+    await play.pass(600);
+    await relieve(true);
+    await play.pass(12_000);
+    expect(summaryOf(play)?.obstacles.map(({ text }) => text)).toEqual([
+      `1 replicas stay because they lead and ${leader} may not: run \`pika handover ${leader} --undo\``,
+    ]);
+    await relieve(false);
+    await play.pass(4000);
+    expect([play.slots[0]?.replicas.length, summaryOf(play)]).toMatchObject([1, { isBalanced: true, obstacles: [] }]);
+  });
+
   test("large slots move two at a time, and a new manager goes on with the same copies and percent", async () => {
     const { play } = await amidCopies();
     const { slots } = play;

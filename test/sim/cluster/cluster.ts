@@ -154,6 +154,10 @@ export class Cluster {
     const state = managers.session?.state;
     if (state?.settings.desired?.spec.nodes !== this.machines.length) this.grow(this.machines.length);
     if (state?.settings.moves?.wish === "cancel") managers.order("POST", "/v1/moves/rebalance", {});
+    for (const { text } of managers.session?.mover.summary?.obstacles ?? []) {
+      const relieved = /pika handover (\S+) --undo/.exec(text)?.[1];
+      if (relieved) managers.order("POST", `/v1/nodes/${relieved}/hand-over`, { isRelieved: false });
+    }
     if (!managers.session?.mover.summary?.obstacles.some(({ reason }) => reason === "TooFewNodes")) return;
     for (const { node } of state?.nodes.values() ?? []) if (node.state === "draining") this.drain(node.id, false);
   }
