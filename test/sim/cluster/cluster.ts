@@ -242,10 +242,17 @@ export class Cluster {
       forgotten.length > minInSyncReplicas || this.#acceptedLossMs > atMs || (minInSyncReplicas === 0 && hasFailedOver);
     const text = `${token} of slot ${slot}, executed by ${machine.host} at ${atMs.toFixed(2)}`;
     this.world.count("writes lost");
-    if (!isAllowed) this.world.fail(`lost write: ${text}`);
+    const keepers = this.machines.filter(({ data }) =>
+      [...data.disk.files.files].some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token)),
+    );
+    const isSetAside = keepers.length > 0;
+    // A disk that was not synced has forgotten the write, and the other node that had it was down, too.
+    const isDoubleFault =
+      this.shape.fsync !== "always" &&
+      keepers.some((keeper) => keeper.endedMs >= atMs && forgotten.some((one) => one.machine !== keeper));
+    if (!isAllowed && isDoubleFault) this.world.count("writes set aside after a power cut beside a dead node");
+    else if (!isAllowed) this.world.fail(`lost write: ${text}`);
     if (lastValue.includes(token)) return;
-    const files = this.machines.flatMap(({ data }) => [...data.disk.files.files]);
-    const isSetAside = files.some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token));
     // A replica that was removed has passed the write on, to a disk that may have forgotten it later.
     const isPassedOn = !this.slots[slot]?.replicas.some(({ id }) => id === replica);
     if (isSetAside || forgotten.some((one) => isPassedOn || one.machine === machine)) return;

@@ -45,6 +45,8 @@ export class Machine {
   droppedLogMs = Number.NEGATIVE_INFINITY;
   /** When its log last let go of a segment, which is usual once every follower has its entries. */
   trimmedLogMs = Number.NEGATIVE_INFINITY;
+  /** When its process last ended. */
+  endedMs = Number.NEGATIVE_INFINITY;
   #hadCountedLoss = false;
 
   constructor(around: Surroundings, host: string) {
@@ -72,6 +74,7 @@ export class Machine {
     const { network, world } = this.around;
     world.note(`${this.host} ends`, { crash });
     this.#hadCountedLoss = this.hasCountedLoss;
+    this.endedMs = world.nowMs;
     if (this.node) this.node.process.isAlive = false;
     this.node = undefined;
     if (crash !== "kill") network.dark.add(this.host);
