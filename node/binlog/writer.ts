@@ -201,9 +201,15 @@ export class LogWriter {
     this.#finish(log, chunk, end);
   }
 
-  /** Makes the entries behind `position` void; the slot's next entry overrides them. */
+  /**
+   * Makes the entries behind `position` void; the slot's next entry overrides them. The position is recorded because that
+   * entry may never come: once the first void entries have gone with their segment, the rest would look like a gap.
+   */
   cutBehind(log: SlotLog, position: SlotPosition): void {
+    const { term, index, crc } = position;
+    const { table, slot, replica } = log;
     this.#touch(log);
+    this.#local(encodePosition({ table, slot, replica, term, index, crc, replacedCrc: 0 }));
     log.cutBehind(position);
   }
 

@@ -271,6 +271,22 @@ test("void entries whose beginning went with an older segment are passed over", 
   expect(readValues(machine.open(), 0, 3)).toEqual(["a", "b", "c"]);
 });
 
+test("a cut that no entry has followed holds when the first void entries are gone", async () => {
+  const machine = new TestLog();
+  const log = machine.open({ segmentBytes: 400 });
+  const positions = Array.from({ length: 8 }, (_, i) => {
+    const { term, index, crc } = appendSet(log, 0, i);
+    log.writer.endTurn();
+    return { term, index, crc };
+  });
+  const kept = positions[0] as (typeof positions)[0];
+  log.writer.cutBehind(log.slot(TABLE, 0, REPLICA), kept);
+  log.writer.endTurn();
+  machine.stored.set(0, { replica: REPLICA, ...kept });
+  expect(await log.dropBefore(log.index.segments[1] as never)).toBe(1);
+  expect(machine.open().index.find(TABLE, 0)).toMatchObject(kept);
+});
+
 test("a replica that was never flushed is known by its position, also when older segments are gone", async () => {
   const machine = new TestLog();
   machine.stored.clear();
