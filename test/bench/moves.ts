@@ -104,7 +104,7 @@ export async function benchLargeMove(sizeBytes: number): Promise<string> {
     return rowOf(cells);
   });
   const what =
-    "The method is that of the section above. The values compress to about a sixth on disk, but not on their way.";
+    "The method is that of the section above. The values repeat, so they compress on disk, but not on their way.";
   return `${what}\n\n${tableOf(COLUMNS, [row])}`;
 }
 
