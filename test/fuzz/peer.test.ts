@@ -9,32 +9,26 @@ import { connect, type Socket } from "node:net";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Argv } from "../../node/base/argv.ts";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
 import { SystemClock } from "../../node/base/clock.ts";
-import { crc32 } from "../../node/base/crc32.ts";
 import { Peering } from "../../node/member/peering.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import { DialerHandshake } from "../../node/peers/core/handshake.ts";
 import { DEFAULT_LINK_LIMITS } from "../../node/peers/peer-link.ts";
 import { createPeerSecret } from "../../node/peers/peer-secret.ts";
 import { StandaloneTopology } from "../../node/standalone/standalone.ts";
-import { writeRunCommand, writeRunLane } from "../../node/wire/forward-run.ts";
-import { FRAME_HEADER_BYTES, FrameReader, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
-import type { MessageCodec } from "../../node/wire/message-codec.ts";
-import { HANDSHAKE_MESSAGES, MESSAGES, type MessageName, type MessageOf } from "../../node/wire/messages.ts";
+import { FRAME_HEADER_BYTES, FrameReader, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
+import { MESSAGES } from "../../node/wire/messages.ts";
 import { ABSENT_MANAGER } from "../support/absent-manager.ts";
 import { LiveNode } from "../support/live-node.ts";
 import { PeerNode } from "../support/peer-node.ts";
 import { budget } from "../support/random-budget.ts";
-import { RandomSource } from "../support/random-commands/family.ts";
-import { hostileCommand } from "../support/random-commands/hostile.ts";
 import { LOG_IDENTITY } from "../support/test-log.ts";
 import { nodeIdOf, topologyNode } from "../support/topology-arbitrary.ts";
 import { waitFor } from "../support/wait-for.ts";
+import { frame, frameOf, messageFrame, partOf, SLOTS, spoilers } from "./peer-frames.ts";
 
 const RUNS = budget(150);
 const MIB = 1024 * 1024;
-const SLOTS = 4;
 const SECRET = "secret";
 const LIMITS = { ...DEFAULT_LINK_LIMITS, maxQueuedBytes: 2 * MIB, pingIntervalMs: 250, handshakeMs: 1000 };
 /** Where what ends well may end too: the attacker hangs up. */
@@ -180,179 +174,6 @@ class Attacker {
       .reason;
   }
 }
-
-function frameOf(type: number, id: number, payload: Buffer): Buffer {
-  const frame = Buffer.alloc(FRAME_HEADER_BYTES + payload.length);
-  frame.writeUInt32BE(payload.length, 0);
-  frame[8] = type;
-  frame.writeUInt32BE(id, 12);
-  payload.copy(frame, FRAME_HEADER_BYTES);
-  frame.writeUInt32BE(crc32(frame, 8, frame.length), 4);
-  return frame;
-}
-
-/** The frame of a message's part that is not its last. */
-function partOf(type: number, id: number, payload: Buffer): Buffer {
-  const frame = frameOf(type, id, payload);
-  frame[9] = 1;
-  frame.writeUInt32BE(crc32(frame, 8, frame.length), 4);
-  return frame;
-}
-
-function messageFrame<N extends MessageName>(name: N, id: number, message: MessageOf<N>): Buffer {
-  const { type, codec } = MESSAGES[name];
-  const out = new FrameWriter();
-  out.beginFrame(type, id);
-  (codec as MessageCodec<MessageOf<N>>).write(out, message);
-  out.endFrame();
-  return Buffer.from(out.written());
-}
-
-const u8 = fc.nat(255);
-const smallId = fc.oneof(fc.nat(3), fc.nat(0xffffffff));
-const table = fc.oneof({ weight: 4, arbitrary: fc.constant(1) }, fc.nat(0xffffffff));
-const slot = fc.oneof({ weight: 6, arbitrary: fc.nat(SLOTS - 1) }, fc.constantFrom(SLOTS, 16_383, 65_534));
-const u64 = fc.oneof(fc.nat(5), fc.nat({ max: Number.MAX_SAFE_INTEGER }));
-const u32 = fc.oneof(fc.nat(5), fc.nat(0xffffffff));
-const position = fc.record({ term: u64, index: u64, crc: u32 });
-const bytes = fc.uint8Array({ maxLength: 100 }).map((list) => Buffer.from(list));
-const command = fc
-  .oneof(
-    { weight: 4, arbitrary: fc.integer().map((seed) => hostileCommand(new RandomSource(seed))) },
-    fc.constantFrom(["WAIT", "x", "y"], ["WAIT", "-1", "-1"], ["WAIT", "1", "1e400"], ["SHUTDOWN"], ["EXEC"], [""]),
-  )
-  .map((words) => Argv.of(...words.map((word) => Buffer.from(word, "latin1"))));
-const protocol = fc.constantFrom(2 as const, 3 as const);
-
-const forward = fc
-  .record({
-    id: smallId,
-    table,
-    slot: fc.oneof({ weight: 6, arbitrary: slot }, fc.constant("leading" as const)),
-    epoch: u64,
-    protocol,
-    commands: fc.array(command, { maxLength: 3 }),
-    isExec: fc.boolean(),
-    watchId: fc.option(smallId, { nil: undefined, freq: 2 }),
-    lane: fc.option(u32, { nil: undefined }),
-  })
-  .map(({ id, slot: where, ...rest }) => messageFrame("forward", id, { ...rest, scope: { slot: where } }));
-const forwardRun = fc
-  .record({
-    id: smallId,
-    table,
-    epoch: u64,
-    protocol,
-    lanes: fc.constantFrom([], undefined),
-    members: fc.array(fc.tuple(slot, command, u32), { maxLength: 5 }),
-  })
-  .map(({ id, members, ...rest }) => {
-    const body = new ByteWriter(64);
-    for (const [where, argv, lane] of members) {
-      if (rest.lanes !== undefined) writeRunLane(body, lane);
-      writeRunCommand(body, where, argv);
-    }
-    return messageFrame("forwardRun", id, { ...rest, count: members.length, slots: [], commands: [], body });
-  });
-const watching = fc.oneof(
-  fc
-    .tuple(smallId, table, slot, fc.array(bytes, { maxLength: 3 }))
-    .map(([id, of, where, keys]) => messageFrame("watch", id, { table: of, slot: where, keys })),
-  u32.map((watchId) => messageFrame("unwatch", 0, { watchId })),
-  smallId.map((id) => messageFrame("cancel", id, {})),
-);
-const grants = fc.oneof(
-  fc
-    .record({ sequence: u32, epoch: u64, grantMs: u32, grantSet: u32 })
-    .map((message) => messageFrame("heartbeat", 0, message)),
-  fc
-    .record({
-      grantSet: u32,
-      isBeginning: fc.boolean(),
-      slots: fc.array(fc.record({ table, slot, replica: u64, term: u64 }), { maxLength: 5 }),
-    })
-    .map((message) => messageFrame("grantSet", 0, message)),
-  fc
-    .record({
-      epoch: u64,
-      wantsPromise: fc.boolean(),
-      slots: fc.array(fc.record({ table, slot, replica: u64, term: u64, last: position }), { maxLength: 5 }),
-    })
-    .map((message) => messageFrame("positionsAsk", 1, message)),
-);
-const replication = fc.oneof(
-  fc
-    .tuple(
-      smallId,
-      fc.record({
-        table,
-        slot,
-        replica: u64,
-        term: u64,
-        epoch: u64,
-        wantsSnapshot: fc.boolean(),
-        isFetch: fc.boolean(),
-        canResume: fc.boolean(),
-        windowBytes: u32,
-        last: position,
-      }),
-    )
-    .map(([id, message]) => messageFrame("binlogSyncOpen", id, message)),
-  fc
-    .array(fc.record({ stream: smallId, appendedIndex: u64, durableIndex: u64 }), { maxLength: 3 })
-    .map((streams) => messageFrame("binlogSyncAck", 0, { streams })),
-  smallId.map((id) => messageFrame("binlogSyncClose", id, {})),
-  fc
-    .tuple(smallId, u64, u64)
-    .map(([id, firstIndex, lastIndex]) => messageFrame("binlogSyncProbeAsk", id, { firstIndex, lastIndex })),
-  fc.tuple(smallId, u32).map(([id, chunkCount]) => messageFrame("snapshotAck", id, { chunkCount })),
-  smallId.map((id) => messageFrame("snapshotWants", id, { hasMore: true, isWanted: [true] })),
-  smallId.map((id) => messageFrame("snapshotAbort", id, { text: "enough" })),
-);
-/** Frames that are right; what they carry may be anything. */
-const frame = fc.oneof(
-  { weight: 4, arbitrary: forward },
-  { weight: 2, arbitrary: forwardRun },
-  watching,
-  grants,
-  { weight: 2, arbitrary: replication },
-  fc.constant(messageFrame("ping", 0, {})),
-  fc.tuple(u8, smallId, bytes).map(([type, id, payload]) => frameOf(type, id, payload)),
-  fc
-    .tuple(fc.constantFrom(...Object.values(MESSAGES).map(({ type }) => type)), smallId, bytes)
-    .map(([type, id, payload]) => frameOf(type, id, payload)),
-  fc.tuple(u8, smallId, bytes).map(([type, id, payload]) => partOf(type, id, payload)),
-  fc.constantFrom(...Object.values(HANDSHAKE_MESSAGES).map(({ type }) => frameOf(type, 0, Buffer.alloc(40)))),
-);
-
-/** How the last of the frames is spoilt; a link is closed at each. */
-const spoilers: Record<string, (whole: Buffer, where: number) => Buffer> = {
-  "a flipped bit": (whole, where) => {
-    const spoilt = Buffer.from(whole);
-    // Behind the length: a longer one would be waited for.
-    const bit = 32 + (where % (8 * (whole.length - 4)));
-    spoilt[bit >> 3] = (spoilt[bit >> 3] as number) ^ (1 << (bit & 7));
-    return spoilt;
-  },
-  "a length too short": (whole) => {
-    const spoilt = Buffer.concat([whole, Buffer.alloc(64)]);
-    spoilt.writeUInt32BE(whole.length - FRAME_HEADER_BYTES + 1, 0);
-    return spoilt;
-  },
-  "a huge length": (whole, where) => {
-    const spoilt = Buffer.from(whole);
-    spoilt.writeUInt32BE(Math.min(0xffffffff, MAX_FRAME_PAYLOAD_BYTES + 1 + where * 2), 0);
-    return spoilt;
-  },
-  "unknown flags": (whole) => {
-    const spoilt = Buffer.from(whole);
-    spoilt[9] = 2;
-    spoilt.writeUInt32BE(crc32(spoilt, 8, spoilt.length), 4);
-    return spoilt;
-  },
-  "an answer": () => frameOf(MESSAGES.forwardReply.type, 1, Buffer.from("00", "hex")),
-  "a byte too many": () => frameOf(MESSAGES.ping.type, 0, Buffer.alloc(1)),
-};
 
 const attack = fc.record({
   isProven: fc.boolean(),
