@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { ClosingLine } from "./test/support/closing-line.ts";
 import { hangLimitMs, seedOr } from "./test/support/random-budget.ts";
+import { SlowFirst } from "./test/support/slow-first.ts";
 
 /** Property tests try other cases in each run. */
 const seed = seedOr(randomInt(2 ** 31));
@@ -43,6 +44,7 @@ function project(name: string, options: TestProjectInlineConfiguration["test"]):
 export default defineConfig({
   test: {
     reporters: ["default", new ClosingLine(seed)],
+    sequence: { sequencer: SlowFirst },
     projects: [
       project("unit", {
         include: ["test/**/*.test.ts"],
