@@ -20,7 +20,9 @@ export function describeMoves(moves: MoveSummary): string {
   if (!isAtRest(moves))
     return `${percent} % done, ${running} running, ${pending} to come, ${formatBytes(bytes)} to copy`;
   if (moves.obstacles.length > 0) return "none can run";
-  return moves.isBalanced ? "none, the nodes are even" : "none, but `pika rebalance` would even out the nodes";
+  return moves.isBalanced
+    ? "none, the replicas are spread evenly"
+    : "none, but `pika rebalance` would even out the nodes";
 }
 
 /** Obstacles end a wait once the moves that they do not hinder are over, or once nothing has gone on for a while. */
