@@ -19,6 +19,8 @@ export interface MoveOptions {
   /** A slot of strings, and each of them. */
   readonly slotBytes: number;
   readonly valueBytes: number;
+  /** A slot of small strings. */
+  readonly keyCount: number;
   /** A slot with one hash. */
   readonly fieldCount: number;
   /** A slot with one string. */
@@ -49,6 +51,7 @@ const COLUMNS = [
   "RssAnon MiB",
 ];
 const DROP_COLUMNS = ["drop: s", "drop: p99 ms", "tables after it, MB"];
+const SMALL_STRING_BYTES = 100;
 const LARGE_STRING_BYTES = 4_000_000;
 
 interface Stage {
@@ -132,15 +135,20 @@ function tableOf(columns: readonly string[], rows: readonly string[]): string {
   return [rowOf(columns), `|${"---|".repeat(columns.length)}`, ...rows].join("\n");
 }
 
-function shapesOf({ slotBytes, valueBytes, fieldCount, stringBytes }: MoveOptions): Shape[] {
+function stringsOf(count: number, valueBytes: number): Shape {
+  return {
+    name: `${count} strings of ${valueBytes} bytes`,
+    count,
+    batchCount: Math.ceil(1e6 / valueBytes),
+    write: (number) => ["SET", `{${MOVED_KEY}}${number}`, randomText(valueBytes)],
+    check: ["DBSIZE"],
+  };
+}
+
+function shapesOf({ slotBytes, valueBytes, keyCount, fieldCount, stringBytes }: MoveOptions): Shape[] {
   return [
-    {
-      name: `strings of ${valueBytes} bytes`,
-      count: Math.ceil(slotBytes / valueBytes),
-      batchCount: Math.ceil(1e6 / valueBytes),
-      write: (number) => ["SET", `{${MOVED_KEY}}${number}`, randomText(valueBytes)],
-      check: ["DBSIZE"],
-    },
+    stringsOf(Math.ceil(slotBytes / valueBytes), valueBytes),
+    stringsOf(keyCount, SMALL_STRING_BYTES),
     {
       name: `a hash of ${fieldCount} fields`,
       count: Math.ceil(fieldCount / FIELDS_PER_COMMAND),

@@ -2,7 +2,8 @@
  * `make bench`: measures beside redis-server and writes docs/benchmarks.md.
  * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` and `--quick` make it shorter, `--long`
  * takes ten minutes a load and 10 GB of data. The parts `large-database` and `large-move` run only where they are named.
- * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-fields 10000000` and `--move-string-mib 256`; 0 leaves a row out.
+ * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
+ * and `--move-string-mib 256`; 0 leaves a row out.
  */
 
 import { parseArgs } from "node:util";
@@ -113,6 +114,7 @@ async function main(): Promise<void> {
       quick: { type: "boolean", default: false },
       "move-gb": { type: "string", default: "10" },
       "move-value-bytes": { type: "string", default: "64000" },
+      "move-keys": { type: "string", default: "3000000" },
       "move-fields": { type: "string", default: "10000000" },
       "move-string-mib": { type: "string", default: "256" },
       long: { type: "boolean", default: false },
@@ -124,6 +126,7 @@ async function main(): Promise<void> {
     isLong: values.long,
     slotBytes: Number(values["move-gb"]) * 1e9,
     valueBytes: Number(values["move-value-bytes"]),
+    keyCount: Number(values["move-keys"]),
     fieldCount: Number(values["move-fields"]),
     stringBytes: Number(values["move-string-mib"]) * 2 ** 20,
   };
