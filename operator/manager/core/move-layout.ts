@@ -109,10 +109,18 @@ export class TableLayout {
     const { nodes, totals, numbers } = this.#fleet;
     const { record } = this;
     const allowed = nodes.map((node) => isAllowed(record, node));
-    if (record.table.leaders !== "Together" || this.unitCount === 1) return allowed;
+    if (!this.isGathering) return allowed;
     const loadOf = (node: NodeId) => at(totals, numbers.get(node) ?? 0);
-    const home = chooseHome(this.slots, record.table.replicas, { nodes: nodes.filter((_, i) => allowed[i]), loadOf });
+    const candidates = nodes.filter((_, i) => allowed[i]);
+    const willing = candidates.filter(({ id }) => this.#mayGetAll(id));
+    const count = record.table.replicas;
+    const home = chooseHome(this.slots, count, { nodes: willing.length < count ? candidates : willing, loadOf });
     return nodes.map((node) => home.includes(node));
+  }
+
+  /** Whether the table is to lead together, and its slots are not on the same nodes yet. */
+  get isGathering(): boolean {
+    return this.record.table.leaders === "Together" && this.unitCount > 1;
   }
 
   bytesOf(unit: number): number {
@@ -149,6 +157,15 @@ export class TableLayout {
       if (other !== cell && node !== NO_NODE && this.#fleet.zones[node] === zone) count++;
     }
     return count;
+  }
+
+  #mayGetAll(node: NodeId): boolean {
+    const { view } = this.#fleet;
+    return this.slots.every(
+      ({ replicas, move }, slot) =>
+        replicas.some((one) => one.node === node && one.id !== move?.from) ||
+        !view.isShunned(this.record.table.id, slot, node),
+    );
   }
 
   #opsOf(unit: number): number {

@@ -49,8 +49,10 @@ export function chooseStarts(
   }
   const starts: PlannedMove[] = [];
   const seen = new Set<string>();
-  for (const move of moves) {
+  for (const [place, move] of moves.entries()) {
     if (starts.length === MAX_STARTS || (room <= 0 && !move.isNeeded)) break;
+    // Ahead of a move that waits, the next plan could take this one back, and so on for as long as the other waits.
+    if (move.isForTotals && starts.length < place) break;
     const share = move.to === undefined ? 0 : shareOf(move.bytes, move.slotCount);
     const key = `${move.table}/${move.slot}`;
     const isFirst = !seen.has(key);

@@ -27,12 +27,13 @@ export function planMoves(state: ClusterState, view: MoveView): MovePlan {
   const obstacles = layouts.flatMap((layout) => {
     const balance = new TableBalance(fleet, layout, moves);
     balance.comply();
-    balance.even("table");
+    // A move for evenness would lead away from the nodes on which a table gathers, and the next plan would undo it.
+    if (!layout.isGathering) balance.even("table");
     return explain(fleet, layout.record, balance.shortfall);
   });
   for (const layout of layouts) {
     if (isEven(fleet)) break;
-    new TableBalance(fleet, layout, moves).even("all");
+    if (!layout.isGathering) new TableBalance(fleet, layout, moves).even("all");
   }
   return {
     moves: [...moves.filter(({ isNeeded }) => isNeeded), ...moves.filter(({ isNeeded }) => !isNeeded)],

@@ -19,6 +19,8 @@ export interface PlannedMove {
   readonly bytes: number;
   /** The declared state demands it. Other moves are for evenness. */
   readonly isNeeded: boolean;
+  /** It evens out all tables together, and is a gain only if every move before it in the plan is made. */
+  readonly isForTotals?: boolean;
 }
 
 /** What a table's plan had to leave out. */
@@ -121,7 +123,7 @@ export class TableBalance {
       const cell = unit * width + cells.subarray(unit * width, (unit + 1) * width).indexOf(from);
       if (cell < unit * width || moved[cell] === 1 || left.has(unit)) continue;
       const to = this.#findTarget(cell, width);
-      if (to !== NO_NODE) this.#move(cell, to, true);
+      if (to !== NO_NODE) this.#move(cell, to, "need");
       else {
         this.shortfall.full.set(from, this.#layout.bytesOf(unit));
         left.add(unit);
@@ -147,7 +149,7 @@ export class TableBalance {
       const gift = isHopeless ? undefined : this.#findGift(from, zone, { rings, within });
       if (gift !== undefined) {
         fullest.remove(gift.to);
-        this.#move(gift.cell, gift.to, false);
+        this.#move(gift.cell, gift.to, within);
         fullest.update(from);
       } else if (isHopeless) fullest.remove(from);
       else refused.set(from, [zone, ...(refused.get(from) ?? [])]);
@@ -198,11 +200,11 @@ export class TableBalance {
 
   #mend(unit: number, surplusCount: number): void {
     const { stuck } = this.shortfall;
-    for (let left = surplusCount; left > 0; left--) this.#move(this.#worstFirst(unit)[0] as number, NO_NODE, true);
+    for (let left = surplusCount; left > 0; left--) this.#move(this.#worstFirst(unit)[0] as number, NO_NODE, "need");
     for (const cell of this.#worstFirst(unit)) {
       const from = at(this.#layout.cells, cell);
       const to = this.#findTarget(cell, this.#allowed[from] ? this.#crowdOf(cell) - 1 : this.#layout.width);
-      if (to !== NO_NODE) this.#move(cell, to, true);
+      if (to !== NO_NODE) this.#move(cell, to, "need");
       else if (!this.#allowed[from]) stuck.set(from, (stuck.get(from) ?? 0) + this.#layout.slotsPerUnit);
     }
   }
@@ -297,7 +299,8 @@ export class TableBalance {
     return false;
   }
 
-  #move(cell: number, to: number, isNeeded: boolean): void {
+  #move(cell: number, to: number, reason: Scope | "need"): void {
+    const isNeeded = reason === "need";
     const fleet = this.#fleet;
     const layout = this.#layout;
     const slot = layout.unitOf(cell);
@@ -309,7 +312,16 @@ export class TableBalance {
     const table = layout.record.table.id;
     this.#moves[place] = earlier
       ? { ...earlier, to: target }
-      : { table, slot, slotCount: layout.slotsPerUnit, from, to: target, bytes, isNeeded };
+      : {
+          table,
+          slot,
+          slotCount: layout.slotsPerUnit,
+          from,
+          to: target,
+          bytes,
+          isNeeded,
+          isForTotals: reason === "all",
+        };
     if (isNeeded) this.#needed.set(cell, place);
     else this.#needed.delete(cell);
     this.#count(cell, -1);

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { Prng } from "../../../../node/base/prng.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { REPLICA_IN_SYNC } from "../../../../node/meta/manager-api.ts";
 import { type ClusterState, usableNodes } from "../../../../operator/manager/core/cluster-state.ts";
+import type { FailoverView } from "../../../../operator/manager/core/failover.ts";
 import type { MoveView } from "../../../../operator/manager/core/move-layout.ts";
+import { chooseStarts } from "../../../../operator/manager/core/move-starts.ts";
 import { drainNode } from "../../../../operator/manager/core/node-steps.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { planMoves } from "../../../../operator/manager/core/plan-moves.ts";
@@ -91,7 +95,50 @@ test("a zone that a table names and that has no node is told", () => {
   ]);
 });
 
-test.each(seeds({ first: 1, count: 10 }))(
+/** A table that was spread over five nodes and is now to lead together. */
+function gathering(slots: number, replicas: number): ClusterState {
+  const spread = placedCluster(plain(5), [{ slots, replicas }]);
+  return planState(withTable(spread, "t0", { slots, replicas, leaders: "Together" }), planContext());
+}
+
+/** Makes the moves that a manager would begin while one node is not ready, until there are none. */
+function movedExceptTo(state: ClusterState, unready: NodeId, view: MoveView): ClusterState {
+  for (let count = 0, next = state; count < 400; count++) {
+    const starts = chooseStarts(next, planMoves(next, view).moves, { ...reportsOf(next, unready), ...view });
+    if (starts.length === 0) return next;
+    next = starts.reduce(withMove, next);
+  }
+  throw new Error("the moves have no end");
+}
+
+/** All nodes live, and all replicas are in sync. */
+function reportsOf(state: ClusterState, unready: NodeId): FailoverView {
+  const slots = [...state.assignments.values()].flat();
+  const terms = new Map(slots.flatMap(({ term, replicas }) => replicas.map(({ id }) => [id, term] as const)));
+  const report = { lastHeardMs: 0, readySinceMs: 0, peers: [], keptEpoch: state.epoch, promises: new Map() };
+  return {
+    nowMs: 0,
+    isAlive: () => true,
+    isAbsent: () => false,
+    grantedUntilMs: () => 0,
+    reportOf: (node) => (node === unready ? undefined : report),
+    positionOf: (replica) => ({ term: terms.get(replica) ?? 0, index: 1, state: REPLICA_IN_SYNC }),
+  };
+}
+
+test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas] as const)))(
+  "%i slots × %i wait for a node that takes nothing without moving to and fro, and then gather elsewhere",
+  (slots, replicas) => {
+    for (const refusing of [0, 1, 2, 3, 4].map(nodeIdOf)) {
+      const waiting = movedExceptTo(gathering(slots, replicas), refusing, ALL_WELL);
+      const done = movedExceptTo(waiting, refusing, { ...ALL_WELL, isShunned: (_, __, to) => to === refusing });
+      expect([...done.assignments.values()].map(haveSameNodes)).toEqual([true]);
+    }
+  },
+);
+
+// In seed 44 a table went to and fro while the moves of another one waited.
+test.each([44, ...seeds({ first: 1, count: 10 })])(
   "moves done in any order come to an end in the declared state, seed %i",
   (seed) => {
     const random = new Prng(seed);
@@ -117,6 +164,8 @@ test.each(seeds({ first: 1, count: 10 }))(
         ),
       );
       const view: MoveView = pick([ALL_WELL, { ...ALL_WELL, loadsOf: (table) => loads[table - 1]?.loadsOf(table) }]);
+      const waiting = movedExceptTo(state, nodeIdOf(random.nextBelow(8)), view);
+      state = pick([state, waiting]);
       for (let count = 0; ; count++) {
         const bySlot = [...Map.groupBy(planMoves(state, view).moves, ({ table, slot }) => `${table}/${slot}`).values()];
         if (bySlot.length === 0) break;
