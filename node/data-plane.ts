@@ -71,7 +71,7 @@ export interface DataPlaneDeps {
   /** See ShardNodeDeps. */
   readonly coreWaitMs?: () => number;
   /** See SlotCopiesDeps. */
-  readonly onCopied?: (count: number, sizeBytes: number) => void;
+  readonly onCopied?: (sizeBytes: number) => void;
   /** Seeds of random commands. */
   readonly seeds: Prng;
   /** The command registry. */

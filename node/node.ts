@@ -26,7 +26,7 @@ import { openTablesWithin } from "./engine/engine-options.ts";
 import { LevelStore } from "./engine/leveldb-store.ts";
 import { BufferSweeper } from "./limits/buffer-sweeper.ts";
 import { DiskUse } from "./limits/disk-use.ts";
-import { heapCollector } from "./limits/garbage-watch.ts";
+import { collectInSteps, heapCollector } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
 import { hashKeyOf } from "./member/known-topology.ts";
@@ -239,7 +239,7 @@ class PikaNode implements RunningNode {
     const { fsync, segmentBytes, followerLogBytes, copyLogBytes, diskWatermarkBytes } = this.#options;
     const registry = new CommandRegistry<never>(dataCommands);
     const { node } = directory.identity;
-    const sweeper = new BufferSweeper(heapCollector("young"));
+    const sweeper = new BufferSweeper(heapCollector("young"), collectInSteps);
     const plane = new DataPlane(
       {
         paths: { root: directory.path, binlog: directory.binlogPath, lostWrites: directory.lostWritesPath },
@@ -263,10 +263,11 @@ class PikaNode implements RunningNode {
           blockCacheBytes,
           maxOpenFiles: openTablesWithin(indexBytes),
           onIterated: sweeper.note,
+          onAbandoned: sweeper.noteAbandoned,
         }),
         files: new NodeFileSystem(),
         coreWaitMs: measureCoreWaitMs,
-        onCopied: sweeper.note,
+        onCopied: (sizeBytes) => sweeper.note(0, sizeBytes),
         seeds: new Prng(randomBytes(4).readUInt32LE()),
         resolve: (argv) => registry.resolve(argv),
         logger: this.#log,

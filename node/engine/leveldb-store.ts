@@ -9,9 +9,10 @@ import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
 import { createLevelDatabase, explainLevelError, type LevelDatabase } from "../base/level-database.ts";
 import { LEVEL_TABLE_BYTES, openTablesWithin } from "./engine-options.ts";
-import type { Store, StoreBatch, StoreEntry, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "./store.ts";
+import { type IteratorEvents, LevelIterator } from "./level-iterator.ts";
+import type { Store, StoreBatch, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "./store.ts";
 
-export interface LevelStoreOptions {
+export interface LevelStoreOptions extends IteratorEvents {
   /** Directory of the database; made when it is not there. */
   readonly location: string;
   /**
@@ -27,8 +28,6 @@ export interface LevelStoreOptions {
    * each read.
    */
   readonly maxOpenFiles?: number;
-  /** Is told of the entries that an iterator has read. Each has buffers of its own. */
-  readonly onIterated?: (count: number, sizeBytes: number) => void;
 }
 
 type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
@@ -277,28 +276,13 @@ export class LevelStore implements Store {
       gte: range.gte,
       lt: range.lt,
       highWaterMarkBytes: HIGH_WATER_BYTES,
-      ...(range.limit === undefined ? {} : { limit: range.limit }),
       snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
     });
     void own?.close();
+    const slices = new LevelIterator(iterator, range.limit ?? Number.POSITIVE_INFINITY, this.#options);
     return {
-      next: (count, maxBytes = Number.POSITIVE_INFINITY) =>
-        this.#convert("reading a range", async () => {
-          const entries: StoreEntry[] = [];
-          let sizeBytes = 0;
-          // The library ends a slice early when it has HIGH_WATER_BYTES.
-          while (entries.length < count && sizeBytes < maxBytes) {
-            const slice = await iterator.nextv(count - entries.length);
-            if (slice.length === 0) break;
-            for (const [key, value] of slice) {
-              entries.push({ key, value });
-              sizeBytes += value.length;
-            }
-          }
-          this.#options.onIterated?.(entries.length, sizeBytes);
-          return entries;
-        }),
-      close: () => iterator.close(),
+      next: (count, maxBytes) => this.#convert("reading a range", () => slices.next(count, maxBytes)),
+      close: () => slices.close(),
     };
   }
 

@@ -7,14 +7,27 @@
 const SWEEP_EVERY_BYTES = 3 * 1024 * 1024;
 /** Freeing an entry's buffers takes as long as freeing so many bytes does. */
 const ENTRY_BYTES = 1024;
+/** Memory outside the heap that may wait for a full collection. */
+const MAX_ABANDONED_BYTES = 16 * 1024 * 1024;
 
 export class BufferSweeper {
   readonly #collectYoung: () => void;
+  readonly #collectAll: () => void;
   #unsweptBytes = 0;
+  #abandonedBytes = 0;
 
-  constructor(collectYoung: () => void) {
+  constructor(collectYoung: () => void, collectAll: () => void) {
     this.#collectYoung = collectYoung;
+    this.#collectAll = collectAll;
   }
+
+  /** A library holds so many bytes that V8 does not know of, and that only a full collection frees. */
+  readonly noteAbandoned = (sizeBytes: number): void => {
+    this.#abandonedBytes += sizeBytes;
+    if (this.#abandonedBytes < MAX_ABANDONED_BYTES) return;
+    this.#abandonedBytes = 0;
+    this.#collectAll();
+  };
 
   /** So many entries, with so many bytes together, were given buffers that will be garbage soon. */
   readonly note = (count: number, sizeBytes: number): void => {

@@ -147,10 +147,10 @@ export class SnapshotReceiver {
     timer.cancel();
     if (chunks.length === 0) return;
     this.#checkRoom(sizeBytes);
-    const entries = ([] as SnapshotEntry[]).concat(...chunks.map((chunk) => chunk.entries));
-    await sink.write(entries);
-    this.#entryCount += entries.length;
-    this.#writtenCount += chunks.length;
+    const chunkCount = chunks.length;
+    for (const { entries } of chunks) this.#entryCount += entries.length;
+    await sink.write(takeEntries(chunks));
+    this.#writtenCount += chunkCount;
     this.#deps.onCopied(sizeBytes);
     if (!this.#isOver) this.#deps.onTaken(this.#writtenCount);
   }
@@ -171,4 +171,9 @@ export class SnapshotReceiver {
     this.#wake = undefined;
     wake?.();
   }
+}
+
+/** Empties `chunks` on the way, so that their frames are garbage while the disk is waited for. */
+function* takeEntries(chunks: SnapshotChunk[]): Iterable<SnapshotEntry> {
+  for (let chunk = chunks.shift(); chunk !== undefined; chunk = chunks.shift()) yield* chunk.entries;
 }

@@ -15,8 +15,10 @@ const COPIED_VALUE_BYTES = 1024;
 
 const scratch = new ByteWriter();
 
-export function sizeOfEntries(entries: readonly SnapshotEntry[]): number {
-  return entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+export function sizeOfEntries(entries: Iterable<SnapshotEntry>): number {
+  let sizeBytes = 0;
+  for (const { key, value } of entries) sizeBytes += key.length + value.length;
+  return sizeBytes;
 }
 
 /** Whether a range ends with so many entries, whose values have so many bytes. */

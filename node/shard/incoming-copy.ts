@@ -67,11 +67,13 @@ export class IncomingCopy {
     return { isWanted, hasMore: !this.#isAllRead, keptCount, keptBytes };
   }
 
-  /** Durable when it resolves. */
-  async write(entries: readonly SnapshotEntry[]): Promise<void> {
-    const last = entries.at(-1);
+  /** Durable when it resolves, with the bytes that were written. It walks `entries` once. */
+  async write(entries: Iterable<SnapshotEntry>): Promise<number> {
+    if (this.#isAllRead) return await this.#writeBatch(entries);
+    const all = [...entries];
+    const last = all.at(-1);
     if (last !== undefined) this.#markStale(await this.#takeThrough(last.key));
-    await this.#writeBatch(entries);
+    return await this.#writeBatch(all);
   }
 
   /** Deletes what was left behind the snapshot's last key. */
@@ -116,7 +118,7 @@ export class IncomingCopy {
     for (const { key } of entries) this.#staleKeys.push(key);
   }
 
-  async #writeBatch(entries: readonly SnapshotEntry[]): Promise<void> {
+  async #writeBatch(entries: Iterable<SnapshotEntry>): Promise<number> {
     const batch = this.#deps.store.newBatch();
     for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key));
     let sliceEndBytes = SLICE_BYTES;
@@ -129,6 +131,7 @@ export class IncomingCopy {
     }
     // LevelDB's later synced batches do not cover it (docs/decisions/0010): it must be durable before the switch.
     await this.#deps.write(batch, { sync: true });
+    return batch.sizeBytes;
   }
 
   #storeKey(key: Buffer): Buffer {

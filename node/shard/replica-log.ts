@@ -80,7 +80,7 @@ export interface RangeComparison {
 export interface SnapshotSink {
   /** Which of the snapshot's next ranges an interrupted copy has not left here as they are now. */
   compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison>;
-  write(entries: readonly SnapshotEntry[]): Promise<void>;
+  write(entries: Iterable<SnapshotEntry>): Promise<void>;
   /** Switches the slot to the snapshot, durably, in one step; its log goes on behind `position`. */
   commit(): Promise<void>;
   /** Forgets what was written; it is collected in the background. */

@@ -23,7 +23,6 @@ import type { SlotSpace } from "../engine/slot-space.ts";
 import type { Store, StoreSnapshot } from "../engine/store.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import { ReplyWriter } from "../resp/reply.ts";
-import { sizeOfEntries } from "./copy-ranges.ts";
 import type { DiskRoom } from "./disk-room.ts";
 import { IncomingCopy } from "./incoming-copy.ts";
 import { OutgoingCopy } from "./outgoing-copy.ts";
@@ -51,8 +50,8 @@ export interface SlotCopiesDeps {
   readonly node: ShardNode;
   readonly shards: Shards;
   readonly room: DiskRoom;
-  /** Is told of the entries of a snapshot that were written. The buffers that they came in are garbage then. */
-  readonly onCopied?: ((count: number, sizeBytes: number) => void) | undefined;
+  /** Is told how many bytes of a snapshot were written. The buffers that they came in are garbage then. */
+  readonly onCopied?: ((sizeBytes: number) => void) | undefined;
 }
 
 export class EngineSlotCopies implements SlotCopies {
@@ -169,10 +168,10 @@ class EngineSnapshotSink implements SnapshotSink {
     return this.#copy.compare(ranges);
   }
 
-  async write(entries: readonly SnapshotEntry[]): Promise<void> {
+  async write(entries: Iterable<SnapshotEntry>): Promise<void> {
     assert(!this.#isEnded, "a snapshot that has ended takes no more");
-    await this.#copy.write(entries);
-    this.#deps.onCopied?.(entries.length, sizeOfEntries(entries));
+    const sizeBytes = await this.#copy.write(entries);
+    this.#deps.onCopied?.(sizeBytes);
   }
 
   async commit(): Promise<void> {

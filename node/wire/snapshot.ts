@@ -5,6 +5,7 @@
  * Example: chunk 0 with `01` → `ff` = `00 00 00 00  01  01 01  01 ff`.
  */
 
+import { ByteReader } from "../base/byte-reader.ts";
 import { type LogPosition, readPosition, writePosition } from "./binlog-sync.ts";
 import { PART_BYTES } from "./frame.ts";
 import type { MessageCodec } from "./message-codec.ts";
@@ -76,14 +77,37 @@ export interface SnapshotEntry {
 export interface SnapshotChunk {
   /** From 0, without a gap. */
   readonly number: number;
-  readonly entries: readonly SnapshotEntry[];
+  readonly entries: Iterable<SnapshotEntry> & { readonly length: number };
+}
+
+/**
+ * Entries that stay in their frame until they are walked. A window of small ones would be a hundred thousand objects that
+ * wait long enough to be moved by each collection of the young ones, and to need a full one.
+ */
+class ReceivedEntries {
+  readonly length: number;
+  readonly #bytes: Buffer;
+
+  /** Reads past the entries, so that walking them cannot fail. */
+  constructor(input: ByteReader) {
+    this.length = input.count(2);
+    const start = input.at;
+    for (let i = 0; i < 2 * this.length; i++) input.skip(input.byteLength());
+    this.#bytes = input.buf.subarray(start, input.at);
+  }
+
+  *[Symbol.iterator](): Iterator<SnapshotEntry> {
+    const input = new ByteReader(protocolError, this.#bytes);
+    while (input.remaining > 0) yield { key: input.bytes(), value: input.bytes() };
+  }
 }
 
 export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
-  isLarge: (m) => m.entries.some(({ value }) => value.length >= PART_BYTES),
+  isLarge: (m) => Iterator.from(m.entries).some(({ value }) => value.length >= PART_BYTES),
   write(out, m) {
     // Growing by doubling would copy the chunk twice more. A number, a count and a pair of lengths take at most 8 bytes each.
-    const sizeBytes = m.entries.reduce((sum, { key, value }) => sum + key.length + value.length + 8, 16);
+    let sizeBytes = 16;
+    for (const { key, value } of m.entries) sizeBytes += key.length + value.length + 8;
     out.reserve(Math.min(sizeBytes, PART_BYTES));
     out.u32(m.number);
     out.varint(m.entries.length);
@@ -92,13 +116,7 @@ export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
       out.bytes(value, 0, value.length);
     }
   },
-  read(input) {
-    const number = input.u32();
-    const count = input.count(2);
-    const entries: SnapshotEntry[] = [];
-    for (let i = 0; i < count; i++) entries.push({ key: input.bytes(), value: input.bytes() });
-    return { number, entries };
-  },
+  read: (input) => ({ number: input.u32(), entries: new ReceivedEntries(input) }),
 };
 
 export interface SnapshotEnd {

@@ -49,6 +49,7 @@ describeCodec({
     number: anyU32,
     entries: fc.array(fc.record({ key: anyBytes, value: anyBytes }), { maxLength: 5 }),
   }),
+  normalize: ({ number, entries }) => ({ number, count: entries.length, entries: [...entries] }),
 });
 
 describeCodec({
