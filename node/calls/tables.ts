@@ -22,6 +22,8 @@ export class TableView {
   isRedirecting = false;
   /** So many followers must have a write before it is answered. */
   minInSync = 0;
+  /** The cluster's feature level. */
+  featureLevel = 1;
   /** False once the table was deleted. */
   exists = true;
 
@@ -63,6 +65,7 @@ export class Tables {
       view.passwordHashes = table.passwordHashes;
       view.isRedirecting = table.clientRouting === "Redirect";
       view.minInSync = table.minInSyncReplicas ?? 0;
+      view.featureLevel = topology.featureLevel;
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;

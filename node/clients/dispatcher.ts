@@ -10,7 +10,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import { type CommandShape, LONG_KEY, NO_KEYS, SEVERAL_SLOTS } from "../calls/command-shape.ts";
-import { errorReply, failureText, movedText, noTableText } from "../calls/refusals.ts";
+import { errorReply, failureText, levelTooLowText, movedText, noTableText } from "../calls/refusals.ts";
 import { render } from "../calls/replies.ts";
 import { type CommandCall, commandCall, isBlocking, type TaskCall } from "../calls/slot-call.ts";
 import type { Turn } from "../calls/turn.ts";
@@ -75,6 +75,9 @@ export class Dispatcher {
     }
     session.access.noteCommand(plan.command.name);
     if (plan.isAdmin && !session.access.mayAdminister) return this.#refuse(client, ERRORS.notAdmin);
+    if (found.level > session.access.table.featureLevel) {
+      return this.#refuse(client, levelTooLowText(found.name, found.level));
+    }
     if (session.transaction.isOpen && !plan.isTransactionControl) {
       const error = session.transaction.queue(plan, argv);
       if (error !== undefined) return this.#refuse(client, error);

@@ -38,9 +38,18 @@ type Row<Name, Execute> = readonly [
 
 type DataRow = Row<keyof typeof DATA_COMMAND_DOCS, DataCommand["execute"]>;
 
-/** The records of data commands that belong to one group. */
-export function defineCommands(group: DataCommand["group"], rows: readonly DataRow[]): readonly DataCommand[] {
-  return rows.map((row) => createRecord(row, { scope: "data", group, docs: DATA_COMMAND_DOCS[row[0]] }));
+type Group = DataCommand["group"];
+
+/** The records of data commands that belong to one group, and came with one feature level. */
+export function defineCommands(group: Group, rows: readonly DataRow[], level = 1): readonly DataCommand[] {
+  return rows.map((row) => createRecord(row, { scope: "data", group, level, docs: DATA_COMMAND_DOCS[row[0]] }));
+}
+
+interface RowFacts<Scope> {
+  readonly scope: Scope;
+  readonly group: Group;
+  readonly level?: number;
+  readonly docs: CommandDocs;
 }
 
 /**
@@ -49,7 +58,7 @@ export function defineCommands(group: DataCommand["group"], rows: readonly DataR
  */
 export function createRecord<const Scope, Execute>(
   [name, arity, flags, keys, execute, extras = {}]: Row<string, Execute>,
-  { scope, group, docs }: { readonly scope: Scope; readonly group: DataCommand["group"]; readonly docs: CommandDocs },
+  { scope, group, level = 1, docs }: RowFacts<Scope>,
 ) {
   const [since = "", complexity = "", summary = ""] = docs.split(" | ");
   return {
@@ -65,6 +74,7 @@ export function createRecord<const Scope, Execute>(
     overKey: extras.overKey,
     replyTimeout: extras.replyTimeout,
     group,
+    level,
     since,
     complexity,
     summary,

@@ -87,10 +87,16 @@ interface CommandBase {
     | "list"
     | "set"
     | "sorted-set"
+    | "bitmap"
+    | "hyperloglog"
+    | "geo"
+    | "stream"
     | "connection"
     | "server"
     | "transactions"
     | "cluster";
+  /** The cluster's feature level from which clients may send it. */
+  readonly level: number;
   readonly since: string;
   readonly summary: string;
   readonly complexity: string;

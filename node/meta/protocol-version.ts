@@ -8,3 +8,9 @@ export const MAX_FEATURE_LEVEL = 2;
 
 /** The level that brought leases, failover, hand-overs, `minInSyncReplicas` and version 2 of the assignment. */
 export const FAILOVER_LEVEL = 2;
+
+/** The level that brought the data commands which 0.1.0 lacks. An older node could neither run nor replay them. */
+export const NEW_COMMANDS_LEVEL = 2;
+
+/** The release that first knew each level. */
+export const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = { 1: "0.1.0", 2: "0.2.0" };

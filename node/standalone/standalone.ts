@@ -9,6 +9,7 @@ import { randomBytes } from "node:crypto";
 import { OperatingError } from "../base/errors.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import { isSlotCount } from "../meta/slot.ts";
 import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
@@ -68,7 +69,7 @@ function makeTopology(clusterId: ClusterId, node: TopologyNode, slots: number): 
     assignments: new Map([[TABLE, assignments]]),
     adminPasswordHashes: [],
     nodeConfig: {},
-    featureLevel: 1,
+    featureLevel: MAX_FEATURE_LEVEL,
     managers: [],
   };
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { dataCommands } from "../../node/commands/registry.ts";
 import corrections from "./corrections.json" with { type: "json" };
 import { releasePath, releasesWith } from "./releases.ts";
 import { brokenPromises } from "./surface-promise.ts";
@@ -16,6 +17,12 @@ const brokenOf = (release: string) => brokenPromises(readFileSync(releasePath(re
 test.each(releasesWith("surface.txt"))("nothing has left that %s had", (release) => {
   const broken = brokenOf(release).filter((line) => !corrected.includes(line));
   expect(broken, REMEDY).toEqual([]);
+});
+
+test("a data command has feature level 1 exactly if the first release had it", () => {
+  const released = readFileSync(releasePath("a8365fb", "surface.txt"), "utf8");
+  for (const { name, level } of dataCommands)
+    expect(level === 1, name).toBe(released.includes(`\ncommand ${name.replace("|", " ")} arity `));
 });
 
 test("what was corrected is a line that a release had otherwise", () => {

@@ -86,6 +86,7 @@ const set: DataCommand = {
   flags: ["write"],
   keys: { kind: "range", first: 1, last: 1, step: 1 },
   group: "string",
+  level: 1,
   since: "1.0.0",
   summary: "",
   complexity: "O(1)",

@@ -12,6 +12,7 @@ import type { WaitFollowers } from "../../node/calls/replica-waits.ts";
 import { ClientServer, type ClientServerOptions } from "../../node/clients/client-server.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import { tableId } from "../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
 import type { TopologySource } from "../../node/meta/topology-source.ts";
 import { type HarnessLinkOptions, HarnessLinks } from "./harness-links.ts";
@@ -244,7 +245,7 @@ function makeTopology(options: HarnessOptions): Topology {
     assignments,
     adminPasswordHashes: options.adminPassword === undefined ? [] : [sha256(options.adminPassword)],
     nodeConfig: {},
-    featureLevel: 1,
+    featureLevel: MAX_FEATURE_LEVEL,
     managers: [],
   };
 }

@@ -4,8 +4,8 @@ import type { SessionCommand } from "../../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 
 function sessionCommand(name: string, arity: number): SessionCommand {
-  const common = { flags: [], keys: { kind: "none" }, group: "server", since: "1.0.0", summary: "" } as const;
-  return { ...common, scope: "session", name, arity, complexity: "O(1)", execute: () => undefined };
+  const common = { flags: [], keys: { kind: "none" }, group: "server", level: 1, since: "1.0.0" } as const;
+  return { ...common, scope: "session", name, arity, summary: "", complexity: "O(1)", execute: () => undefined };
 }
 
 const registry = new CommandRegistry([

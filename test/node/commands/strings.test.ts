@@ -19,6 +19,7 @@ const makeHash: DataCommand = {
   flags: ["write"],
   keys: { kind: "none" },
   group: "hash",
+  level: 1,
   since: "",
   summary: "",
   complexity: "",

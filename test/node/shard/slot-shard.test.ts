@@ -248,6 +248,7 @@ function commandOf(execute: DataCommand["execute"], flags: DataCommand["flags"] 
     flags,
     keys,
     group: "string",
+    level: 1,
     since: "",
     summary: "",
     complexity: "",
