@@ -26,6 +26,8 @@ export class ReplyPart {
   from = 0;
   to = 0;
   count = 0;
+  /** Where the reply is one number over a long value: what the parts before this one have added up. */
+  tally = 0;
   readonly #limits: { readonly count: number; readonly bytes: number };
   #reply: { readonly length: number } = [];
   #maxLength = 0;
@@ -51,6 +53,18 @@ export class ReplyPart {
   chooseBytes(sizeBytes: number): this {
     this.count = sizeBytes;
     this.#endAt(this.from + this.#limits.bytes);
+    return this;
+  }
+
+  /** The most bytes that an execution should read. */
+  get maxBytes(): number {
+    return this.#limits.bytes;
+  }
+
+  /** For a command that finds out by itself how far it gets: the part ends at `position` of `count`. */
+  chooseUpTo(position: number, count: number): this {
+    this.count = count;
+    this.#endAt(position);
     return this;
   }
 

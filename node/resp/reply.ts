@@ -28,11 +28,11 @@ export class ReplyWriter {
   length = 0;
   /** Where the reply began whose size is limited; Infinity while none is. */
   #start = 0;
-  readonly #isLimited: boolean;
+  readonly isLimited: boolean;
 
   /** @param options.isLimited false for replies that nobody reads: what is replayed must end as it did at first. */
   constructor(options: { readonly isLimited: boolean } = { isLimited: true }) {
-    this.#isLimited = options.isLimited;
+    this.isLimited = options.isLimited;
   }
 
   /** A command's reply begins: its size is limited from here to `end`. Gives the position to `rewind` to. */
@@ -264,7 +264,7 @@ export class ReplyWriter {
   /** @throws OperatingError `ReplyTooLong`; what was written before this reply is kept. */
   #grow(sizeBytes: number): void {
     const needed = this.length + sizeBytes;
-    const isTooLong = this.#isLimited && isBeyondLimit(needed - this.#start);
+    const isTooLong = this.isLimited && isBeyondLimit(needed - this.#start);
     if (isTooLong) this.length = this.#start;
     const old = this.buf;
     this.buf = Buffer.allocUnsafeSlow(isTooLong ? this.length + INITIAL_BYTES : Math.max(needed, 2 * old.length));
