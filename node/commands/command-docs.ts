@@ -30,6 +30,24 @@ export const DATA_COMMAND_DOCS = {
   mget: "1.0.0 | O(N) where N is the number of keys | Returns the string values of several keys.",
   mset: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys.",
   msetnx: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys if none of them exists.",
+  lcs: "7.0.0 | O(N*M) where N and M are the lengths of the strings | Finds the longest common subsequence of two strings.",
+
+  setbit: "2.2.0 | O(1) | Sets or clears one bit of a string and returns the bit before; fills a gap with zero bytes.",
+  getbit: "2.2.0 | O(1) | Returns one bit of a string; 0 behind its end.",
+  bitcount:
+    "2.6.0 | O(N) where N is the length of the range without its holes | Counts the set bits of a string or of a range of it.",
+  bitpos:
+    "2.8.7 | O(N) where N is the length of the range without its holes | Finds the first set or clear bit of a string or of a range of it.",
+  bitop:
+    "2.6.0 | O(N) where N is the length of the strings without their holes; with them for NOT | Stores the bitwise AND, OR or XOR of strings, or the NOT of one.",
+  bitfield:
+    "3.2.0 | O(1) for each field | Reads, sets and increments integers of any width at any bit offset of a string.",
+  bitfield_ro: "6.0.0 | O(1) for each field | Reads integers of any width at any bit offset of a string.",
+
+  pfadd: "2.8.9 | O(1) for each element | Adds elements to a HyperLogLog; creates the key if it does not exist.",
+  pfcount:
+    "2.8.9 | O(N) for N keys | Estimates the number of distinct elements in the union of HyperLogLogs; never changes a value.",
+  pfmerge: "2.8.9 | O(N) for N keys | Adds all that other HyperLogLogs have counted to one.",
 
   del: "1.0.0 | O(N) for N keys | Deletes keys; what a large value took is given back in the background.",
   unlink: "4.0.0 | O(N) for N keys | Deletes keys; the same as DEL, which never waits for the space either.",

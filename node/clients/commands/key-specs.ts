@@ -19,14 +19,14 @@ export interface KeyUse {
 }
 
 /**
- * `access@first`, `access@first..last` with `last` from the end, `/step` behind it, or `access@#n` where argument n is the
+ * `access@first`, `access@first..last` with `last` as in KeyUse, `/step` behind it, or `access@#n` where argument n is the
  * number of keys that follow it. Flags are joined by `+`.
  */
 const USES: Readonly<Record<string, string>> = {
   "RO+access@1":
     "get getrange substr ttl pttl expiretime pexpiretime dump lrange lindex lpos hget hmget hgetall hkeys hvals hrandfield " +
     "hscan smismember smembers srandmember sscan zscore zmscore zrank zrevrank zrandmember zscan zrange zrevrange " +
-    "zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex zcount zlexcount",
+    "zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex zcount zlexcount getbit bitcount bitpos bitfield_ro",
   "RO+access@1..-1": "mget sinter sunion sdiff",
   "RO+access@#1": "sintercard zunion zinter zdiff zintercard",
   "RO@1": "strlen type llen hlen hexists hstrlen sismember scard zcard",
@@ -41,10 +41,10 @@ const USES: Readonly<Record<string, string>> = {
   "RW+access+delete@1..-2": "blpop brpop bzpopmin bzpopmax",
   "RW+access+delete@#1": "lmpop zmpop",
   "RW+access+delete@#2": "blmpop bzmpop",
-  "RW+access+update@1": "getex getset incr decr incrby decrby incrbyfloat hincrby hincrbyfloat zincrby",
-  "RW+access+update+variable_flags@1": "set",
+  "RW+access+update@1": "getex getset incr decr incrby decrby incrbyfloat hincrby hincrbyfloat zincrby setbit",
+  "RW+access+update+variable_flags@1": "set bitfield",
   "RW+delete@1": "ltrim lrem hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex",
-  "RW+insert@1": "append lpush rpush lpushx rpushx linsert hsetnx sadd",
+  "RW+insert@1": "append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd",
   "RW+update@1": "setrange expire pexpire expireat pexpireat persist lset hset hmset zadd",
   "RO+access@1 OW+update@2": "copy",
   "RW+access+delete@1 OW+update@2": "rename",
@@ -54,6 +54,10 @@ const USES: Readonly<Record<string, string>> = {
   "OW+update@1 RO+access@2..-1": "sunionstore sdiffstore",
   "RW+update@1 RO+access@2..-1": "sinterstore",
   "OW+update@1 RO+access@#2": "zunionstore zinterstore zdiffstore",
+  "OW+update@2 RO+access@3..-1": "bitop",
+  "RW+access+insert@1 RO+access@2..-1": "pfmerge",
+  "RO+access@1..1": "lcs",
+  "RW+access@1..-1": "pfcount",
 };
 
 const BY_NAME: ReadonlyMap<string, readonly KeyUse[]> = new Map(
@@ -87,9 +91,21 @@ export function flagsOfKey(name: string, argv: Argv, position: number): readonly
   const uses = keyUsesOf(name);
   const use = uses.findLast(({ first }) => first <= position) ?? uses[0];
   if (use?.flags.includes("variable_flags") !== true) return use?.flags ?? [];
+  if (name === "bitfield") return hasOnlyGets(argv) ? ["RO", "access"] : ["RW", "access", "update"];
   // SET reads only with GET.
   for (let i = 3; i < argv.count; i++) if (argv.text(i).toLowerCase() === "get") return ["RW", "access", "update"];
   return ["OW", "update"];
+}
+
+/** Whether a BITFIELD is well-formed and writes nothing. */
+function hasOnlyGets(argv: Argv): boolean {
+  let at = 2;
+  while (at < argv.count) {
+    const word = argv.text(at).toLowerCase();
+    if (word !== "get" && word !== "overflow") return false;
+    at += word === "get" ? 3 : 2;
+  }
+  return at === argv.count;
 }
 
 /** One specification as COMMAND INFO has it. */
