@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { copyRange } from "../base/bytes.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import {
@@ -17,7 +18,7 @@ import {
 import { type LiveRecord, TREE_FORM } from "./record.ts";
 import { Scratch } from "./scratch.ts";
 
-/** Redis's proto-max-bulk-len: no string is longer. */
+/** Redis's proto-max-bulk-len: no string is longer, except by the last field of a BITFIELD, as in Redis. */
 export const MAX_STRING_BYTES = 512 * 1024 * 1024;
 
 const LONG_STRING = RECORD_STRING | TREE_FORM;
@@ -112,4 +113,20 @@ export function visitString(
   }
   assert(start >= 0 && start <= end && end <= record.payloadSize, "a part lies within its string");
   visit(record.buf, record.payloadStart + start, record.payloadStart + end);
+}
+
+/** Fills `out` with the bytes of a string from `offset` on, and with zeros behind its end. An absent string is empty. */
+export function copyFromString(
+  tx: Transaction,
+  { record, offset }: { readonly record: LiveRecord; readonly offset: number },
+  out: Buffer,
+): void {
+  const end = Math.min(offset + out.length, record.exists ? stringSize(record) : 0);
+  let at = 0;
+  if (offset < end) {
+    visitString(tx, { record, start: offset, end }, (buf, from, to) => {
+      at = copyRange(buf, from, to, out, at);
+    });
+  }
+  if (at < out.length) out.fill(0, at);
 }
