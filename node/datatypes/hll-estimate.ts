@@ -1,0 +1,51 @@
+/**
+ * The number of distinct elements that a HyperLogLog's registers stand for, by the improved estimator of Otmar Ertl's
+ * "New cardinality estimation algorithms for HyperLogLog sketches", which Redis uses too. It takes only operations that
+ * IEEE 754 rounds exactly, so every node gives the same number.
+ */
+
+import { MAX_RANK, REGISTER_COUNT } from "./hll-hash.ts";
+
+/** 1 / (2 ln 2). */
+const ALPHA = Math.LOG2E / 2;
+/** What Redis answers where the estimate does not fit its integers. Only made-up registers get there. */
+const BEYOND_INTEGERS = -(2n ** 63n);
+
+/** How many registers have each value that six bits can hold. */
+const histogram = new Int32Array(64);
+
+/** @param ranks one byte for each register. */
+export function estimateCount(ranks: Uint8Array): number | bigint {
+  histogram.fill(0);
+  for (let index = 0; index < REGISTER_COUNT; index++) {
+    const rank = ranks[index] as number;
+    histogram[rank] = (histogram[rank] as number) + 1;
+  }
+  let sum = REGISTER_COUNT * tau(1 - (histogram[MAX_RANK] as number) / REGISTER_COUNT);
+  for (let rank = MAX_RANK - 1; rank >= 1; rank--) sum = (sum + (histogram[rank] as number)) / 2;
+  sum += REGISTER_COUNT * sigma((histogram[0] as number) / REGISTER_COUNT);
+  const count = Math.round((ALPHA * REGISTER_COUNT * REGISTER_COUNT) / sum);
+  if (Number.isSafeInteger(count)) return count;
+  return count < -BEYOND_INTEGERS ? BigInt(count) : BEYOND_INTEGERS;
+}
+
+/** The correction for the share x of registers that are 0: x + Σ x^(2^k) 2^(k-1) over k ≥ 1. */
+function sigma(share: number): number {
+  if (share === 1) return Number.POSITIVE_INFINITY;
+  let sum = share;
+  for (let power = share * share, weight = 1; sum + power * weight !== sum; power *= power, weight *= 2) {
+    sum += power * weight;
+  }
+  return sum;
+}
+
+/** The correction for the share x of registers that are not saturated: (1 - x - Σ (1 - x^(2^-k))² 2^-k over k ≥ 1) / 3. */
+function tau(share: number): number {
+  if (share === 0 || share === 1) return 0;
+  let sum = 1 - share;
+  for (let root = Math.sqrt(share), weight = 0.5; ; root = Math.sqrt(root), weight /= 2) {
+    const next = sum - (1 - root) * (1 - root) * weight;
+    if (next === sum) return sum / 3;
+    sum = next;
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * Which register of a HyperLogLog an element belongs to, and its rank there. The hash is Austin Appleby's MurmurHash64A
+ * with Redis's seed. Its 64 bits are kept as two 32-bit halves, because BigInt would allocate in every operation.
+ */
+
+/** The low bits of the hash choose the register. */
+export const INDEX_BITS = 14;
+export const REGISTER_COUNT = 1 << INDEX_BITS;
+/** The rank of a hash whose other bits are all 0. */
+export const MAX_RANK = 64 - INDEX_BITS + 1;
+
+const SEED = 0xadc83b19 | 0;
+const FACTOR_HIGH = 0xc6a4a793 | 0;
+const FACTOR_LOW = 0x5bd1e995;
+/** A shift of 64 bits by 47 moves the high half, shifted by this, into the low one. */
+const SHIFT = 47 - 32;
+
+/**
+ * The register of the element `buf[start, end)` in the low INDEX_BITS of the answer, and its rank above them.
+ * The rank is the place of the lowest set bit in the rest of the hash, from 1.
+ */
+export function placeElement(buf: Buffer, start: number, end: number): number {
+  let high = productHigh(0, end - start);
+  let low = Math.imul(end - start, FACTOR_LOW) ^ SEED;
+  let at = start;
+  for (; at + 8 <= end; at += 8) {
+    const readLow = readWord(buf, at);
+    const mixedHigh = productHigh(readWord(buf, at + 4), readLow);
+    const mixedLow = Math.imul(readLow, FACTOR_LOW) ^ (mixedHigh >>> SHIFT);
+    low ^= Math.imul(mixedLow, FACTOR_LOW);
+    high = productHigh(high ^ productHigh(mixedHigh, mixedLow), low);
+    low = Math.imul(low, FACTOR_LOW);
+  }
+  if (at < end) {
+    for (let i = 0; at + i < end; i++) {
+      if (i < 4) low ^= (buf[at + i] as number) << (8 * i);
+      else high ^= (buf[at + i] as number) << (8 * (i - 4));
+    }
+    high = productHigh(high, low);
+    low = Math.imul(low, FACTOR_LOW);
+  }
+  low ^= high >>> SHIFT;
+  high = productHigh(high, low);
+  low = Math.imul(low, FACTOR_LOW) ^ (high >>> SHIFT);
+  return (low & (REGISTER_COUNT - 1)) | (rankOf(high, low >>> INDEX_BITS) << INDEX_BITS);
+}
+
+function rankOf(high: number, restOfLow: number): number {
+  if (restOfLow !== 0) return 32 - Math.clz32(restOfLow & -restOfLow);
+  return high === 0 ? MAX_RANK : 64 - INDEX_BITS - Math.clz32(high & -high);
+}
+
+/** The high half of a 64-bit number times the factor. */
+function productHigh(high: number, low: number): number {
+  // The double is off by 2^10 at most. Without its exact low half it is that close to a multiple of 2^32, so rounding is exact.
+  const carry = (((low >>> 0) * FACTOR_LOW - (Math.imul(low, FACTOR_LOW) >>> 0)) / 0x1_0000_0000 + 0.5) | 0;
+  return (carry + Math.imul(low, FACTOR_HIGH) + Math.imul(high, FACTOR_LOW)) | 0;
+}
+
+/** Four bytes, little-endian. */
+function readWord(buf: Buffer, at: number): number {
+  return (
+    (buf[at] as number) |
+    ((buf[at + 1] as number) << 8) |
+    ((buf[at + 2] as number) << 16) |
+    ((buf[at + 3] as number) << 24)
+  );
+}
