@@ -7,9 +7,12 @@
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { unknownCommandText, unknownSubcommandText, wrongArityText } from "../resp/error-texts.ts";
+import { bitmapCommands } from "./bitmaps.ts";
 import type { Command, DataCommand } from "./command.ts";
 import { hashCommands } from "./hashes.ts";
+import { hyperLogLogCommands } from "./hyperloglogs.ts";
 import { keyCommands } from "./keys.ts";
+import { lcsCommands } from "./lcs.ts";
 import { listCommands } from "./lists.ts";
 import { memoryUsageCommands } from "./memory.ts";
 import { setCommands } from "./sets.ts";
@@ -25,6 +28,9 @@ export const dataCommands: readonly DataCommand[] = [
   ...setCommands,
   ...sortedSetCommands,
   ...memoryUsageCommands,
+  ...bitmapCommands,
+  ...hyperLogLogCommands,
+  ...lcsCommands,
 ];
 
 const PIPE = 124;
