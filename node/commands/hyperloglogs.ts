@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { estimateCount } from "../datatypes/hll-estimate.ts";
+import { estimateCount, RankHistogram } from "../datatypes/hll-estimate.ts";
 import { INDEX_BITS, placeElement, REGISTER_COUNT } from "../datatypes/hll-hash.ts";
 import { HyperLogLog } from "../datatypes/hyperloglog.ts";
 import { LiveRecord } from "../datatypes/record.ts";
@@ -21,6 +21,7 @@ const MANY_ARGUMENTS = 256;
 
 const record = new LiveRecord();
 const value = new HyperLogLog();
+const histogram = new RankHistogram();
 /** One byte for each register, for the command at hand. */
 const ranks = new Uint8Array(REGISTER_COUNT);
 
@@ -74,14 +75,13 @@ function executePfadd(context: DataContext): void {
 function executePfcount(context: DataContext): void {
   const { argv, reply } = context;
   if (argv.count > 2) {
-    if (mergeArguments(context) !== undefined) reply.integer(estimateCount(ranks));
+    if (mergeArguments(context) !== undefined) reply.integer(estimateCount(histogram.clear().addAll(ranks)));
     return;
   }
   if (!openArgument(context, 1)) return;
-  const cached = value.cachedCount();
-  if (cached !== undefined) reply.integer(cached);
-  else if (value.mergeInto(ranks.fill(0))) reply.integer(estimateCount(ranks));
-  else reply.error(CORRUPT);
+  const count = value.count();
+  if (count === undefined) reply.error(CORRUPT);
+  else reply.integer(count);
 }
 
 function executePfmerge(context: DataContext): void {

@@ -5,6 +5,7 @@
  * Example: the registers 1, 2, 3, 4 are 81 30 10.
  */
 
+import type { RankHistogram } from "./hll-estimate.ts";
 import { REGISTER_COUNT } from "./hll-hash.ts";
 
 export const DENSE_BYTES = (REGISTER_COUNT * 6) / 8;
@@ -34,6 +35,17 @@ export function mergeDense(ranks: Uint8Array, buf: Buffer, start: number): void 
       const surplus = (group & REGISTER_MASK) - (ranks[index] as number);
       ranks[index] = (ranks[index] as number) + (surplus & ~(surplus >> 31));
     }
+  }
+}
+
+/** Adds the registers that begin at `buf[start]` to the histogram. */
+export function countDense(histogram: RankHistogram, buf: Buffer, start: number): void {
+  for (let at = start, end = start + DENSE_BYTES; at < end; at += 3) {
+    const group = readGroup(buf, at);
+    histogram.add(group & REGISTER_MASK, 1);
+    histogram.add((group >>> 6) & REGISTER_MASK, 1);
+    histogram.add((group >>> 12) & REGISTER_MASK, 1);
+    histogram.add(group >>> 18, 1);
   }
 }
 

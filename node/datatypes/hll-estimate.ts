@@ -12,18 +12,30 @@ const ALPHA = Math.LOG2E / 2;
 const BEYOND_INTEGERS = -(2n ** 63n);
 
 /** How many registers have each value that six bits can hold. */
-const histogram = new Int32Array(64);
+export class RankHistogram {
+  readonly counts = new Int32Array(64);
 
-/** @param ranks one byte for each register. */
-export function estimateCount(ranks: Uint8Array): number | bigint {
-  histogram.fill(0);
-  for (let index = 0; index < REGISTER_COUNT; index++) {
-    const rank = ranks[index] as number;
-    histogram[rank] = (histogram[rank] as number) + 1;
+  clear(): this {
+    this.counts.fill(0);
+    return this;
   }
-  let sum = REGISTER_COUNT * tau(1 - (histogram[MAX_RANK] as number) / REGISTER_COUNT);
-  for (let rank = MAX_RANK - 1; rank >= 1; rank--) sum = (sum + (histogram[rank] as number)) / 2;
-  sum += REGISTER_COUNT * sigma((histogram[0] as number) / REGISTER_COUNT);
+
+  add(rank: number, registerCount: number): void {
+    this.counts[rank] = (this.counts[rank] as number) + registerCount;
+  }
+
+  /** @param ranks one byte for each register. */
+  addAll(ranks: Uint8Array): this {
+    for (let index = 0; index < REGISTER_COUNT; index++) this.add(ranks[index] as number, 1);
+    return this;
+  }
+}
+
+/** The histogram must have all registers. */
+export function estimateCount({ counts }: RankHistogram): number | bigint {
+  let sum = REGISTER_COUNT * tau(1 - (counts[MAX_RANK] as number) / REGISTER_COUNT);
+  for (let rank = MAX_RANK - 1; rank >= 1; rank--) sum = (sum + (counts[rank] as number)) / 2;
+  sum += REGISTER_COUNT * sigma((counts[0] as number) / REGISTER_COUNT);
   const count = Math.round((ALPHA * REGISTER_COUNT * REGISTER_COUNT) / sum);
   if (Number.isSafeInteger(count)) return count;
   return count < -BEYOND_INTEGERS ? BigInt(count) : BEYOND_INTEGERS;

@@ -10,6 +10,7 @@
  * that the same commands store the same bytes. Any client can SET these bytes, so nothing here trusts them.
  */
 
+import type { RankHistogram } from "./hll-estimate.ts";
 import { REGISTER_COUNT } from "./hll-hash.ts";
 
 /** No valid body is longer: each register in a run of two bytes. */
@@ -42,6 +43,18 @@ export function mergeSparse(ranks: Uint8Array, buf: Buffer, start: number, end: 
     at += sizeOfRun(code);
   }
   return index === REGISTER_COUNT;
+}
+
+/** Adds the runs in `buf[start, end)` to the histogram. False: they are not exactly all registers. */
+export function countSparse(histogram: RankHistogram, buf: Buffer, start: number, end: number): boolean {
+  let total = 0;
+  let at = start;
+  for (; at < end; at += sizeOfRun(buf[at] as number)) {
+    const length = lengthOfRun(buf, at);
+    histogram.add(rankOfRun(buf[at] as number), length);
+    total += length;
+  }
+  return at === end && total === REGISTER_COUNT;
 }
 
 /** `full`: the sparse form cannot take the change, and nothing was changed. `corrupt`: no run holds the register. */

@@ -8,9 +8,10 @@
  */
 
 import type { Transaction } from "../engine/transaction.ts";
-import { DENSE_BYTES, mergeDense, packDense, readDenseRegister, writeDenseRegister } from "./hll-dense.ts";
+import { countDense, DENSE_BYTES, mergeDense, packDense, readDenseRegister, writeDenseRegister } from "./hll-dense.ts";
+import { estimateCount, RankHistogram } from "./hll-estimate.ts";
 import { REGISTER_COUNT } from "./hll-hash.ts";
-import { EMPTY_SPARSE, MAX_SPARSE_BYTES, mergeSparse, SparseRuns } from "./hll-sparse.ts";
+import { countSparse, EMPTY_SPARSE, MAX_SPARSE_BYTES, mergeSparse, SparseRuns } from "./hll-sparse.ts";
 import type { LiveRecord } from "./record.ts";
 import { Scratch } from "./scratch.ts";
 import { copyFromString, stringSize, writeString } from "./string.ts";
@@ -30,6 +31,7 @@ const STALE = 0x80;
 const EMPTY = Buffer.concat([Buffer.from("HYLL\x01".padEnd(HEADER_BYTES, "\0")), EMPTY_SPARSE]);
 
 const scratch = new Scratch();
+const histogram = new RankHistogram();
 
 export class HyperLogLog {
   isDense = false;
@@ -60,10 +62,16 @@ export class HyperLogLog {
     return this.isDense ? this.#size === HEADER_BYTES + DENSE_BYTES : form === SPARSE;
   }
 
-  /** The count in the header of the value as it was opened; undefined where that is stale. */
-  cachedCount(): bigint | undefined {
-    const isStale = ((this.#buf[this.#start + STALE_AT] as number) & STALE) !== 0;
-    return isStale ? undefined : this.#buf.readBigInt64LE(this.#start + COUNT_AT);
+  /** The count of the value as it was opened: the cached one, or else an estimate. Undefined where it is corrupt. */
+  count(): number | bigint | undefined {
+    const buf = this.#buf;
+    const start = this.#start;
+    if (((buf[start + STALE_AT] as number) & STALE) === 0) return buf.readBigInt64LE(start + COUNT_AT);
+    if (this.#isOverlong) return undefined;
+    histogram.clear();
+    if (this.isDense) countDense(histogram, buf, start + HEADER_BYTES);
+    else if (!countSparse(histogram, buf, start + HEADER_BYTES, start + this.#size)) return undefined;
+    return estimateCount(histogram);
   }
 
   /** Raises `ranks`, one byte for each register, to the registers. False where they are corrupt. */
