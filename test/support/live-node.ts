@@ -175,10 +175,10 @@ function makePlane(cacheBytes: number | undefined, complaints: Complaint[]): Dat
   );
 }
 
-/** Closing a client is what the server logs when a test is hostile: no complaint. */
+/** The server logs closed clients and refused logins when a test is hostile: they are no complaints. */
 function keepingLogger(complaints: Complaint[]) {
   const keep = (level: string) => (fields: unknown, message: string) => {
-    if (message !== "closed client") complaints.push({ level, message, fields });
+    if (!/^(closed client$|refused a login)/.test(message)) complaints.push({ level, message, fields });
   };
   const logger = { debug() {}, info() {}, warn: keep("warn"), error: keep("error"), child: () => logger };
   return logger;
