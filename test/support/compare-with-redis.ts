@@ -8,9 +8,12 @@
 import { parseArgs } from "node:util";
 import { present } from "../../node/base/assert.ts";
 import { dataCommands } from "../../node/commands/registry.ts";
+import { bitmapFamily } from "./random-commands/bitmaps.ts";
 import { type CommandFamily, RandomSource, type Tolerance } from "./random-commands/family.ts";
 import { hashFamily } from "./random-commands/hashes.ts";
+import { hyperLogLogFamily } from "./random-commands/hyperloglogs.ts";
 import { keyFamily } from "./random-commands/keys.ts";
+import { lcsFamily } from "./random-commands/lcs.ts";
 import { listFamily } from "./random-commands/lists.ts";
 import { setFamily } from "./random-commands/sets.ts";
 import { sortedSetFamily } from "./random-commands/sorted-sets.ts";
@@ -27,6 +30,9 @@ const FAMILIES: Readonly<Record<string, CommandFamily>> = {
   lists: listFamily,
   sets: setFamily,
   "sorted-sets": sortedSetFamily,
+  bitmaps: bitmapFamily,
+  hyperloglogs: hyperLogLogFamily,
+  lcs: lcsFamily,
 };
 
 const ROUND_COMMANDS = 200;

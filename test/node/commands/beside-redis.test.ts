@@ -100,12 +100,17 @@ describe.runIf(hasRedis)("beside redis-server", () => {
   const lines = "GET a|MGET a b|MSET a 1 b 2|SET a 1|SET a 1 GET|LMOVE a b LEFT RIGHT|ZUNIONSTORE a 2 b c|COPY a b";
   const more = "BLPOP a b 0|LMPOP 2 a b LEFT|BLMPOP 0 2 a b LEFT|OBJECT ENCODING a|DEL a b c|SINTERSTORE a b c|INCR a";
   const errors = "PING a|NOSUCH a|GET a b|ZUNIONSTORE a 9 b c";
-  it.each(`${lines}|${more}|${errors}`.split("|"))("finds the keys of %s, and what it does to them", async (line) => {
-    for (const subcommand of ["GETKEYS", "GETKEYSANDFLAGS"]) {
-      const { ours, theirs } = await ask(`COMMAND ${subcommand} ${line}`);
-      expect(ours).toEqual(theirs);
-    }
-  });
+  const bits =
+    "BITOP OR a b c|BITFIELD a GET u8 0 OVERFLOW SAT|BITFIELD a SET u8 0 1|BITFIELD a GET|PFMERGE a b|LCS a b";
+  it.each(`${lines}|${more}|${bits}|${errors}`.split("|"))(
+    "finds the keys of %s, and what it does to them",
+    async (line) => {
+      for (const subcommand of ["GETKEYS", "GETKEYSANDFLAGS"]) {
+        const { ours, theirs } = await ask(`COMMAND ${subcommand} ${line}`);
+        expect(ours).toEqual(theirs);
+      }
+    },
+  );
 
   it("knows what each command does to its keys, and where they are", async () => {
     const own = new Set(["pika|expiring", "debug|object"]);
