@@ -52,8 +52,10 @@ function executeLcs({ argv, reply, tx }: DataContext): void {
   }
   // Beside an empty string the other one need not be read.
   if (firstSize === 0 || secondSize === 0) firstSize = secondSize = 0;
+  // LEN keeps no table, only a row for each different byte.
+  const rowCount = options.hasLen ? Math.min(firstSize, 256) : firstSize;
   // The strings lie in their pages, in the cache and in a copy.
-  requireMemory(reply, "lcs", 3 * (firstSize + secondSize) + tableBytes(firstSize, secondSize));
+  requireMemory(reply, "lcs", 3 * (firstSize + secondSize) + tableBytes(rowCount, secondSize));
   const first = readString(tx, firstRecord, firstSize);
   const second = readString(tx, secondRecord, secondSize);
   if (options.hasLen) reply.integer(commonLength(first, second));
