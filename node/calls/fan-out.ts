@@ -77,7 +77,7 @@ function joinArrays(parts: readonly { places: readonly number[]; reply: Buffer }
 
 /** How the replies of all leaders are joined. */
 export interface LeaderJoin {
-  readonly join: Extract<FanOut, { over: "leaders" }>["join"];
+  readonly join: Exclude<Extract<FanOut, { over: "leaders" }>["join"], "keyRange">;
   /** In [0, 1): which of several values `anyValue` takes. */
   readonly pick: number;
 }

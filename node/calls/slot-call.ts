@@ -127,7 +127,8 @@ const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);
   if (keys === undefined) {
-    keys = new Set(call.kind === "command" ? call.shape.keyPositions(call.argv)?.map((at) => call.argv.text(at)) : []);
+    const namesAll = call.kind === "command" && call.shape.keyPrefixes(call.argv).length === 0;
+    keys = new Set(namesAll ? call.shape.keyPositions(call.argv)?.map((at) => call.argv.text(at)) : []);
     knownKeys.set(call, keys);
   }
   return keys;

@@ -1,11 +1,12 @@
 /**
  * Commands that concern several slots, as tasks that call these slots and join the replies: split by key (MGET), sent
- * to all leaders (DBSIZE), or from slot to slot by a cursor (SCAN).
+ * to all leaders (DBSIZE), from slot to slot by a cursor (SCAN), or over all keys in steps (key-range-walk.ts).
  */
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import type { Prng } from "../base/prng.ts";
+import { readKeyRange } from "../commands/key-ranges.ts";
 import { ScanJoin } from "../commands/scan-join.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { slotOf } from "../meta/slot.ts";
@@ -13,6 +14,7 @@ import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import type { CommandShape } from "./command-shape.ts";
 import type { RouteTable } from "./core/route.ts";
 import { joinLeaders, joinParts, splitByKeys } from "./fan-out.ts";
+import { KeyRangeWalk } from "./key-range-walk.ts";
 import type { CallWorld } from "./open-call.ts";
 import { Parts } from "./parts.ts";
 import { errorReply } from "./refusals.ts";
@@ -45,6 +47,7 @@ export class SplitCalls {
     const over = what.shape.command.fanOut?.over;
     return taskOf(what, this.#world.routes.self, (reply) => {
       if (over === "keys") return this.#runByKeys(what, reply);
+      if (what.shape.isWalk) return this.#walkTable(what, reply);
       return { reply: over === "cursor" ? this.#scan(what) : this.#runOnLeaders(what) };
     });
   }
@@ -52,7 +55,27 @@ export class SplitCalls {
   /** The call that runs a command on the slots that a node leads by today's topology. */
   callOfLeader(what: TableCommand, node: NodeId): TaskCall {
     const { table } = this.#world.routes;
-    return taskOf(what, node, () => ({ reply: this.#runOnSlots(what, table?.slotsOf(what.table.id, node) ?? []) }));
+    return taskOf(what, node, (reply) => {
+      const slots = table?.slotsOf(what.table.id, node) ?? [];
+      if (what.shape.isWalk) return this.#beginWalk(what, reply)?.overSlots(slots);
+      return { reply: this.#runOnSlots(what, slots) };
+    });
+  }
+
+  #walkTable(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
+    const { id } = what.table;
+    const routes = this.#world.routes.table;
+    if (routes === undefined || routes.hasLeaderless(id)) return { reply: Promise.resolve(leaderlessReply(what)) };
+    const shareOf = (node: NodeId) => ({ slots: routes.slotsOf(id, node), call: this.callOfLeader(what, node) });
+    return this.#beginWalk(what, reply)?.overTable(routes.leaders(id).map(shareOf));
+  }
+
+  /** Undefined after an error reply. */
+  #beginWalk(what: TableCommand, reply: ReplyWriter): KeyRangeWalk | undefined {
+    const range = readKeyRange(what.argv);
+    if (typeof range !== "string") return new KeyRangeWalk(this.#world, what, range);
+    reply.error(range);
+    return undefined;
   }
 
   #runByKeys(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
@@ -77,11 +100,9 @@ export class SplitCalls {
   }
 
   async #runOnLeaders(what: TableCommand): Promise<Buffer> {
-    const { id, name } = what.table;
+    const { id } = what.table;
     const routes = this.#world.routes.table;
-    if (routes === undefined || routes.hasLeaderless(id)) {
-      return errorReply(`CLUSTERDOWN table '${name}' has slots without a leader`);
-    }
+    if (routes === undefined || routes.hasLeaderless(id)) return leaderlessReply(what);
     return this.#join(what, await Promise.all(routes.leaders(id).map((node) => this.#askLeader(what, node, routes))));
   }
 
@@ -107,7 +128,10 @@ export class SplitCalls {
 
   #join({ shape, protocol }: TableCommand, replies: readonly Buffer[]): Buffer {
     const { fanOut } = shape.command;
-    assert(fanOut?.over === "leaders", "only a command that says so is sent to all leaders");
+    assert(
+      fanOut?.over === "leaders" && fanOut.join !== "keyRange",
+      "only a command that says so is sent to all leaders",
+    );
     const pick = this.#random.nextFloat();
     return render(protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
   }
@@ -122,6 +146,10 @@ export class SplitCalls {
     }
     return render(protocol, (reply) => join.write(reply));
   }
+}
+
+function leaderlessReply({ table }: TableCommand): Buffer {
+  return errorReply(`CLUSTERDOWN table '${table.name}' has slots without a leader`);
 }
 
 function taskOf({ table, protocol, shape, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {

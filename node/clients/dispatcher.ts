@@ -14,8 +14,9 @@ import { errorReply, failureText, levelTooLowText, movedText, noTableText } from
 import { render } from "../calls/replies.ts";
 import { type CommandCall, commandCall, isBlocking, type TaskCall } from "../calls/slot-call.ts";
 import type { Turn } from "../calls/turn.ts";
-import type { SessionCommand } from "../commands/command.ts";
+import type { Command, SessionCommand } from "../commands/command.ts";
 import type { CommandRegistry } from "../commands/registry.ts";
+import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import { redisSlotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { Client, Verdict } from "./client.ts";
@@ -75,8 +76,9 @@ export class Dispatcher {
     }
     session.access.noteCommand(plan.command.name);
     if (plan.isAdmin && !session.access.mayAdminister) return this.#refuse(client, ERRORS.notAdmin);
-    if (found.level > session.access.table.featureLevel) {
-      return this.#refuse(client, levelTooLowText(found.name, found.level));
+    if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
+      const error = refusalByLevel(found, argv, session.access.table.featureLevel);
+      if (error !== undefined) return this.#refuse(client, error);
     }
     if (session.transaction.isOpen && !plan.isTransactionControl) {
       const error = session.transaction.queue(plan, argv);
@@ -113,8 +115,9 @@ export class Dispatcher {
     if (!table.exists) return this.#refuse(client, noTableText(table.name));
     if (slot < 0) {
       if (slot === LONG_KEY) return this.#refuse(client, ERRORS.keyTooLong);
-      if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && table.slots > 1)) {
-        return canSplit(shape, slot) ? this.#runSplit(client, shape, argv) : this.#refuse(client, ERRORS.crossSlot);
+      if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && (table.slots > 1 || shape.isWalk))) {
+        if (canSplit(shape, slot)) return this.#runSplit(client, shape, argv);
+        return this.#refuse(client, shape.crossSlotText(argv, table.slots));
       }
       slot = 0;
     }
@@ -205,6 +208,14 @@ const WITHOUT_TABLE: ReadonlySet<string> = new Set(["select", "exec", "discard",
 function refusalOfStranger({ table }: Client["session"]["access"], plan: CommandPlan): string | undefined {
   if (table.exists) return ERRORS.noAuth;
   return WITHOUT_TABLE.has(plan.command.name) ? undefined : `${ERRORS.noAuth} There is no table '${table.name}'.`;
+}
+
+/** The error for a command, or an option of it, that some node of the cluster may not know yet. */
+function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: number): string | undefined {
+  if (command.level > featureLevel) return levelTooLowText(command.name, command.level);
+  const option = command.scope === "data" ? command.laterOption : undefined;
+  const isEarly = option !== undefined && option.level > featureLevel && option.isUsed(argv);
+  return isEarly ? levelTooLowText(option.name, option.level) : undefined;
 }
 
 /** @param slot NO_KEYS or SEVERAL_SLOTS. */

@@ -159,7 +159,7 @@ export class Transaction implements SessionTransaction {
     if (slot === LONG_KEY) return ERRORS.keyTooLong;
     if (slot === UNCLEAR_KEYS || (slot === NO_KEYS && table.slots === 1)) slot = table.slots === 1 ? 0 : this.#slot;
     if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && plan.shape.command.fanOut !== undefined))
-      return ERRORS.crossSlot;
+      return plan.shape.crossSlotText(argv, table.slots);
     if (slot === NO_KEYS) return undefined;
     const isOther = this.#slot !== NO_KEYS && this.#slot !== slot;
     if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) return ERRORS.crossSlot;

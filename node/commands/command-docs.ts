@@ -220,4 +220,40 @@ export const DATA_COMMAND_DOCS = {
     "6.2.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Stores what the first sorted set has and the others do not.",
   zintercard:
     "7.0.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Counts what several sorted sets have in common, up to a limit.",
+  geoadd:
+    "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Adds members at a longitude and latitude to a sorted set, or moves them.",
+  geopos:
+    "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the longitudes and latitudes of members.",
+  geohash:
+    "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the places of members as geohash strings.",
+  geodist: "3.2.0 | O(log(N)) where N is the size of the set | The distance between two members.",
+  geosearch:
+    "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a circle or a box.",
+  geosearchstore:
+    "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Stores the members within a circle or a box, with their places or their distances.",
+  georadius:
+    "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a point.",
+  georadius_ro:
+    "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a point.",
+  georadiusbymember:
+    "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a member.",
+  georadiusbymember_ro:
+    "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a member.",
+  sort: "1.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns or stores the elements of a list, set or sorted set, sorted by themselves or by other keys.",
+  sort_ro:
+    "7.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns the elements of a list, set or sorted set, sorted by themselves or by other keys.",
+  pksetexat: "1.0.0 | O(1) | Pika's: sets the string value of a key and the Unix time in seconds at which it expires.",
+  delvx: "1.0.0 | O(N) where N is the length of the value | Pika's: deletes a key if it holds a given string.",
+  scanx:
+    "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type in byte order, from a key on.",
+  pkscanrange:
+    "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type between two keys, in byte order.",
+  pkrscanrange:
+    "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type between two keys, in reverse byte order.",
+  hscanx:
+    "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads fields and values in byte order, from a field on.",
+  pkhscanrange:
+    "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in byte order.",
+  pkhrscanrange:
+    "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in reverse byte order.",
 } as const satisfies Record<string, CommandDocs>;

@@ -20,7 +20,10 @@ export function keyRange(first: number, last: number, step = 1): KeySpec {
 }
 
 /** The fields that only some commands have. A new one is named here and copied in `createRecord`. */
-export type CommandExtras = Pick<DataCommand, "fanOut" | "slicing" | "timeoutMs" | "overKey" | "replyTimeout">;
+export type CommandExtras = Pick<
+  DataCommand,
+  "fanOut" | "slicing" | "laterOption" | "timeoutMs" | "overKey" | "replyTimeout"
+>;
 
 /** The extras of a write that takes any number of elements. */
 export function byElements(width: 1 | 2, reply: ElementSlicing["reply"]): CommandExtras {
@@ -70,6 +73,7 @@ export function createRecord<const Scope, Execute>(
     execute,
     fanOut: extras.fanOut,
     slicing: extras.slicing,
+    laterOption: extras.laterOption,
     timeoutMs: extras.timeoutMs,
     overKey: extras.overKey,
     replyTimeout: extras.replyTimeout,

@@ -33,8 +33,13 @@ export type CommandFlag =
 export type KeySpec =
   | { readonly kind: "none" }
   | { readonly kind: "range"; readonly first: number; readonly last: number; readonly step: number }
-  /** Positions of the keys, or undefined where the arguments make no sense (the command then gives its own error). */
-  | { readonly kind: "find"; readonly find: (argv: Argv) => readonly number[] | undefined };
+  | {
+      readonly kind: "find";
+      /** Positions of the keys, or undefined where the arguments make no sense (the command then gives its own error). */
+      readonly find: (argv: Argv) => readonly number[] | undefined;
+      /** How the names begin of further keys that it reads, and that depend on data: those of SORT's patterns. */
+      readonly findPrefixes?: (argv: Argv) => readonly Buffer[];
+    };
 
 /** How a command whose keys lie in several slots, or that has none, is split over leaders and joined. */
 export type FanOut =
@@ -42,6 +47,8 @@ export type FanOut =
   | { readonly over: "keys"; readonly join: "array" | "sum" | "ok" }
   /** Sent to every leader of the table, run on each slot that it leads. */
   | { readonly over: "leaders"; readonly join: "arrays" | "sum" | "ok" | "anyValue" }
+  /** Keys in byte order: every leader walks its slots in steps, see key-page.ts. */
+  | { readonly over: "leaders"; readonly join: "keyRange" }
   /** SCAN: asked of one slot after the other, see scan-join.ts. */
   | { readonly over: "cursor" };
 
@@ -52,12 +59,22 @@ export interface DataContext {
   readonly tx: Transaction;
   /** How much of a long reply is written; all of it where this is absent. */
   readonly part?: ReplyPart;
+  /** Has the feature level of the command's log entry. It is the highest where this is absent. */
+  readonly stamp?: { readonly level: number };
+}
+
+/** An option that is younger than its command. */
+export interface LaterOption {
+  /** The command and the option, for the error. */
+  readonly name: string;
+  readonly level: number;
+  readonly isUsed: (argv: Argv) => boolean;
 }
 
 /** A write whose elements, given to it a few at a time, have the same effect as all at once. */
 export interface ElementSlicing {
   /** Arguments of one element. */
-  readonly width: 1 | 2;
+  readonly width: 1 | 2 | 3;
   /** The command's reply: the sum of the slices' integers, the last of them, or OK. */
   readonly reply: "sum" | "last" | "ok";
   /** The argument at which the elements begin, where that is not 2. The count of arguments where they cannot be cut. */
@@ -112,6 +129,7 @@ export interface DataCommand extends CommandBase {
   readonly execute: (context: DataContext) => typeof BLOCK | void;
   /** See write-slices.ts. */
   readonly slicing?: Slicing | undefined;
+  readonly laterOption?: LaterOption | undefined;
   /** Of a blocking command: its timeout in ms (0 for ever), or the error to reply. */
   readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
   /**

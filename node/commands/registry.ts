@@ -9,13 +9,17 @@ import { assert } from "../base/assert.ts";
 import { unknownCommandText, unknownSubcommandText, wrongArityText } from "../resp/error-texts.ts";
 import { bitmapCommands } from "./bitmaps.ts";
 import type { Command, DataCommand } from "./command.ts";
+import { geoCommands } from "./geo.ts";
+import { hashRangeCommands } from "./hash-ranges.ts";
 import { hashCommands } from "./hashes.ts";
 import { hyperLogLogCommands } from "./hyperloglogs.ts";
+import { keyRangeCommands } from "./key-ranges.ts";
 import { keyCommands } from "./keys.ts";
 import { lcsCommands } from "./lcs.ts";
 import { listCommands } from "./lists.ts";
 import { memoryUsageCommands } from "./memory.ts";
 import { setCommands } from "./sets.ts";
+import { sortCommands } from "./sort.ts";
 import { sortedSetCommands } from "./sorted-sets.ts";
 import { stringCommands } from "./strings.ts";
 
@@ -27,6 +31,10 @@ export const dataCommands: readonly DataCommand[] = [
   ...hashCommands,
   ...setCommands,
   ...sortedSetCommands,
+  ...geoCommands,
+  ...sortCommands,
+  ...keyRangeCommands,
+  ...hashRangeCommands,
   ...memoryUsageCommands,
   ...bitmapCommands,
   ...hyperLogLogCommands,

@@ -1,6 +1,7 @@
 /**
  * The options of SET and GETEX and which of them exclude each other, as Redis reads them: from left to right, the
  * first that does not fit what came before is a syntax error. One object is reused, so that SET makes no garbage.
+ * `VX old` is Pika's. It is a condition with a reply of its own, so it excludes NX, XX and GET.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -22,6 +23,7 @@ const PXAT = optionWord("PXAT");
 const NX = optionWord("NX");
 const XX = optionWord("XX");
 const GET = optionWord("GET");
+const VX = optionWord("VX");
 const KEEPTTL = optionWord("KEEPTTL");
 const PERSIST = optionWord("PERSIST");
 
@@ -35,10 +37,13 @@ export class SetOptions {
   unit: TimeUnit | undefined;
   /** The argument with the expiry's number. */
   amountIndex = 0;
+  /** The argument with the value that VX expects; 0 without VX. */
+  expectedIndex = 0;
 
   clear(): void {
     this.nx = this.xx = this.get = this.keepTtl = this.persist = false;
     this.unit = undefined;
+    this.expectedIndex = 0;
   }
 
   /** Reads SET's options from argument 3 on. False: a syntax error. */
@@ -50,9 +55,10 @@ export class SetOptions {
       else if (isWord(argv, i, GET)) this.get = true;
       else if (isWord(argv, i, KEEPTTL) && this.unit === undefined) this.keepTtl = true;
       else if (!this.keepTtl && this.#readUnit(argv, i)) i++;
+      else if (isWord(argv, i, VX) && i + 1 < argv.count) this.expectedIndex = ++i;
       else return false;
     }
-    return true;
+    return this.expectedIndex === 0 || !(this.nx || this.xx || this.get);
   }
 
   /** Reads GETEX's options from argument 2 on. False: a syntax error. */

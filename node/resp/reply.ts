@@ -29,10 +29,13 @@ export class ReplyWriter {
   /** Where the reply began whose size is limited; Infinity while none is. */
   #start = 0;
   readonly isLimited: boolean;
+  /** `checkReplyRoom`, for a command that writes here. It does nothing where replies are not limited. */
+  readonly checkRoom: (sizeBytes: number) => void;
 
   /** @param options.isLimited false for replies that nobody reads: what is replayed must end as it did at first. */
   constructor(options: { readonly isLimited: boolean } = { isLimited: true }) {
     this.isLimited = options.isLimited;
+    this.checkRoom = options.isLimited ? checkReplyRoom : () => {};
   }
 
   /** A command's reply begins: its size is limited from here to `end`. Gives the position to `rewind` to. */
@@ -277,6 +280,11 @@ export class ReplyWriter {
 
 function isBeyondLimit(sizeBytes: number): boolean {
   return sizeBytes > replyLimit.bytes || (sizeBytes > KEPT_BYTES && !replyLimit.hasRoom(sizeBytes));
+}
+
+/** Holds the memory in which a command prepares its result to the limit of a reply. @throws OperatingError `ReplyTooLong` */
+export function checkReplyRoom(sizeBytes: number): void {
+  if (isBeyondLimit(sizeBytes)) throw replyTooLong();
 }
 
 export function replyTooLong(): OperatingError {

@@ -80,7 +80,7 @@ export function commitLongEntry(
 ): boolean {
   begin(node, target, header);
   try {
-    drafted.execute({ argv, reply: node.replayReply, tx: target.data.tx, part: WHOLE_REPLY });
+    drafted.execute({ argv, reply: node.replayReply, tx: target.data.tx, part: WHOLE_REPLY, stamp: node.stamp });
   } catch (thrown) {
     return abort(target.data, thrown);
   } finally {

@@ -62,12 +62,14 @@ export class ShardNode {
   /** See `Executors.onServing`. */
   readonly servingListeners = new Set<() => void>();
   readonly traits = new CommandTraitsTable();
+  readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   /** `tx` is set before each use. */
   readonly context: MutableContext = {
     argv: new Argv(),
     reply: new ReplyWriter(),
     tx: undefined as never,
     part: WHOLE_REPLY,
+    stamp: this.stamp,
   };
   /** The context of a command that runs alone, and so may turn out to be long. */
   readonly shortContext: MutableContext = {
@@ -75,10 +77,10 @@ export class ShardNode {
     reply: this.context.reply,
     tx: undefined as never,
     part: new ReplyPart("short"),
+    stamp: this.stamp,
   };
   /** Long writes wait here by their key, and the replays of long writes under one name. */
   readonly draftQueues = new NamedQueues();
-  readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   /** Of the replay: its header, arguments, and replies that nobody reads. */
   readonly header = new EntryHeader();
   readonly replayArgv = new Argv();

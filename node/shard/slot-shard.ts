@@ -198,7 +198,7 @@ export class SlotShard implements SlotExecutor, RunHost {
     const mark = reply.begin();
     this.#begin(0);
     try {
-      write.execute({ reply, tx: this.data.tx, part: WHOLE_REPLY });
+      write.execute({ reply, tx: this.data.tx, part: WHOLE_REPLY, stamp: this.#node.stamp });
       if (this.data.hasChanges()) write.append();
     } catch (thrown) {
       return this.#abort(thrown, reply, mark);

@@ -10,12 +10,14 @@ import { present } from "../../node/base/assert.ts";
 import { dataCommands } from "../../node/commands/registry.ts";
 import { bitmapFamily } from "./random-commands/bitmaps.ts";
 import { type CommandFamily, RandomSource, type Tolerance } from "./random-commands/family.ts";
+import { geoFamily } from "./random-commands/geo.ts";
 import { hashFamily } from "./random-commands/hashes.ts";
 import { hyperLogLogFamily } from "./random-commands/hyperloglogs.ts";
 import { keyFamily } from "./random-commands/keys.ts";
 import { lcsFamily } from "./random-commands/lcs.ts";
 import { listFamily } from "./random-commands/lists.ts";
 import { setFamily } from "./random-commands/sets.ts";
+import { sortFamily } from "./random-commands/sort.ts";
 import { sortedSetFamily } from "./random-commands/sorted-sets.ts";
 import { stringFamily } from "./random-commands/strings.ts";
 import { RedisServer } from "./redis-server.ts";
@@ -33,6 +35,8 @@ const FAMILIES: Readonly<Record<string, CommandFamily>> = {
   bitmaps: bitmapFamily,
   hyperloglogs: hyperLogLogFamily,
   lcs: lcsFamily,
+  geo: geoFamily,
+  sort: sortFamily,
 };
 
 const ROUND_COMMANDS = 200;

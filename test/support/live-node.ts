@@ -10,6 +10,7 @@ import { ClientServer, type ClientServerOptions } from "../../node/clients/clien
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane } from "../../node/data-plane.ts";
 import { type ReplicaId, tableId } from "../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { leadAll, StandaloneTopology } from "../../node/standalone/standalone.ts";
 import { describeNode } from "../../node/status/node-info.ts";
 import { createCalls } from "./test-calls.ts";
@@ -161,7 +162,7 @@ function makePlane(cacheBytes: number | undefined, complaints: Complaint[]): Dat
       watermarkBytes: 0,
       hashKeyOf: (table) => (table === TABLE ? { k0: 1, k1: 2 } : undefined),
       hasPeers: () => false,
-      level: () => 1,
+      level: () => MAX_FEATURE_LEVEL,
     },
     {
       clock,

@@ -13,6 +13,7 @@ import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
 import { MemoryStore } from "../../node/engine/memory-store.ts";
 import type { TableId } from "../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { ReplyWriter } from "../../node/resp/reply.ts";
 import { EngineSlotData } from "../../node/shard/engine-slot-data.ts";
 import type { Executors, Outcome, Refusal, SlotExecutor } from "../../node/shard/executor.ts";
@@ -103,7 +104,7 @@ export class MapExecutors implements Executors {
       seeds: new Prng(1),
       resolve: (argv) => registry.resolve(argv),
       refuseForRoom: () => undefined,
-      level: () => 1,
+      level: () => MAX_FEATURE_LEVEL,
       onCommandFailed: fatal,
     });
     this.#shards = new Shards(this.#node);

@@ -49,11 +49,28 @@ const OF_GROUP: Readonly<Record<Command["group"], Category | undefined>> = {
   cluster: undefined,
 };
 
+/** They are of the group `generic`, but in the categories of the types that they sort. */
+const SORTS = ["sort", "sort_ro"];
+
 /** What does not follow from group and flags. Here some commands of Redis's administrators are open to a table's users. */
 const LISTED: Readonly<Partial<Record<Category, readonly string[]>>> = {
   keyspace: ["dbsize", "flushdb", "flushall", "swapdb", "move"],
   write: ["function|flush", "swapdb", "move"],
-  dangerous: ["flushdb", "flushall", "keys", "restore", "info", "swapdb"],
+  dangerous: [
+    "flushdb",
+    "flushall",
+    "keys",
+    "restore",
+    "info",
+    "swapdb",
+    ...SORTS,
+    "scanx",
+    "pkscanrange",
+    "pkrscanrange",
+  ],
+  list: SORTS,
+  set: SORTS,
+  sortedset: SORTS,
   connection: ["wait", "command", "readonly", "readwrite", "asking"],
   scripting: ["function|flush", "script|flush"],
   admin: [
@@ -91,5 +108,6 @@ export function categoriesOf({ name, group, flags }: Pick<Command, "name" | "gro
     fast: flags.includes("fast"),
     slow: !flags.includes("fast"),
   };
-  return CATEGORIES.filter((category) => has[category] === true || OF_GROUP[group] === category || isListed(category));
+  const ofGroup = SORTS.includes(name) ? undefined : OF_GROUP[group];
+  return CATEGORIES.filter((category) => has[category] === true || ofGroup === category || isListed(category));
 }

@@ -16,17 +16,23 @@ export interface KeyUse {
   readonly last: number;
   readonly step: number;
   readonly isCounted: boolean;
+  /** The key follows this word, which is looked for from `first` on. */
+  readonly keyword: string | undefined;
+  /** Only the command itself can find these keys. */
+  readonly isUnknown: boolean;
 }
 
 /**
  * `access@first`, `access@first..last` with `last` as in KeyUse, `/step` behind it, or `access@#n` where argument n is the
- * number of keys that follow it. Flags are joined by `+`.
+ * number of keys that follow it. `access@first:WORD` is the key behind a word, and `access@?` one at no fixed place.
+ * Flags are joined by `+`.
  */
 const USES: Readonly<Record<string, string>> = {
   "RO+access@1":
     "get getrange substr ttl pttl expiretime pexpiretime dump lrange lindex lpos hget hmget hgetall hkeys hvals hrandfield " +
     "hscan smismember smembers srandmember sscan zscore zmscore zrank zrevrank zrandmember zscan zrange zrevrange " +
-    "zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex zcount zlexcount getbit bitcount bitpos bitfield_ro",
+    "zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex zcount zlexcount getbit bitcount bitpos bitfield_ro " +
+    "geopos geohash geodist geosearch georadius_ro georadiusbymember_ro hscanx pkhscanrange pkhrscanrange",
   "RO+access@1..-1": "mget sinter sunion sdiff",
   "RO+access@#1": "sintercard zunion zinter zdiff zintercard",
   "RO@1": "strlen type llen hlen hexists hstrlen sismember scard zcard",
@@ -34,10 +40,10 @@ const USES: Readonly<Record<string, string>> = {
   "RO@2": "object|encoding object|refcount object|idletime object|freq memory|usage debug|object",
   "OW+insert@1": "setnx",
   "OW+insert@1..-1/2": "msetnx",
-  "OW+update@1": "setex psetex restore",
+  "OW+update@1": "setex psetex restore pksetexat",
   "OW+update@1..-1/2": "mset",
   "RM+delete@1..-1": "del unlink",
-  "RW+access+delete@1": "getdel lpop rpop spop zpopmin zpopmax",
+  "RW+access+delete@1": "getdel delvx lpop rpop spop zpopmin zpopmax",
   "RW+access+delete@1..-2": "blpop brpop bzpopmin bzpopmax",
   "RW+access+delete@#1": "lmpop zmpop",
   "RW+access+delete@#2": "blmpop bzmpop",
@@ -45,12 +51,16 @@ const USES: Readonly<Record<string, string>> = {
   "RW+access+update+variable_flags@1": "set bitfield",
   "RW+delete@1": "ltrim lrem hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex",
   "RW+insert@1": "append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd",
-  "RW+update@1": "setrange expire pexpire expireat pexpireat persist lset hset hmset zadd",
+  "RW+update@1": "setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd",
   "RO+access@1 OW+update@2": "copy",
   "RW+access+delete@1 OW+update@2": "rename",
   "RW+access+delete@1 OW+insert@2": "renamenx",
   "RW+access+delete@1 RW+insert@2": "lmove rpoplpush blmove brpoplpush smove",
-  "OW+update@1 RO+access@2": "zrangestore",
+  "OW+update@1 RO+access@2": "zrangestore geosearchstore",
+  "RO+access@1 OW+update@6:STORE OW+update@6:STOREDIST": "georadius",
+  "RO+access@1 OW+update@5:STORE OW+update@5:STOREDIST": "georadiusbymember",
+  "RO+access@1 RO+access@? OW+update@?": "sort",
+  "RO+access@1 RO+access@?": "sort_ro",
   "OW+update@1 RO+access@2..-1": "sunionstore sdiffstore",
   "RW+update@1 RO+access@2..-1": "sinterstore",
   "OW+update@1 RO+access@#2": "zunionstore zinterstore zdiffstore",
@@ -68,7 +78,10 @@ const BY_NAME: ReadonlyMap<string, readonly KeyUse[]> = new Map(
 );
 
 function parseUse(text: string): KeyUse {
-  const [flags = "", place = ""] = text.split("@");
+  const [flags = "", search = ""] = text.split("@");
+  const isUnknown = search === "?";
+  // A key at no fixed place comes behind the first one.
+  const [place = "", keyword] = isUnknown ? ["2"] : search.split(":");
   const [range = "", step = "1"] = place.split("/");
   const [first = "", last = "0"] = range.split("..");
   const isCounted = first.startsWith("#");
@@ -78,6 +91,8 @@ function parseUse(text: string): KeyUse {
     last: Number(last),
     step: Number(step),
     isCounted,
+    keyword,
+    isUnknown,
   };
 }
 
@@ -92,8 +107,8 @@ export function flagsOfKey(name: string, argv: Argv, position: number): readonly
   const use = uses.findLast(({ first }) => first <= position) ?? uses[0];
   if (use?.flags.includes("variable_flags") !== true) return use?.flags ?? [];
   if (name === "bitfield") return hasOnlyGets(argv) ? ["RO", "access"] : ["RW", "access", "update"];
-  // SET reads only with GET.
-  for (let i = 3; i < argv.count; i++) if (argv.text(i).toLowerCase() === "get") return ["RW", "access", "update"];
+  // SET reads only with GET or VX.
+  for (let i = 3; i < argv.count; i++) if (/^(get|vx)$/i.test(argv.text(i))) return ["RW", "access", "update"];
   return ["OW", "update"];
 }
 
@@ -114,14 +129,19 @@ export function replyKeyUse(reply: ReplyWriter, use: KeyUse): void {
   reply.bulkText("flags");
   reply.set(use.flags.length);
   for (const flag of use.flags) reply.simple(flag);
-  replyPart(reply, ["begin_search", "index"], { index: use.first });
+  if (use.isUnknown) {
+    for (const name of ["begin_search", "find_keys"]) replyPart(reply, [name, "unknown"], {});
+    return;
+  }
+  if (use.keyword === undefined) replyPart(reply, ["begin_search", "index"], { index: use.first });
+  else replyPart(reply, ["begin_search", "keyword"], { keyword: use.keyword, startfrom: use.first });
   if (use.isCounted) replyPart(reply, ["find_keys", "keynum"], { keynumidx: 0, firstkey: 1, keystep: use.step });
   else replyPart(reply, ["find_keys", "range"], { lastkey: use.last, keystep: use.step, limit: 0 });
 }
 
 type Part = readonly [name: string, type: string];
 
-function replyPart(reply: ReplyWriter, [name, type]: Part, spec: Readonly<Record<string, number>>): void {
+function replyPart(reply: ReplyWriter, [name, type]: Part, spec: Readonly<Record<string, number | string>>): void {
   reply.bulkText(name);
   reply.map(2);
   reply.bulkText("type");
@@ -131,6 +151,7 @@ function replyPart(reply: ReplyWriter, [name, type]: Part, spec: Readonly<Record
   reply.map(fields.length);
   for (const [field, value] of fields) {
     reply.bulkText(field);
-    reply.integer(value);
+    if (typeof value === "string") reply.bulkText(value);
+    else reply.integer(value);
   }
 }

@@ -102,7 +102,8 @@ describe.runIf(hasRedis)("beside redis-server", () => {
   const errors = "PING a|NOSUCH a|GET a b|ZUNIONSTORE a 9 b c";
   const bits =
     "BITOP OR a b c|BITFIELD a GET u8 0 OVERFLOW SAT|BITFIELD a SET u8 0 1|BITFIELD a GET|PFMERGE a b|LCS a b";
-  it.each(`${lines}|${more}|${bits}|${errors}`.split("|"))(
+  const stores = "SORT a|SORT a BY store GET b STORE c STORE d|SORT_RO a GET b|GEORADIUS a 0 0 1 m STOREDIST b";
+  it.each(`${lines}|${more}|${bits}|${stores}|${errors}`.split("|"))(
     "finds the keys of %s, and what it does to them",
     async (line) => {
       for (const subcommand of ["GETKEYS", "GETKEYSANDFLAGS"]) {
@@ -113,7 +114,8 @@ describe.runIf(hasRedis)("beside redis-server", () => {
   );
 
   it("knows what each command does to its keys, and where they are", async () => {
-    const own = new Set(["pika|expiring", "debug|object"]);
+    const pikas = "pksetexat delvx scanx pkscanrange pkrscanrange hscanx pkhscanrange pkhrscanrange".split(" ");
+    const own = new Set(["pika|expiring", "debug|object", ...pikas]);
     const names = dataCommands.map(({ name }) => name).filter((name) => !own.has(name));
     const { ours, theirs } = await ask(`COMMAND INFO ${names.join(" ")}`);
     const tell = (reply: Decoded) =>

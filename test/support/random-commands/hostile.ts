@@ -6,18 +6,22 @@
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
+import { geoFamily } from "./geo.ts";
 import { hashFamily } from "./hashes.ts";
 import { keyFamily } from "./keys.ts";
 import { listFamily } from "./lists.ts";
 import { setFamily } from "./sets.ts";
+import { sortFamily } from "./sort.ts";
 import { sortedSetFamily } from "./sorted-sets.ts";
 import { stringFamily } from "./strings.ts";
 
 const FAMILIES: readonly CommandFamily[] = [
+  geoFamily,
   hashFamily,
   keyFamily,
   listFamily,
   setFamily,
+  sortFamily,
   sortedSetFamily,
   stringFamily,
 ];
@@ -41,7 +45,7 @@ const WORDS =
   "nx xx gt lt ch incr ex px exat pxat keepttl persist get match count type limit weights aggregate sum min max \
 withscores withvalues byscore bylex rev left right before after rank maxlen replace absttl ( [ - + (1 [a -inf +inf \
 1 2 3 * string list hash set zset ? id addr user on off yes no normal default setname lib-name \
-error timeout sync async all everything memory".split(/\s+/);
+vx string_with_value error timeout sync async all everything memory".split(/\s+/);
 const NUMBERS = [
   ...NUMBER_TEXTS,
   "2147483648",
