@@ -114,8 +114,12 @@ export class Argv {
 
   /** An Argv of given parts; strings are UTF-8. For tests, internal commands and rewriting. */
   static of(...parts: readonly (string | Buffer | number)[]): Argv {
-    const buffers = parts.map((part) => (Buffer.isBuffer(part) ? part : Buffer.from(String(part))));
-    const argv = new Argv(Buffer.concat(buffers), Math.max(1, parts.length));
+    return Argv.join(parts.map((part) => (Buffer.isBuffer(part) ? part : Buffer.from(String(part)))));
+  }
+
+  /** As `of`, for more parts than a call can have arguments. */
+  static join(buffers: readonly Buffer[]): Argv {
+    const argv = new Argv(Buffer.concat(buffers), Math.max(1, buffers.length));
     let at = 0;
     for (const part of buffers) {
       argv.push(at, at + part.length);

@@ -11,7 +11,7 @@ import { type ForwardRunReply, MAX_RUN_COMMANDS, writeRunCommand, writeRunLane }
 import { protocolError } from "../wire/protocol-error.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";
 import type { Reply } from "./replies.ts";
-import type { SlotCall } from "./slot-call.ts";
+import { isBlocking, type SlotCall } from "./slot-call.ts";
 
 /** A call that is sent to a peer. It hears exactly one result. */
 export interface AskedCall {
@@ -69,7 +69,7 @@ export class AskedRuns {
   /** Takes a call for the run of this turn; false where it has to go alone. */
   add(one: AskedCall): boolean {
     const { call } = one;
-    if (call.kind !== "command" || call.shape.isBlocking || call.weightBytes > MAX_COMMAND_BYTES) return false;
+    if (call.kind !== "command" || isBlocking(call) || call.weightBytes > MAX_COMMAND_BYTES) return false;
     const first = this.#gathered[0];
     if (first !== undefined && !isAlike(first, one)) this.send();
     if (this.#hasLanes) writeRunLane(this.#body, one.laneNumber);

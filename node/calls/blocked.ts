@@ -5,7 +5,9 @@
  *    ended, never within it.
  * 2. A waiter is served at most once, and is forgotten at once when it is served, times out, is unblocked or leaves.
  * 3. A waiter whose slot is no longer served here is given back (`onMoved`): nothing was executed for it.
- * 4. A key that now holds another type than the command works on wakes nobody.
+ * 4. A key that now holds another type than a pop works on does not wake it. A read of streams decides that itself.
+ * 5. Once a waiter has found nothing in a key, those of the same queue behind it are not tried. All pops of a type are one
+ *    queue. So are the readers of one group, and those that read behind the same id.
  */
 
 import { Argv } from "../base/argv.ts";
@@ -41,13 +43,26 @@ const UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 /** What TYPE says of a key that each family of blocking commands can be served from. */
 const WANTED_TYPES: Readonly<Record<string, string>> = { list: "+list\r\n", "sorted-set": "+zset\r\n" };
 
+/** When to ask again for an expiry that cannot be read now. */
+const EXPIRY_RETRY_MS = 100;
+
 /** All who wait for one key, in the order of arrival. */
 interface WatchedKey {
   readonly name: string;
   readonly key: Buffer;
   readonly executor: SlotExecutor;
-  readonly waiters: Set<Waiter>;
+  /** Each with its attempt, once the key has been touched. */
+  readonly waiters: Map<Waiter, Retry | undefined>;
   forget: () => void;
+  /** Runs until the key expires, where that ends a wait. */
+  expiry: Timer | undefined;
+}
+
+/** What is run for a waiter when one of its keys was touched. */
+interface Retry {
+  readonly command: DataCommand;
+  readonly argv: Argv;
+  readonly queue: string;
 }
 
 interface Waiter {
@@ -61,6 +76,9 @@ export class BlockedCalls {
   readonly #clock: Clock;
   /** The command TYPE, by which a woken key is looked at. Without its flags it is no hit or miss of the keyspace. */
   readonly #typeCommand: DataCommand = { ...shapeNamed("type").command, flags: [] };
+  readonly #ttlCommand: DataCommand = { ...shapeNamed("pttl").command, flags: [] };
+  /** The reads of streams as they run when woken. */
+  readonly #wokenReads = new Map<DataCommand, DataCommand>();
   readonly #keys = new Map<string, WatchedKey>();
   readonly #waiters = new Set<Waiter>();
   #touched = new Set<WatchedKey>();
@@ -80,8 +98,9 @@ export class BlockedCalls {
     this.#waiters.add(waiter);
     for (const key of awaitedKeys(blocked.call)) {
       const watched = this.#watch(key, blocked.executor);
-      watched.waiters.add(waiter);
+      watched.waiters.set(waiter, undefined);
       waiter.watched.push(watched);
+      if (needsKey(waiter) && watched.expiry === undefined) this.#awaitExpiry(watched);
     }
     if (blocked.timeoutMs > 0) {
       waiter.timer = this.#clock.after(blocked.timeoutMs, () => owner.unblock("timeout"));
@@ -111,44 +130,71 @@ export class BlockedCalls {
     if (watched.waiters.size === 0) return;
     this.#listen(watched);
     const emptied = new Set<string>();
-    for (const waiter of [...watched.waiters]) {
-      const { group } = waiter.blocked.call.shape.command;
-      if (!this.#waiters.has(waiter) || emptied.has(group)) continue;
-      if (!this.#holds(watched, group)) {
-        emptied.add(group);
-        continue;
-      }
-      if (!this.#serveWaiter(waiter, watched.key)) emptied.add(group);
+    for (const [waiter, known] of [...watched.waiters]) {
+      if (!this.#waiters.has(waiter)) continue;
+      const { group, reading } = waiter.blocked.call.shape.command;
+      if (reading === undefined && emptied.has(group)) continue;
+      const retry = known ?? this.#prepareRetry(waiter, watched);
+      if (emptied.has(retry.queue)) continue;
+      const outcome = this.#holds(watched, group) ? this.#serveWaiter(waiter, retry) : "block";
+      if (outcome === "miss") this.#serveOnceLoaded(watched);
+      // What a refused read would have got is still there for the next one, and no further write need come.
+      if (outcome !== "done" && (outcome !== "refused" || reading === undefined)) emptied.add(retry.queue);
     }
+    watched.expiry?.cancel();
+    watched.expiry = undefined;
+    if (watched.waiters.keys().some(needsKey)) this.#awaitExpiry(watched);
   }
 
-  /** Serves it from the key that was touched, whatever its others hold; whether it got its reply. */
-  #serveWaiter(waiter: Waiter, key: Buffer): boolean {
-    const { executor, call } = waiter.blocked;
+  /** The waiter's command over the key that was touched, whatever its others hold. */
+  #prepareRetry(waiter: Waiter, watched: WatchedKey): Retry {
+    const { call } = waiter.blocked;
     const { command } = call.shape;
+    const argv = command.overKey?.(call.argv, watched.key) ?? call.argv;
+    const retry = { command: this.#wokenOf(command), argv, queue: command.reading?.queueOf(argv) ?? command.group };
+    watched.waiters.set(waiter, retry);
+    return retry;
+  }
+
+  #wokenOf(command: DataCommand): DataCommand {
+    if (command.reading === undefined) return command;
+    let woken = this.#wokenReads.get(command);
+    if (woken === undefined) {
+      // Its lookups were counted as hits or misses of the keyspace when it began.
+      const flags = command.flags.filter((flag) => flag !== "readonly");
+      woken = { ...command, flags, execute: command.reading.executeWoken };
+      this.#wokenReads.set(command, woken);
+    }
+    return woken;
+  }
+
+  #serveWaiter(waiter: Waiter, { command, argv }: Retry): Outcome {
+    const { executor, call } = waiter.blocked;
     let outcome = "block" as Outcome;
     const bytes = render(call.protocol, (reply) => {
-      outcome = executor.execute(command, command.overKey?.(call.argv, key) ?? call.argv, reply);
+      outcome = executor.execute(command, argv, reply);
     });
-    if (outcome === "done") {
-      this.#forget(waiter);
-      waiter.owner.onExecuted([bytes]);
-      return true;
-    }
-    if (outcome === "miss") this.#serveOnceLoaded(waiter);
-    if (outcome === "refused") {
-      this.#forget(waiter);
-      tellRefusal(executor, waiter.owner);
-    }
-    return false;
+    if (outcome === "done" || outcome === "refused") this.#forget(waiter);
+    if (outcome === "done") waiter.owner.onExecuted([bytes]);
+    if (outcome === "refused") tellRefusal(executor, waiter.owner);
+    return outcome;
   }
 
-  #serveOnceLoaded(waiter: Waiter): void {
-    void waiter.blocked.executor.loaded().then(() => {
-      if (!this.#waiters.has(waiter)) return;
-      for (const watched of waiter.watched) this.#touched.add(watched);
-      this.serve();
-    });
+  /** The waiter that missed may have left by then, but those behind it were passed over. */
+  #serveOnceLoaded(watched: WatchedKey): void {
+    void watched.executor.loaded().then(() => this.#serveAgain(watched));
+  }
+
+  #serveAgain(watched: WatchedKey): void {
+    this.#touched.add(watched);
+    this.serve();
+  }
+
+  /** No command touches a key when it expires, so a timer stands in for one. */
+  #awaitExpiry(watched: WatchedKey): void {
+    const ttl = render(2, (reply) => watched.executor.execute(this.#ttlCommand, Argv.of("PTTL", watched.key), reply));
+    const ttlMs = ttl.length === 0 ? EXPIRY_RETRY_MS : Number(ttl.toString("latin1", 1));
+    if (ttlMs !== -1) watched.expiry = this.#clock.after(Math.max(1, ttlMs), () => this.#serveAgain(watched));
   }
 
   #holds(watched: WatchedKey, group: string): boolean {
@@ -163,7 +209,7 @@ export class BlockedCalls {
     const name = `${executor.table}/${executor.slot}/${key.toString("latin1")}`;
     const known = this.#keys.get(name);
     if (known !== undefined && known.executor === executor) return known;
-    const watched: WatchedKey = { name, key, executor, waiters: new Set(), forget: () => {} };
+    const watched: WatchedKey = { name, key, executor, waiters: new Map(), forget: () => {}, expiry: undefined };
     this.#keys.set(name, watched);
     this.#listen(watched);
     return watched;
@@ -181,9 +227,15 @@ export class BlockedCalls {
       watched.waiters.delete(waiter);
       if (watched.waiters.size > 0) continue;
       watched.forget();
+      watched.expiry?.cancel();
       if (this.#keys.get(watched.name) === watched) this.#keys.delete(watched.name);
     }
   }
+}
+
+/** Whether its wait ends when its key does: a group goes with its stream. */
+function needsKey({ blocked: { call } }: Waiter): boolean {
+  return call.isWrite && call.shape.command.reading !== undefined;
 }
 
 /** Copies of the keys that a command waits for. */

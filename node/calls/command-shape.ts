@@ -53,6 +53,11 @@ export class CommandShape {
     return slotCount === 1 ? 0 : slotOf(argv.buf, argv.start(key), argv.end(key), slotCount);
   }
 
+  /** Whether the command may wait for data with these arguments. XREAD does so only with BLOCK. */
+  mayBlock(argv: Argv): boolean {
+    return this.isBlocking && (this.command.reading?.asksToWait(argv) ?? true);
+  }
+
   /** Positions of the keys; undefined where the arguments make no sense. */
   keyPositions(argv: Argv): readonly number[] | undefined {
     return findKeyPositions(this.command.keys, argv);

@@ -12,6 +12,8 @@
  *    whose leader has ended, in a table where a failover may lose the last writes anyway.
  * 3. It waits for a leader or a link until a deadline. For room it waits without one, as a client of Redis does.
  *    A blocking command that a leader has given back waits as long as its own timeout says.
+ * 4. A read waits only with ids that the node of its client knows. A leader tells a peer what `$` stands for instead of
+ *    waiting, and is asked again with those ids. So the read misses nothing wherever it goes on.
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
@@ -27,6 +29,7 @@ import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
 import type { LongRuns } from "./long-runs.ts";
+import { fixStart, startIn, startReply } from "./read-start.ts";
 import {
   errorReply,
   execAbortText,
@@ -128,8 +131,8 @@ export class OpenCall implements AskedCall {
 
   constructor(call: SlotCall, lane: CallLane, firstAttempt: FirstAttempt) {
     // A blocked command may wait for hours, and must not keep the whole buffer that it came in.
-    if (call.kind === "command") call.argv = call.shape.isBlocking ? call.argv.own() : call.argv.shared();
     if (isBlocking(call)) this.#blocking = { sinceMs: lane.world.clock.monotonicMs() };
+    if (call.kind === "command") call.argv = this.#blocking === undefined ? call.argv.shared() : call.argv.own();
     this.call = call;
     this.epoch = lane.world.routes.epoch;
     this.#lane = lane;
@@ -225,6 +228,7 @@ export class OpenCall implements AskedCall {
 
   onReply(buf: Buffer, start: number, end: number): void {
     if (this.state !== "sent") return;
+    if (this.#blocking !== undefined && this.#takeStart([buf.subarray(start, end)])) return;
     this.#noteReply(end - start);
     this.#become("done");
     const taker = this.#taker as ReplyTaker;
@@ -233,7 +237,7 @@ export class OpenCall implements AskedCall {
   }
 
   onLongReply(reply: Reply): void {
-    if (this.state !== "sent") return;
+    if (this.state !== "sent" || (this.#blocking !== undefined && this.#takeStart(reply))) return;
     // A link is always read, so dropping the reply and asking again is the only way to wait for memory.
     if (this.call.kind === "command" && !this.call.isWrite && !replyLimit.hasRoom(LARGE_BYTES) && !this.isOvertaken) {
       this.#lane.window.noteReply(sizeOfPieces(reply));
@@ -259,7 +263,8 @@ export class OpenCall implements AskedCall {
   onLost(why: string): void {
     if (this.state !== "sent") return;
     const blocking = this.#blocking;
-    if (blocking !== undefined && this.#lane.world.routes.hasFailover && mayPopAgain(this.call as CommandCall)) {
+    if (blocking !== undefined && !this.call.isWrite) this.#waitOn();
+    else if (blocking !== undefined && this.#lane.world.routes.hasFailover && mayPopAgain(this.call as CommandCall)) {
       this.recall = undefined;
       this.#keepTimeout(blocking);
       this.#awaitTakeover(why, this.#lane.world.clock.monotonicMs());
@@ -357,11 +362,31 @@ export class OpenCall implements AskedCall {
   #block(call: CommandCall): void {
     const { blocked, local } = this.#lane.world;
     const timeoutMs = call.shape.command.timeoutMs?.(call.argv) ?? 0;
+    const resolved = call.shape.command.reading?.start?.resolved();
     if (typeof timeoutMs === "string") this.fail(timeoutMs);
+    else if (resolved !== undefined && !this.#lane.mayForward) this.onExecuted(startReply(resolved));
     else {
+      if (resolved !== undefined) fixStart(call, resolved);
       this.#become("parked");
       this.recall = blocked.add({ executor: local.executorOf(call), call, timeoutMs }, this);
     }
+  }
+
+  /** Whether the reply only told where the read starts. It is asked again from there. */
+  #takeStart(reply: Reply): boolean {
+    const call = this.call as CommandCall;
+    const resolved = startIn(call, reply);
+    if (resolved === undefined) return false;
+    fixStart(call, resolved);
+    this.#waitOn();
+    return true;
+  }
+
+  /** A blocking read is no longer with the peer. It is asked again, unless its wait was ended meanwhile. */
+  #waitOn(): void {
+    const released = this.#blocking?.released;
+    if (released === undefined) this.#comeBack();
+    else this.#answer(released);
   }
 
   #runLong(call: CommandCall): void {

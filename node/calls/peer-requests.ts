@@ -41,7 +41,7 @@ export class PeerRequests {
   ofRun(target: CallTarget, argv: Argv): Requested {
     const shape = this.#check(target, argv);
     if (typeof shape !== "object") return shape;
-    return shape.isBlocking ? "ERR not a command that is forwarded in a run" : commandCall(target, shape, argv);
+    return shape.mayBlock(argv) ? "ERR not a command that is forwarded in a run" : commandCall(target, shape, argv);
   }
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {

@@ -103,7 +103,7 @@ export function taskCall({ table, slot, protocol }: CallTarget, { node, argv, is
 
 /** Whether the call may wait for data as long as its client wants. */
 export function isBlocking(call: SlotCall): boolean {
-  return call.kind === "command" && call.shape.isBlocking;
+  return call.kind === "command" && call.shape.mayBlock(call.argv);
 }
 
 /** Whether its reply waits for followers. A task leaves that to its parts. */

@@ -122,7 +122,7 @@ export class Dispatcher {
       slot = 0;
     }
     const { lane, protocol } = session;
-    if (!queue.isEmpty && (shape.isBlocking || lane.isHeldUp || !lane.window.hasRoomBeside(queue.length))) {
+    if (!queue.isEmpty && (shape.mayBlock(argv) || lane.isHeldUp || !lane.window.hasRoomBeside(queue.length))) {
       return "whenEmpty";
     }
     const call = commandCall({ table, slot, protocol }, shape, argv);

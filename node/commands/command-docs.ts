@@ -256,4 +256,41 @@ export const DATA_COMMAND_DOCS = {
     "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in byte order.",
   pkhrscanrange:
     "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in reverse byte order.",
+  xadd: "5.0.0 | O(log(N)) where N is the length of the stream, and the pages that are trimmed | Adds an entry to the end of a stream, and trims the stream if wanted; creates the key if it does not exist.",
+  xlen: "5.0.0 | O(1) | Returns the number of entries of a stream.",
+  xrange:
+    "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids.",
+  xrevrange:
+    "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids, the newest first.",
+  xdel: "5.0.0 | O(log(N)) for each id, where N is the length of the stream | Removes entries from a stream.",
+  xtrim:
+    "5.0.0 | O(log(N)+P) where N is the length of the stream and P the number of pages that go | Removes the oldest entries of a stream, down to a length or an id.",
+  xsetid: "5.0.0 | O(log(N)) where N is the length of the stream | Sets the last id and the counters of a stream.",
+  xread:
+    "5.0.0 | O(log(N)+M) for each stream, where N is its length and M that of the reply | Returns the entries behind an id of each of several streams; waits for one if wanted.",
+  xreadgroup:
+    "5.0.0 | O(M*log(N)) where M is the number of entries returned and N of entries and pending entries | Gives a consumer entries that are new to its group, or its pending ones again; waits for one if wanted.",
+  xack: "5.0.0 | O(log(N)) for each id, where N is the number of pending entries | Acknowledges pending entries of a group.",
+  xpending:
+    "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of those looked at, or of consumers | Lists or sums up the pending entries of a group.",
+  xclaim:
+    "5.0.0 | O(log(N)) for each id, where N is the number of entries and pending entries | Gives pending entries to another consumer.",
+  xautoclaim:
+    "6.2.0 | O(C*log(N)) where C is the count and N the number of entries and pending entries | Gives a consumer the next pending entries that have been idle for long enough.",
+  "xgroup|create":
+    "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Makes a consumer group.",
+  "xgroup|setid":
+    "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Sets the id behind which a group reads on.",
+  "xgroup|destroy":
+    "5.0.0 | O(P) where P is the number of the group's pages; O(1) for the only group | Removes a group with its consumers and pending entries.",
+  "xgroup|createconsumer":
+    "6.2.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Adds a consumer to a group.",
+  "xgroup|delconsumer":
+    "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of the consumer's | Removes a consumer with its pending entries.",
+  "xinfo|stream":
+    "5.0.0 | O(log(N)) where N is the length of the stream; with FULL for each element of the reply | Describes a stream.",
+  "xinfo|groups":
+    "5.0.0 | O(log(N)) for each group, where N is the number of pending entries | Lists the groups of a stream.",
+  "xinfo|consumers":
+    "5.0.0 | O(log(N)) for each consumer, where N is the number of pending entries | Lists the consumers of a group.",
 } as const satisfies Record<string, CommandDocs>;

@@ -87,6 +87,25 @@ export type Slicing = ElementSlicing | { readonly valueIndex: number };
 /** Returned by a blocking command that found nothing to serve: no reply was written, nothing was changed. */
 export const BLOCK: unique symbol = Symbol("block");
 
+/** How a read of streams waits. Unlike a pop, it may find nothing in a key from which the next waiter is served. */
+export interface BlockingRead {
+  /** Whether these arguments ask to wait at all. */
+  readonly asksToWait: (argv: Argv) => boolean;
+  /** Runs what `overKey` gives, for a waiter whose key was touched. It changes what the command itself would change. */
+  readonly executeWoken: DataCommand["execute"];
+  /** Of what `overKey` gives: where one waiter of a key finds nothing, so do all that have the same name here. */
+  readonly queueOf: (argv: Argv) => string;
+  /** Of a command that may say "from now on", which must keep its meaning when the command is run again. */
+  readonly start: OpenStart | undefined;
+}
+
+export interface OpenStart {
+  /** What "now" was in the execution that has just answered BLOCK, as one line. Undefined where it did not say so. */
+  readonly resolved: () => string | undefined;
+  /** The arguments that begin there. */
+  readonly apply: (argv: Argv, resolved: string) => Argv;
+}
+
 /** Three columns: the version of Redis that introduced the command, its complexity here, and what it does. */
 export type CommandDocs = `${number}.${number}.${number} | ${string} | ${string}`;
 
@@ -139,6 +158,7 @@ export interface DataCommand extends CommandBase {
   readonly overKey?: ((argv: Argv, key: Buffer) => Argv) | undefined;
   /** Of a blocking command: writes the reply of a time-out (and of EXEC, where it may not wait). */
   readonly replyTimeout?: ((reply: ReplyWriter) => void) | undefined;
+  readonly reading?: BlockingRead | undefined;
 }
 
 /** Writes a reply that could not be given at once. */

@@ -6,6 +6,8 @@
 
 import { readU32, readU48 } from "../base/bytes.ts";
 import { LiveRecord } from "../datatypes/record.ts";
+import { LEAF_MAX_BYTES } from "../engine/page.ts";
+import { descriptorsOffset, RECORD_STREAM } from "../engine/record-format.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { DataContext } from "./command.ts";
@@ -34,9 +36,13 @@ function executeUsage({ argv, reply, tx }: DataContext): void {
   }
   let sizeBytes = ENTRY_BYTES + argv.lengthOf(2) + record.payloadSize;
   if (record.isTree) {
-    const { buf, payloadStart, payloadEnd } = record;
-    for (let at = payloadStart; at + DESCRIPTOR_BYTES <= payloadEnd; at += DESCRIPTOR_BYTES) {
-      sizeBytes += readU48(buf, at + SIZE_OFFSET) + ENTRY_BYTES * (readU32(buf, at + NEXT_PAGE_OFFSET) - 1);
+    const { buf, payloadStart, payloadEnd, type } = record;
+    for (let at = payloadStart + descriptorsOffset(type); at + DESCRIPTOR_BYTES <= payloadEnd; at += DESCRIPTOR_BYTES) {
+      const treeBytes = readU48(buf, at + SIZE_OFFSET);
+      // A capped stream has let go of most pages that it ever had, so its page numbers tell nothing.
+      const pageCount =
+        type === RECORD_STREAM ? 1 + Math.floor(treeBytes / LEAF_MAX_BYTES) : readU32(buf, at + NEXT_PAGE_OFFSET) - 1;
+      sizeBytes += treeBytes + ENTRY_BYTES * pageCount;
     }
   }
   reply.integer(sizeBytes);

@@ -21,6 +21,7 @@ import { memoryUsageCommands } from "./memory.ts";
 import { setCommands } from "./sets.ts";
 import { sortCommands } from "./sort.ts";
 import { sortedSetCommands } from "./sorted-sets.ts";
+import { streamCommands } from "./streams.ts";
 import { stringCommands } from "./strings.ts";
 
 /** Every family of commands over data: a family adds its line here. */
@@ -35,6 +36,7 @@ export const dataCommands: readonly DataCommand[] = [
   ...sortCommands,
   ...keyRangeCommands,
   ...hashRangeCommands,
+  ...streamCommands,
   ...memoryUsageCommands,
   ...bitmapCommands,
   ...hyperLogLogCommands,

@@ -2,6 +2,7 @@
 
 import { assert } from "../base/assert.ts";
 import type { TreeKind } from "../engine/page.ts";
+import { descriptorsOffset } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { DESCRIPTOR_BYTES, TreePages } from "../engine/tree-pages.ts";
 import type { LiveRecord } from "./record.ts";
@@ -27,7 +28,8 @@ export function copyValue(tx: Transaction, source: LiveRecord, target: LiveRecor
   const start = copyPayload(source);
   const end = start + source.payloadSize;
   const { buf } = scratch;
-  if (source.isTree) for (let at = start; at < end; at += DESCRIPTOR_BYTES) copyTree(tx, buf, at);
+  const first = start + descriptorsOffset(source.type);
+  if (source.isTree) for (let at = first; at < end; at += DESCRIPTOR_BYTES) copyTree(tx, buf, at);
   target.expireAtMs = source.expireAtMs;
   target.replace(tx, source.kind, buf, start, end);
 }

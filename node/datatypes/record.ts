@@ -15,6 +15,7 @@ import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { readU48 } from "../base/bytes.ts";
 import {
+  descriptorsOffset,
   isRecordTree,
   MAX_RECORD_HEADER_BYTES,
   type RecordType,
@@ -27,7 +28,7 @@ import { type Transaction, View } from "../engine/transaction.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
 import { Scratch } from "./scratch.ts";
 
-/** Added to a type in `write`: the payload is one tree descriptor (two in a sorted set), not the value itself. */
+/** Added to a type in `write`: the payload has the descriptors of trees, not the value itself. */
 export const TREE_FORM = 0x20;
 const TYPE_MASK = 0x0f;
 
@@ -48,6 +49,8 @@ export class LiveRecord {
   readonly #view = new View();
   #isStored = false;
   #hasTrees = false;
+  /** The type of what is stored, live or expired. It is set where that has trees. */
+  #treeType = 0;
 
   /** Whether the key holds a value that is not expired. */
   exists = false;
@@ -117,6 +120,7 @@ export class LiveRecord {
     this.payloadStart = recordPayloadStart(view.buf, view.start);
     this.payloadEnd = view.end;
     this.#hasTrees = isRecordTree(view.buf, view.start);
+    if (this.#hasTrees) this.#treeType = recordType(view.buf, view.start);
     const expireAtMs = recordExpireAtMs(view.buf, view.start);
     if (expireAtMs !== 0 && expireAtMs <= tx.nowMs) return false;
     this.expireAtMs = expireAtMs;
@@ -144,6 +148,7 @@ export class LiveRecord {
     this.type = (kind & TYPE_MASK) as RecordType;
     this.isTree = (kind & TREE_FORM) !== 0;
     this.#hasTrees = this.isTree;
+    this.#treeType = this.type;
     this.#view.buf = body;
     this.payloadStart = start;
     this.payloadEnd = end;
@@ -184,7 +189,8 @@ export class LiveRecord {
   discardTrees(tx: Transaction): void {
     if (!this.#hasTrees) return;
     this.#hasTrees = false;
-    for (let at = this.payloadStart; at + DESCRIPTOR_BYTES <= this.payloadEnd; at += DESCRIPTOR_BYTES) {
+    const first = this.payloadStart + descriptorsOffset(this.#treeType);
+    for (let at = first; at + DESCRIPTOR_BYTES <= this.payloadEnd; at += DESCRIPTOR_BYTES) {
       tx.discardTree(readU48(this.buf, at));
     }
   }

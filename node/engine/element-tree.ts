@@ -5,7 +5,7 @@
  */
 
 import { present } from "../base/assert.ts";
-import { childHolding, childPage, countBefore } from "./inner-page.ts";
+import { childAtPosition, childCount, childHolding, childPage, childSize, countBefore } from "./inner-page.ts";
 import {
   appendElements,
   elementAt,
@@ -57,6 +57,24 @@ export abstract class ElementTree extends PageTree {
 
   constructor(kind: typeof KEYED | typeof LIST) {
     super(kind);
+  }
+
+  /** The size of the leaves that hold the elements from `position` on. Only inner pages are read for it. */
+  boundSizeFrom(position: number): number {
+    if (position >= this.count) return 0;
+    let number = this.root;
+    let rest = position;
+    let total = this.count;
+    let sizeBytes = this.sizeBytes;
+    for (let level = this.height; level > 0; level--) {
+      const page = this.read(number, level);
+      const index = childAtPosition(page, rest, total);
+      for (let i = 0; i < index; i++) sizeBytes -= childSize(page, i);
+      rest -= countBefore(page, index);
+      total = childCount(page, index);
+      number = childPage(page, index);
+    }
+    return sizeBytes;
   }
 
   /** Puts `element` at `index` of the leaf in `page`; if it does not fit, the leaf becomes parts. */

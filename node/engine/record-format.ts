@@ -41,7 +41,7 @@ export function hasRecordExpiry(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & HAS_EXPIRY) !== 0;
 }
 
-/** Whether the payload is a tree's descriptor (two for a sorted set) rather than the elements. */
+/** Whether the payload has the descriptors of trees rather than the elements. */
 export function isRecordTree(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & TREE_FORM) !== 0;
 }
@@ -79,11 +79,20 @@ export function writeRecordHeader(
 const TREE_DESCRIPTOR_BYTES = 32;
 const TREE_ID_BYTES = 6;
 
-/** The trees of the record value `buf[start, end)`: none in the inline form, two in a sorted set. */
+/** What a stream's payload has before its descriptors. */
+export const STREAM_HEADER_BYTES = 64;
+
+/** Where the descriptors begin in the payload of a tree form. They reach to its end. */
+export function descriptorsOffset(type: number): number {
+  return type === RECORD_STREAM ? STREAM_HEADER_BYTES : 0;
+}
+
+/** The trees of the record value `buf[start, end)`: none in the inline form, two at most. */
 export function recordTreeIds(buf: Buffer, start: number, end: number): number[] {
   const ids: number[] = [];
   if (!isRecordTree(buf, start)) return ids;
-  for (let at = recordPayloadStart(buf, start); at + TREE_DESCRIPTOR_BYTES <= end; at += TREE_DESCRIPTOR_BYTES) {
+  const first = recordPayloadStart(buf, start) + descriptorsOffset(recordType(buf, start));
+  for (let at = first; at + TREE_DESCRIPTOR_BYTES <= end; at += TREE_DESCRIPTOR_BYTES) {
     ids.push(buf.readUIntBE(at, TREE_ID_BYTES));
   }
   return ids;

@@ -34,6 +34,11 @@ export const NO_SEPARATOR = new View();
 /** A page that is packed gets a share of its content as room, so that it is not packed again at once: 1/8. */
 const SLACK_SHARE = 8;
 
+/** No page has this number or a larger one. */
+const PAGE_NUMBER_END = 0xffff_ffff;
+/** `keepNumbersFree` leaves a command so many new pages, at least 32 MiB of them. */
+export const FREE_PAGE_NUMBERS = 16_384;
+
 /** The content of all leaves of the tree whose descriptor lies at `buf[at]`. */
 export function treeSizeBytes(buf: Buffer, at: number): number {
   return readU48(buf, at + 26);
@@ -51,6 +56,8 @@ export class TreePages {
   root: PageNumber = 0;
   /** Whether the descriptor must be written back. */
   isChanged = false;
+  /** The numbers from the next page's up to this one are free. Who calls `keepNumbersFree` stores it, and sets it after `open`. */
+  pageLimit: PageNumber = PAGE_NUMBER_END;
 
   #tx: Transaction | undefined;
   #nextPage: PageNumber = 1;
@@ -75,6 +82,7 @@ export class TreePages {
     this.sizeBytes = 0;
     this.height = 0;
     this.#nextPage = 1;
+    this.pageLimit = PAGE_NUMBER_END;
     this.makeEmptyRoot();
   }
 
@@ -86,6 +94,7 @@ export class TreePages {
     this.height = buf[at + 6] as number;
     this.root = readU32(buf, at + 8);
     this.#nextPage = readU32(buf, at + 12);
+    this.pageLimit = PAGE_NUMBER_END;
     this.count = readU48(buf, at + 18);
     this.sizeBytes = treeSizeBytes(buf, at);
     this.isChanged = false;
@@ -122,6 +131,25 @@ export class TreePages {
     target.sizeBytes = this.sizeBytes;
     if (this.root !== 1) this.tx.deletePage(target.id, 1);
     this.#copySubtree(this.root, this.height, target.id);
+  }
+
+  /**
+   * For a tree that pages pass through for ever, as a capped stream's: where few page numbers are left, it goes on in the
+   * longest run of numbers that no page has. That reads all inner pages, once in about 2^32 new pages.
+   */
+  keepNumbersFree(): void {
+    if (this.pageLimit - this.#nextPage >= FREE_PAGE_NUMBERS) return;
+    const used = [PAGE_NUMBER_END];
+    this.#listSubtree(this.root, this.height, used);
+    let first = 1;
+    for (const number of Uint32Array.from(used).sort()) {
+      if (number - first > this.pageLimit - this.#nextPage) {
+        this.#nextPage = first;
+        this.pageLimit = number;
+        this.isChanged = true;
+      }
+      first = number + 1;
+    }
   }
 
   /** The transaction that the tree is open in. */
@@ -208,7 +236,7 @@ export class TreePages {
   }
 
   protected newPageNumber(): PageNumber {
-    assert(this.#nextPage < 0xffff_ffff, "a tree has page numbers left");
+    assert(this.#nextPage < this.pageLimit, "a tree has page numbers left");
     return this.#nextPage++;
   }
 
@@ -230,6 +258,13 @@ export class TreePages {
     makeLeafPage(this.fresh, this.kind, HEADER_BYTES);
     this.writePage(this.root, this.fresh);
     this.isChanged = true;
+  }
+
+  #listSubtree(number: PageNumber, level: number, numbers: PageNumber[]): void {
+    numbers.push(number);
+    if (level === 0) return;
+    const page = this.read(number, level);
+    for (let i = 0; i < slotCount(page); i++) this.#listSubtree(childPage(page, i), level - 1, numbers);
   }
 
   #copySubtree(number: PageNumber, level: number, target: TreeId): void {

@@ -39,7 +39,7 @@ export interface RecordCopy {
   readonly nowMs: number;
 }
 
-/** A page's number times two, plus which of the value's trees it is in: a sorted set has two. */
+/** A page's number times two, plus which of the value's trees it is in: a sorted set or a stream has two. */
 type PageName = number;
 
 export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {

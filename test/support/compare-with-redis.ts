@@ -19,6 +19,7 @@ import { listFamily } from "./random-commands/lists.ts";
 import { setFamily } from "./random-commands/sets.ts";
 import { sortFamily } from "./random-commands/sort.ts";
 import { sortedSetFamily } from "./random-commands/sorted-sets.ts";
+import { streamFamily } from "./random-commands/streams.ts";
 import { stringFamily } from "./random-commands/strings.ts";
 import { RedisServer } from "./redis-server.ts";
 import { decodeReplies } from "./reply-decoder.ts";
@@ -37,6 +38,7 @@ const FAMILIES: Readonly<Record<string, CommandFamily>> = {
   lcs: lcsFamily,
   geo: geoFamily,
   sort: sortFamily,
+  streams: streamFamily,
 };
 
 const ROUND_COMMANDS = 200;

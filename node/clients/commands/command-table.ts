@@ -51,7 +51,7 @@ function shownCategories(command: Command<Session>): string[] {
 function range({ name, keys }: Command<Session>): readonly [number, number, number] {
   if (keys.kind === "range") return [keys.first, keys.last, keys.step];
   const [use] = keyUsesOf(name);
-  return use === undefined || use.isCounted ? [0, 0, 0] : [use.first, use.first + use.last, use.step];
+  return use === undefined || use.isCounted || use.keyword ? [0, 0, 0] : [use.first, use.first + use.last, use.step];
 }
 
 /** The ten fields of one command's COMMAND INFO; nil for an unknown name. */

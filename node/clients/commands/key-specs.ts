@@ -16,7 +16,7 @@ export interface KeyUse {
   readonly last: number;
   readonly step: number;
   readonly isCounted: boolean;
-  /** The key follows this word, which is looked for from `first` on. */
+  /** The keys follow this word, which is looked for from `first` on. If they reach to the end, only the first half are keys. */
   readonly keyword: string | undefined;
   /** Only the command itself can find these keys. */
   readonly isUnknown: boolean;
@@ -24,7 +24,7 @@ export interface KeyUse {
 
 /**
  * `access@first`, `access@first..last` with `last` as in KeyUse, `/step` behind it, or `access@#n` where argument n is the
- * number of keys that follow it. `access@first:WORD` is the key behind a word, and `access@?` one at no fixed place.
+ * number of keys that follow it. `access@first:WORD` has its keys behind a word, and `access@?` one at no fixed place.
  * Flags are joined by `+`.
  */
 const USES: Readonly<Record<string, string>> = {
@@ -32,10 +32,13 @@ const USES: Readonly<Record<string, string>> = {
     "get getrange substr ttl pttl expiretime pexpiretime dump lrange lindex lpos hget hmget hgetall hkeys hvals hrandfield " +
     "hscan smismember smembers srandmember sscan zscore zmscore zrank zrevrank zrandmember zscan zrange zrevrange " +
     "zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex zcount zlexcount getbit bitcount bitpos bitfield_ro " +
-    "geopos geohash geodist geosearch georadius_ro georadiusbymember_ro hscanx pkhscanrange pkhrscanrange",
+    "geopos geohash geodist geosearch georadius_ro georadiusbymember_ro hscanx pkhscanrange pkhrscanrange xrange xrevrange xpending",
+  "RO+access@2": "xinfo|stream xinfo|groups xinfo|consumers",
+  "RO+access@1..-1:STREAMS": "xread",
+  "RO+access@4..-1:STREAMS": "xreadgroup",
   "RO+access@1..-1": "mget sinter sunion sdiff",
   "RO+access@#1": "sintercard zunion zinter zdiff zintercard",
-  "RO@1": "strlen type llen hlen hexists hstrlen sismember scard zcard",
+  "RO@1": "strlen type llen hlen hexists hstrlen sismember scard zcard xlen",
   "RO@1..-1": "exists touch",
   "RO@2": "object|encoding object|refcount object|idletime object|freq memory|usage debug|object",
   "OW+insert@1": "setnx",
@@ -49,9 +52,12 @@ const USES: Readonly<Record<string, string>> = {
   "RW+access+delete@#2": "blmpop bzmpop",
   "RW+access+update@1": "getex getset incr decr incrby decrby incrbyfloat hincrby hincrbyfloat zincrby setbit",
   "RW+access+update+variable_flags@1": "set bitfield",
-  "RW+delete@1": "ltrim lrem hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex",
+  "RW+delete@1": "ltrim lrem hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim",
   "RW+insert@1": "append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd",
-  "RW+update@1": "setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd",
+  "RW+update@1": "setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xsetid xack xclaim",
+  "RW+delete@2": "xgroup|destroy xgroup|delconsumer",
+  "RW+insert@2": "xgroup|create xgroup|createconsumer",
+  "RW+update@2": "xgroup|setid",
   "RO+access@1 OW+update@2": "copy",
   "RW+access+delete@1 OW+update@2": "rename",
   "RW+access+delete@1 OW+insert@2": "renamenx",
@@ -135,8 +141,9 @@ export function replyKeyUse(reply: ReplyWriter, use: KeyUse): void {
   }
   if (use.keyword === undefined) replyPart(reply, ["begin_search", "index"], { index: use.first });
   else replyPart(reply, ["begin_search", "keyword"], { keyword: use.keyword, startfrom: use.first });
+  const limit = use.keyword !== undefined && use.last < 0 ? 2 : 0;
   if (use.isCounted) replyPart(reply, ["find_keys", "keynum"], { keynumidx: 0, firstkey: 1, keystep: use.step });
-  else replyPart(reply, ["find_keys", "range"], { lastkey: use.last, keystep: use.step, limit: 0 });
+  else replyPart(reply, ["find_keys", "range"], { lastkey: use.last, keystep: use.step, limit });
 }
 
 type Part = readonly [name: string, type: string];

@@ -14,6 +14,7 @@ import { moduleCommands } from "./modules.ts";
 import { objectHelpCommands } from "./object-help.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
+import { streamHelpCommands } from "./stream-help.ts";
 import { transactionCommands } from "./transactions.ts";
 
 export const sessionCommands: readonly SessionCommand<Session>[] = [
@@ -27,6 +28,7 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...commandTableCommands,
   ...clusterCommands,
   ...objectHelpCommands,
+  ...streamHelpCommands,
   ...latencyCommands,
   ...memoryCommands,
   ...moduleCommands,

@@ -141,5 +141,7 @@ export const SESSION_COMMAND_DOCS = {
   readwrite: "3.0.0 | O(1) | Answers OK.",
   asking: "3.0.0 | O(1) | Answers OK: no slot is ever half moved for clients.",
 
+  "xgroup|help": "5.0.0 | O(1) | Lists the subcommands.",
+  "xinfo|help": "5.0.0 | O(1) | Lists the subcommands.",
   "object|help": "6.2.0 | O(1) | Describes the subcommands of OBJECT.",
 } as const satisfies Record<string, CommandDocs>;

@@ -1,0 +1,26 @@
+/** XGROUP HELP and XINFO HELP. They need no data, so they are commands of the session, unlike the other subcommands. */
+
+import { answerHelp } from "./help-reply.ts";
+import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
+
+const groupHelp = answerHelp("XGROUP", [
+  [
+    "CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]",
+    "Make a group that reads behind <id>. MKSTREAM makes the stream too, if there is none.",
+  ],
+  ["CREATECONSUMER <key> <group> <consumer>", "Add a consumer to the group."],
+  ["DELCONSUMER <key> <group> <consumer>", "Remove a consumer with its pending entries."],
+  ["DESTROY <key> <group>", "Remove the group with its consumers and pending entries."],
+  ["SETID <key> <group> <id|$> [ENTRIESREAD <count>]", "Let the group read on behind <id>."],
+]);
+
+const infoHelp = answerHelp("XINFO", [
+  ["CONSUMERS <key> <group>", "List the consumers of the group."],
+  ["GROUPS <key>", "List the groups of the stream."],
+  ["STREAM <key> [FULL [COUNT <count>]]", "Describe the stream. FULL adds entries, groups and pending entries."],
+]);
+
+export const streamHelpCommands = defineSessionCommands("stream", [
+  ["xgroup|help", 2, ANY_TIME, groupHelp],
+  ["xinfo|help", 2, ANY_TIME, infoHelp],
+]);
