@@ -85,6 +85,9 @@ async function main(signal: AbortSignal): Promise<void> {
     clock,
     random: Math.random,
     environment: process.env,
+    setExitCode: (code) => {
+      process.exitCode = code;
+    },
     launch,
     detach,
     connect,

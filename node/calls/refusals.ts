@@ -4,7 +4,6 @@
 
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { RELEASE_OF_LEVEL } from "../meta/protocol-version.ts";
 
 /** Replies that were held (held-replies.ts) and cannot leave. */
 export const UNCONFIRMED_WRITE =
@@ -49,11 +48,6 @@ export const OVERTAKEN =
   "TRYAGAIN not executed: the slot's leader changed or was cut off while commands of this connection were on their way";
 
 export const NO_MEMORY = "OOM what clients send or do not read fills this node's memory: see maxmemory-clients";
-
-/** A node of an older release may still be in the cluster, and would not know the command. */
-export function levelTooLowText(command: string, level: number): string {
-  return `ERR '${command}' needs feature level ${level}: wait until all nodes run ${RELEASE_OF_LEVEL[level]} and the level has risen, which 'pika status' shows`;
-}
 
 export function noTableText(table: string): string {
   return `ERR table '${table}' does not exist`;

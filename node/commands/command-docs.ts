@@ -73,8 +73,8 @@ export const DATA_COMMAND_DOCS = {
   "object|refcount": "2.2.3 | O(1) | Returns 1, the number of references to a value.",
   "object|idletime": "2.2.3 | O(1) | Returns 0: how long a value was not used is not tracked.",
   "object|freq": "4.0.0 | O(1) | Answers that access frequencies are not tracked.",
-  dump: "2.6.0 | O(N) where N is the size of the value | Returns the value of a key as a payload for RESTORE; not in Redis's own format.",
-  restore: "2.6.0 | O(N) where N is the size of the value | Makes a key of a payload that DUMP gave.",
+  dump: "2.6.0 | O(N) where N is the size of the value | Returns the value of a key as a payload for RESTORE, in Redis's format.",
+  restore: "2.6.0 | O(N) where N is the size of the value | Makes a key of a payload that DUMP gave, here or in Redis.",
 
   dbsize:
     "1.0.0 | O(1) for each slot | Counts the keys of the table, expired ones that are not collected yet included.",

@@ -59,7 +59,10 @@ export interface DataContext {
   readonly tx: Transaction;
   /** How much of a long reply is written; all of it where this is absent. */
   readonly part?: ReplyPart;
-  /** Has the feature level of the command's log entry. It is the highest where this is absent. */
+  /**
+   * The feature level of the log entry that is being made or replayed; the highest where this is absent. It is absent in
+   * the steps of a long read or a sliced write, so a command that asks for it must be neither.
+   */
   readonly stamp?: { readonly level: number };
 }
 

@@ -1,5 +1,5 @@
 /**
- * What DUMP writes and RESTORE reads for each type: the elements in the inline layout of docs/formats/keys.md.
+ * Each type in the first format of DUMP and RESTORE: the elements in the inline layout of docs/formats/keys.md.
  * A payload is read whole and checked before anything is changed, because a command that fails changes nothing.
  */
 

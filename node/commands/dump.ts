@@ -1,15 +1,22 @@
-/** DUMP and RESTORE: values as payloads that other tables and clusters take (datatypes/dump-format.ts). */
+/**
+ * DUMP and RESTORE: values as payloads that other tables, clusters and Redis take (docs/formats/dump.md). There are two
+ * formats: Redis's (dump-rdb.ts), and the first format, which is this project's own (dump-values.ts).
+ */
 
 import type { Argv } from "../base/argv.ts";
-import { present } from "../base/assert.ts";
+import { RDB_FOOTER_BYTES, readRdbVersion } from "../base/rdb-payload.ts";
 import { DumpReader, encodeDump } from "../datatypes/dump-format.ts";
 import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../datatypes/expiry.ts";
+import { RdbReader, RefusedPayload } from "../datatypes/rdb-reader.ts";
+import { isKnownRdbVersion, readRdbType } from "../datatypes/rdb-versions.ts";
 import { LiveRecord } from "../datatypes/record.ts";
-import type { Transaction } from "../engine/transaction.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "./argument-reader.ts";
 import type { DataContext } from "./command.ts";
 import { defineCommands, ONE_KEY } from "./command-rows.ts";
+import { checkRdbValue, dumpAsRdb, type StoreValue } from "./dump-rdb.ts";
+import { createSizeGuard } from "./dump-room.ts";
 import { valueDumpOf } from "./dump-values.ts";
 
 const record = new LiveRecord();
@@ -20,13 +27,21 @@ const FREQ = optionWord("FREQ");
 const PAYLOAD_INDEX = 3;
 const MAX_FREQUENCY = 255;
 
-function executeDump({ argv, reply, tx }: DataContext): void {
+/** A node of 0.1.0 can neither serve nor replay a RESTORE of Redis's format. */
+function isRdbKnownToAll({ stamp }: DataContext): boolean {
+  return stamp === undefined || stamp.level >= NEW_COMMANDS_LEVEL;
+}
+
+function executeDump(context: DataContext): void {
+  const { argv, reply, tx } = context;
   if (!record.findArgument(tx, argv, 1)) {
     reply.nil();
     return;
   }
-  const value = present(valueDumpOf(record.type), "a way to dump a stored type");
-  reply.bulk(encodeDump(record.type, (writer) => value.dump(tx, argv, writer)));
+  // The first format has no streams, and a leader can hold one a moment before it hears of the new level.
+  const value = isRdbKnownToAll(context) ? undefined : valueDumpOf(record.type);
+  if (value === undefined) reply.bulk(dumpAsRdb({ tx, argv, record }));
+  else reply.bulk(encodeDump(record.type, (writer) => value.dump(tx, argv, writer)));
 }
 
 interface RestoreOptions {
@@ -57,7 +72,8 @@ function readRestoreOptions(argv: Argv): RestoreOptions | string {
   return options;
 }
 
-function executeRestore({ argv, reply, tx }: DataContext): void {
+function executeRestore(context: DataContext): void {
+  const { argv, reply, tx } = context;
   const options = readRestoreOptions(argv);
   if (typeof options === "string") {
     reply.error(options);
@@ -72,28 +88,44 @@ function executeRestore({ argv, reply, tx }: DataContext): void {
     reply.error(ttl === undefined ? ERRORS.notInteger : ERRORS.invalidTtl);
     return;
   }
-  const error = restore(tx, argv, { ttl, isAbsolute: options.isAbsolute });
-  if (error === undefined) reply.ok();
-  else reply.error(error);
+  const store = checkPayload(context);
+  if (typeof store === "string") {
+    reply.error(store);
+    return;
+  }
+  const unit = options.isAbsolute ? UNIX_MILLISECONDS : MILLISECONDS;
+  const expireAtMs = ttl === 0 ? 0 : (toAbsoluteMs(ttl, unit, tx.nowMs) ?? Number.MAX_SAFE_INTEGER);
+  if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
+  else store(expireAtMs);
+  reply.ok();
 }
 
-interface RestoreTime {
-  readonly ttl: number | bigint;
-  readonly isAbsolute: boolean;
-}
-
-/** Makes the key of the payload; the error text where it is none. A time that has come leaves no key. */
-function restore(tx: Transaction, argv: Argv, { ttl, isAbsolute }: RestoreTime): string | undefined {
+/** What stores the payload's value, or the error text. The first format is tried first, so that old logs replay as they ran. */
+function checkPayload(context: DataContext): StoreValue | string {
+  const { argv, tx } = context;
   const reader = DumpReader.open(argv.buf, argv.start(PAYLOAD_INDEX), argv.end(PAYLOAD_INDEX));
-  if (reader === undefined) return ERRORS.badDump;
+  if (reader === undefined) return checkRdbPayload(context);
   const value = valueDumpOf(reader.type);
   if (value === undefined || !value.isValid(reader)) return ERRORS.badDumpData;
   reader.rewind();
-  const unit = isAbsolute ? UNIX_MILLISECONDS : MILLISECONDS;
-  const expireAtMs = ttl === 0 ? 0 : (toAbsoluteMs(ttl, unit, tx.nowMs) ?? Number.MAX_SAFE_INTEGER);
-  if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
-  else value.restore(tx, argv, { reader, expireAtMs });
-  return undefined;
+  return (expireAtMs) => value.restore(tx, argv, { reader, expireAtMs });
+}
+
+function checkRdbPayload(context: DataContext): StoreValue | string {
+  const { argv, reply, tx } = context;
+  const start = argv.start(PAYLOAD_INDEX);
+  const end = argv.end(PAYLOAD_INDEX);
+  const version = readRdbVersion(argv.buf, start, end);
+  if (version === undefined || !isKnownRdbVersion(version)) return ERRORS.badDump;
+  if (!isRdbKnownToAll(context)) return levelTooLowText("restore", NEW_COMMANDS_LEVEL);
+  const admit = createSizeGuard(end - start, !reply.isLimited);
+  const reader = new RdbReader({ buf: argv.buf, start, end: end - RDB_FOOTER_BYTES }, admit);
+  try {
+    return checkRdbValue({ tx, argv, record }, readRdbType(reader, version), reader);
+  } catch (thrown) {
+    if (thrown instanceof RefusedPayload) return thrown.message;
+    throw thrown;
+  }
 }
 
 export const dumpCommands = defineCommands("generic", [

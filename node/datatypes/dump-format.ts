@@ -1,6 +1,6 @@
 /**
- * The payload of DUMP and RESTORE: a value that any node of any cluster takes, whatever its hash seed. It is not
- * Redis's: a payload of one is refused by the other for its checksum. docs/formats/dump.md has the grammar:
+ * The first format of DUMP and RESTORE, which is not Redis's. DUMP writes it at feature level 1, and any node of any
+ * cluster takes it, whatever its hash seed. docs/formats/dump.md has the grammar:
  *
  *   type u8 (as in a record) · value in inline form, of any length · version u16 (1) · CRC-32 u32 of all before it
  *

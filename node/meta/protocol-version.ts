@@ -13,4 +13,9 @@ export const FAILOVER_LEVEL = 2;
 export const NEW_COMMANDS_LEVEL = 2;
 
 /** The release that first knew each level. */
-export const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = { 1: "0.1.0", 2: "0.2.0" };
+const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = { 1: "0.1.0", 2: "0.2.0" };
+
+/** A node of an older release may still be in the cluster, and would not know the command. */
+export function levelTooLowText(command: string, level: number): string {
+  return `ERR '${command}' needs feature level ${level}: wait until all nodes run ${RELEASE_OF_LEVEL[level]} and the level has risen, which 'pika status' shows`;
+}

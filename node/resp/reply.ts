@@ -28,6 +28,7 @@ export class ReplyWriter {
   length = 0;
   /** Where the reply began whose size is limited; Infinity while none is. */
   #start = 0;
+  /** False in a replay, where nothing may be refused for want of memory. */
   readonly isLimited: boolean;
   /** `checkReplyRoom`, for a command that writes here. It does nothing where replies are not limited. */
   readonly checkRoom: (sizeBytes: number) => void;

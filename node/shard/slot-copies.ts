@@ -254,6 +254,8 @@ function spaceOf(engine: Engine, shard: SlotShard): SlotSpace {
 }
 
 const reply = new ReplyWriter();
+/** DUMP gives the format of 0.1.0 at this level, so a digest is the same in every release. */
+const FIRST_LEVEL = { level: 1 };
 
 function addToDigest(
   sum: Buffer,
@@ -267,7 +269,7 @@ function addToDigest(
   const { key, value, dump, tx } = record;
   const userKey = key.subarray(RECORD_KEY_OFFSET);
   reply.rewind(0);
-  dump.execute({ argv: Argv.of("DUMP", userKey), reply, tx });
+  dump.execute({ argv: Argv.of("DUMP", userKey), reply, tx, stamp: FIRST_LEVEL });
   const head = Buffer.alloc(16);
   writeU64(head, 0, userKey.length);
   writeU64(head, 8, recordExpireAtMs(value, 0));

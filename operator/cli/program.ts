@@ -1,6 +1,6 @@
 /**
  * The command line: verbs, their options and help (commander). What a verb does is injected or in its own file.
- * Exit codes: 0 done, 1 the verb failed (one message on standard error), 2 wrong usage.
+ * Exit codes: 0 done, 1 the verb failed (one message on standard error), 2 wrong usage, 3 an import left keys out.
  */
 
 import { Command, InvalidArgumentError, Option } from "commander";
@@ -12,6 +12,7 @@ import { runApply } from "./apply.ts";
 import { crdDocuments } from "./crds.ts";
 import { startDetached } from "./detach.ts";
 import { runDown } from "./down.ts";
+import { addImport, type ImportVerbDeps } from "./import-verb.ts";
 import { type LeaderStepSource, runFailover, runHandOver } from "./leader-steps.ts";
 import { localNotes } from "./local-notes.ts";
 import { HIGHEST_BASE } from "./local-ports.ts";
@@ -33,7 +34,7 @@ export interface ProcessVerb {
   readonly endsByItself?: boolean;
 }
 
-export interface ProgramDeps extends UpDeps {
+export interface ProgramDeps extends UpDeps, Pick<ImportVerbDeps, "setExitCode"> {
   readonly version: string;
   readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -71,6 +72,7 @@ export function createProgram(deps: ProgramDeps): Command {
   addDrain(program, deps);
   addRetire(program, deps);
   addAcceptLoss(program, deps);
+  addImport(program, deps);
   addCrds(program, deps);
   addLostWrites(program, deps);
   for (const verb of deps.processes) addProcess(program, verb, deps);

@@ -34,6 +34,8 @@ export interface Complaint {
 export interface LiveNodeOptions {
   readonly slots?: number;
   readonly cacheBytes?: number;
+  /** The feature level that log entries are made at; the highest where this is absent. */
+  readonly level?: () => number;
   readonly server?: Partial<ClientServerOptions>;
 }
 
@@ -88,7 +90,7 @@ export class LiveNode {
 
   static async start(options: LiveNodeOptions = {}): Promise<LiveNode> {
     const complaints: Complaint[] = [];
-    const plane = makePlane(options.cacheBytes, complaints);
+    const plane = makePlane(options, complaints);
     await plane.start();
     await leadAll(plane.replicas, topologyOf(options.slots ?? 4).current());
     // The whole log is kept, for `replayed`.
@@ -111,7 +113,7 @@ export class LiveNode {
 
   /** Digests of all slots, and those of a data plane that has executed their log from the first entry on. */
   async digests(): Promise<{ readonly live: readonly string[]; readonly replayed: readonly string[] }> {
-    const copy = makePlane(64 * 1024, this.complaints);
+    const copy = makePlane({ cacheBytes: 64 * 1024 }, this.complaints);
     this.#others.push(copy);
     await copy.start();
     const sources = [...this.plane.replicas.all()];
@@ -149,7 +151,7 @@ function topologyOf(slots: number): StandaloneTopology {
   return new StandaloneTopology(LOG_IDENTITY.cluster, topologyNode(1, { id: LOG_IDENTITY.node }), slots);
 }
 
-function makePlane(cacheBytes: number | undefined, complaints: Complaint[]): DataPlane {
+function makePlane({ cacheBytes, level }: LiveNodeOptions, complaints: Complaint[]): DataPlane {
   const disk = new TestDisk();
   return new DataPlane(
     {
@@ -162,7 +164,7 @@ function makePlane(cacheBytes: number | undefined, complaints: Complaint[]): Dat
       watermarkBytes: 0,
       hashKeyOf: (table) => (table === TABLE ? { k0: 1, k1: 2 } : undefined),
       hasPeers: () => false,
-      level: () => MAX_FEATURE_LEVEL,
+      level: level ?? (() => MAX_FEATURE_LEVEL),
     },
     {
       clock,

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { Redis } from "ioredis";
 import { silentLogger } from "../../node/base/log.ts";
 import { readOptions } from "../../node/base/options.ts";
+import { encodeDump } from "../../node/datatypes/dump-format.ts";
 import { createNode } from "../../node/node.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { describeNode } from "../../node/status/node-info.ts";
@@ -25,11 +26,14 @@ export async function runningNodeLines(): Promise<readonly string[]> {
       const config = (await redis.config("GET", "*")) as string[];
       const info = await redis.info("everything");
       const dump = await redis.dumpBuffer("key");
+      // A node on its own is never at feature level 1, where this is written.
+      const firstDump = encodeDump(1, () => {});
       return [
         ...config.filter((_, i) => i % 2 === 0).map((name) => `config ${name}`),
         ...infoLines(info),
         ...followerLines(),
-        `format dump ${dump.readUInt16BE(dump.length - 6)}`,
+        `format dump ${firstDump.readUInt16BE(firstDump.length - 6)}`,
+        `format dump-rdb ${dump.readUInt16LE(dump.length - 10)}`,
         ...(await fileVersions(dataDir)),
       ];
     } finally {

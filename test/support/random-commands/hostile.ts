@@ -6,6 +6,9 @@
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
+import { bitmapFamily } from "./bitmaps.ts";
+import { hyperLogLogFamily } from "./hyperloglogs.ts";
+import { streamFamily } from "./streams.ts";
 import { geoFamily } from "./geo.ts";
 import { hashFamily } from "./hashes.ts";
 import { keyFamily } from "./keys.ts";
@@ -16,13 +19,16 @@ import { sortedSetFamily } from "./sorted-sets.ts";
 import { stringFamily } from "./strings.ts";
 
 const FAMILIES: readonly CommandFamily[] = [
+  bitmapFamily,
   geoFamily,
   hashFamily,
+  hyperLogLogFamily,
   keyFamily,
   listFamily,
   setFamily,
   sortFamily,
   sortedSetFamily,
+  streamFamily,
   stringFamily,
 ];
 /**

@@ -1,0 +1,62 @@
+/**
+ * The CRC-64 that ends a payload of Redis's DUMP: the Jones polynomial, reflected, starting from 0 and not inverted.
+ * The remainder is kept as two words of 32 bits and takes eight bytes a step, because a bigint a byte would be far slower.
+ * Example: `123456789` → 0xe9c6d914c4b8d9ca.
+ */
+
+const POLYNOMIAL = 0x95ac9329ac4bc9b5n;
+const STEP_BYTES = 8;
+
+/** At `256 * k + byte`: the remainder of a byte that k zero bytes follow. They are filled at the first use. */
+const LOW = new Int32Array(256 * STEP_BYTES);
+const HIGH = new Int32Array(256 * STEP_BYTES);
+
+function fillTables(): void {
+  for (let byte = 0; byte < 256; byte++) {
+    let rest = BigInt(byte);
+    for (let k = 0; k < STEP_BYTES; k++) {
+      for (let bit = 0; bit < 8; bit++) rest = rest & 1n ? (rest >> 1n) ^ POLYNOMIAL : rest >> 1n;
+      LOW[256 * k + byte] = Number(BigInt.asIntN(32, rest));
+      HIGH[256 * k + byte] = Number(rest >> 32n);
+    }
+  }
+}
+
+/** The CRC-64 of `buf[start, end)`, unsigned. */
+export function crc64(buf: Uint8Array, start: number, end: number): bigint {
+  if (LOW[1] === 0) fillTables();
+  let low = 0;
+  let high = 0;
+  let at = start;
+  for (; at + STEP_BYTES <= end; at += STEP_BYTES) {
+    const first = low ^ readWord(buf, at);
+    const second = high ^ readWord(buf, at + 4);
+    low = lookUp(LOW, first, 1024) ^ lookUp(LOW, second, 0);
+    high = lookUp(HIGH, first, 1024) ^ lookUp(HIGH, second, 0);
+  }
+  for (; at < end; at++) {
+    const index = (low ^ (buf[at] as number)) & 255;
+    low = ((low >>> 8) | (high << 24)) ^ (LOW[index] as number);
+    high = (high >>> 8) ^ (HIGH[index] as number);
+  }
+  return (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
+}
+
+function readWord(buf: Uint8Array, at: number): number {
+  return (
+    (buf[at] as number) |
+    ((buf[at + 1] as number) << 8) |
+    ((buf[at + 2] as number) << 16) |
+    ((buf[at + 3] as number) << 24)
+  );
+}
+
+/** The share of four bytes, the last of which has its row of the table at `base`. */
+function lookUp(table: Int32Array, word: number, base: number): number {
+  return (
+    (table[base + 768 + (word & 255)] as number) ^
+    (table[base + 512 + ((word >>> 8) & 255)] as number) ^
+    (table[base + 256 + ((word >>> 16) & 255)] as number) ^
+    (table[base + (word >>> 24)] as number)
+  );
+}

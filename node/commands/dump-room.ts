@@ -1,0 +1,32 @@
+/**
+ * How large the value of a RESTORE may be. A command is admitted by the size of its arguments, but a payload can hold far
+ * more than that: LZF unpacks to 88 times its size, and the entries of a stream share the names of their fields.
+ */
+
+import { OperatingError } from "../base/errors.ts";
+import { type AdmitSize, RefusedPayload } from "../datatypes/rdb-reader.ts";
+import { commandLimit, replyLimit } from "../resp/limits.ts";
+
+/** As much as the largest command has. It is the same on all nodes, so a replay decides alike. */
+export const MAX_RESTORED_BYTES = 1024 * 1024 * 1024;
+/** A value may grow by this much before memory is measured again, which takes some microseconds. */
+const UNCHECKED_BYTES = 64 * 1024;
+/** The unpacked bytes, and the three copies that any large write is given room for. */
+const COPIES = 4;
+
+/**
+ * A want of memory is thrown as OperatingError `ValueTooLarge` and not made a reply. That takes back a whole EXEC, so the
+ * command never reaches the log, where a node with more memory would execute it. A replay does not look at memory.
+ */
+export function createSizeGuard(payloadBytes: number, isReplayed: boolean): AdmitSize {
+  let admittedBytes = payloadBytes + UNCHECKED_BYTES;
+  return (sizeBytes) => {
+    if (sizeBytes > MAX_RESTORED_BYTES) throw new RefusedPayload(`the value has more than ${MAX_RESTORED_BYTES} bytes`);
+    if (isReplayed || sizeBytes <= admittedBytes) return;
+    if (sizeBytes > commandLimit.bytes || !replyLimit.hasRoom(COPIES * sizeBytes)) {
+      const text = `OOM the payload unpacks to ${sizeBytes} bytes or more, for which this node's memory has no room`;
+      throw new OperatingError("ValueTooLarge", text);
+    }
+    admittedBytes = sizeBytes + UNCHECKED_BYTES;
+  };
+}

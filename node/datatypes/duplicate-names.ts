@@ -1,0 +1,57 @@
+/**
+ * Finds out whether a name comes twice among millions, with four bytes of memory for each. Only hashes are kept, and
+ * the few names whose hashes are equal are compared in another pass. The answer does not depend on the hash key.
+ */
+
+import { type HashKey, hash32 } from "../base/hash.ts";
+import type { ByteRange } from "./collection.ts";
+
+/** So many equal hashes are looked into in one pass, which bounds the names that are kept for it. */
+const SUSPECTS_A_PASS = 65_536;
+
+export class DuplicateNames {
+  readonly #key: HashKey;
+  #hashes = new Uint32Array(16);
+  #count = 0;
+
+  constructor(key: HashKey) {
+    this.#key = key;
+  }
+
+  add({ buf, start, end }: ByteRange): void {
+    if (this.#count === this.#hashes.length) {
+      const grown = new Uint32Array(2 * this.#count);
+      grown.set(this.#hashes);
+      this.#hashes = grown;
+    }
+    this.#hashes[this.#count++] = hash32(this.#key, buf, start, end);
+  }
+
+  /** @param walkAgain visits the names that were added once more. */
+  hasAny(walkAgain: (visit: (name: ByteRange) => void) => void): boolean {
+    const hashes = this.#hashes.subarray(0, this.#count).sort();
+    for (let at = 1; at < hashes.length; ) {
+      const suspects = new Set<number>();
+      for (; at < hashes.length && suspects.size < SUSPECTS_A_PASS; at++) {
+        if (hashes[at] === hashes[at - 1]) suspects.add(hashes[at] as number);
+      }
+      if (suspects.size > 0 && this.#hasAnyAmong(suspects, walkAgain)) return true;
+    }
+    return false;
+  }
+
+  #hasAnyAmong(suspects: ReadonlySet<number>, walkAgain: (visit: (name: ByteRange) => void) => void): boolean {
+    const seen = new Map<number, Buffer[]>();
+    let isFound = false;
+    walkAgain(({ buf, start, end }) => {
+      if (isFound) return;
+      const hash = hash32(this.#key, buf, start, end);
+      if (!suspects.has(hash)) return;
+      const name = buf.subarray(start, end);
+      const earlier = seen.get(hash) ?? [];
+      isFound = earlier.some((other) => other.equals(name));
+      seen.set(hash, [...earlier, name]);
+    });
+    return isFound;
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * Unpacks LZF, which Redis compresses strings of a payload with. The input is a row of two kinds of token:
+ *
+ *   000nnnnn, then n + 1 bytes                    these bytes
+ *   nnnddddd, [u8 more where n is 7], u8 d        n + more + 2 bytes again, from d + 1 bytes back
+ *
+ * Example: 00 61 e0 00 00 → ten times `a`. Three bytes give at most 264.
+ */
+
+/** Shorter runs are copied byte by byte, which is faster than a native call. */
+const NATIVE_RUN_BYTES = 64;
+
+/** The size of what `buf[start, end)` unpacks to, found without any memory; -1 where it is damaged. */
+export function measureLzf(buf: Buffer, start: number, end: number): number {
+  let size = 0;
+  let at = start;
+  while (at < end) {
+    const token = buf[at++] as number;
+    if (token < 32) {
+      at += token + 1;
+      size += token + 1;
+      continue;
+    }
+    const more = token >>> 5 === 7 ? (buf[at++] ?? 0) : 0;
+    if ((((token & 31) << 8) | (buf[at++] ?? 0)) >= size) return -1;
+    size += (token >>> 5) + more + 2;
+  }
+  return at === end ? size : -1;
+}
+
+/** Fills `out`, which has the size that `measureLzf` gave. */
+export function unpackLzf(buf: Buffer, start: number, end: number, out: Buffer): void {
+  let to = 0;
+  for (let at = start; at < end; ) {
+    const token = buf[at++] as number;
+    if (token < 32) {
+      for (const last = at + token; at <= last; ) out[to++] = buf[at++] as number;
+      continue;
+    }
+    const size = (token >>> 5) + (token >>> 5 === 7 ? (buf[at++] as number) : 0) + 2;
+    let from = to - (((token & 31) << 8) | (buf[at++] as number)) - 1;
+    const runEnd = to + size;
+    if (size >= NATIVE_RUN_BYTES && from + size <= to) out.copyWithin(to, from, from + size);
+    else while (to < runEnd) out[to++] = out[from++] as number;
+    to = runEnd;
+  }
+}

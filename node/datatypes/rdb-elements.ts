@@ -1,0 +1,167 @@
+/**
+ * The elements of a list, set, hash or sorted set in a payload of Redis's DUMP, whichever encoding it has.
+ * docs/formats/dump.md lists the encodings. A walk refuses what is malformed; it does not look for duplicates.
+ */
+
+import { RDB_TYPE } from "../base/rdb-payload.ts";
+import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../engine/record-format.ts";
+import { ByteRange } from "./collection.ts";
+import { Intset, Listpack, type Pack, Ziplist, Zipmap } from "./rdb-packs.ts";
+import { type RdbReader, RefusedPayload, refuseUnless } from "./rdb-reader.ts";
+
+/** What a walk stands on. One object serves the whole walk. */
+export class RdbElement {
+  /** The element of a list, a member, or a field. */
+  readonly name: ByteRange = new ByteRange();
+  /** Of a hash. */
+  readonly value: ByteRange = new ByteRange();
+  /** Of a sorted set; never NaN. */
+  score = 0;
+}
+
+/** Calls `visit` each time that `element` is the next one. @throws RefusedPayload */
+type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => void;
+
+export interface CollectionEncoding {
+  readonly type: typeof RECORD_LIST | typeof RECORD_SET | typeof RECORD_HASH | typeof RECORD_ZSET;
+  readonly walk: Walk;
+}
+
+const QUICKLIST_PLAIN = 1;
+const QUICKLIST_PACKED = 2;
+const SCORE_IS_INFINITE = 254;
+/** Redis reads no more of a score's text. */
+const MAX_SCORE_BYTES = 255;
+const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+
+function parseScore({ buf, start, end }: ByteRange): number {
+  refuseUnless(end - start <= MAX_SCORE_BYTES);
+  const text = buf.toString("latin1", start, end);
+  if (DECIMAL.test(text)) return Number(text);
+  refuseUnless(/^[+-]?inf(?:inity)?$/i.test(text));
+  return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+}
+
+function refuseExpiryUnless(isPersistent: boolean): void {
+  if (!isPersistent) throw new RefusedPayload("expiries of hash fields are not supported");
+}
+
+/** A count, then that many elements. */
+function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
+  return (reader, element, visit) => {
+    for (let left = reader.length(); left > 0; left--) {
+      read(reader, element);
+      visit();
+    }
+  };
+}
+
+/** One string that is a pack. @param readRest takes what belongs to an element behind its name. */
+function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, element: RdbElement) => void): Walk {
+  return (reader, element, visit) => {
+    const pack = new Form(reader.string());
+    while (pack.next(element.name)) {
+      readRest?.(pack, element);
+      visit();
+    }
+  };
+}
+
+/** Hashes of Redis 7.4 begin with the time of their first expiry. */
+function behindTime(walk: Walk): Walk {
+  return (reader, element, visit) => {
+    reader.skip(8);
+    walk(reader, element, visit);
+  };
+}
+
+function readPair(reader: RdbReader, { name, value }: RdbElement): void {
+  reader.string(name);
+  reader.string(value);
+}
+
+function readPairBehindExpiry(reader: RdbReader, element: RdbElement): void {
+  refuseExpiryUnless(reader.length() === 0);
+  readPair(reader, element);
+}
+
+function readPairBeforeExpiry(reader: RdbReader, element: RdbElement): void {
+  readPair(reader, element);
+  refuseExpiryUnless(reader.signed(8) === -1n);
+}
+
+function readScoredByText(reader: RdbReader, element: RdbElement): void {
+  reader.string(element.name);
+  const size = reader.byte();
+  if (size >= SCORE_IS_INFINITE) element.score = (size === SCORE_IS_INFINITE ? 1 : -1) * Number.POSITIVE_INFINITY;
+  else {
+    // The size below those of the infinities stands for NaN.
+    refuseUnless(size < SCORE_IS_INFINITE - 1);
+    reader.take(size, element.value);
+    element.score = parseScore(element.value);
+  }
+}
+
+function readScored(reader: RdbReader, element: RdbElement): void {
+  reader.string(element.name);
+  element.score = reader.buf.readDoubleLE(reader.skip(8));
+  refuseUnless(!Number.isNaN(element.score));
+}
+
+function takeValue(pack: Pack, element: RdbElement): void {
+  refuseUnless(pack.next(element.value));
+}
+
+function takeScore(pack: Pack, element: RdbElement): void {
+  takeValue(pack, element);
+  element.score = parseScore(element.value);
+}
+
+function takeValueAndExpiry(pack: Pack, element: RdbElement): void {
+  takeValue(pack, element);
+  const expiry = new ByteRange();
+  refuseUnless(pack.next(expiry));
+  refuseExpiryUnless(expiry.end - expiry.start === 1 && expiry.buf[expiry.start] === 0x30);
+}
+
+const walkStrings = counted((reader, element) => reader.string(element.name));
+const walkZiplist = packed(Ziplist);
+const walkListpack = packed(Listpack);
+
+function walkQuicklist1(reader: RdbReader, element: RdbElement, visit: () => void): void {
+  for (let left = reader.length(); left > 0; left--) walkZiplist(reader, element, visit);
+}
+
+function walkQuicklist2(reader: RdbReader, element: RdbElement, visit: () => void): void {
+  for (let left = reader.length(); left > 0; left--) {
+    const container = reader.length();
+    if (container === QUICKLIST_PACKED) walkListpack(reader, element, visit);
+    else {
+      const { start, end } = reader.string(element.name);
+      refuseUnless(container === QUICKLIST_PLAIN && end > start);
+      visit();
+    }
+  }
+}
+
+export const COLLECTION_ENCODINGS: Readonly<Record<number, CollectionEncoding>> = {
+  [RDB_TYPE.list]: { type: RECORD_LIST, walk: walkStrings },
+  [RDB_TYPE.listZiplist]: { type: RECORD_LIST, walk: walkZiplist },
+  [RDB_TYPE.quicklist1]: { type: RECORD_LIST, walk: walkQuicklist1 },
+  [RDB_TYPE.quicklist2]: { type: RECORD_LIST, walk: walkQuicklist2 },
+  [RDB_TYPE.set]: { type: RECORD_SET, walk: walkStrings },
+  [RDB_TYPE.intset]: { type: RECORD_SET, walk: packed(Intset) },
+  [RDB_TYPE.setListpack]: { type: RECORD_SET, walk: walkListpack },
+  [RDB_TYPE.zsetWithTexts]: { type: RECORD_ZSET, walk: counted(readScoredByText) },
+  [RDB_TYPE.zset]: { type: RECORD_ZSET, walk: counted(readScored) },
+  [RDB_TYPE.zsetZiplist]: { type: RECORD_ZSET, walk: packed(Ziplist, takeScore) },
+  [RDB_TYPE.zsetListpack]: { type: RECORD_ZSET, walk: packed(Listpack, takeScore) },
+  [RDB_TYPE.hash]: { type: RECORD_HASH, walk: counted(readPair) },
+  [RDB_TYPE.hashZipmap]: { type: RECORD_HASH, walk: packed(Zipmap, takeValue) },
+  [RDB_TYPE.hashZiplist]: { type: RECORD_HASH, walk: packed(Ziplist, takeValue) },
+  [RDB_TYPE.hashListpack]: { type: RECORD_HASH, walk: packed(Listpack, takeValue) },
+  // A hash keeps one of these encodings after its last expiry was removed.
+  [RDB_TYPE.valkeyHashWithExpiries]: { type: RECORD_HASH, walk: counted(readPairBeforeExpiry) },
+  [RDB_TYPE.hashWithExpiries]: { type: RECORD_HASH, walk: behindTime(counted(readPairBehindExpiry)) },
+  [RDB_TYPE.hashListpackWithExpiries]: { type: RECORD_HASH, walk: behindTime(packed(Listpack, takeValueAndExpiry)) },
+};

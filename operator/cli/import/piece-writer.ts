@@ -1,0 +1,143 @@
+/**
+ * Builds one value in the target from pieces. It grows under a work key of the same slot and gets its name last, so nobody
+ * sees half of it. A target without RENAMENX gets it under its own name, and the work key marks it as unfinished meanwhile.
+ *
+ * No piece is ever sent again: after a failure the whole value is begun anew. A failover may drop pieces that were
+ * acknowledged, so the length is compared with what the replies add up to.
+ */
+
+import { hash } from "node:crypto";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { REDIS_SLOT_COUNT, redisSlotOf } from "../../../node/meta/slot.ts";
+import type { Command } from "./connection.ts";
+import type { Plan } from "./preflight.ts";
+import type { Server } from "./server.ts";
+import { isAtLeast } from "./survey.ts";
+import { type Elements, LENGTH_COMMANDS, type ValueType } from "./value-reader.ts";
+
+export const WORK_KEY_PREFIX = "pika-import:{";
+/** What an import that is never resumed leaves behind goes by itself after this time. */
+const WORK_KEY_SECONDS = 24 * 60 * 60;
+
+let tagsBySlot: Int32Array | undefined;
+
+/** For each slot, a number whose digits hash to it. */
+function findTags(): Int32Array {
+  const tags = new Int32Array(REDIS_SLOT_COUNT);
+  for (let tag = 1, left = REDIS_SLOT_COUNT; left > 0; tag++) {
+    const text = Buffer.from(String(tag));
+    const slot = redisSlotOf(text, 0, text.length);
+    if (tags[slot] === 0) left--;
+    tags[slot] ||= tag;
+  }
+  return tags;
+}
+
+/** The same in every run, so that a resumed import finds what it left. */
+export function workKeyOf(key: Buffer): Buffer {
+  tagsBySlot ??= findTags();
+  const tag = tagsBySlot[redisSlotOf(key, 0, key.length)];
+  return Buffer.from(`${WORK_KEY_PREFIX}${tag}}${hash("sha256", key, "base64url")}`);
+}
+
+export class PieceWriter {
+  /** The key that pieces are written to. */
+  readonly into: Buffer;
+  readonly #target: Server;
+  readonly #plan: Plan;
+  readonly #key: Buffer;
+  readonly #workKey: Buffer;
+  readonly #type: ValueType;
+  /** NaN where the replies do not tell. */
+  #length = 0;
+  #isMade = false;
+
+  constructor(target: Server, plan: Plan, value: { readonly key: Buffer; readonly type: ValueType }) {
+    this.#target = target;
+    this.#plan = plan;
+    this.#key = value.key;
+    this.#type = value.type;
+    this.#workKey = workKeyOf(value.key);
+    this.into = plan.canRename ? this.#workKey : value.key;
+  }
+
+  async begin(): Promise<void> {
+    if (!this.#plan.canRename) await this.#target.call(["SET", this.#workKey, "unfinished"]);
+    await this.#target.call(["DEL", this.into]);
+  }
+
+  addElements(elements: Elements): Promise<void> {
+    const { target } = this.#plan;
+    const hasLongHset = target.product === "Pika cluster" || (target.product !== "Pika" && isAtLeast(target, 4));
+    const names = { string: "APPEND", list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
+    const parts = this.#type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
+    return this.add([[names[this.#type as keyof typeof names], this.into, ...parts]]);
+  }
+
+  async add(commands: readonly Command[]): Promise<void> {
+    const sent = commands.map((command) => this.#target.call(command));
+    const results = await Promise.allSettled(sent);
+    for (const [index, result] of results.entries()) {
+      if (result.status === "rejected") throw findCause(results);
+      this.#length += growthBy(commands[index] as Command, Number(result.value));
+    }
+    this.#isMade = true;
+    if (this.#plan.canRename) await this.#target.call(["EXPIRE", this.into, WORK_KEY_SECONDS]);
+  }
+
+  /**
+   * Gives the value its expiry and its name. False where the key exists and may not be replaced.
+   * @param options.leftMs undefined for no expiry.
+   * @param options.onNaming is called before the value may appear under its name.
+   */
+  async finish(options: { leftMs: number | undefined; isReplacing: boolean; onNaming: () => void }): Promise<boolean> {
+    const target = this.#target;
+    const { leftMs, isReplacing } = options;
+    const prepare = async () => {
+      const expiry = leftMs === undefined ? ["PERSIST", this.into] : ["PEXPIRE", this.into, leftMs];
+      const [length] = await Promise.all([target.call([LENGTH_COMMANDS[this.#type], this.into]), target.call(expiry)]);
+      return length === this.#length || Number.isNaN(this.#length);
+    };
+    if (!(await prepare())) throw lostPieces();
+    options.onNaming();
+    if (!this.#plan.canRename) {
+      await target.call(["DEL", this.#workKey]);
+      return true;
+    }
+    // The leader may have changed since, so both are sent once more, together with the renaming.
+    const rename = [isReplacing ? "RENAME" : "RENAMENX", this.into, this.#key];
+    const [isWhole, renamed] = await Promise.all([prepare(), target.call(rename)]);
+    if (renamed === 0) await this.discard();
+    else if (!isWhole) {
+      await target.call(["DEL", this.#key]);
+      throw lostPieces();
+    }
+    return renamed !== 0;
+  }
+
+  get isEmpty(): boolean {
+    return !this.#isMade;
+  }
+
+  async discard(): Promise<void> {
+    await this.#target.call(["DEL", this.into]);
+    if (!this.#plan.canRename) await this.#target.call(["DEL", this.#workKey]);
+  }
+}
+
+function lostPieces(): OperatingError {
+  return new OperatingError("Changed", "the target has lost pieces of it");
+}
+
+/** Commands that follow an interrupted one may be refused for that alone. */
+function findCause(results: readonly PromiseSettledResult<unknown>[]): unknown {
+  const reasons = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
+  return reasons.find((reason) => codeOf(reason) !== "Refused") ?? reasons[0];
+}
+
+function growthBy([name, , ...parts]: Command, reply: number): number {
+  if (name === "APPEND") return (parts[0] as Buffer).length;
+  if (name === "RPUSH") return parts.length;
+  if (name === "XADD") return 1;
+  return String(name).startsWith("X") ? 0 : reply;
+}

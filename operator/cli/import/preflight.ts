@@ -1,0 +1,115 @@
+/**
+ * What is found out before anything is copied: whether both ends are fit, and how values can go from one to the other.
+ * No probe here changes either end. Refusals are OperatingErrors `Unfit` that say what is wrong and where.
+ */
+
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { RdbWriter, readRdbVersion } from "../../../node/base/rdb-payload.ts";
+import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
+import { findMasters, identify, isAtLeast, isReplica, type ServerFacts } from "./survey.ts";
+
+export interface Ends {
+  readonly source: Server;
+  readonly target: Server;
+}
+
+export interface Plan {
+  readonly source: ServerFacts;
+  readonly target: ServerFacts;
+  /** Why values are not copied by DUMP; undefined where they are. */
+  readonly whyByType: string | undefined;
+  readonly canRestore: boolean;
+  readonly canRename: boolean;
+}
+
+/** That of Redis 2.6, which every server with RESTORE takes. */
+export const OLDEST_RDB_VERSION = 6;
+
+const PROBE_KEY = Buffer.from("pika-import:probe");
+/** No version has this type, so a server that takes the version says "Bad data format" and stores nothing. */
+const NO_TYPE = 99;
+const SAMPLE_KEYS = 20;
+const SAMPLE_BYTES = 1024 * 1024;
+
+export async function preflight({ source, target }: Ends): Promise<Plan> {
+  const facts = { source: await identify(source), target: await identify(target) };
+  if (facts.source.product === "Redis" && facts.source.version !== "" && !isAtLeast(facts.source, 2, 8)) {
+    throw unfit(`the source is Redis ${facts.source.version}, which has no SCAN: 2.8 or later is needed`);
+  }
+  if (isSamePlace({ source, target }, facts)) throw unfit("the source and the target are the same");
+  const sample = await sampleKeys(source, facts.source);
+  const canRestore = await checkTarget(target, facts.target);
+  const canRename = /no such key/i.test(await target.call(["RENAMENX", PROBE_KEY, PROBE_KEY]).then(String, refusal));
+  const whyByType = canRestore ? await findWhyByType({ source, target }, sample) : "the target has no RESTORE";
+  return { ...facts, whyByType, canRestore, canRename };
+}
+
+function isSamePlace(ends: Ends, facts: Pick<Plan, "source" | "target">): boolean {
+  const [one, other] = (["source", "target"] as const).map((side) => {
+    const { address, otherNodes } = ends[side];
+    const { info, product } = facts[side];
+    const ids = otherNodes.map(({ id }) => id).sort();
+    const table = product === "Pika cluster" && !["", "admin"].includes(address.user) ? address.user : "default";
+    return [ids.join() || info.get("run_id") || `${address.host}:${address.port}`, table, address.database ?? 0].join();
+  });
+  return one === other;
+}
+
+/** A few keys. That also shows that each master answers SCAN. */
+async function sampleKeys(source: Server, facts: ServerFacts): Promise<readonly Buffer[]> {
+  const keys: Buffer[] = [];
+  for (const { node } of await findMasters(source, facts)) {
+    const page = await source.callAt(node, ["SCAN", 0, "COUNT", SAMPLE_KEYS], 16 * SAMPLE_BYTES);
+    keys.push(...stringsOf(itemsOf(page)[1]));
+  }
+  return keys.slice(0, SAMPLE_KEYS);
+}
+
+/** Answers whether the target has RESTORE. */
+async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean> {
+  const isCluster = facts.isSharded || facts.product === "Pika cluster";
+  if (isCluster && /^cluster_state:fail/m.test(String(await target.call(["CLUSTER", "INFO"])))) {
+    throw unfit("the target is not ready: some of its slots have no leader (cluster_state:fail)");
+  }
+  if (!isCluster && (await isReplica(target))) throw unfit("the target is a replica: give the address of its master");
+  const answer = await probeRestore(target, OLDEST_RDB_VERSION);
+  if (answer.includes("Bad data format")) return true;
+  if (facts.product !== "Pika cluster") {
+    await target.call(["DEL", PROBE_KEY]);
+    return false;
+  }
+  if (answer.includes("payload version")) {
+    throw unfit("a node of the target runs 0.1.0, which takes no payloads of Redis: upgrade it first");
+  }
+  throw unfit(`the target is not ready: ${answer}`);
+}
+
+async function findWhyByType({ source, target }: Ends, sample: readonly Buffer[]): Promise<string | undefined> {
+  if ((await unlessRefused(source.call(["DUMP", PROBE_KEY]))) === undefined) return "the source refuses DUMP";
+  // A DUMP of a huge value would stop the source for seconds, and could fill its memory.
+  const sizes = await Promise.all(
+    [PROBE_KEY, ...sample].map((key) => unlessRefused(source.call(["MEMORY", "USAGE", key]))),
+  );
+  if (sizes[0] === undefined) return "the source refuses MEMORY USAGE, which tells what is too large for DUMP";
+  const key = sample.find((_, index) => Number(sizes[index + 1] ?? SAMPLE_BYTES) < SAMPLE_BYTES / 16);
+  const payload = key && (await source.call(["DUMP", key], SAMPLE_BYTES).catch(refusal));
+  if (!Buffer.isBuffer(payload)) return undefined;
+  const version = readRdbVersion(payload, 0, payload.length);
+  if (version === undefined) return "the source's DUMP is not in the format of Redis";
+  const isTaken = (await probeRestore(target, version)).includes("Bad data format");
+  return isTaken ? undefined : `the target does not take the source's RDB version ${version}`;
+}
+
+function probeRestore(target: Server, version: number): Promise<string> {
+  return target.call(["RESTORE", PROBE_KEY, 0, new RdbWriter(NO_TYPE).finish(version)]).then(String, refusal);
+}
+
+/** The text of an error reply that is the answer to a probe. Any other failure goes on. */
+function refusal(error: unknown): string {
+  if (codeOf(error) === "Refused" || codeOf(error) === "TooLarge") return errorReplyOf(error) || messageOf(error);
+  throw error;
+}
+
+function unfit(message: string): OperatingError {
+  return new OperatingError("Unfit", message);
+}

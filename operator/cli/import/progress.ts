@@ -1,0 +1,56 @@
+/** The line that says how far a pass is, how fast it goes and how long it will take. */
+
+import { formatBytes } from "../output.ts";
+
+export interface ProgressSample {
+  readonly atMs: number;
+  readonly pass: "copy" | "check";
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** Rates are those of this much time before now. */
+const WINDOW_MS = 30_000;
+
+export class Progress {
+  readonly #totalKeys: number;
+  #samples: ProgressSample[];
+
+  /** @param totalKeys 0 where the source cannot tell. */
+  constructor(totalKeys: number, first: ProgressSample) {
+    this.#totalKeys = totalKeys;
+    this.#samples = [first];
+  }
+
+  describe(now: ProgressSample): string {
+    const isOfThisRun = ({ pass, keys }: ProgressSample) => pass === now.pass && keys <= now.keys;
+    const lastAtMs = this.#samples.at(-1)?.atMs ?? now.atMs;
+    const samples = this.#samples.filter((sample) => isOfThisRun(sample) && lastAtMs - sample.atMs < WINDOW_MS);
+    const [first = now] = samples;
+    this.#samples = [...samples, now];
+    const seconds = (now.atMs - first.atMs) / 1000;
+    const total = this.#totalKeys;
+    const share =
+      now.keys < total ? ` of ${formatNumber(total)} keys (${Math.floor((100 * now.keys) / total)} %)` : " keys";
+    const parts = [`${now.pass === "copy" ? "copying" : "checking"}: ${formatNumber(now.keys)}${share}`];
+    if (seconds > 0) {
+      const rate = (now.keys - first.keys) / seconds;
+      parts.push(`${formatNumber(rate)} keys/s`);
+      if (now.bytes > first.bytes) parts.push(`${formatBytes((now.bytes - first.bytes) / seconds)}/s`);
+      if (rate > 0 && now.keys < total) parts.push(`${formatSeconds((total - now.keys) / rate)} left`);
+    }
+    return parts.join(", ");
+  }
+}
+
+/** `1,234,567`. */
+export function formatNumber(value: number): string {
+  return Math.round(value).toLocaleString("en-US");
+}
+
+function formatSeconds(exact: number): string {
+  const seconds = Math.ceil(exact);
+  if (seconds < 120) return `${seconds} s`;
+  const minutes = Math.round(seconds / 60);
+  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}

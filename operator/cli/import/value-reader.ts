@@ -1,0 +1,175 @@
+/**
+ * Reads a string, list, set, hash or sorted set from the source with the commands of its type, whole or in pieces.
+ * What cannot be copied is an OperatingError `Refused`, and a value that changes under the reader one with `Changed`.
+ */
+
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { RDB_TYPE, RdbWriter } from "../../../node/base/rdb-payload.ts";
+import type { Command } from "./connection.ts";
+import { OLDEST_RDB_VERSION } from "./preflight.ts";
+import type { Reply } from "./reply-parser.ts";
+import { itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
+import { isAtLeast, type ServerFacts } from "./survey.ts";
+
+/** The commands that ask for the length of each type. */
+export const LENGTH_COMMANDS = {
+  string: "STRLEN",
+  list: "LLEN",
+  set: "SCARD",
+  hash: "HLEN",
+  zset: "ZCARD",
+  stream: "XLEN",
+} as const;
+
+export type ValueType = keyof typeof LENGTH_COMMANDS;
+
+export interface SourceValue {
+  readonly key: Buffer;
+  readonly type: ValueType;
+  /** In elements, or in bytes for a string. */
+  readonly length: number;
+}
+
+/** Elements as the type's commands list them: a field before its value, a member before its score. */
+export type Elements = readonly Buffer[];
+
+/** The limit of the reply that is one piece, unless a single element is larger. */
+export const PIECE_BYTES = 2 * 1024 * 1024;
+const MAX_PIECE_ELEMENTS = 1000;
+const FIRST_PIECE_ELEMENTS = 64;
+/** Redis takes no longer string, and a pair has two. */
+export const LARGEST_REPLY_BYTES = 1025 * 1024 * 1024;
+const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
+
+/** Finds out how many elements fit one piece, by trying. */
+export class Pacer {
+  count = FIRST_PIECE_ELEMENTS;
+  readonly #server: Server;
+  #ceiling = MAX_PIECE_ELEMENTS;
+
+  constructor(server: Server) {
+    this.#server = server;
+  }
+
+  /** Asks for a piece. `count` is what was asked for until the next call. */
+  async read(commandFor: (count: number) => Command): Promise<Reply> {
+    this.count = Math.min(2 * this.count, this.#ceiling);
+    // A few large elements must not slow down all that follow them.
+    this.#ceiling = Math.min(Math.ceil(1.02 * this.#ceiling), MAX_PIECE_ELEMENTS);
+    for (;;) {
+      try {
+        return await this.#server.call(commandFor(this.count), this.count > 1 ? PIECE_BYTES : LARGEST_REPLY_BYTES);
+      } catch (error) {
+        if (codeOf(error) !== "TooLarge" || this.count === 1) throw error;
+        this.count = this.#ceiling = Math.ceil(this.count / 4);
+      }
+    }
+  }
+}
+
+export class ValueReader {
+  readonly #source: Server;
+  readonly #facts: ServerFacts;
+
+  constructor(source: Server, facts: ServerFacts) {
+    this.#source = source;
+    this.#facts = facts;
+  }
+
+  /** Undefined where the key is gone. */
+  async describe(key: Buffer): Promise<SourceValue | undefined> {
+    const type = String(await this.#source.call(["TYPE", key]));
+    if (type === "none") return undefined;
+    if (!Object.hasOwn(LENGTH_COMMANDS, type))
+      throw new OperatingError("Refused", `the type '${type}' is not supported`);
+    if (this.#facts.product === "Pika" && !isAtLeast(this.#facts, 4)) await this.#refuseSeveralTypes(key);
+    const known = type as ValueType;
+    return { key, type: known, length: Number(await this.#source.call([LENGTH_COMMANDS[known], key])) };
+  }
+
+  /** All elements at one moment, none where the key is gone; undefined where they are more than `maxBytes`, or a stream. */
+  async readWhole({ key, type, length }: SourceValue, maxBytes: number): Promise<Elements | undefined> {
+    if (type === "stream" || length > (type === "string" ? maxBytes : MAX_PIECE_ELEMENTS)) return undefined;
+    const commands = {
+      string: ["GET", key],
+      list: ["LRANGE", key, 0, -1],
+      set: ["SMEMBERS", key],
+      hash: ["HGETALL", key],
+      zset: ["ZRANGE", key, 0, -1, "WITHSCORES"],
+    };
+    try {
+      const reply = await this.#source.call(commands[type], maxBytes);
+      const elements = reply === null ? [] : stringsOf(type === "string" ? [reply] : reply);
+      if (type === "hash") await this.#refuseFieldExpiries(key, elements);
+      return elements;
+    } catch (error) {
+      if (codeOf(error) === "TooLarge") return undefined;
+      throw error;
+    }
+  }
+
+  /** A scan may give an element twice. */
+  async *readPieces(value: SourceValue): AsyncGenerator<Elements> {
+    const { key, type } = value;
+    if (type !== "set" && type !== "hash" && type !== "zset") return yield* this.#readRanges(value);
+    const pacer = new Pacer(this.#source);
+    let cursor = "0";
+    do {
+      const [next, items] = itemsOf(await pacer.read((count) => [SCAN_COMMANDS[type], key, cursor, "COUNT", count]));
+      const elements = stringsOf(items);
+      if (type === "hash") await this.#refuseFieldExpiries(key, elements);
+      if (elements.length > 0) yield elements;
+      cursor = String(next);
+    } while (cursor !== "0");
+  }
+
+  /** Positions shift when a list is pushed or popped, which its length mostly shows. */
+  async *#readRanges({ key, type, length }: SourceValue): AsyncGenerator<Elements> {
+    const pacer = new Pacer(this.#source);
+    for (let at = 0; at < length; at += type === "list" ? pacer.count : PIECE_BYTES / 2) {
+      const piece =
+        type === "list"
+          ? await pacer.read((count) => ["LRANGE", key, at, at + count - 1])
+          : [await this.#source.call(["GETRANGE", key, at, at + PIECE_BYTES / 2 - 1], PIECE_BYTES)];
+      if ((await this.#source.call([LENGTH_COMMANDS[type], key])) !== length || itemsOf(piece).length === 0) {
+        throw new OperatingError("Changed", `the ${type} changes faster than it can be copied in pieces`);
+      }
+      yield stringsOf(piece);
+    }
+  }
+
+  /** Before version 4, Pika lets one key have a value of each type, and TYPE tells only the first. */
+  async #refuseSeveralTypes(key: Buffer): Promise<void> {
+    const commands = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "stream");
+    const lengths = await Promise.all(commands.map(([, name]) => unlessRefused(this.#source.call([name, key]))));
+    const types = commands.filter((_, index) => Number(lengths[index]) > 0).map(([type]) => type);
+    if (types.length > 1) throw new OperatingError("Refused", `it has several types at once: ${types.join(", ")}`);
+  }
+
+  /** No command that lists fields shows their expiries, which would be lost without a word. */
+  async #refuseFieldExpiries(key: Buffer, pairs: Elements): Promise<void> {
+    const facts = this.#facts;
+    const mayExpire =
+      facts.product === "Valkey" ? isAtLeast(facts, 9) : facts.product === "Redis" && isAtLeast(facts, 7, 4);
+    if (!mayExpire || pairs.length === 0) return;
+    const fields = pairs.filter((_, index) => index % 2 === 0);
+    const reply = await this.#source.call(["HPTTL", key, "FIELDS", fields.length, ...fields], LARGEST_REPLY_BYTES);
+    if (itemsOf(reply).some((leftMs) => Number(leftMs) >= 0)) {
+      throw new OperatingError("Refused", "expiries of hash fields are not supported");
+    }
+  }
+}
+
+/** A payload for RESTORE, which makes a key with its expiry in one step. Scores stay the texts that the source gave. */
+export function toPayload(type: ValueType, elements: Elements): Buffer {
+  const writer = new RdbWriter(type === "zset" ? RDB_TYPE.zsetWithTexts : RDB_TYPE[type as "string"]);
+  if (type !== "string") writer.length(type === "hash" || type === "zset" ? elements.length / 2 : elements.length);
+  for (const [index, element] of elements.entries()) {
+    if (type !== "zset" || index % 2 === 0) writer.string(element);
+    else {
+      writer.bytes.u8(element.length);
+      writer.bytes.raw(element, 0, element.length);
+    }
+  }
+  return writer.finish(OLDEST_RDB_VERSION);
+}
