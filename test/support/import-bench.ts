@@ -119,7 +119,11 @@ export async function readAll(...ends: readonly TestEnd[]): Promise<Record<strin
   for (const { ask } of ends) {
     for (const key of (await ask("KEYS", "*")) as string[]) {
       const [type, contents] = await readValue(ask, key);
-      all[key] = [type, hash("sha256", ([contents] as unknown[]).flat(9).join("\u0100")), (await ask("PTTL", key)) !== -1];
+      all[key] = [
+        type,
+        hash("sha256", ([contents] as unknown[]).flat(9).join("\u0100")),
+        (await ask("PTTL", key)) !== -1,
+      ];
     }
   }
   return all;

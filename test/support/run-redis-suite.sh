@@ -20,15 +20,13 @@ mkdir -p "$OUT"
 FILES="unit/type/string unit/type/incr unit/type/list unit/type/list-2 unit/type/list-3 unit/type/hash unit/type/set
 unit/type/zset unit/keyspace unit/expire unit/scan unit/quit unit/protocol unit/multi unit/info unit/info-command
 unit/auth unit/introspection unit/introspection-2 unit/dump unit/other unit/querybuf unit/limits unit/slowlog
-unit/pause unit/lazyfree unit/obuf-limits unit/networking"
+unit/pause unit/lazyfree unit/obuf-limits unit/networking unit/type/stream unit/type/stream-cgroups unit/bitops
+unit/bitfield unit/hyperloglog unit/geo unit/sort"
 [ $# -gt 0 ] && FILES="$*"
 
 # Families that come later: stock is measured without them.
 LATER="EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE PUBLISH PUBSUB
-SSUBSCRIBE SUNSUBSCRIBE SPUBLISH XADD XLEN XRANGE XREVRANGE XDEL XTRIM XREAD XREADGROUP XGROUP XACK XCLAIM XAUTOCLAIM
-XPENDING XINFO XSETID GEOADD GEODIST GEOHASH GEOPOS GEORADIUS GEORADIUSBYMEMBER GEOSEARCH GEOSEARCHSTORE GEORADIUS_RO
-GEORADIUSBYMEMBER_RO SETBIT GETBIT BITCOUNT BITOP BITPOS BITFIELD BITFIELD_RO PFADD PFCOUNT PFMERGE PFDEBUG PFSELFTEST
-SORT SORT_RO LCS"
+SSUBSCRIBE SUNSUBSCRIBE SPUBLISH PFDEBUG PFSELFTEST"
 
 # Tests left out of both runs, because here or there they wait for ever, or leave a MULTI or a pause behind that spoils
 # the tests after them: a stream of MONITOR; commands of later families within MULTI or while clients are paused; the
@@ -36,7 +34,7 @@ SORT SORT_RO LCS"
 # docs/reference/redis-compatibility.md.
 SKIP=(
   "/MONITOR"
-  "/(command|errors) stats for (GEOADD|MULTI|scripts)"
+  "/(command|errors) stats for (MULTI|scripts)"
   "/OOM"
   "/use-memory command"
   "/[Ss]cripts? .*(pause|mutli-execs)|special commands are paused|rejected in RO scripts"

@@ -54,7 +54,8 @@ const USES: Readonly<Record<string, string>> = {
   "RW+access+update+variable_flags@1": "set bitfield",
   "RW+delete@1": "ltrim lrem hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim",
   "RW+insert@1": "append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd",
-  "RW+update@1": "setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xsetid xack xclaim",
+  "RW+update@1":
+    "setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xsetid xack xclaim",
   "RW+delete@2": "xgroup|destroy xgroup|delconsumer",
   "RW+insert@2": "xgroup|create xgroup|createconsumer",
   "RW+update@2": "xgroup|setid",

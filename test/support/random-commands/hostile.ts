@@ -5,17 +5,17 @@
 
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
-import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
 import { bitmapFamily } from "./bitmaps.ts";
-import { hyperLogLogFamily } from "./hyperloglogs.ts";
-import { streamFamily } from "./streams.ts";
+import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
 import { geoFamily } from "./geo.ts";
 import { hashFamily } from "./hashes.ts";
+import { hyperLogLogFamily } from "./hyperloglogs.ts";
 import { keyFamily } from "./keys.ts";
 import { listFamily } from "./lists.ts";
 import { setFamily } from "./sets.ts";
 import { sortFamily } from "./sort.ts";
 import { sortedSetFamily } from "./sorted-sets.ts";
+import { streamFamily } from "./streams.ts";
 import { stringFamily } from "./strings.ts";
 
 const FAMILIES: readonly CommandFamily[] = [
