@@ -10,7 +10,7 @@ import type { StoreEntry, StoreIterator } from "./store.ts";
 const ENTRY_BYTES = 64;
 const ITERATOR_BYTES = 1024;
 /** A last slice of this size is replaced by one more entry, which costs a trip to the library's thread. */
-const REPLACED_FROM_BYTES = 32 * 1024;
+const REPLACED_FROM_BYTES = 8 * 1024;
 
 interface NativeIterator {
   nextv(count: number): Promise<readonly (readonly [Buffer, Buffer])[]>;

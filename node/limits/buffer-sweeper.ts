@@ -8,7 +8,7 @@ const SWEEP_EVERY_BYTES = 3 * 1024 * 1024;
 /** Freeing an entry's buffers takes as long as freeing so many bytes does. */
 const ENTRY_BYTES = 1024;
 /** Memory outside the heap that may wait for a full collection. */
-const MAX_ABANDONED_BYTES = 16 * 1024 * 1024;
+const MAX_ABANDONED_BYTES = 32 * 1024 * 1024;
 
 export class BufferSweeper {
   readonly #collectYoung: () => void;

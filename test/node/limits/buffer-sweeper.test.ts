@@ -12,9 +12,9 @@ test.each([
   expect(collected).toBe(sweeps);
 });
 
-test("what only a full collection frees asks for one after each 16 MiB", () => {
+test("what only a full collection frees asks for one after each 32 MiB", () => {
   let collected = 0;
   const sweeper = new BufferSweeper(expect.unreachable, () => collected++);
-  for (let count = 0; count < 40; count++) sweeper.noteAbandoned(1024 * 1024);
+  for (let count = 0; count < 80; count++) sweeper.noteAbandoned(1024 * 1024);
   expect(collected).toBe(2);
 });
