@@ -112,7 +112,12 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
     },
     { name: "port", value: "", read: port, kind: "number", check: chosenAtStart(port) },
     { name: "bind", value: server.host, kind: "text", check: chosenAtStart(() => server.host) },
-    { name: "cache-bytes", value: String(server.cacheBytes), kind: "memory", isFixed: true },
+    {
+      name: "cache-bytes",
+      value: String(server.cacheBytes),
+      kind: "memory",
+      check: (value) => (value === String(server.cacheBytes) ? undefined : "can't set immutable config"),
+    },
     {
       name: "protected-mode",
       value: listener.isProtected ? "yes" : "no",

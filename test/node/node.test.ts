@@ -74,6 +74,8 @@ it("INFO tells the truth of each section", async () => {
   await redis.hget("a", "f").catch(() => undefined);
   const everything = await redis.info("everything");
   expect(await redis.config("GET", "cache-bytes")).toEqual(["cache-bytes", "8388608"]);
+  expect(await redis.config("SET", "cache-bytes", "8388608")).toBe("OK");
+  await expect(redis.config("SET", "cache-bytes", "16mb")).rejects.toThrow("immutable");
   expect(everything).toContain("cache_bytes:8388608\r\n");
   for (const line of [
     "redis_version:7.0",
