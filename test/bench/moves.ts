@@ -25,6 +25,8 @@ export interface MoveOptions {
   readonly fieldCount: number;
   /** A slot with one string. */
   readonly stringBytes: number;
+  /** In place of the default limit. */
+  readonly limitMiBps: number | undefined;
 }
 
 interface Shape {
@@ -65,7 +67,7 @@ export async function benchMoves(options: MoveOptions): Promise<string> {
   const judged: Judged[] = [];
   for (const shape of shapesOf(options).filter(({ count }) => count > 0)) {
     await onStage(shape, async (stage) => {
-      for (const limit of [DEFAULT_PLACEMENT.bandwidthMiBps, NO_LIMIT]) {
+      for (const limit of [options.limitMiBps ?? DEFAULT_PLACEMENT.bandwidthMiBps, NO_LIMIT]) {
         const { cells, rate, ratios } = await measureMove(stage, shape, limit);
         const drop = await probe(stage, () => untilIdle(stage.cluster));
         rows.push(rowOf([...cells, drop.seconds, drop.p99Ms, stage.cluster.tableBytes() / 1e6]));
@@ -74,7 +76,7 @@ export async function benchMoves(options: MoveOptions): Promise<string> {
           judged.push({ what: `${shape.name}: MB/s`, value: rate, text: rate.toFixed(0), floor: 50, goal: 150 });
         else {
           for (const [other, value] of Object.entries(ratios)) {
-            const what = `${shape.name}, default limit: p99 against ${other}`;
+            const what = `${shape.name}, ${limit} MiB/s: p99 against ${other}`;
             judged.push({ what, value, text: value.toFixed(1), floor: 3, goal: 1.5, isCost: true });
           }
         }
@@ -82,7 +84,7 @@ export async function benchMoves(options: MoveOptions): Promise<string> {
     });
   }
   const what =
-    "A slot of random values moves at the default limit, and back without one. The drop lasts until both nodes are idle again.";
+    "A slot of random values moves at a limit, and back without one. The drop lasts until both nodes are idle again.";
   return `${METHOD}\n${what}\n\n${tableOf([...COLUMNS, ...DROP_COLUMNS], rows)}\n\n${formatJudgement(judged)}`;
 }
 

@@ -3,7 +3,7 @@
  * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` and `--quick` make it shorter, `--long`
  * takes ten minutes a load and 10 GB of data. The parts `large-database` and `large-move` run only where they are named.
  * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
- * and `--move-string-mib 256`; 0 leaves a row out.
+ * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
  */
 
 import { parseArgs } from "node:util";
@@ -114,6 +114,7 @@ async function main(): Promise<void> {
       quick: { type: "boolean", default: false },
       "move-gb": { type: "string", default: "10" },
       "move-value-bytes": { type: "string", default: "64000" },
+      "move-mibps": { type: "string" },
       "move-keys": { type: "string", default: "3000000" },
       "move-fields": { type: "string", default: "10000000" },
       "move-string-mib": { type: "string", default: "256" },
@@ -126,6 +127,7 @@ async function main(): Promise<void> {
     isLong: values.long,
     slotBytes: Number(values["move-gb"]) * 1e9,
     valueBytes: Number(values["move-value-bytes"]),
+    limitMiBps: values["move-mibps"] === undefined ? undefined : Number(values["move-mibps"]),
     keyCount: Number(values["move-keys"]),
     fieldCount: Number(values["move-fields"]),
     stringBytes: Number(values["move-string-mib"]) * 2 ** 20,
