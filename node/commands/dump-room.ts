@@ -3,9 +3,10 @@
  * more than that: LZF unpacks to 88 times its size, and the entries of a stream share the names of their fields.
  */
 
-import { OperatingError } from "../base/errors.ts";
 import { type AdmitSize, RefusedPayload } from "../datatypes/rdb-reader.ts";
 import { commandLimit, replyLimit } from "../resp/limits.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import { refuseWork } from "./work-memory.ts";
 
 /** As much as the largest command has. It is the same on all nodes, so a replay decides alike. */
 export const MAX_RESTORED_BYTES = 1024 * 1024 * 1024;
@@ -14,18 +15,17 @@ const UNCHECKED_BYTES = 64 * 1024;
 /** The unpacked bytes, and the three copies that any large write is given room for. */
 const COPIES = 4;
 
-/**
- * A want of memory is thrown as OperatingError `ValueTooLarge` and not made a reply. That takes back a whole EXEC, so the
- * command never reaches the log, where a node with more memory would execute it. A replay does not look at memory.
- */
-export function createSizeGuard(payloadBytes: number, isReplayed: boolean): AdmitSize {
+/** A want of memory ends the command as `refuseWork` says. A replay does not look at memory. */
+export function createSizeGuard(payloadBytes: number, reply: ReplyWriter): AdmitSize {
   let admittedBytes = payloadBytes + UNCHECKED_BYTES;
   return (sizeBytes) => {
     if (sizeBytes > MAX_RESTORED_BYTES) throw new RefusedPayload(`the value has more than ${MAX_RESTORED_BYTES} bytes`);
-    if (isReplayed || sizeBytes <= admittedBytes) return;
+    if (!reply.isLimited || sizeBytes <= admittedBytes) return;
     if (sizeBytes > commandLimit.bytes || !replyLimit.hasRoom(COPIES * sizeBytes)) {
-      const text = `OOM the payload unpacks to ${sizeBytes} bytes or more, for which this node's memory has no room`;
-      throw new OperatingError("ValueTooLarge", text);
+      refuseWork(
+        reply,
+        `OOM the payload unpacks to ${sizeBytes} bytes or more, for which this node's memory has no room`,
+      );
     }
     admittedBytes = sizeBytes + UNCHECKED_BYTES;
   };

@@ -118,7 +118,7 @@ function checkRdbPayload(context: DataContext): StoreValue | string {
   const version = readRdbVersion(argv.buf, start, end);
   if (version === undefined || !isKnownRdbVersion(version)) return ERRORS.badDump;
   if (!isRdbKnownToAll(context)) return levelTooLowText("restore", NEW_COMMANDS_LEVEL);
-  const admit = createSizeGuard(end - start, !reply.isLimited);
+  const admit = createSizeGuard(end - start, reply);
   const reader = new RdbReader({ buf: argv.buf, start, end: end - RDB_FOOTER_BYTES }, admit);
   try {
     return checkRdbValue({ tx, argv, record }, readRdbType(reader, version), reader);

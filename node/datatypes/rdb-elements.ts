@@ -92,7 +92,7 @@ function readPairBeforeExpiry(reader: RdbReader, element: RdbElement): void {
 
 function readScoredByText(reader: RdbReader, element: RdbElement): void {
   reader.string(element.name);
-  const size = reader.byte();
+  const size = reader.u8();
   if (size >= SCORE_IS_INFINITE) element.score = (size === SCORE_IS_INFINITE ? 1 : -1) * Number.POSITIVE_INFINITY;
   else {
     // The size below those of the infinities stands for NaN.

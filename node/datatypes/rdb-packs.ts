@@ -31,7 +31,7 @@ function isAtEnd(cursor: ByteCursor): boolean {
 }
 
 function readShortOrLong(cursor: ByteCursor): number {
-  const first = cursor.byte();
+  const first = cursor.u8();
   refuseUnless(first !== PACK_END);
   return first === LONG_LENGTH ? cursor.unsigned(4) : first;
 }
@@ -73,12 +73,12 @@ export class Listpack implements Pack {
   #readEntry(out: ByteRange): number | bigint | undefined {
     const cursor = this.#cursor;
     const start = cursor.at;
-    const tag = cursor.byte();
+    const tag = cursor.u8();
     let value: number | bigint | undefined;
     if (tag < 0x80) value = tag;
     else if (tag < 0xc0) cursor.take(tag & 0x3f, out);
-    else if (tag < 0xe0) value = (((tag << 8) | cursor.byte()) << 19) >> 19;
-    else if (tag < 0xf0) cursor.take(((tag & 0x0f) << 8) | cursor.byte(), out);
+    else if (tag < 0xe0) value = (((tag << 8) | cursor.u8()) << 19) >> 19;
+    else if (tag < 0xf0) cursor.take(((tag & 0x0f) << 8) | cursor.u8(), out);
     else if (tag === 0xf0) cursor.take(cursor.unsigned(4), out);
     else {
       refuseUnless(tag <= 0xf4);
@@ -92,13 +92,13 @@ export class Listpack implements Pack {
   /** An entry ends with its own size in groups of seven bits, of which all but the first have the top bit set. */
   #checkBackLength(sizeBytes: number): void {
     const cursor = this.#cursor;
-    let value = cursor.byte();
+    let value = cursor.u8();
     // Redis 7.0 writes a first group of zeros where the size just fills its groups, and Redis 8.8 does not.
     refuseUnless(
       value < 0x80 && (value > 0 || sizeBytes === 0x3fff || sizeBytes === 0x1fffff || sizeBytes === 0xfffffff),
     );
     while (value < sizeBytes) {
-      const group = cursor.byte();
+      const group = cursor.u8();
       refuseUnless(group >= 0x80);
       value = 0x80 * value + (group & 0x7f);
     }
@@ -131,10 +131,10 @@ export class Ziplist implements Pack {
       return false;
     }
     refuseUnless(readShortOrLong(cursor) === this.#previousBytes);
-    const tag = cursor.byte();
+    const tag = cursor.u8();
     if (tag < 0x40) cursor.take(tag, out);
-    else if (tag < 0x80) cursor.take(((tag & 0x3f) << 8) | cursor.byte(), out);
-    else if (tag < 0xc0) cursor.take(cursor.buf.readUInt32BE(cursor.skip(4)), out);
+    else if (tag < 0x80) cursor.take(((tag & 0x3f) << 8) | cursor.u8(), out);
+    else if (tag < 0xc0) cursor.take(cursor.u32(), out);
     else if (tag >= 0xf1 && tag <= 0xfd) spellInteger(tag - 0xf1, out);
     else {
       const size = ZIPLIST_INTEGER_BYTES[tag];
@@ -155,7 +155,7 @@ export class Zipmap implements Pack {
 
   constructor(range: ByteRange) {
     this.#cursor = new ByteCursor(range);
-    this.#statedPairs = this.#cursor.byte();
+    this.#statedPairs = this.#cursor.u8();
   }
 
   next(out: ByteRange): boolean {
@@ -165,7 +165,7 @@ export class Zipmap implements Pack {
       return false;
     }
     const size = readShortOrLong(cursor);
-    const unusedBytes = this.#count++ % 2 === 1 ? cursor.byte() : 0;
+    const unusedBytes = this.#count++ % 2 === 1 ? cursor.u8() : 0;
     cursor.take(size, out);
     cursor.skip(unusedBytes);
     return true;

@@ -5,6 +5,7 @@
  * The bytes of a string that was read never change, so they may be handed to a transaction.
  */
 
+import { ByteReader } from "../base/byte-reader.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { ByteRange } from "./collection.ts";
 import { measureLzf, unpackLzf } from "./lzf.ts";
@@ -37,32 +38,18 @@ export function spellInteger(value: number | bigint, out: ByteRange): void {
   out.set(scratch.buf, start, start + text.length);
 }
 
-/** Goes through `buf[start, end)` from the front. */
-export class ByteCursor {
-  readonly buf: Buffer;
-  readonly end: number;
-  at: number;
+const damaged = () => new RefusedPayload();
 
+/** Reads the little-endian fields of Redis's encodings from `buf[start, end)`. */
+export class ByteCursor extends ByteReader {
   constructor({ buf, start, end }: Pick<ByteRange, "buf" | "start" | "end">) {
-    this.buf = buf;
-    this.at = start;
-    this.end = end;
-  }
-
-  /** Passes over `size` bytes and answers where they begin. */
-  skip(size: number): number {
-    refuseUnless(size <= this.end - this.at);
-    this.at += size;
-    return this.at - size;
+    super(damaged);
+    this.reset(buf, start, end);
   }
 
   take(size: number, out: ByteRange): void {
     const start = this.skip(size);
     out.set(this.buf, start, start + size);
-  }
-
-  byte(): number {
-    return this.buf[this.skip(1)] as number;
   }
 
   /** Little-endian, of up to four bytes. */
@@ -104,7 +91,7 @@ export class RdbReader extends ByteCursor {
     const first = this.buf[this.at] as number;
     if (first < 0xc0) this.take(this.length(), out);
     else {
-      refuseUnless(this.byte() <= STRING_AS_LZF);
+      refuseUnless(this.u8() <= STRING_AS_LZF);
       if (first === STRING_AS_LZF) this.#unpack(out);
       else spellInteger(this.signed(1 << (first & 3)), out);
     }
@@ -112,10 +99,10 @@ export class RdbReader extends ByteCursor {
   }
 
   #number(): number | bigint {
-    const first = this.byte();
+    const first = this.u8();
     if (first < 0x40) return first;
-    if (first < 0x80) return ((first & 0x3f) << 8) | this.byte();
-    if (first === 0x80) return this.buf.readUInt32BE(this.skip(4));
+    if (first < 0x80) return ((first & 0x3f) << 8) | this.u8();
+    if (first === 0x80) return this.u32();
     refuseUnless(first === 0x81);
     return this.buf.readBigUInt64BE(this.skip(8));
   }

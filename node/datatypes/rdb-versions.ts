@@ -22,7 +22,7 @@ export function isKnownRdbVersion(version: number): boolean {
 
 /** Reads the first byte of a payload. @throws RefusedPayload where it is no type that can be held here. */
 export function readRdbType(reader: RdbReader, version: number): number {
-  const type = reader.byte();
+  const type = reader.u8();
   if (type === RDB_TYPE.module || type === RDB_TYPE.oldModule) {
     throw new RefusedPayload(`modules are not supported, and the value has the type '${moduleName(reader.exact())}'`);
   }

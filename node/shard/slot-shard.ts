@@ -226,8 +226,7 @@ export class SlotShard implements SlotExecutor, RunHost {
 
   /** A fault of a command ends the command, whoever waits for it, and not the node: all it did was an overlay. */
   refuseFault(thrown: unknown): "refused" {
-    const code = codeOf(thrown);
-    if (code === "ReplyTooLong" || code === "ValueTooLarge") return this.#refuseWith(messageOf(thrown));
+    if (codeOf(thrown) === "ReplyTooLong") return this.#refuseWith(messageOf(thrown));
     this.#node.deps.onCommandFailed(thrown);
     return this.#refuseWith(`ERR internal error: ${messageOf(thrown)}`);
   }

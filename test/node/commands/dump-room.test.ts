@@ -5,6 +5,7 @@ import { LARGE_ENTRY_BYTES } from "../../../node/binlog/entry.ts";
 import { createSizeGuard, MAX_RESTORED_BYTES } from "../../../node/commands/dump-room.ts";
 import { levelTooLowText } from "../../../node/meta/protocol-version.ts";
 import { commandLimit, replyLimit } from "../../../node/resp/limits.ts";
+import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { LiveNode } from "../../support/live-node.ts";
 import { packedRun, seal } from "../../support/rdb-examples.ts";
 import { ReplySocket } from "../../support/redis-server.ts";
@@ -93,7 +94,7 @@ test("the names of fields count once for each entry of a stream that shares them
 test("no node takes a string beyond 512 MiB, or a value beyond 1 GiB", async () => {
   const error = "ERR Bad data format: a string has more than 536870912 bytes";
   expect(await send(["RESTORE", "k", "0", bomb(2_040_000)])).toEqual([{ error }]);
-  const admit = createSizeGuard(100, true);
+  const admit = createSizeGuard(100, new ReplyWriter({ isLimited: false }));
   admit(MAX_RESTORED_BYTES);
   expect(() => admit(MAX_RESTORED_BYTES + 1)).toThrow("ERR Bad data format: the value has more than");
 });
