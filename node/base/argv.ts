@@ -21,6 +21,8 @@ export class Argv {
   offsets: Int32Array;
   /** 0, except in a copy by `shared`. */
   base = 0;
+  /** The numbered database that the command runs in. A command that is made from another must take it over. */
+  database = 0;
 
   constructor(buf: Buffer = Buffer.alloc(0), capacity: number | Int32Array = 16) {
     this.buf = buf;
@@ -82,6 +84,7 @@ export class Argv {
   own(): Argv {
     const packed = Buffer.allocUnsafe(this.sizeBytes());
     const copy = new Argv(packed, Math.max(1, this.count));
+    copy.database = this.database;
     let at = 0;
     for (let i = 0; i < this.count; i++) {
       const from = at;
@@ -104,12 +107,20 @@ export class Argv {
     }
     const copy = new Argv(this.buf, isPooled ? pool : count);
     copy.count = count;
+    copy.database = this.database;
     if (isPooled) {
       copy.base = pooledLength;
       pooledLength += 2 * count;
     }
     for (let at = 0; at < 2 * count; at++) copy.offsets[copy.base + at] = offsets[base + at] as number;
     return copy;
+  }
+
+  /** Another command in the same database. */
+  derive(...parts: readonly (string | Buffer | number)[]): Argv {
+    const derived = Argv.of(...parts);
+    derived.database = this.database;
+    return derived;
   }
 
   /** An Argv of given parts; strings are UTF-8. For tests, internal commands and rewriting. */

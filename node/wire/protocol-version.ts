@@ -17,12 +17,16 @@ const HISTORY = [
       "Forward and ForwardRun name the lane of each command; ForwardRunLargeReply; Mark, MarkRead; a grant is for a node; ApplyAsk, Applied; SnapshotOffer, SnapshotWants",
   },
   { version: 5, change: "LaneWatch, WatchMade; a Forward may carry the marks of a watch" },
+  { version: 6, change: "the commands of feature level 2: databases, transactions over slots, scripts, pub/sub" },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
 export const LANES_VERSION: number = HISTORY[3].version;
 /** From this version on a watch has marks, by which it outlasts a hand-over. */
 export const WATCH_MARKS_VERSION: number = HISTORY[4].version;
+
+/** From this version on a peer knows all commands of feature level 2. */
+export const APPLICATIONS_VERSION: number = HISTORY[5].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;
