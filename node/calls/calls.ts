@@ -15,6 +15,7 @@ import { Answerer } from "./answerer.ts";
 import { Asker } from "./asker.ts";
 import { Backlog } from "./backlog.ts";
 import { BlockedCalls } from "./blocked.ts";
+import { Bus } from "./bus.ts";
 import { HeldReplies } from "./held-replies.ts";
 import { Lane } from "./lane.ts";
 import { LocalSlots } from "./local-slots.ts";
@@ -48,6 +49,7 @@ export interface CallsDeps {
 
 export class Calls implements Service {
   readonly tables = new Tables();
+  readonly bus = new Bus();
   readonly routes: Routes;
   readonly turn: Turn;
   readonly backlog: Backlog;

@@ -4,7 +4,7 @@
 
 import type { OpenCall } from "../calls/open-call.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
-import type { ClientSession } from "./session.ts";
+import type { ClientSession, PushReceiver } from "./session.ts";
 
 /**
  * What became of a dispatched command. `done`: its reply is in the turn's buffer. `later`: its reply has a place in
@@ -21,7 +21,7 @@ export interface BufferUse {
   readonly pendingCount: number;
 }
 
-export interface Client {
+export interface Client extends PushReceiver {
   readonly session: ClientSession;
   readonly queue: ReplyQueue;
   /** The call of its last blocking command; see `isBlocked` there. */

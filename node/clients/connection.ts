@@ -9,14 +9,13 @@
  */
 
 import type { Socket } from "node:net";
-import type { Argv } from "../base/argv.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { type Backlog, SLICE_MS } from "../calls/backlog.ts";
 import { NO_CLAIM } from "../calls/claims.ts";
 import type { Caller } from "../calls/lane.ts";
 import type { OpenCall } from "../calls/open-call.ts";
-import { errorReply, failureText, NO_MEMORY } from "../calls/refusals.ts";
+import { errorReply } from "../calls/refusals.ts";
 import { LARGE_BYTES, type SlotCall } from "../calls/slot-call.ts";
 import type { Lapse, Turn, TurnParticipant } from "../calls/turn.ts";
 import { Decoder } from "../resp/decoder.ts";
@@ -24,6 +23,7 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import type { BufferUse, Client, Verdict } from "./client.ts";
 import type { ClientMemory } from "./client-memory.ts";
+import { CommandRun } from "./command-run.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { Input, type Uploads } from "./input.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
@@ -40,7 +40,6 @@ const UNBROKEN_INPUT_BYTES = 16 * 1024;
 /** Writes that a client sent before it closed are still executed, if they are at most one read and take no longer. */
 const ORPHAN_BYTES = 64 * 1024;
 const ORPHAN_MS = 5_000;
-const MINUS = 45;
 
 export interface ConnectionDeps {
   readonly dispatcher: Dispatcher;
@@ -71,11 +70,15 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   readonly #decoder = new Decoder();
   readonly #guard = new OutputGuard();
   readonly #memory: MemoryUse;
+  readonly #command: CommandRun;
   readonly #input: Input;
   readonly #output: Output;
   /** What its commands have taken of this turn. */
   #turnMs = 0;
   #isInTurn = false;
+  #isRunning = false;
+  /** What its running command has pushed to it. That follows the command's reply. */
+  #ownPushes: Buffer[] | undefined;
   /** Whether the decoder's command is to be dispatched again. */
   #isDeferred = false;
   #state: "ready" | "untilEmpty" | "untilWoken" | "untilTurnEnd" | "untilDrained" | "closing" | "closed" = "ready";
@@ -91,7 +94,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.#input = new Input(socket, deps.uploads, () => this.#isInputFull());
     this.#output = new Output(socket, deps.statistics, () => this.#onDrain());
     session.lane.caller = this;
+    session.receiver = this;
     this.#memory = new MemoryUse(this, deps);
+    this.#command = new CommandRun(this, { decoder: this.#decoder, memory: this.#memory }, deps);
     this.connectedMs = deps.clock.monotonicMs();
     this.lastActiveMs = this.connectedMs;
     this.address = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
@@ -118,6 +123,21 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.#deps.turn.whenIdle(() => {
       if (this.#state === "untilWoken") this.#resume();
     });
+  }
+
+  push(bytes: Buffer): void {
+    if (!this.#isRunning) this.#placePush(bytes);
+    else if (this.#ownPushes === undefined) this.#ownPushes = [bytes];
+    else this.#ownPushes.push(bytes);
+  }
+
+  #placePush(bytes: Buffer): void {
+    if (this.#state === "closing" || this.#state === "closed") return;
+    const { queue } = this;
+    // A blocking command may wait for ever, and nothing is before it.
+    if (queue.isEmpty || (queue.length === 1 && this.blocking?.isBlocked)) this.#output.addPush(bytes);
+    else queue.add().answer([bytes]);
+    this.#joinTurn();
   }
 
   close(why?: string): void {
@@ -283,6 +303,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       return;
     }
     turn.isWriting = true;
+    this.#isRunning = true;
     const { reply } = turn;
     const decoder = this.#decoder;
     const { lane } = this.session;
@@ -290,27 +311,14 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     let count = 0;
     this.lastActiveMs = clock.monotonicMs();
     while (this.#state === "ready") {
-      if (this.#isDeferred) this.#isDeferred = false;
-      else {
-        decoder.limits = this.session.limits;
-        const got = decoder.next();
-        if (got === "more") break;
-        if (got === "error") {
-          count += this.#fail(decoder.error);
-          break;
-        }
-        if (this.#orphanTimer !== undefined && this.#deps.dispatcher.isRead(decoder.argv)) continue;
-        // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
-        if (this.#laterBytes > decoder.bufferedBytes && lane.isIdle) {
-          this.#laterBytes = 0;
-          lane.waitDeadlineMs = 0;
-        }
-      }
+      const got = this.#next();
+      if (got === "error") count += this.#fail(decoder.error);
+      if (got !== "command") break;
       const mark = reply.begin();
       const isSkipped = this.session.replyMode === "skip";
       reply.protocol = this.session.protocol;
       lane.claim = NO_CLAIM;
-      const verdict = this.#dispatch(decoder.argv, mark);
+      const verdict = this.#command.dispatch(decoder.argv, mark);
       reply.end();
       if (verdict === "done") {
         this.#count(mark);
@@ -331,7 +339,15 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
           if (this.#state === "ready") this.#state = "untilTurnEnd";
         }
       } else this.#stall(verdict, isSkipped);
+      if (this.#ownPushes !== undefined) {
+        this.#output.addRange(start, reply.length, count);
+        start = reply.length;
+        count = 0;
+        for (const bytes of this.#ownPushes) this.#placePush(bytes);
+        this.#ownPushes = undefined;
+      }
     }
+    this.#isRunning = false;
     if (this.#state === "ready" && this.#hasEnded) this.#state = "closing";
     this.#output.addRange(start, reply.length, count);
     if (this.#output.turnBytes > 0 || this.queue.hasUnlogged || this.#state !== "ready") this.#joinTurn();
@@ -342,45 +358,32 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
 
   /** Counts and times the command whose reply has just been written from `mark` on. */
   #count(mark: number): void {
-    const { dispatcher, turn, clock, statistics } = this.#deps;
-    const { buf, length } = turn.reply;
-    const nowMs = clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const elapsedMs = nowMs - this.lastActiveMs;
     this.lastActiveMs = nowMs;
     this.#turnMs += elapsedMs;
-    this.#memory.noteReply(length - mark);
-    const error = length > mark && buf[mark] === MINUS ? statistics.countError(buf, mark, length) : undefined;
-    const { plan } = dispatcher;
-    if (plan === undefined) return;
-    statistics.count(plan, elapsedMs, error);
-    if (elapsedMs >= statistics.slowMs && plan.isSlowLogged) {
-      statistics.noteSlow(this, { argv: this.#decoder.argv }, elapsedMs);
-    }
+    this.#command.count(mark, elapsedMs);
   }
 
-  #dispatch(argv: Argv, mark: number): Verdict {
-    if (this.#memory.wantsAdmission(argv, this.#decoder.heldBytes)) {
-      const verdict = this.#memory.admit(argv);
-      if (verdict === "wait") return "retry";
-      if (verdict === "refuse") return this.#refuseForMemory();
+  /** Decodes the next command, unless the last one is to be dispatched again. */
+  #next(): "command" | "more" | "error" {
+    if (this.#isDeferred) {
+      this.#isDeferred = false;
+      return "command";
     }
-    try {
-      return this.#deps.dispatcher.dispatch(this, argv);
-    } catch (error) {
-      const { turn, dispatcher, log } = this.#deps;
-      turn.reply.rewind(mark);
-      turn.reply.end();
-      turn.reply.error(failureText(error, log.child({ command: dispatcher.plan?.command.name })));
-      return "done";
+    const decoder = this.#decoder;
+    const { session } = this;
+    do {
+      decoder.limits = session.limits;
+      const got = decoder.next();
+      if (got === "more" || got === "error") return got;
+    } while (this.#orphanTimer !== undefined && this.#deps.dispatcher.isRead(decoder.argv));
+    // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
+    if (this.#laterBytes > decoder.bufferedBytes && session.lane.isIdle) {
+      this.#laterBytes = 0;
+      session.lane.waitDeadlineMs = 0;
     }
-  }
-
-  #refuseForMemory(): Verdict {
-    this.session.transaction.spoil();
-    // The plan is still that of the command before, which must not be counted again.
-    this.#deps.dispatcher.plan = undefined;
-    this.#deps.turn.reply.error(NO_MEMORY);
-    return "done";
+    return "command";
   }
 
   #stall(verdict: Exclude<Verdict, "done">, isSkipped: boolean): void {

@@ -10,6 +10,7 @@ import { errorReply } from "../calls/refusals.ts";
 import type { Reply } from "../calls/replies.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
+import { PushJoiner } from "./push-joiner.ts";
 import type { Statistics } from "./statistics.ts";
 
 /** Replies up to this size are handed to the socket as one-byte strings, longer ones as buffers: measured faster. */
@@ -18,8 +19,12 @@ const TEXT_BYTES = 16 * 1024;
 const PART_BYTES = 1024 * 1024;
 /** In place of a range's count: the next long reply stands here. */
 const LONG = -1;
+/** The same for a run of pushes. */
+const PUSHES = -2;
 /** A client that has been sent everything and keeps its side open is closed once it has been silent for so long. */
 const LINGER_MS = 250;
+
+const joiner = new PushJoiner();
 
 export class Output {
   /** Of what was added in this turn. */
@@ -32,6 +37,8 @@ export class Output {
   /** How much of that array is of this turn. It is used again, since most turns have one range. */
   #usedCount = 0;
   readonly #long: Reply[] = [];
+  /** The last of `#long`, while the last range is a run of pushes. */
+  #pushes: Buffer[] | undefined;
   /** The rest of a long reply, and all that came behind it. */
   readonly #queued: Buffer[] = [];
   #queuedBytes = 0;
@@ -76,6 +83,18 @@ export class Output {
     if (!this.#isDiscarding) this.#long.push(reply);
   }
 
+  addPush(bytes: Buffer): void {
+    if (this.#isDiscarding) return;
+    this.turnBytes += bytes.length;
+    if (this.#pushes !== undefined) {
+      this.#pushes.push(bytes);
+      return;
+    }
+    this.#push(0, 0, PUSHES);
+    this.#pushes = [bytes];
+    this.#long.push(this.#pushes);
+  }
+
   /** The turn has ended. With an error its effects were undone, and each of its replies is that error. */
   write(reply: ReplyWriter, error: string | undefined): void {
     const ranges = this.#ranges;
@@ -83,11 +102,13 @@ export class Output {
     if (usedCount === 0) return;
     this.#statistics.outputBytes += this.turnBytes;
     this.#usedCount = 0;
+    this.#pushes = undefined;
     this.turnBytes = 0;
     if (this.#isDiscarding) return;
     for (let i = 0; i < usedCount; i += 3) {
       const count = ranges[i + 2] as number;
       if (count === LONG) this.#enqueue(this.#long.shift() as Reply);
+      else if (count === PUSHES) this.#writePushes(this.#long.shift() as Reply);
       else if (error !== undefined && count > 0) this.#enqueue(new Array(count).fill(errorReply(error)));
       else {
         const start = ranges[i] as number;
@@ -104,13 +125,15 @@ export class Output {
     const ranges: ClaimedBytes[][] = [];
     for (let i = 0; i < this.#usedCount; i += 3) {
       const [start = 0, end = 0, count] = this.#ranges.slice(i, i + 3);
-      if (count === LONG) ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, claim: NO_CLAIM })));
+      if (count === LONG || count === PUSHES)
+        ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, claim: NO_CLAIM })));
       else ranges.push(claims.cut(buf, start, end));
     }
     const replies = ranges.flat();
     if (replies.every(({ claim }) => claim === NO_CLAIM)) return [];
     this.#usedCount = 0;
     this.#long.length = 0;
+    this.#pushes = undefined;
     this.turnBytes = 0;
     return replies;
   }
@@ -154,6 +177,16 @@ export class Output {
     this.#ranges[at + 1] = end;
     this.#ranges[at + 2] = count;
     this.#usedCount = at + 3;
+    this.#pushes = undefined;
+  }
+
+  #writePushes(pushes: Reply): void {
+    if (sizeOfPieces(pushes) > PART_BYTES) this.#enqueue(pushes);
+    else if (this.#isWritingPart) this.#enqueue([joiner.join(pushes)]);
+    else {
+      this.#statistics.writeCount++;
+      this.#socket.write(joiner.join(pushes));
+    }
   }
 
   #writeRange(reply: ReplyWriter, start: number, end: number): void {

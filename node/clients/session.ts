@@ -39,6 +39,17 @@ export interface SessionServices {
   readonly nodeOf: (session: ClientSession) => NodeControl;
 }
 
+/** A connection, for those who send it what it has not asked for. */
+export interface PushReceiver {
+  /**
+   * Sends whole RESP values, which nobody changes any more and which other connections may get too. They leave with the
+   * end of a turn, behind the replies to all commands so far but one that blocks, and count against the output limits.
+   * What must wait for the log is pushed from `Turn.whenSafe`.
+   */
+  push(bytes: Buffer): void;
+  close(why?: string): void;
+}
+
 export class ClientSession implements Session {
   readonly id: number;
   readonly access: Access;
@@ -47,6 +58,8 @@ export class ClientSession implements Session {
   /** For WAIT. */
   readonly written = new WrittenSlots();
   readonly identity: ClientIdentity = { name: "", libraryName: "", libraryVersion: "" };
+  /** Set by its connection. */
+  receiver: PushReceiver | undefined;
   protocol: Protocol = 2;
   replyMode: ReplyMode = "on";
   isClosing = false;

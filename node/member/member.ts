@@ -164,7 +164,9 @@ export class Member {
     await this.#node.run({ start: async () => {}, stop: async () => this.#node.showPeering(false) });
     await this.#node.run(peering);
     const roles = Promise.race([peering.settled(), delay(this.#node.clock, ROLES_WAIT_MS)]);
+    const greeted = peering.greeted();
     await this.#node.wait.until("the replicas to get their roles", roles);
+    await this.#node.wait.until("its peers to tell what their clients listen to", greeted);
     await this.#node.run(server);
     await this.#node.run({
       start: async () => {},

@@ -5,13 +5,13 @@
  * Order: `start` listens, dials and follows the topology; the replicas must be recovered and the calls started before it.
  */
 
-import { every, type Timer } from "../base/clock.ts";
+import { delay, every, type Timer } from "../base/clock.ts";
 import type { SecretSource } from "../base/cluster-secret.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { TlsSource } from "../base/tls-credentials.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { NodeId } from "../meta/ids.ts";
-import { RENEW_MS } from "../meta/lease-rules.ts";
+import { DEFAULT_DETECTION_MS, RENEW_MS } from "../meta/lease-rules.ts";
 import type { PeerLink, PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
 import { createPeerSecret } from "../peers/peer-secret.ts";
@@ -20,6 +20,9 @@ import type { FollowingStatus } from "../replication/follower.ts";
 import type { FollowerProgressSource } from "../replication/follower-waits.ts";
 import type { FollowerLag } from "../replication/leader.ts";
 import { Replication, type ReplicationDeps } from "../replication/replication.ts";
+
+/** How often a node that starts looks whether its peers have greeted it. */
+const GREETING_LOOK_MS = 5;
 
 export interface PeeringOptions {
   readonly identity: PeerIdentity;
@@ -32,7 +35,7 @@ export interface PeeringOptions {
 }
 
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles"> {
-  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "noteRoles">;
+  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "bus" | "noteRoles">;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
 }
@@ -52,7 +55,7 @@ export class Peering implements Service {
     this.replication = new Replication({ ...deps, self: identity.node, onRoles: () => deps.calls.noteRoles() });
     const { dialled, accepted } = this.replication;
     const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {}, onDrain() {} };
-    const { asker, answerer, held } = deps.calls;
+    const { asker, answerer, held, bus } = deps.calls;
     held.followers = this.replication.leader;
     const secret = createPeerSecret(options.secret);
     const shared = { clock, logger, secret, tls: deps.tls };
@@ -65,12 +68,14 @@ export class Peering implements Service {
       handlers: {
         ...asker.handlers,
         ...dialled.handlers,
+        ...bus.dialled.handlers,
         heartbeatReply: (link, id, message) => {
           asker.noteHeard(link);
+          bus.noteHeard(link);
           dialled.handlers.heartbeatReply(link, id, message);
         },
       },
-      listeners: [asker, ...dialled.listeners],
+      listeners: [asker, ...dialled.listeners, bus.dialled],
     });
     this.#server = new PeerServer(
       { ...linkOptions, host: options.host, port: options.port },
@@ -79,8 +84,8 @@ export class Peering implements Service {
         isRetired: (node) => source.current()?.nodes.get(node)?.state === "retired",
         // Answers and entries are given to the links at the end of the turn, all in one go: this is that end.
         atTurnEnd: queueMicrotask,
-        handlers: { ...answerer.handlers, ...accepted.handlers },
-        listeners: [answerer, ...accepted.listeners, dialBack],
+        handlers: { ...answerer.handlers, ...accepted.handlers, ...bus.accepted.handlers },
+        listeners: [answerer, ...accepted.listeners, bus.accepted, dialBack],
       },
     );
   }
@@ -98,7 +103,10 @@ export class Peering implements Service {
     this.#unsubscribe = source.onChange(() => this.#applyTopology());
     this.#applyTopology();
     this.replication.start();
-    this.#rounds = every(this.#deps.clock, RENEW_MS, () => this.#deps.calls.asker.noteRound());
+    this.#rounds = every(this.#deps.clock, RENEW_MS, () => {
+      this.#deps.calls.asker.noteRound();
+      this.#deps.calls.bus.noteRound(RENEW_MS, this.#detectionMs);
+    });
   }
 
   async stop(): Promise<void> {
@@ -118,6 +126,15 @@ export class Peering implements Service {
    */
   settled(): Promise<void> {
     return this.replication.roles.settled();
+  }
+
+  /** Resolves when each peer that can be reached has told its state on the bus, or would be missed by now. */
+  async greeted(): Promise<void> {
+    const { clock, calls } = this.#deps;
+    const isAwaited = ({ node, wasTried }: PeerStatus) => !wasTried || calls.bus.awaitsGreeting(node);
+    for (let ms = 0; ms < this.#detectionMs && this.peers().some(isAwaited); ms += GREETING_LOOK_MS) {
+      await delay(clock, GREETING_LOOK_MS);
+    }
   }
 
   /** How each other node is reached. */
@@ -143,6 +160,10 @@ export class Peering implements Service {
   /** Forwards sent and not answered. */
   get forwardsInFlight(): number {
     return this.#deps.calls.asker.inFlightCount;
+  }
+
+  get #detectionMs(): number {
+    return this.#deps.source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
   }
 
   #applyTopology(): void {

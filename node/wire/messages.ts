@@ -13,6 +13,7 @@ import {
   binlogSyncProbeCodec,
   binlogSyncRefusedCodec,
 } from "./binlog-sync.ts";
+import { busMessageCodec, rawCodec } from "./bus.ts";
 import { forwardCodec } from "./forward.ts";
 import { forwardReplyCodec } from "./forward-reply.ts";
 import { forwardRunCodec, forwardRunReplyCodec } from "./forward-run.ts";
@@ -80,6 +81,8 @@ export const MESSAGES = {
   goodbyeReply: { type: 0x33, sentBy: "dialer", codec: emptyCodec },
   snapshotOffer: { type: 0x50, sentBy: "acceptor", codec: snapshotOfferCodec },
   snapshotWants: { type: 0x51, sentBy: "dialer", codec: snapshotWantsCodec },
+  busMessage: { type: 0x70, sentBy: "dialer", codec: busMessageCodec },
+  busAnswer: { type: 0x71, sentBy: "acceptor", codec: rawCodec },
 } as const;
 
 type Table = typeof MESSAGES;
