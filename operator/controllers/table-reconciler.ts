@@ -18,7 +18,14 @@ import type { ClusterObserver } from "./cluster-observer.ts";
 import type { LiveCluster } from "./core/cluster-observation.ts";
 import { deadlineLeftMs, isPassing, progressConditions, SUSPENDED } from "./core/conditions.ts";
 import { newsOfTable } from "./core/news.ts";
-import { judgeRefusal, planTable, TABLE_FINALIZER, type TablePlan, waitForManager } from "./core/plan-table.ts";
+import {
+  judgeRefusal,
+  planTable,
+  TABLE_FINALIZER,
+  type TablePlan,
+  takesLevelTwo,
+  waitForManager,
+} from "./core/plan-table.ts";
 import { strangeSpec } from "./core/spec-fault.ts";
 import {
   clusterNameOf,
@@ -160,6 +167,7 @@ export class TableReconciler implements Reconciler {
         kind: "Leads",
         clusterId: said.clusterId,
         isUntold: said.spec === null,
+        takesLevelTwo: takesLevelTwo({ status, nodes }),
         tables,
         nodes,
         failoverObstacles,

@@ -7,6 +7,7 @@
 import type { ClusterState } from "./core/cluster-state.ts";
 import { memberIds } from "./core/cluster-state.ts";
 import { reachableLevel, withLevel } from "./core/feature-level.ts";
+import { findLaterField } from "./core/plan.ts";
 
 /** How long the cluster must have been healthy, without a break, before there is no way back. */
 const HEALTHY_BEFORE_RAISE_MS = 10 * 60 * 1000;
@@ -39,8 +40,13 @@ export class LevelRaiser {
   }
 }
 
-/** Whether it holds no data yet, and all nodes that it is to have said what they know. */
+/**
+ * Whether it holds no data yet, and all nodes that it is to have said what they know. A table that needs the level does not wait
+ * for all: with one node late, another table would be placed first, and this one would wait for ten healthy minutes.
+ */
 function isNew(state: ClusterState): boolean {
   const { desired } = state.settings;
-  return state.assignments.size === 0 && desired !== undefined && memberIds(state).length >= desired.spec.nodes;
+  if (state.assignments.size > 0 || desired === undefined) return false;
+  const isNeeded = state.tables.values().some(({ spec }) => findLaterField(state, spec) !== undefined);
+  return isNeeded || memberIds(state).length >= desired.spec.nodes;
 }

@@ -10,6 +10,7 @@ import { findUnbuiltOfTable, LEVEL_IS_HELD } from "../../api/v1alpha1/unbuilt.ts
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { findUnplaced } from "./balance.ts";
+import type { LeadingManager } from "./cluster-observation.ts";
 import { SUSPENDED } from "./conditions.ts";
 import { type LiveTable, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
 import { fail, POLL_MS, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
@@ -70,13 +71,17 @@ function levelTwoFields(spec: TableObservation["spec"]) {
   return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
 }
 
-function judgeLevel({ spec, cluster }: TableObservation): Unfinished | undefined {
+function judgeLevel({ spec, cluster, manager }: TableObservation): Unfinished | undefined {
   const [field] = Object.keys(levelTwoFields(spec));
   if (field === undefined || Number(cluster?.status?.featureLevel ?? 1) >= FAILOVER_LEVEL) return undefined;
   const isHeld = clusterSpec.safeParse(cluster?.spec).data?.featureLevel === "1";
-  return isHeld
-    ? fail("NotSupported", `spec.${field}: ${LEVEL_IS_HELD}`)
-    : waitForLevel(`spec.${field}`, FAILOVER_LEVEL);
+  if (isHeld) return fail("NotSupported", `spec.${field}: ${LEVEL_IS_HELD}`);
+  return manager.kind === "Leads" && manager.takesLevelTwo ? undefined : waitForLevel(`spec.${field}`, FAILOVER_LEVEL);
+}
+
+export function takesLevelTwo({ status, nodes }: Pick<LeadingManager, "status" | "nodes">): boolean {
+  const isEmpty = nodes.every(({ replicas }) => replicas === 0);
+  return (isEmpty ? (status.maxFeatureLevel ?? 1) : status.featureLevel) >= FAILOVER_LEVEL;
 }
 
 /** That a cluster is resumed comes as an event. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
-import { planTable } from "../../../../operator/controllers/core/plan-table.ts";
+import { planTable, takesLevelTwo } from "../../../../operator/controllers/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../operator/controllers/core/table-observation.ts";
 import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
 import { withTransitionTimes } from "../../../../operator/kube/core/status-change.ts";
@@ -279,4 +279,14 @@ test("another count of moving slots is no news, but the begin and the end of mov
     return status.slots?.migrating;
   });
   expect(told).toEqual([0, 2, 2, 0]);
+});
+
+test("a new cluster at level 1 is told of a table that needs level 2, and an upgraded one with data is not", () => {
+  const isTold = (maxFeatureLevel: number | undefined, replicas: number) => {
+    const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
+    const nodes = [{ replicas } as NodeReply];
+    const view = { clusterId: CLUSTER_ID, tables: [], nodes: [], takesLevelTwo: takesLevelTwo({ status, nodes }) };
+    return plan(observeTable({ leaders: "Together" }, { manager: { kind: "Leads", ...view } })).desired !== undefined;
+  };
+  expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);
 });
