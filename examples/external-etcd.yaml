@@ -32,3 +32,4 @@ spec:
   clusterRef:
     name: shared
   tableName: default
+  leaders: Together

@@ -15,8 +15,9 @@ spec:
   clusterRef:
     name: demo
   tableName: default
+  leaders: Together
 ---
-# One slot: behaves as one Redis in all commands, MULTI and multi-key ones included.
+# A small table: one slot, with a replica on three nodes.
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:

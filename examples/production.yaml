@@ -94,6 +94,8 @@ spec:
   clusterRef:
     name: main
   tableName: default
+  # Transactions and scripts take any keys, as in one Redis. Spread uses all nodes, for a table that outgrows one.
+  leaders: Together
   slots: 256
   replicas: 3
 ---

@@ -16,8 +16,10 @@ spec:
   clusterRef:
     name: demo
   tableName: default
+  # One node leads all slots, so transactions and scripts take any keys, as in one Redis.
+  leaders: Together
 ---
-# An isolated keyspace with a password:  redis-cli --user orders --pass quick-start-only
+# An isolated keyspace with a password, whose slots lead on all nodes:  redis-cli --user orders --pass quick-start-only
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:

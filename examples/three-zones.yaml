@@ -44,5 +44,7 @@ spec:
   clusterRef:
     name: zoned
   tableName: default
+  # Transactions and scripts take any keys, as in one Redis. Spread uses all nodes, for a table that outgrows one.
+  leaders: Together
   slots: 128
   replicas: 3

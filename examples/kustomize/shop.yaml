@@ -15,6 +15,7 @@ spec:
   clusterRef:
     name: shop
   tableName: default
+  leaders: Together
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable

@@ -103,7 +103,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     let place: StageNamespace;
     beforeAll(async () => {
       place = await open("data");
-      await place.applyExample("quickstart.yaml");
+      await place.applySpreadQuickstart();
       await place.ready("demo", ["default", "orders"]);
       await writeKeys(place);
     });
@@ -183,7 +183,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       const id = await idOf();
       await place.kubectl(["delete", "pikacluster/demo", "--timeout=200s"]);
       await place.podsGone("pika.io/cluster=demo");
-      await place.applyExample("quickstart.yaml");
+      await place.applySpreadQuickstart();
       await place.wait("the same id", async () => (await idOf()) === id);
       await place.ready("demo");
       await checkKeys(place);
@@ -202,7 +202,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         const isGone = async () => (await place.claims()).length === 0;
         await place.wait("the claims to go", isGone);
         await place.kubectl(["wait", "--for=delete", "--timeout=200s", ...volumes]);
-        await place.applyExample("quickstart.yaml");
+        await place.applySpreadQuickstart();
         const isAnother = async () => ![undefined, clusterID].includes((await place.status("demo")).clusterID);
         await place.wait("another id", isAnother);
         await place.ready("demo", ["default", "orders"]);
@@ -288,7 +288,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     let place: StageNamespace;
     beforeAll(async () => {
       place = await open("metadata");
-      await place.applyExample("quickstart.yaml");
+      await place.applySpreadQuickstart();
       await place.ready("demo", ["default", "orders"]);
       await place.reachable("demo");
       expect(await redis("set", "kept", "before")).toBe("OK");

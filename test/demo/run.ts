@@ -45,7 +45,7 @@ class Demo {
     const place = this.#place;
     await this.#calm("helm install --wait", () => this.#stage.installFor());
     await this.#calm("kubectl apply -f quickstart.yaml, until Ready", async () => {
-      await place.applyExample("quickstart.yaml");
+      await place.applySpreadQuickstart();
       await this.#ready();
     });
     await this.#loaded("nothing happens", PLANNED, () => pass(CALM_MS));

@@ -7,6 +7,7 @@ import { startCountingProxy } from "../support/counting-proxy.ts";
 import { type Etcd, hasEtcd, startEtcd } from "../support/etcd.ts";
 import { ListWriter } from "../support/list-writers.ts";
 import { LocalClusterProcess, ROOT } from "../support/local-cluster.ts";
+import { spreadQuickstart } from "../support/spread-quickstart.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const QUICKSTART = join(ROOT, "examples/quickstart.yaml");
@@ -20,7 +21,8 @@ describe.skipIf(!hasEtcd())("three managers on etcd", () => {
   beforeAll(async () => {
     etcd = await startEtcd();
     cluster = await LocalClusterProcess.create("demo", 3);
-    expect(await cluster.up(QUICKSTART, ["--etcd", etcd.url])).toMatchObject({ code: 0 });
+    const file = cluster.write("quickstart.yaml", spreadQuickstart());
+    expect(await cluster.up(file, ["--etcd", etcd.url])).toMatchObject({ code: 0 });
     for (const node of [0, 1, 2]) {
       writers.push(new ListWriter({ name: `w${node}`, port: cluster.clientPort(node), pauseMs: 20 }));
     }

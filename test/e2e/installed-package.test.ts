@@ -71,6 +71,7 @@ describe.runIf(canRun("the installed program", lacks))("installed", () => {
       expect(await redis.set("hello", "world")).toBe("OK");
       expect(await redis.get("hello")).toBe("world");
       redis.disconnect();
+      expect(shell("npx", ["pika", "status"], home)).toMatch(/^default +yes +64\/64 .* together/m);
     } finally {
       expect(shell("npx", ["pika", "down"], home)).toContain("stopped demo");
     }

@@ -3,12 +3,13 @@
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { eventually, LocalClusterProcess, ROOT, run } from "../support/local-cluster.ts";
+import { eventually, LocalClusterProcess, run } from "../support/local-cluster.ts";
+import { spreadQuickstart } from "../support/spread-quickstart.ts";
 
-const QUICKSTART = join(ROOT, "examples/quickstart.yaml");
 const NODES = [0, 1, 2];
 
 let cluster: LocalClusterProcess;
+let quickstart: string;
 const open: { disconnect(): void }[] = [];
 
 function client(node: number, options: { username?: string; password?: string } = {}): Redis {
@@ -22,7 +23,8 @@ const cli = (node: number, ...args: string[]) => run("redis-cli", ["-p", `${clus
 
 beforeAll(async () => {
   cluster = await LocalClusterProcess.create("demo", 4);
-  const started = await cluster.up(QUICKSTART);
+  quickstart = cluster.write("quickstart.yaml", spreadQuickstart());
+  const started = await cluster.up(quickstart);
   expect(started).toMatchObject({ code: 0 });
   expect(started.stdout).toContain("ready: cluster demo");
 }, 120_000);
@@ -32,7 +34,7 @@ afterAll(async () => {
   await cluster.remove();
 }, 60_000);
 
-describe("the quickstart cluster", () => {
+describe("the quickstart cluster, with leaders on all nodes", () => {
   test("any node answers for any key", async () => {
     const clients = NODES.map((node) => client(node));
     const keys = Array.from({ length: 60 }, (_, i) => `any:${i}`);
@@ -208,11 +210,11 @@ spec: {clusterRef: {name: demo}, slots: 8, replicas: 4}
   }, 120_000);
 
   test("a node that a table needs does not leave, also after a restart, and the higher number takes its drain back", async () => {
-    const fewer = await cluster.pika("apply", "-f", QUICKSTART, "--wait");
+    const fewer = await cluster.pika("apply", "-f", quickstart, "--wait");
     expect(fewer).toMatchObject({ code: 1, stderr: expect.stringMatching(/table wide: .*4 replicas.*demo-nodes-3/) });
     for (const one of open.splice(0)) one.disconnect();
     await cluster.down();
-    expect(await cluster.up(QUICKSTART)).toMatchObject({ code: 0 });
+    expect(await cluster.up(quickstart)).toMatchObject({ code: 0 });
     expect((await cluster.status()).stdout).toMatch(/demo-nodes-3 .* draining/);
     expect(await cluster.pika("apply", "-f", join(cluster.dataDir, "more.yaml"))).toMatchObject({
       code: 0,
@@ -222,7 +224,7 @@ spec: {clusterRef: {name: demo}, slots: 8, replicas: 4}
   }, 240_000);
 
   test("a second up and a bad manifest are refused with the reason", async () => {
-    expect((await cluster.up(QUICKSTART)).stderr).toContain("already runs");
+    expect((await cluster.up(quickstart)).stderr).toContain("already runs");
     const bad = cluster.write(
       "bad.yaml",
       "apiVersion: pika.io/v1alpha1\nkind: PikaCluster\nmetadata: {name: demo}\nspec:\n  nodes: {replicas: x}\n",

@@ -6,7 +6,7 @@ import { TestAuthority } from "../support/certificates.ts";
 import { LateClock } from "../support/late-clock.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";
-import { conditionOf, OperatorGround, readExample } from "./operator-ground.ts";
+import { conditionOf, OperatorGround, readSpreadQuickstart } from "./operator-ground.ts";
 import { untilRest } from "./rest.ts";
 import { hasControlPlane } from "./shared-control-plane.ts";
 
@@ -36,7 +36,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     const place = await ground.place();
     const clock = new LateClock();
     const operator = await place.operator({ clock });
-    await place.apply(readExample("quickstart.yaml"));
+    await place.apply(readSpreadQuickstart());
     await place.ready("pikaclusters", "demo");
     const secret = (name: string) => place.api.get<Secret>(place.path("v1", "secrets", name));
     const textOf = async (name: string, key: string): Promise<string> =>
@@ -154,7 +154,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
       data: { mine: "bWluZQ==" },
     } as never);
     await place.operator();
-    await place.apply(readExample("quickstart.yaml"));
+    await place.apply(readSpreadQuickstart());
     await place.until("pikaclusters", "demo", { type: "CertificatesValid", status: "False", reason: "FieldConflict" });
     expect(await place.list("apps/v1", "statefulsets")).toEqual([]);
     await place.api.delete(place.path("v1", "secrets", "demo-ca"));

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";
-import { conditionOf, OperatorGround, readExample } from "./operator-ground.ts";
+import { conditionOf, OperatorGround, readSpreadQuickstart } from "./operator-ground.ts";
 import { hasControlPlane } from "./shared-control-plane.ts";
 
 type Place = Awaited<ReturnType<OperatorGround["place"]>>;
@@ -41,7 +41,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
   beforeEach(async () => {
     place = await ground.place();
     await place.operator();
-    await place.apply(readExample("quickstart.yaml"));
+    await place.apply(readSpreadQuickstart());
     await place.ready("pikaclusters", "demo");
   }, 60_000);
   afterEach(() => ground.end(), 60_000);
@@ -173,7 +173,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
       (await claims()).map(({ metadata }) => metadata.ownerReferences?.length ?? 0);
     const clusterIdAgain = async (): Promise<string | undefined> => {
       await untilGone();
-      await place.apply(readExample("quickstart.yaml"));
+      await place.apply(readSpreadQuickstart());
       return (await place.ready("pikaclusters", "demo")).status?.clusterID;
     };
     await place.ready("pikatables", "orders");
@@ -209,7 +209,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     expect(conditionOf(refused, "Ready")?.message).toContain("is of an etcd of 3 members");
     expect(await place.list("apps/v1", "statefulsets")).toEqual([]);
     await remove();
-    await place.apply(readExample("quickstart.yaml"));
+    await place.apply(readSpreadQuickstart());
     expect((await place.ready("pikaclusters", "demo")).status?.clusterID).toBe(status?.clusterID);
   }, 300_000);
 

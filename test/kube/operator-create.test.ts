@@ -41,6 +41,7 @@ describe.runIf(hasControlPlane())("the operator creates", () => {
     const cluster = await place.ready("pikaclusters", "demo");
     expect(place.judge.count).toBeGreaterThan(0);
     for (const table of ["default", "orders"]) await place.ready("pikatables", table);
+    expect(conditionOf(await place.custom("pikatables", "default"), "Placed")?.status).toBe("True");
     const sets = await place.list<StatefulSet>("apps/v1", "statefulsets");
     expect(Object.fromEntries(sets.map(({ metadata, spec }) => [metadata.name, spec.replicas]))).toEqual({
       "demo-etcd": 3,
@@ -66,7 +67,7 @@ describe.runIf(hasControlPlane())("the operator creates", () => {
     const events = await place.list<KubeEvent>("v1", "events");
     const told = events.filter(({ reportingComponent }) => reportingComponent === "pika.io/operator");
     expect(
-      told.filter(({ reason }) => /Unavailable|WithoutLeader|Behind|Failed|NotReady|Refused/.test(reason)),
+      told.filter(({ reason }) => /Unavailable|WithoutLeader|Behind|Failed|NotReady|Refused|FeatureLevel/.test(reason)),
     ).toEqual([]);
     expect(told.filter(({ lastTimestamp }) => !lastTimestamp)).toEqual([]);
     expect(told.map(({ reason }) => reason)).toEqual(

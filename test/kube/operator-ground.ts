@@ -29,6 +29,7 @@ import type { Credentials } from "../../operator/kube/credentials.ts";
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
 import type { ApiRequest, Transport } from "../../operator/kube/transport.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
+import { spreadQuickstart } from "../support/spread-quickstart.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { isDryRun } from "./dry-run.ts";
 import { FakeKubelet } from "./fake-kubelet.ts";
@@ -76,6 +77,11 @@ export interface Custom extends KubeObject {
 export function readExample(file: string): Manifest[] {
   const text = readFileSync(join(import.meta.dirname, "../../examples", file), "utf8");
   return parseAllDocuments(text).map((document) => document.toJS() as Manifest);
+}
+
+/** Its two tables are even from the start, so no replica moves while a test counts writes. */
+export function readSpreadQuickstart(): Manifest[] {
+  return parseAllDocuments(spreadQuickstart()).map((document) => document.toJS() as Manifest);
 }
 
 export function conditionOf(object: Custom, type: string): Condition | undefined {

@@ -11,7 +11,13 @@ import type { Topology } from "../../node/meta/topology.ts";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";
-import { conditionOf, type Manifest, OperatorGround, type RunningOperator, readExample } from "./operator-ground.ts";
+import {
+  conditionOf,
+  type Manifest,
+  OperatorGround,
+  type RunningOperator,
+  readSpreadQuickstart,
+} from "./operator-ground.ts";
 import { hasControlPlane } from "./shared-control-plane.ts";
 
 type Place = Awaited<ReturnType<OperatorGround["place"]>>;
@@ -64,7 +70,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     areManagersAway = false;
     isSettling = false;
     operator = await place.operator({ wrapManager });
-    await place.apply(readExample("quickstart.yaml"));
+    await place.apply(readSpreadQuickstart());
     for (const table of ["default", "orders"]) await place.ready("pikatables", table);
     await place.ready("pikaclusters", "demo");
   }, 120_000);

@@ -1,6 +1,6 @@
 /**
- * A Kubernetes with an operator, the quickstart's cluster, and a client that writes through its Service. The client runs
- * on the Kubernetes node of the operator, so that both live whatever becomes of the other nodes.
+ * A Kubernetes with an operator, the quickstart's cluster with leaders on all nodes, and a client that writes through its
+ * Service. The client runs on the Kubernetes node of the operator, so that both live whatever becomes of the others.
  */
 
 import { expect } from "vitest";
@@ -42,7 +42,7 @@ export class Shop<S extends Stage = OwnStage> {
     try {
       await prepare?.();
       const namespace = await new StageNamespace(stage, NAME).create();
-      await namespace.applyExample("quickstart.yaml");
+      await namespace.applySpreadQuickstart();
       const { items } = await stage.get<Pods>(`/api/v1/namespaces/${stage.namespaceOf(SYSTEM)}/pods`);
       const [operator] = items;
       if (!operator) throw new Error("the operator has no pod");

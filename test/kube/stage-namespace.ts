@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { messageOf } from "../../node/base/errors.ts";
+import { spreadQuickstart } from "../support/spread-quickstart.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ClientPod } from "./client-pod.ts";
 import type { KubeObject } from "./kube-api.ts";
@@ -94,6 +95,10 @@ export class StageNamespace {
   applyExample(file: string): Promise<string> {
     const text = readFileSync(join(import.meta.dirname, "../../examples", file), "utf8");
     return this.apply(...parseAllDocuments(text).map((document) => document.toJS() as object));
+  }
+
+  applySpreadQuickstart(): Promise<string> {
+    return this.apply(...parseAllDocuments(spreadQuickstart()).map((document) => document.toJS() as object));
   }
 
   /** Merges into a PikaCluster's spec. */
