@@ -19,6 +19,9 @@ const KIND_CONFIG = 3;
 export const KIND_NOOP = 4;
 
 const U32 = 0x1_0000_0000;
+/** A command's first word has its database above these bits. The count fits: each argument takes 4 of a body's 2^30 bytes. */
+const COUNT_BITS = 28;
+const COUNT_MASK = 2 ** COUNT_BITS - 1;
 /** Up to this size a byte loop is faster than a native copy, which costs some 50 ns a call. */
 const SMALL_COPY_BYTES = 64;
 
@@ -91,13 +94,18 @@ export function readHeader(view: DataView, at: number, header: EntryHeader): voi
   header.count = view.getUint32(at + 44);
 }
 
+/** The u32 with which a command begins. */
+export function commandWord(argv: Argv): number {
+  return ((argv.database << COUNT_BITS) | argv.count) >>> 0;
+}
+
 /** Writes one command at `at` of `out`, which has room for it; returns the position behind it. */
 export function writeCommand(out: Output, at: number, argv: Argv): number {
   const { buf, view } = out;
   const source = argv.buf;
   const { offsets, base } = argv;
   const count = argv.count;
-  view.setUint32(at, count);
+  view.setUint32(at, commandWord(argv));
   let to = at + 4;
   for (let i = 0; i < count; i++) {
     const start = offsets[base + 2 * i] as number;
@@ -123,7 +131,9 @@ export function readCommand(body: Output, range: { readonly at: number; readonly
   const { end } = range;
   argv.reset(buf);
   if (range.at + 4 > end) return -1;
-  const count = view.getUint32(range.at);
+  const word = view.getUint32(range.at);
+  const count = word & COUNT_MASK;
+  argv.database = word >>> COUNT_BITS;
   let at = range.at + 4;
   for (let i = 0; i < count; i++) {
     if (at + 4 > end) return -1;

@@ -7,7 +7,7 @@
 import type { Argv } from "../base/argv.ts";
 import { copyRange } from "../base/bytes.ts";
 import { crc32 } from "../base/crc32.ts";
-import { ENTRY_HEADER_BYTES } from "./entry.ts";
+import { commandWord, ENTRY_HEADER_BYTES } from "./entry.ts";
 import { STAGED_FROM_BYTES, type StagedFile, type Staging } from "./staging.ts";
 
 /** Bytes that one step copies, checksums or writes: about a millisecond. */
@@ -87,7 +87,7 @@ export class PreparedCommands {
   *#encode(commands: readonly Argv[]): Generator<void> {
     let workBytes = 0;
     for (const argv of commands) {
-      this.#packNumber(argv.count);
+      this.#packNumber(commandWord(argv));
       for (let i = 0; i < argv.count; i++) {
         const end = argv.end(i);
         let at = argv.start(i);

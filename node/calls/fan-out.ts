@@ -33,6 +33,7 @@ export function splitByKeys(argv: Argv, options: SplitOptions): readonly SlotPar
     let part = parts.get(slot);
     if (part === undefined) {
       part = { slot, argv: new Argv(argv.buf), places: [] };
+      part.argv.database = argv.database;
       part.argv.push(argv.start(0), argv.end(0));
       parts.set(slot, part);
     }

@@ -7,7 +7,7 @@
  * 2. As with SCAN, a key that exists from the beginning to the end is seen. Others may be.
  */
 
-import { Argv } from "../base/argv.ts";
+import type { Argv } from "../base/argv.ts";
 import { KeyPage } from "../commands/key-page.ts";
 import type { KeyRange } from "../commands/key-ranges.ts";
 import { slotOf } from "../meta/slot.ts";
@@ -37,14 +37,16 @@ export interface LeaderShare {
 export class KeyRangeWalk {
   readonly #world: CallWorld;
   readonly #target: Omit<CallTarget, "slot">;
+  readonly #argv: Argv;
   readonly #range: KeyRange;
   readonly #page: KeyPage;
   readonly #asking = new Set<Parts>();
   #isStopped = false;
 
-  constructor(world: CallWorld, { table, protocol }: Omit<CallTarget, "slot">, range: KeyRange) {
+  constructor(world: CallWorld, { table, protocol, argv }: Omit<CallTarget, "slot"> & { argv: Argv }, range: KeyRange) {
     this.#world = world;
     this.#target = { table, protocol };
+    this.#argv = argv;
     this.#range = range;
     this.#page = new KeyPage(range);
   }
@@ -85,7 +87,7 @@ export class KeyRangeWalk {
     for (const slot of slots) {
       let cursor = "0";
       do {
-        const call = commandCall({ ...this.#target, slot }, SCAN, this.#page.question(cursor));
+        const call = commandCall({ ...this.#target, slot }, SCAN, this.#page.question(this.#argv, cursor));
         const [reply = STOPPED] = await this.#askInTurn([call]);
         if (isErrorReply(reply)) return reply;
         cursor = this.#page.addScan(reply);
@@ -109,7 +111,7 @@ export class KeyRangeWalk {
     for (let from = 0; from < keys.length; from += STEP_VALUES) {
       const calls = keys.slice(from, from + STEP_VALUES).map((key) => {
         const slot = slotOf(key, 0, key.length, table.slots);
-        return commandCall({ table, slot, protocol }, GET, Argv.of("GET", key));
+        return commandCall({ table, slot, protocol }, GET, this.#argv.derive("GET", key));
       });
       const replies = await this.#askInTurn(calls, parts);
       const error = replies.find((reply) => isErrorReply(reply) && !reply.equals(WRONG_TYPE));

@@ -3,7 +3,7 @@
  * one of its keys, which is what serves a client that waited for several keys and what is logged.
  */
 
-import { Argv } from "../base/argv.ts";
+import type { Argv } from "../base/argv.ts";
 import { readClampedInteger } from "./argument-reader.ts";
 import { readTimeoutMs } from "./blocking-timeout.ts";
 import type { CommandExtras } from "./command-rows.ts";
@@ -26,12 +26,12 @@ export const BLOCKING_MULTI_POP: CommandExtras = {
 
 /** Of `BLPOP key [key …] timeout` and its like. */
 function popOverKey(argv: Argv, key: Buffer): Argv {
-  return Argv.of(argv.view(0), key, argv.view(argv.count - 1));
+  return argv.derive(argv.view(0), key, argv.view(argv.count - 1));
 }
 
 /** Of `BLMPOP timeout numkeys key [key …] LEFT|RIGHT [COUNT count]` and its like; the arguments make sense. */
 function numberedPopOverKey(argv: Argv, key: Buffer): Argv {
   const behind = 3 + (readClampedInteger(argv, 2) ?? 0);
   const options = Array.from({ length: argv.count - behind }, (_, i) => argv.view(behind + i));
-  return Argv.of(argv.view(0), argv.view(1), 1, key, ...options);
+  return argv.derive(argv.view(0), argv.view(1), 1, key, ...options);
 }

@@ -3,7 +3,7 @@
  * Pure: calls/key-range-walk.ts asks the slots and the leaders.
  */
 
-import { Argv } from "../base/argv.ts";
+import type { Argv } from "../base/argv.ts";
 import { type Bytes, NO_BYTES, type Shortlist } from "../datatypes/shortlist.ts";
 import { checkReplyRoom, type ReplyWriter } from "../resp/reply.ts";
 import { headerNumber, lineEnd } from "../resp/reply-scan.ts";
@@ -22,11 +22,11 @@ export class KeyPage {
     this.#page = createPage(range, checkReplyRoom);
   }
 
-  /** The SCAN that goes on in a slot. */
-  question(cursor: string): Argv {
+  /** The SCAN that goes on in a slot, in the database of the client's command. */
+  question(asked: Argv, cursor: string): Argv {
     const { type, pattern } = this.#range;
     const match = pattern === undefined ? [] : ["MATCH", bufferOf(pattern)];
-    return Argv.of("SCAN", cursor, "TYPE", type, ...match, "COUNT", STEP_RECORDS);
+    return asked.derive("SCAN", cursor, "TYPE", type, ...match, "COUNT", STEP_RECORDS);
   }
 
   /** Takes the reply of a SCAN, and answers its cursor. */

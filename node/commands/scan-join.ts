@@ -29,6 +29,7 @@ export class ScanJoin {
   /** MATCH and TYPE as the client gave them last. */
   readonly #filters = new Map<string, Buffer>();
   readonly #slotCount: number;
+  readonly #database: number;
   readonly #parts: Buffer[] = [];
   #hash = 0;
   #wanted = 0;
@@ -39,6 +40,7 @@ export class ScanJoin {
   /** @param argv the client's SCAN, its arity checked; @param slotCount of the table. */
   constructor(argv: Argv, slotCount: number) {
     this.#slotCount = slotCount;
+    this.#database = argv.database;
     const cursor = readCursor(argv, 1);
     const options = readScanOptions(argv, { from: 2, allowsType: true });
     if (cursor === undefined || typeof options === "string") {
@@ -58,7 +60,9 @@ export class ScanJoin {
   /** The SCAN for the slot to ask next: with the client's filters, from that slot's hash on, for what is still wanted. */
   question(): Argv {
     const count = Math.max(1, this.#wanted - this.#keyCount);
-    return Argv.of("SCAN", this.#hash, ...[...this.#filters].flat(), "COUNT", count);
+    const question = Argv.of("SCAN", this.#hash, ...[...this.#filters].flat(), "COUNT", count);
+    question.database = this.#database;
+    return question;
   }
 
   /** Takes the reply (RESP bytes) of the slot that was to be asked. */

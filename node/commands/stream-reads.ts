@@ -129,7 +129,7 @@ function overKey(argv: Argv, key: Buffer, isOfGroup: boolean): Argv {
   while (key.compare(argv.buf, argv.start(index), argv.end(index)) !== 0) index++;
   const options: (string | Buffer)[] = isOfGroup ? ["GROUP", argv.view(groupIndex), argv.view(groupIndex + 1)] : [];
   if (isAcknowledged) options.push("NOACK");
-  return Argv.of(
+  return argv.derive(
     argv.view(0),
     ...options,
     "COUNT",
@@ -144,7 +144,9 @@ function overKey(argv: Argv, key: Buffer, isOfGroup: boolean): Argv {
 function withStart(argv: Argv, start: string): Argv {
   const ids = start.split(" ");
   const kept = Array.from({ length: argv.count - ids.length - 1 }, (_, i) => argv.view(i + 1));
-  return Argv.join([argv.view(0), RESUMED, ...kept, ...ids.map((id) => Buffer.from(id))]);
+  const resumed = Argv.join([argv.view(0), RESUMED, ...kept, ...ids.map((id) => Buffer.from(id))]);
+  resumed.database = argv.database;
+  return resumed;
 }
 
 function waitOf(isOfGroup: boolean): CommandExtras {

@@ -149,6 +149,7 @@ class ElementSlices implements WriteSlices {
     const argv = this.#argv;
     const slice = this.#slice;
     slice.reset(argv.buf);
+    slice.database = argv.database;
     for (let i = 0; i < this.#first; i++) slice.push(argv.start(i), argv.end(i));
     let at = this.#next;
     for (let count = 0, sizeBytes = 0; at < argv.count && count < SLICE_ELEMENTS && sizeBytes < SLICE_BYTES; count++) {

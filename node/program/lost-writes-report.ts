@@ -119,13 +119,16 @@ function entryAsJson(body: Buffer, { header, argv }: Scratch): string {
   return JSON.stringify({ table, slot, term, index, time: timeOf(header), kind: kindOf(header), commands: shown });
 }
 
-/** The argument lists of a well-formed entry, as views of it. */
+/** The argument lists of a well-formed entry, as views of it. A SELECT stands wherever the database changes, from 0 on. */
 function commandsOf(body: Buffer, count: number, argv: Argv): Buffer[][] {
   const source = { buf: body, view: viewOf(body) };
   const commands: Buffer[][] = [];
   let at = ENTRY_HEADER_BYTES;
+  let database = 0;
   for (let i = 0; i < count; i++) {
     at = readCommand(source, { at, end: body.length }, argv);
+    if (argv.database !== database) commands.push([Buffer.from("SELECT"), Buffer.from(String(argv.database))]);
+    database = argv.database;
     const args: Buffer[] = [];
     for (let j = 0; j < argv.count; j++) args.push(body.subarray(argv.offsets[2 * j], argv.offsets[2 * j + 1]));
     commands.push(args);

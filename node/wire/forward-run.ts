@@ -11,6 +11,7 @@
 import { Argv } from "../base/argv.ts";
 import type { ByteReader } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
+import { readArgumentCount, readDatabase, writeCommandHead } from "./command-head.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { headOf, piecesBehind, readerOf, readJoined, sizeOfPieces } from "./pieces.ts";
 import { protocolError } from "./protocol-error.ts";
@@ -48,7 +49,7 @@ export function writeRunLane(body: ByteWriter, lane: number): void {
 /** Writes the next command of a run into its body. */
 export function writeRunCommand(body: ByteWriter, slot: number, argv: Argv): void {
   body.u16(slot);
-  body.varint(argv.count);
+  writeCommandHead(body, argv);
   for (let i = 0; i < argv.count; i++) body.bytes(argv.buf, argv.start(i), argv.end(i));
 }
 
@@ -84,11 +85,12 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
 };
 
 function readCommand(input: ByteReader): Argv {
-  const count = input.count(1);
-  if (count === 0) throw protocolError("a forward of a command without a name");
+  const database = readDatabase(input);
+  const count = readArgumentCount(input);
   if (scratch.offsets.length > 64) scratch = new Argv();
   const argv = scratch;
   argv.reset(input.buf);
+  argv.database = database;
   for (let i = 0; i < count; i++) {
     const size = input.byteLength();
     argv.push(input.at, input.at + size);

@@ -9,6 +9,7 @@
 import { Argv } from "../base/argv.ts";
 import type { ByteReader } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
+import { readArgumentCount, readDatabase, writeCommandHead } from "./command-head.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 import { readWatchSince, type WatchSince, writeWatchSince } from "./watch.ts";
@@ -83,7 +84,7 @@ export function forwardPieces(m: Forward): Buffer[] {
   let out = new ByteWriter();
   writeHeader(out, m);
   for (const argv of m.commands) {
-    out.varint(argv.count);
+    writeCommandHead(out, argv);
     for (let i = 0; i < argv.count; i++) {
       if (argv.lengthOf(i) <= COPIED_ARGUMENT_BYTES) out.bytes(argv.buf, argv.start(i), argv.end(i));
       else {
@@ -112,7 +113,7 @@ function writeHeader(out: ByteWriter, m: Forward): void {
 }
 
 function writeCommand(out: ByteWriter, argv: Argv): void {
-  out.varint(argv.count);
+  writeCommandHead(out, argv);
   for (let i = 0; i < argv.count; i++) out.bytes(argv.buf, argv.start(i), argv.end(i));
 }
 
@@ -124,9 +125,10 @@ function readCommands(input: ByteReader): Argv[] {
 }
 
 function readCommand(input: ByteReader): Argv {
-  const count = input.count(1);
-  if (count === 0) throw protocolError("a forward of a command without a name");
+  const database = readDatabase(input);
+  const count = readArgumentCount(input);
   const argv = new Argv(input.buf, count);
+  argv.database = database;
   for (let i = 0; i < count; i++) {
     const size = input.byteLength();
     argv.push(input.at, input.at + size);

@@ -6,6 +6,8 @@
  */
 
 import { ByteReader } from "../base/byte-reader.ts";
+import type { ByteWriter } from "../base/byte-writer.ts";
+import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/databases.ts";
 import { type LogPosition, readPosition, writePosition } from "./binlog-sync.ts";
 import { PART_BYTES } from "./frame.ts";
 import type { MessageCodec } from "./message-codec.ts";
@@ -33,6 +35,8 @@ export interface SnapshotBegin {
   readonly cause: SnapshotCause;
   /** Where earlier terms ended. Slots have these only from feature level 2 on, at which every peer can read them. */
   readonly termEnds?: readonly Omit<LogPosition, "crc">[] | undefined;
+  /** Like term ends, these exist only from feature level 2 on. */
+  readonly databases?: SlotDatabases | undefined;
 }
 
 export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
@@ -44,12 +48,13 @@ export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
     out.u64(m.expiringCount);
     out.u64(m.sizeBytes);
     out.u8(CAUSES[m.cause]);
-    if (m.termEnds === undefined) return;
-    out.varint(m.termEnds.length);
-    for (const { term, index } of m.termEnds) {
+    if (m.termEnds === undefined && m.databases === undefined) return;
+    out.varint(m.termEnds?.length ?? 0);
+    for (const { term, index } of m.termEnds ?? []) {
       out.u64(term);
       out.u64(index);
     }
+    if (m.databases !== undefined) writeDatabases(out, m.databases);
   },
   read(input) {
     const term = input.u64();
@@ -62,12 +67,27 @@ export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
     if (cause === undefined) throw protocolError("a snapshot of an unknown cause");
     const begin = { term, position, nowMs, keyCount, expiringCount, sizeBytes, cause };
     if (input.remaining === 0) return begin;
-    return {
-      ...begin,
-      termEnds: Array.from({ length: input.count(16) }, () => ({ term: input.u64(), index: input.u64() })),
-    };
+    const termEnds = Array.from({ length: input.count(16) }, () => ({ term: input.u64(), index: input.u64() }));
+    if (input.remaining === 0) return { ...begin, termEnds };
+    return { ...begin, ...(termEnds.length > 0 && { termEnds }), databases: readDatabases(input) };
   },
 };
+
+function writeDatabases(out: ByteWriter, { nextKeyspace, states }: SlotDatabases): void {
+  out.u32(nextKeyspace);
+  for (const { keyspace, keyCount, expiringCount } of states) {
+    out.u32(keyspace);
+    out.u64(keyCount);
+    out.u64(expiringCount);
+  }
+}
+
+function readDatabases(input: ByteReader): SlotDatabases {
+  const readState = () => ({ keyspace: input.u32(), keyCount: input.u64(), expiringCount: input.u64() });
+  const databases = { nextKeyspace: input.u32(), states: Array.from({ length: INTERNAL_DATABASE + 1 }, readState) };
+  if (!haveOwnKeyspaces(databases)) throw protocolError("a snapshot in which two databases have one key space");
+  return databases;
+}
 
 export interface SnapshotEntry {
   readonly key: Buffer;
