@@ -8,6 +8,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import { GROUP_LINK_BYTES, isGrouped } from "./group-link.ts";
 
 export const ENTRY_HEADER_BYTES = 48;
 /** A body of this size is worked on in steps, and lies in memory that is never reused. */
@@ -155,6 +156,7 @@ export function isWellFormedEntry(
   const view = viewOf(body);
   const { header, argv } = scratch;
   readHeader(view, 0, header);
+  if (body[1] !== 0 && !(isGrouped(body) && header.kind === KIND_COMMANDS)) return false;
   switch (header.kind) {
     case KIND_COMMANDS: {
       if (header.count === 0) return false;
@@ -164,7 +166,7 @@ export function isWellFormedEntry(
         at = readCommand(out, { at, end: body.length }, argv);
         if (argv.count === 0) return false;
       }
-      return at === body.length;
+      return at === body.length - (isGrouped(body) ? GROUP_LINK_BYTES : 0);
     }
     case KIND_RAFT_STATE:
       return body.length === ENTRY_HEADER_BYTES + 8;

@@ -12,6 +12,9 @@ export const FIRST_LOCAL_KIND = 0x80;
 export const KIND_CHECKPOINT = 0x81;
 export const KIND_DURABLE = 0x82;
 export const KIND_POSITION = 0x83;
+/** The brackets around entries that count only together. Their body is this one byte. */
+export const KIND_GROUP_BEGIN = 0x84;
+export const KIND_GROUP_END = 0x85;
 
 const CHECKPOINT_HEADER_BYTES = 8;
 const CHECKPOINT_SLOT_BYTES = 32;
@@ -157,6 +160,9 @@ export function isWellFormedLocal(body: Buffer): boolean {
       return body.length === DURABLE_BODY_BYTES;
     case KIND_POSITION:
       return body.length === POSITION_BODY_BYTES;
+    case KIND_GROUP_BEGIN:
+    case KIND_GROUP_END:
+      return body.length === 1;
     default:
       return false;
   }

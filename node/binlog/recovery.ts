@@ -21,6 +21,8 @@ import {
   isWellFormedLocal,
   KIND_CHECKPOINT,
   KIND_DURABLE,
+  KIND_GROUP_BEGIN,
+  KIND_GROUP_END,
   KIND_POSITION,
   type LogPlace,
   type SlotPositionRecord,
@@ -193,6 +195,7 @@ class Recovery {
     for (let at = SEGMENT_HEADER_BYTES; at < bytes.length; ) {
       const end = recordEnd(bytes, view, at);
       if (end === undefined) return at;
+      if (bytes[at + RECORD_HEADER_BYTES] === KIND_GROUP_BEGIN && !hasGroupEnd(bytes, view, end)) return at;
       this.#takeRecord(
         { segment, offset: at, crc: view.getUint32(at + 4) },
         bytes.subarray(at + RECORD_HEADER_BYTES, end),
@@ -410,6 +413,14 @@ function recordEnd(bytes: Buffer, view: DataView, at: number): number | undefine
   const end = at + RECORD_HEADER_BYTES + size;
   if (size === 0 || size > MAX_BODY_BYTES || end > bytes.length) return undefined;
   return crc32(bytes, at + RECORD_HEADER_BYTES, end) === view.getUint32(at + 4) ? end : undefined;
+}
+
+/** Whether whole records lead from `from` to the end of a group. */
+function hasGroupEnd(bytes: Buffer, view: DataView, from: number): boolean {
+  for (let at = from, end = recordEnd(bytes, view, at); end !== undefined; at = end, end = recordEnd(bytes, view, at)) {
+    if (bytes[at + RECORD_HEADER_BYTES] === KIND_GROUP_END) return true;
+  }
+  return false;
 }
 
 /**

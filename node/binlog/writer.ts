@@ -14,6 +14,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
+import { copyRange } from "../base/bytes.ts";
 import { crc32, joinCrc32 } from "../base/crc32.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import {
@@ -29,6 +30,7 @@ import {
   writeHeader,
 } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
+import { FLAG_GROUPED, GROUP_LINK_BYTES, type GroupLink, writeGroupLink } from "./group-link.ts";
 import type { LargeBodies } from "./large-bodies.ts";
 import {
   encodeDurable,
@@ -148,15 +150,24 @@ export class LogWriter {
     this.#finish(log, chunk, end);
   }
 
-  /** Appends several commands (EXEC) as one entry. */
-  appendAll(log: SlotLog, stamp: EntryStamp, commands: readonly { readonly argv: Argv }[]): void {
-    let bodyBytes = ENTRY_HEADER_BYTES;
+  /** Appends several commands (EXEC) as one entry. `link` names the next entry of its group. */
+  appendAll(log: SlotLog, stamp: EntryStamp, commands: readonly { readonly argv: Argv }[], link?: GroupLink): void {
+    let bodyBytes = ENTRY_HEADER_BYTES + (link ? GROUP_LINK_BYTES : 0);
     for (const { argv } of commands) bodyBytes += commandSizeBytes(argv);
     const chunk = this.#room(RECORD_HEADER_BYTES + bodyBytes);
+    const start = chunk.length + RECORD_HEADER_BYTES;
     this.#stamp(log, stamp, commands.length);
-    let at = writeHeader(chunk.view, chunk.length + RECORD_HEADER_BYTES, this.#header);
+    let at = writeHeader(chunk.view, start, this.#header);
     for (const { argv } of commands) at = writeCommand(chunk, at, argv);
-    this.#finish(log, chunk, at);
+    if (link) chunk.buf[start + 1] = FLAG_GROUPED;
+    this.#finish(log, chunk, link ? writeGroupLink(chunk.buf, at, link) : at);
+  }
+
+  /** Appends a local record that is framed already, such as the brackets of a group (group-writer.ts). */
+  appendFramed(record: Buffer): void {
+    const chunk = this.#room(record.length);
+    chunk.length = copyRange(record, 0, record.length, chunk.buf, chunk.length);
+    this.#turnRecordCount++;
   }
 
   /** Begins the work that a large entry needs before `appendPrepared` or `appendBody`. */
@@ -209,7 +220,7 @@ export class LogWriter {
     const { term, index, crc } = position;
     const { table, slot, replica } = log;
     this.#touch(log);
-    this.#local(encodePosition({ table, slot, replica, term, index, crc, replacedCrc: 0 }));
+    this.appendFramed(frameRecord(encodePosition({ table, slot, replica, term, index, crc, replacedCrc: 0 })));
     log.cutBehind(position);
   }
 
@@ -223,14 +234,14 @@ export class LogWriter {
     position: SlotPosition & Pick<SlotPositionRecord, "replacedCrc">,
   ): void {
     this.#touch(log);
-    this.#local(encodePosition({ ...position, table: log.table, slot: log.slot, replica }));
+    this.appendFramed(frameRecord(encodePosition({ ...position, table: log.table, slot: log.slot, replica })));
     log.reset(replica, position);
   }
 
   /** Records what the replica has promised. Sync before it is answered for. */
   appendRaftState(state: RaftState): void {
     this.#deps.raftStates.set(state);
-    this.#local(encodeRaftState(state));
+    this.appendFramed(frameRecord(encodeRaftState(state)));
   }
 
   /**
@@ -341,12 +352,6 @@ export class LogWriter {
     this.#outside.push({ segment: start.segment, offset: 0, pieces: [start.bytes] });
     this.#turnRecordCount = 0;
     return start.segment;
-  }
-
-  #local(body: Buffer): void {
-    const chunk = this.#room(RECORD_HEADER_BYTES + body.length);
-    chunk.length += frameRecord(body).copy(chunk.buf, chunk.length);
-    this.#turnRecordCount++;
   }
 
   /** The chunk to encode `sizeBytes` into. */

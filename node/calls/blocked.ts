@@ -11,9 +11,11 @@
  */
 
 import { Argv } from "../base/argv.ts";
+import { present } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { DataCommand } from "../commands/command.ts";
-import type { Outcome, SlotExecutor } from "../shard/executor.ts";
+import { slotOf } from "../meta/slot.ts";
+import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import { shapeNamed } from "./command-shape.ts";
 import { type Reply, render } from "./replies.ts";
 import type { CommandCall } from "./slot-call.ts";
@@ -74,6 +76,7 @@ interface Waiter {
 
 export class BlockedCalls {
   readonly #clock: Clock;
+  readonly #executors: Pick<Executors, "find">;
   /** The command TYPE, by which a woken key is looked at. Without its flags it is no hit or miss of the keyspace. */
   readonly #typeCommand: DataCommand = { ...shapeNamed("type").command, flags: [] };
   readonly #ttlCommand: DataCommand = { ...shapeNamed("pttl").command, flags: [] };
@@ -83,7 +86,8 @@ export class BlockedCalls {
   readonly #waiters = new Set<Waiter>();
   #touched = new Set<WatchedKey>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, executors: Pick<Executors, "find">) {
+    this.#executors = executors;
     this.#clock = clock;
   }
 
@@ -97,7 +101,7 @@ export class BlockedCalls {
     const waiter: Waiter = { blocked, owner, watched: [], timer: undefined };
     this.#waiters.add(waiter);
     for (const key of awaitedKeys(blocked.call)) {
-      const watched = this.#watch(key, blocked.executor);
+      const watched = this.#watch(key, this.#executorOf(key, blocked));
       watched.waiters.set(waiter, undefined);
       waiter.watched.push(watched);
       if (needsKey(waiter) && watched.expiry === undefined) this.#awaitExpiry(watched);
@@ -120,7 +124,7 @@ export class BlockedCalls {
   /** Gives back the waiters of slots that are not served here any more, and will not be again by `isOurs`. */
   releaseMoved(isOurs: (executor: SlotExecutor) => boolean): void {
     for (const waiter of [...this.#waiters]) {
-      if (waiter.blocked.executor.isServing || isOurs(waiter.blocked.executor)) continue;
+      if (waiter.watched.every(({ executor }) => executor.isServing || isOurs(executor))) continue;
       this.#forget(waiter);
       waiter.owner.onMoved();
     }
@@ -136,7 +140,7 @@ export class BlockedCalls {
       if (reading === undefined && emptied.has(group)) continue;
       const retry = known ?? this.#prepareRetry(waiter, watched);
       if (emptied.has(retry.queue)) continue;
-      const outcome = this.#holds(watched, group) ? this.#serveWaiter(waiter, retry) : "block";
+      const outcome = this.#holds(watched, group) ? this.#serveWaiter(waiter, watched, retry) : "block";
       if (outcome === "miss") this.#serveOnceLoaded(watched);
       // What a refused read would have got is still there for the next one, and no further write need come.
       if (outcome !== "done" && (outcome !== "refused" || reading === undefined)) emptied.add(retry.queue);
@@ -168,12 +172,17 @@ export class BlockedCalls {
     return woken;
   }
 
-  #serveWaiter(waiter: Waiter, { command, argv }: Retry): Outcome {
-    const { executor, call } = waiter.blocked;
+  #serveWaiter(waiter: Waiter, { executor }: WatchedKey, retry: Retry): Outcome {
+    const { call } = waiter.blocked;
+    // Only a move keeps all of its keys when it is tried again.
+    const isAcross = call.isAcross && retry.argv === call.argv;
     let outcome = "block" as Outcome;
     const bytes = render(call.protocol, (reply) => {
-      outcome = executor.execute(command, argv, reply);
+      outcome = isAcross
+        ? executor.executeAcross(retry, reply, call.table)
+        : executor.execute(retry.command, retry.argv, reply);
     });
+    if (call.isAcross) call.writtenSlots = isAcross ? executor.writtenSlots : [executor.slot];
     if (outcome === "done" || outcome === "refused") this.#forget(waiter);
     if (outcome === "done") waiter.owner.onExecuted([bytes]);
     if (outcome === "refused") tellRefusal(executor, waiter.owner);
@@ -203,6 +212,15 @@ export class BlockedCalls {
     const type = render(2, (reply) => watched.executor.execute(this.#typeCommand, Argv.of("TYPE", watched.key), reply));
     // Where the type cannot be told now, the waiter's own command finds out why.
     return type.length === 0 || type.toString("latin1") === wanted;
+  }
+
+  /** The command has just read the key there. */
+  #executorOf(key: Buffer, { call: { isAcross, table }, executor }: BlockedCommand): SlotExecutor {
+    if (!isAcross) return executor;
+    return present(
+      this.#executors.find(table.id, slotOf(key, 0, key.length, table.slots)),
+      "the slot of an awaited key",
+    );
   }
 
   #watch(key: Buffer, executor: SlotExecutor): WatchedKey {

@@ -69,7 +69,7 @@ export class Calls implements Service {
     const held = new HeldReplies(clock, routes, executors.lease);
     const turn = new Turn(() => this.#append(), deps.fatal, held);
     const backlog = new Backlog(clock, turn);
-    const blocked = new BlockedCalls(clock);
+    const blocked = new BlockedCalls(clock, executors);
     const local = new LocalSlots({ self, clock, log, executors, turn, backlog, blocked, held, writeDelayMs });
     const longRuns = new LongRuns({ clock, backlog, blocked, rests: new Rests(clock, deps.coreWaitMs) });
     const asker = new Asker(clock);

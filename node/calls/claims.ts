@@ -12,7 +12,7 @@ export const NO_CLAIM: Claim = 0;
 /** Room for each slot and for LED_SLOTS. */
 const SLOT_CODES = 32_768;
 
-export function claimOf(call: SlotCall): Claim {
+export function claimOf(call: Pick<SlotCall, "table" | "slot" | "isWrite">): Claim {
   return 2 * (call.table.id * SLOT_CODES + call.slot + 1) + (call.isWrite ? 1 : 0);
 }
 

@@ -1,21 +1,22 @@
 /**
- * WATCH and EXEC of one connection as calls. All watched keys lie in one slot, and the EXEC that follows runs there.
+ * WATCH and EXEC of one connection as calls. They all go by the slot of the first watched key, and the EXEC that follows too.
  * Each method writes its reply, or gives a promise of it.
  */
 
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
+import type { BatchStep } from "../shard/executor.ts";
 import type { Lane } from "./lane.ts";
 import { errorReply } from "./refusals.ts";
 import { render } from "./replies.ts";
-import { type BatchStep, batchCall, type CallTarget, type SlotCall, watchCall } from "./slot-call.ts";
+import { batchCall, type CallTarget, type SlotCall, watchCall } from "./slot-call.ts";
 import { Watch, watchedBytesOf } from "./watch.ts";
 
 /** What the keys of one connection's watches may take: a client that watches more is refused. */
 const MAX_WATCHED_BYTES = 1024 * 1024;
 
 export class ExecCalls {
-  /** The slot of the watched keys; -1 while there are none. */
+  /** The slot of the first watched key; -1 while there are none. */
   watchedSlot = -1;
   readonly #lane: Lane;
   #watch: Watch | undefined;
@@ -24,6 +25,10 @@ export class ExecCalls {
 
   constructor(lane: Lane) {
     this.#lane = lane;
+  }
+
+  get watchedKeys(): readonly Buffer[] {
+    return this.#keys;
   }
 
   /** A WATCH that fails makes the next EXEC answer nil, since the client may have sent that already. */

@@ -6,8 +6,9 @@
 
 import { Argv } from "../base/argv.ts";
 import type { FanOut } from "../commands/command.ts";
+import { sumOf } from "../commands/leader-join.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import { headerNumber, isErrorReply, isNilReply, lineEnd, replyEnd } from "../resp/reply-scan.ts";
+import { isErrorReply, lineEnd, replyEnd } from "../resp/reply-scan.ts";
 
 /** The part of a command that goes to one slot. */
 export interface SlotPart {
@@ -74,32 +75,4 @@ function joinArrays(parts: readonly { places: readonly number[]; reply: Buffer }
   }
   into.array(elements.length);
   for (const { buf, start, end } of elements) into.raw(buf, start, end);
-}
-
-/** How the replies of all leaders are joined. */
-export interface LeaderJoin {
-  readonly join: Exclude<Extract<FanOut, { over: "leaders" }>["join"], "keyRange">;
-  /** In [0, 1): which of several values `anyValue` takes. */
-  readonly pick: number;
-}
-
-/** Writes one reply for the replies of all slots or leaders of a table. */
-export function joinLeaders(how: LeaderJoin, replies: readonly Buffer[], into: ReplyWriter): void {
-  const error = replies.find(isErrorReply);
-  if (error !== undefined) into.raw(error);
-  else if (how.join === "ok") into.ok();
-  else if (how.join === "sum") into.integer(sumOf(replies));
-  else if (how.join === "arrays") {
-    into.array(sumOf(replies));
-    for (const reply of replies) into.raw(reply, lineEnd(reply, 0));
-  } else {
-    const values = replies.filter((reply) => !isNilReply(reply));
-    const chosen = values[Math.floor(how.pick * values.length)];
-    if (chosen === undefined) into.nil();
-    else into.raw(chosen);
-  }
-}
-
-function sumOf(replies: readonly Buffer[]): number {
-  return replies.reduce((sum, reply) => sum + headerNumber(reply, 0), 0);
 }

@@ -80,8 +80,22 @@ export class HeldReplies {
     else this.#forLease.push(this.#hold(claim, settle));
   }
 
-  /** Holds the reply to a write of the turn that is ending until enough followers have the slot's log up to `index`. */
-  holdForFollowers(call: SlotCall, index: number, settle: Settle): void {
+  /** Holds the reply to a write of the turn that is ending until enough followers have each slot's log up to its index. */
+  holdForFollowers(
+    call: SlotCall,
+    ends: readonly { readonly slot: number; readonly index: number }[],
+    settle: Settle,
+  ): void {
+    let openCount = ends.length;
+    const settleOnce: Settle = (error) => {
+      if (openCount === 0) return;
+      openCount = error === undefined ? openCount - 1 : 0;
+      if (openCount === 0) settle(error);
+    };
+    for (const { slot, index } of ends) this.#holdFor({ table: call.table, slot, isWrite: true }, index, settleOnce);
+  }
+
+  #holdFor(call: Pick<SlotCall, "table" | "slot" | "isWrite">, index: number, settle: Settle): void {
     const claim = claimOf(call);
     let waiting = this.#forFollowers.get(claim);
     if (waiting === undefined) {

@@ -13,14 +13,7 @@ import type { Backlog } from "./backlog.ts";
 import type { BlockedCalls } from "./blocked.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import { execAbortText, failureText } from "./refusals.ts";
-import {
-  type BatchCall,
-  needsFollowers,
-  type RunningTask,
-  type SlotCall,
-  type TaskCall,
-  type WatchCall,
-} from "./slot-call.ts";
+import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
 import type { Turn } from "./turn.ts";
 
 /** A quick command of at most this weight runs in any turn, and is not timed. */
@@ -92,6 +85,14 @@ export class LocalSlots {
     return present(this.#deps.executors.find(call.table.id, call.slot), "the executor of a call that ran here");
   }
 
+  /** Where the logs end of the slots that the call, which has just run here, rests on. */
+  endsOf({ table, slot, writtenSlots }: SlotCall): { readonly slot: number; readonly index: number }[] {
+    return (writtenSlots?.length ? writtenSlots : [slot]).map((one) => ({
+      slot: one,
+      index: present(this.#deps.executors.find(table.id, one), "the executor of a call that ran here").state.index,
+    }));
+  }
+
   #runTimed(call: SlotCall, executor: SlotExecutor | undefined, reply: ReplyWriter): Attempt {
     const { backlog, clock } = this.#deps;
     if (!backlog.admits(call.weightBytes > HEAVY_BYTES)) return "backlog";
@@ -106,9 +107,9 @@ export class LocalSlots {
     const executor = found as SlotExecutor;
     const mark = reply.length;
     const outcome =
-      call.kind === "command"
+      call.kind === "command" && !call.isAcross
         ? executor.execute(call.shape.command, call.argv, reply)
-        : runTransactional(call, executor, reply);
+        : this.#runTransactional(call, executor, reply);
     if (outcome === "done") {
       const { blocked } = this.#deps;
       if (blocked.hasTouched) blocked.serve();
@@ -122,6 +123,28 @@ export class LocalSlots {
     return "done";
   }
 
+  #runTransactional(
+    call: Exclude<SlotCall, TaskCall>,
+    executor: SlotExecutor,
+    reply: ReplyWriter,
+  ): Outcome | "elsewhere" {
+    let outcome: Outcome = "done";
+    if (call.kind === "watch") {
+      if (!call.watch.addHere(this.#deps.executors, call.keys)) return "elsewhere";
+      reply.ok();
+    } else if (call.kind === "command") {
+      outcome = executor.executeAcross({ command: call.shape.command, argv: call.argv }, reply, call.table);
+      call.writtenSlots = executor.writtenSlots;
+    } else if (call.watch?.isIntactHere(executor) === false) reply.nilArray();
+    else {
+      reply.array(call.steps.length);
+      if (call.steps.length === 0) return "done";
+      outcome = executor.executeAll(call.steps, reply, call.table);
+      call.writtenSlots = executor.writtenSlots;
+    }
+    return outcome;
+  }
+
   #runTask(call: TaskCall, reply: ReplyWriter): Attempt {
     const mark = reply.length;
     try {
@@ -132,16 +155,4 @@ export class LocalSlots {
       return "done";
     }
   }
-}
-
-function runTransactional(call: BatchCall | WatchCall, executor: SlotExecutor, reply: ReplyWriter): Outcome {
-  if (call.kind === "watch") {
-    call.watch.addHere(executor, call.keys);
-    reply.ok();
-  } else if (call.watch?.isIntactHere(executor) === false) reply.nilArray();
-  else {
-    reply.array(call.steps.length);
-    if (call.steps.length > 0) return executor.executeAll(call.steps, reply);
-  }
-  return "done";
 }

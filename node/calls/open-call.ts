@@ -209,9 +209,9 @@ export class OpenCall implements AskedCall {
     this.#taker?.onExecuted?.();
     if (reply.length === 1) turn.noteReplyBeside(sizeOfPieces(reply));
     if (needsFollowers(call)) {
-      const { index } = local.executorOf(call).state;
+      const ends = local.endsOf(call);
       lane.window.noteReply(sizeOfPieces(reply));
-      turn.whenSafe(NO_CLAIM, (error) => (error ? settle(error) : held.holdForFollowers(call, index, settle)));
+      turn.whenSafe(NO_CLAIM, (error) => (error ? settle(error) : held.holdForFollowers(call, ends, settle)));
     } else turn.whenSafe(claimOf(call), settle);
   }
 

@@ -4,13 +4,15 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import { NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/key-slots.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import { ERRORS } from "../resp/error-texts.ts";
+import type { BatchStep } from "../shard/executor.ts";
 import type { Forward } from "../wire/forward.ts";
-import { CommandShape, NO_KEYS, UNCLEAR_KEYS } from "./command-shape.ts";
+import { CommandShape } from "./command-shape.ts";
 import type { ReplicaWaits } from "./replica-waits.ts";
 import type { Routes } from "./routes.ts";
-import { type BatchStep, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "./slot-call.ts";
+import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "./slot-call.ts";
 import type { SplitCalls } from "./split.ts";
 import type { Watch } from "./watch.ts";
 
@@ -32,6 +34,8 @@ export class PeerRequests {
     dataCommands.map((command) => [command, new CommandShape(command)]),
   );
   #lastShape: CommandShape | undefined;
+  /** The slot of the keys that were checked last. */
+  #lastSlot = 0;
 
   constructor(deps: PeerRequestsDeps) {
     this.#deps = deps;
@@ -41,7 +45,7 @@ export class PeerRequests {
   ofRun(target: CallTarget, argv: Argv): Requested {
     const shape = this.#check(target, argv);
     if (typeof shape !== "object") return shape;
-    return shape.mayBlock(argv) ? "ERR not a command that is forwarded in a run" : commandCall(target, shape, argv);
+    return shape.mayBlock(argv) ? "ERR not a command that is forwarded in a run" : this.#callOf(target, shape, argv);
   }
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
@@ -59,7 +63,7 @@ export class PeerRequests {
     }
     const shape = this.#check(target, argv);
     if (typeof shape !== "object") return shape;
-    if (target.slot !== LED_SLOTS) return commandCall(target, shape, argv);
+    if (target.slot !== LED_SLOTS) return this.#callOf(target, shape, argv);
     if (shape.command.fanOut?.over !== "leaders") return ERRORS.crossSlot;
     // By another topology this node may lead other slots than the peer means: some would be missed, or asked twice.
     return forward.epoch === routes.epoch ? split.callOfLeader({ ...target, shape, argv }, routes.self) : undefined;
@@ -68,14 +72,19 @@ export class PeerRequests {
   #ofExec(target: CallTarget, commands: readonly Argv[], watch: Watch | undefined): Requested {
     const steps: BatchStep[] = [];
     for (const argv of commands) {
-      const shape = this.#check(target, argv);
+      const shape = this.#check(target, argv, target.table.isTogether || steps.length > 0);
       if (typeof shape !== "object") return shape;
       steps.push({ command: shape.command, argv });
     }
     return batchCall(target, steps, watch);
   }
 
-  #check(target: CallTarget, argv: Argv): CommandShape | string | undefined {
+  /** The call of the command that was checked last. */
+  #callOf(target: CallTarget, shape: CommandShape, argv: Argv): SlotCall {
+    return (this.#lastSlot === SEVERAL_SLOTS ? acrossCall : commandCall)(target, shape, argv);
+  }
+
+  #check(target: CallTarget, argv: Argv, takesAnySlot = false): CommandShape | string | undefined {
     if (target.slot >= target.table.slots) return undefined;
     const command = this.#registry.resolve(argv);
     if (typeof command === "string") return command;
@@ -83,6 +92,9 @@ export class PeerRequests {
     const shape = this.#lastShape;
     if (shape === undefined) return "ERR not a command over data";
     const slot = shape.slotOfKeys(argv, target.table.slots);
-    return slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS ? shape : MISPLACED;
+    this.#lastSlot = slot;
+    if (slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS) return shape;
+    // A call over several slots is checked once more when it runs, and gets a CROSSSLOT if the table was spread meanwhile.
+    return (slot === SEVERAL_SLOTS && target.slot !== LED_SLOTS) || (takesAnySlot && slot >= 0) ? shape : MISPLACED;
   }
 }

@@ -4,9 +4,9 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import type { DataCommand } from "../commands/command.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
+import type { BatchStep } from "../shard/executor.ts";
 import type { CommandShape } from "./command-shape.ts";
 import type { TableView } from "./tables.ts";
 import type { Watch } from "./watch.ts";
@@ -30,18 +30,17 @@ interface CallBase extends CallTarget {
   readonly isWrite: boolean;
   /** The bytes of the arguments, and something for each: a measure of both memory and work. */
   readonly weightBytes: number;
+  /** Of a call that may concern other slots than its own: those that it has changed here. */
+  writtenSlots?: readonly number[];
 }
 
 export interface CommandCall extends CallBase {
   readonly kind: "command";
   readonly shape: CommandShape;
+  /** It calls other commands, or has keys of several slots. `slot` only says where it goes. */
+  readonly isAcross: boolean;
   /** It may be a decoder's, which is filled anew for the next command: a call that waits puts a copy here. */
   argv: Argv;
-}
-
-export interface BatchStep {
-  readonly command: DataCommand;
-  readonly argv: Argv;
 }
 
 /** Commands that run as one, if the watch is intact. The reply is their array, a nil array, or one error. */
@@ -83,7 +82,19 @@ export interface TaskCall extends CallBase, Task {
 export type SlotCall = CommandCall | BatchCall | WatchCall | TaskCall;
 
 export function commandCall({ table, slot, protocol }: CallTarget, shape: CommandShape, argv: Argv): CommandCall {
-  return { kind: "command", table, slot, protocol, isWrite: shape.isWrite, weightBytes: weigh(argv), shape, argv };
+  const { isWrite, isProgram: isAcross } = shape;
+  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), shape, isAcross, argv };
+}
+
+/** A command over keys of several slots that lead together. */
+export function acrossCall({ table, slot, protocol }: CallTarget, shape: CommandShape, argv: Argv): CommandCall {
+  const { isWrite } = shape;
+  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), shape, isAcross: true, argv };
+}
+
+/** Whether the call may read or write in other slots than its own. */
+export function mayLeaveSlot(call: SlotCall): boolean {
+  return call.table.isTogether && (call.kind === "command" ? call.isAcross : call.kind !== "task");
 }
 
 export function batchCall(target: CallTarget, steps: readonly BatchStep[], watch: Watch | undefined): BatchCall {
@@ -113,7 +124,8 @@ export function needsFollowers(call: SlotCall): boolean {
 
 /** Whether a client could tell from its replies or its data that `later` was executed before `earlier`. */
 export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
-  if (earlier.table !== later.table || earlier.slot !== later.slot) return false;
+  if (earlier.table !== later.table) return false;
+  if (earlier.slot !== later.slot && !mayLeaveSlot(earlier) && !mayLeaveSlot(later)) return false;
   if (earlier.isWrite || !later.isWrite) return earlier.isWrite;
   const read = keysOf(earlier);
   const written = keysOf(later);
@@ -127,7 +139,7 @@ const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);
   if (keys === undefined) {
-    const namesAll = call.kind === "command" && call.shape.keyPrefixes(call.argv).length === 0;
+    const namesAll = call.kind === "command" && !call.shape.isProgram && call.shape.keyPrefixes(call.argv).length === 0;
     keys = new Set(namesAll ? call.shape.keyPositions(call.argv)?.map((at) => call.argv.text(at)) : []);
     knownKeys.set(call, keys);
   }

@@ -6,6 +6,7 @@
 
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { TableId } from "../meta/ids.ts";
+import { isTogether } from "../meta/together.ts";
 import type { Topology } from "../meta/topology.ts";
 
 /** The table that connections see before they say otherwise. */
@@ -20,6 +21,9 @@ export class TableView {
   passwordHashes: readonly string[] = [];
   /** Whether its clients are sent to the leaders by MOVED. */
   isRedirecting = false;
+  /** See TableReach. */
+  isTogether = false;
+  wantsTogether = false;
   /** So many followers must have a write before it is answered. */
   minInSync = 0;
   /** The cluster's feature level. */
@@ -64,6 +68,8 @@ export class Tables {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, table.slots);
       view.passwordHashes = table.passwordHashes;
       view.isRedirecting = table.clientRouting === "Redirect";
+      view.wantsTogether = table.leaders === "Together";
+      view.isTogether = isTogether(topology, table.id);
       view.minInSync = table.minInSyncReplicas ?? 0;
       view.featureLevel = topology.featureLevel;
       this.#byId.set(table.id, view);

@@ -1,17 +1,18 @@
 /**
- * Watched keys of one slot (WATCH … EXEC). The leader that was asked knows them by their version numbers: this node, or a
+ * Watched keys (WATCH … EXEC). The leader that was asked knows them by their version numbers: this node, or a
  * peer that keeps them for this node. The versions are lost with that leadership, and with the link to the peer. Then the
  * present leader looks into its log from the mark of each WATCH on (shard/watch-marks.ts).
  *
  * A watch counts as touched, so that EXEC answers nil, where its versions are lost and
- * - a WATCH has no mark, or the present leader speaks a protocol without marks;
+ * - a WATCH has no mark, as with keys of several slots, or the present leader speaks a protocol without marks;
  * - the slot may have lost writes since, by a failover or a restart. The client may have read one of them.
  */
 
 import type { TableId } from "../meta/ids.ts";
+import { slotOf } from "../meta/slot.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
-import type { SlotExecutor } from "../shard/executor.ts";
+import type { Executors, SlotExecutor } from "../shard/executor.ts";
 import { WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
 import type { WatchMade, WatchSince } from "../wire/watch.ts";
 
@@ -26,16 +27,16 @@ interface SlotTerms {
 }
 
 interface WatchTarget {
-  readonly table: { readonly id: TableId };
+  readonly table: { readonly id: TableId; readonly slots: number };
   readonly slot: number;
 }
 
-/** What a leader on this node knows of the keys. */
-interface Versions {
+/** What a leader on this node knows of a key. */
+interface Version {
+  readonly key: Buffer;
   readonly executor: SlotExecutor;
   readonly interruptionCount: number;
-  /** By the bytes of each key as latin1. */
-  readonly byName: Map<string, number>;
+  readonly number: number;
 }
 
 export class Watch {
@@ -48,8 +49,8 @@ export class Watch {
   /** One for each WATCH; undefined once one of them had no mark. */
   #marked: MarkedKeys[] | undefined = [];
   #isBroken = false;
-  /** At most one of these two is set, and that one has all keys. */
-  #here: Versions | undefined;
+  /** At most one of these two is set, and that one has all keys. The first has them by their bytes as latin1. */
+  #here: Map<string, Version> | undefined;
   #there: { readonly link: PeerLink; readonly id: number } | undefined;
 
   /** @param since is what a peer says of a watch that began there. */
@@ -69,28 +70,38 @@ export class Watch {
     return this.#marked?.at(-1)?.mark;
   }
 
-  /** A key that is watched already keeps its first version. */
-  addHere(executor: SlotExecutor, keys: readonly Buffer[]): void {
-    const { interruptionCount } = executor;
-    this.#here = this.#isEmpty ? { executor, interruptionCount, byName: new Map() } : this.#versionsAt(executor);
+  /** A key that is watched already keeps its first version. False, with nothing done, where a key's slot is not served here. */
+  addHere(executors: Executors, keys: readonly Buffer[]): boolean {
+    const { table, slot } = this.#target;
+    const home = executors.find(table.id, slot);
+    const leaders = keys.map((key) => executors.find(table.id, slotOf(key, 0, key.length, table.slots)));
+    if (home === undefined || !leaders.every((one) => one?.isServing)) return false;
+    const versions = this.#isEmpty ? new Map<string, Version>() : this.#versionsAt(home);
+    this.#here = versions;
     this.#forgetThere();
-    this.#note(keys, executor.markWatch(keys));
-    const versions = this.#here?.byName;
-    if (versions === undefined) return;
-    for (const key of keys) {
+    this.#note(keys, leaders.every((one) => one === home) ? home.markWatch(keys) : undefined);
+    for (const [i, key] of keys.entries()) {
       const name = key.toString("latin1");
-      if (!versions.has(name)) versions.set(name, executor.watchVersion(key));
-    }
-  }
-
-  isIntactHere(executor: SlotExecutor): boolean {
-    if (this.#isBroken) return false;
-    const versions = this.#versionsAt(executor)?.byName;
-    if (versions === undefined) return this.#isIntactInLog(executor);
-    for (const [name, version] of versions) {
-      if (executor.watchVersion(Buffer.from(name, "latin1")) !== version) return false;
+      if (versions === undefined || versions.has(name)) continue;
+      const executor = leaders[i] as SlotExecutor;
+      versions.set(name, {
+        key,
+        executor,
+        interruptionCount: executor.interruptionCount,
+        number: executor.watchVersion(key),
+      });
     }
     return true;
+  }
+
+  /** @param home is the executor of the watch's own slot. */
+  isIntactHere(home: SlotExecutor): boolean {
+    if (this.#isBroken) return false;
+    const versions = this.#versionsAt(home);
+    if (versions === undefined) return this.#isIntactInLog(home);
+    return versions
+      .values()
+      .every(({ key, executor, number }) => executor.isServing && executor.watchVersion(key) === number);
   }
 
   /** A peer has answered a WATCH of these keys. */
@@ -133,9 +144,10 @@ export class Watch {
     else this.#marked?.push({ keys, mark });
   }
 
-  #versionsAt(executor: SlotExecutor): Versions | undefined {
-    const here = this.#here;
-    return here?.executor === executor && here.interruptionCount === executor.interruptionCount ? here : undefined;
+  #versionsAt(home: SlotExecutor): Map<string, Version> | undefined {
+    const isKept = ({ executor, interruptionCount }: Version) =>
+      executor.interruptionCount === interruptionCount && (executor === home || executor.slot !== home.slot);
+    return this.#here?.values().every(isKept) ? this.#here : undefined;
   }
 
   #isIntactInLog(executor: SlotExecutor): boolean {

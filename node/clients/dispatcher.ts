@@ -9,12 +9,13 @@ import type { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
-import { type CommandShape, LONG_KEY, NO_KEYS, SEVERAL_SLOTS } from "../calls/command-shape.ts";
+import type { CommandShape } from "../calls/command-shape.ts";
 import { errorReply, failureText, movedText, noTableText } from "../calls/refusals.ts";
 import { render } from "../calls/replies.ts";
-import { type CommandCall, commandCall, isBlocking, type TaskCall } from "../calls/slot-call.ts";
+import { acrossCall, type CommandCall, commandCall, isBlocking, type TaskCall } from "../calls/slot-call.ts";
 import type { Turn } from "../calls/turn.ts";
 import type { Command, SessionCommand } from "../commands/command.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS } from "../commands/key-slots.ts";
 import type { CommandRegistry } from "../commands/registry.ts";
 import { levelTooLowText, MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import { redisSlotOf } from "../meta/slot.ts";
@@ -113,11 +114,14 @@ export class Dispatcher {
     const { table } = session.access;
     let slot = shape.slotOfKeys(argv, table.slots);
     if (!table.exists) return this.#refuse(client, noTableText(table.name));
+    let isAcross = false;
     if (slot < 0) {
       if (slot === LONG_KEY) return this.#refuse(client, ERRORS.keyTooLong);
-      if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && (table.slots > 1 || shape.isWalk))) {
+      isAcross = slot === SEVERAL_SLOTS && table.isTogether;
+      const isOverTable = slot === NO_KEYS && shape.command.fanOut !== undefined && (table.slots > 1 || shape.isWalk);
+      if (isOverTable || (slot === SEVERAL_SLOTS && !isAcross)) {
         if (canSplit(shape, slot)) return this.#runSplit(client, shape, argv);
-        return this.#refuse(client, shape.crossSlotText(argv, table.slots));
+        return this.#refuse(client, shape.crossSlotText(argv, table));
       }
       slot = 0;
     }
@@ -125,10 +129,13 @@ export class Dispatcher {
     if (!queue.isEmpty && (shape.mayBlock(argv) || lane.isHeldUp || !lane.window.hasRoomBeside(queue.length))) {
       return "whenEmpty";
     }
-    const call = commandCall({ table, slot, protocol }, shape, argv);
+    const call = isAcross
+      ? acrossCall({ table, slot, protocol }, shape, argv)
+      : commandCall({ table, slot, protocol }, shape, argv);
     const moved = table.isRedirecting ? this.#redirection(call) : undefined;
     if (moved !== undefined) return this.#refuse(client, moved);
     if (shape.isWrite) session.written.note(table.id, slot);
+    if (call.isAcross && shape.isWrite && table.isTogether) session.written.noteAll(table.id);
     return this.#call(client, call);
   }
 

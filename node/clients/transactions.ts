@@ -1,20 +1,22 @@
 /**
  * MULTI, WATCH and what was queued, of one connection. They become calls in calls/exec.ts.
- * Invariants: all keys of a transaction and of its watches lie in one slot, else CROSSSLOT; after a command that
+ * Invariants: unless the table's slots lead together, all keys of a transaction and of its watches lie in one slot, else
+ * CROSSSLOT; after a command that
  * could not be queued EXEC answers EXECABORT; EXEC and DISCARD end the watches too; all runs in one table, so what
  * would enter another is refused.
  */
 
 import type { Argv } from "../base/argv.ts";
-import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../calls/command-shape.ts";
 import { ExecCalls } from "../calls/exec.ts";
 import type { Lane } from "../calls/lane.ts";
-import type { BatchStep, CallTarget } from "../calls/slot-call.ts";
+import type { CallTarget } from "../calls/slot-call.ts";
 import type { LaterReply } from "../commands/command.ts";
+import { crossSlotText, findKeys, LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/key-slots.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { commandLimit } from "../resp/limits.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { BatchStep } from "../shard/executor.ts";
 import type { Access } from "./access.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import type { Session, SessionTransaction } from "./commands/session.ts";
@@ -114,20 +116,23 @@ export class Transaction implements SessionTransaction {
     const steps: BatchStep[] = [];
     for (const { plan, argv } of commands) if (plan.shape) steps.push({ command: plan.shape.command, argv });
     // Commands whose keys make no sense have no slot, and give their errors on any.
-    const target = this.#targetOf(Math.max(0, this.#slot, this.#calls.watchedSlot));
+    const target = this.#targetOf(this.isWatching ? this.#calls.watchedSlot : Math.max(0, this.#slot));
     this.#close();
-    if (steps.length > 0) this.#session.written.note(target.table.id, target.slot);
+    if (steps.length > 0 && target.table.isTogether) this.#session.written.noteAll(target.table.id);
+    else if (steps.length > 0) this.#session.written.note(target.table.id, target.slot);
     if (steps.length === 0 || steps.length < commands.length) return this.#executeMixed(target, commands, steps);
     return this.#calls.execute(target, steps, reply)?.then(asLaterReply);
   }
 
   watch(argv: Argv, reply: ReplyWriter): void | Promise<LaterReply> {
     const keys = Array.from({ length: argv.count - 1 }, (_, i) => Buffer.from(argv.view(i + 1)));
-    const slots = new Set(keys.map((key) => slotOf(key, 0, key.length, this.#session.access.table.slots)));
-    if (this.isWatching) slots.add(this.#calls.watchedSlot);
-    const [slot = 0] = slots;
-    if (slots.size === 1) return this.#calls.watch(this.#targetOf(slot), keys, reply)?.then(asLaterReply);
-    reply.error(ERRORS.crossSlot);
+    const { table } = this.#session.access;
+    const slots = keys.map((key) => slotOf(key, 0, key.length, table.slots));
+    const slot = this.isWatching ? this.#calls.watchedSlot : (slots[0] ?? 0);
+    if (table.isTogether || slots.every((one) => one === slot)) {
+      return this.#calls.watch(this.#targetOf(slot), keys, reply)?.then(asLaterReply);
+    }
+    reply.error(crossSlotText([...this.#calls.watchedKeys, ...keys], table));
   }
 
   unwatch(): void {
@@ -157,12 +162,19 @@ export class Transaction implements SessionTransaction {
     if (plan.shape === undefined) return this.#leavesTable(plan.command.name, argv) ? ONE_TABLE : undefined;
     let slot = plan.shape.slotOfKeys(argv, table.slots);
     if (slot === LONG_KEY) return ERRORS.keyTooLong;
+    if (table.isTogether) {
+      if (this.#slot === NO_KEYS && slot >= 0) this.#slot = slot;
+      return undefined;
+    }
     if (slot === UNCLEAR_KEYS || (slot === NO_KEYS && table.slots === 1)) slot = table.slots === 1 ? 0 : this.#slot;
     if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && plan.shape.command.fanOut !== undefined))
-      return plan.shape.crossSlotText(argv, table.slots);
+      return plan.shape.crossSlotText(argv, table);
     if (slot === NO_KEYS) return undefined;
     const isOther = this.#slot !== NO_KEYS && this.#slot !== slot;
-    if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) return ERRORS.crossSlot;
+    if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) {
+      const named = [...this.#commands, { plan, argv }].flatMap((one) => findKeys(one.plan.command.keys, one.argv));
+      return crossSlotText([...this.#calls.watchedKeys, ...named], table);
+    }
     this.#slot = slot;
     return undefined;
   }

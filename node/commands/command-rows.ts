@@ -22,7 +22,7 @@ export function keyRange(first: number, last: number, step = 1): KeySpec {
 /** The fields that only some commands have. A new one is named here and copied in `createRecord`. */
 export type CommandExtras = Pick<
   DataCommand,
-  "fanOut" | "slicing" | "laterOption" | "timeoutMs" | "overKey" | "replyTimeout" | "reading"
+  "fanOut" | "program" | "slicing" | "laterOption" | "timeoutMs" | "overKey" | "replyTimeout" | "reading"
 >;
 
 /** The extras of a write that takes any number of elements. */
@@ -72,6 +72,7 @@ export function createRecord<const Scope, Execute>(
     keys,
     execute,
     fanOut: extras.fanOut,
+    program: extras.program,
     slicing: extras.slicing,
     laterOption: extras.laterOption,
     timeoutMs: extras.timeoutMs,

@@ -66,6 +66,26 @@ export interface DataContext {
   readonly stamp?: { readonly level: number };
 }
 
+/**
+ * What a command that calls others runs them with: all of them are one transaction. Whatever `call` throws, MISS included,
+ * must end the program and be thrown on. Nothing is kept then, and the program may be run again.
+ */
+export interface CommandRunner {
+  /** The id of the table. */
+  readonly table: number;
+  /** The time of all commands, ms since 1970. */
+  readonly nowMs: number;
+  readonly seed: number;
+  readonly hasWrites: boolean;
+  /**
+   * Runs a data command and writes its reply. One that would block replies as at a time-out. `argv` must stay unchanged until
+   * the transaction ends. False, without a reply, where its keys are of slots that this transaction cannot have.
+   */
+  call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean;
+  /** Calls `run` once the changes are kept, which is before their turn is in the log. */
+  afterCommit(run: () => void): void;
+}
+
 /** An option that is younger than its command. */
 export interface LaterOption {
   /** The command and the option, for the error. */
@@ -149,6 +169,8 @@ export interface DataCommand extends CommandBase {
   readonly scope: "data";
   readonly fanOut?: FanOut | undefined;
   readonly execute: (context: DataContext) => typeof BLOCK | void;
+  /** Runs in place of `execute`. The log gets the writes that it calls, and never the command itself. */
+  readonly program?: ((run: CommandRunner, argv: Argv, reply: ReplyWriter) => void) | undefined;
   /** See write-slices.ts. */
   readonly slicing?: Slicing | undefined;
   readonly laterOption?: LaterOption | undefined;

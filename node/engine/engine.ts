@@ -7,7 +7,7 @@
  *   try { run the command on tx } catch MISS → tx.rollback(), await tx.loadMissed(), again
  *   if (tx.commit()) append the entry; space.setApplied(index, term, crc); space.advanceTime(nowMs)
  *
- * Invariants: one transaction at a time, from `begin` to its end in one turn; a generation is never used twice.
+ * Invariants: one transaction a slot at a time, from `begin` to its end in one turn; a generation is never used twice.
  */
 
 import { assert } from "../base/assert.ts";
@@ -34,10 +34,12 @@ import { OverlayTransaction } from "./overlay-transaction.ts";
 import { dropPagesAhead } from "./pages-ahead.ts";
 import { ReadPath } from "./read-path.ts";
 import { RecordCache } from "./record-cache.ts";
+import { SideTransactions } from "./side-transactions.ts";
 import { Slab } from "./slab.ts";
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
 import { type SlotIdentity, SlotSpace } from "./slot-space.ts";
 import type { Store, StoreBatch } from "./store.ts";
+import type { SlotChanges } from "./transaction-deps.ts";
 import { FIRST_DRAFT_TREE, ValueDraft } from "./value-draft.ts";
 import { type RecordCopy, ValueSnapshot, type ValueSnapshotDeps } from "./value-snapshot.ts";
 
@@ -86,6 +88,7 @@ export class Engine {
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
   readonly #transaction: OverlayTransaction;
+  readonly #sides: SideTransactions;
   readonly #snapshotDeps: ValueSnapshotDeps;
   /** By the low 32 bits of the generation: what the cache knows entries by. */
   readonly #byGeneration = new Map<number, SlotSpace>();
@@ -105,17 +108,15 @@ export class Engine {
     this.#cache = cache;
     this.#reads = reads;
     this.#snapshotDeps = { cache, store, loads: new Map(), fatal: deps.fatal };
-    this.#transaction = new OverlayTransaction({
-      cache,
-      reads,
-      changes: {
-        switchGeneration: (space) => this.#switchGeneration(space),
-        fail: (error) => {
-          this.flusher.fail(error);
-          throw error;
-        },
+    const changes: SlotChanges = {
+      switchGeneration: (space) => this.#switchGeneration(space),
+      fail: (error) => {
+        this.flusher.fail(error);
+        throw error;
       },
-    });
+    };
+    this.#transaction = new OverlayTransaction({ cache, reads, changes });
+    this.#sides = new SideTransactions({ cache, reads, changes });
     this.flusher = new Flusher(options, {
       store,
       cache,
@@ -278,6 +279,14 @@ export class Engine {
     return this.#transaction;
   }
 
+  /** Starts a further transaction, on another slot than those that are open. It must end before the first one. */
+  beginBeside(space: SlotSpace, nowMs: number, seed: number): OverlayTransaction {
+    assert(this.#transaction.isOpen, "a further transaction begins beside the first");
+    const tx = this.#sides.take();
+    tx.begin(space, nowMs, seed);
+    return tx;
+  }
+
   /** Holds the value of a record that was read just now as it is. The snapshot must be closed. */
   openSnapshot(space: SlotSpace, record: RecordCopy): ValueSnapshot {
     return new ValueSnapshot(space, record, this.#snapshotDeps);
@@ -334,8 +343,8 @@ export class Engine {
       cacheEntries: this.#cache.index.count,
       dirtyBytes: this.#cache.dirty.sizeBytes,
       openValues: this.#cache.readers.count + this.#byGeneration.size - this.#spaces.size,
-      hits: this.#transaction.hitCount,
-      misses: this.#transaction.missCount,
+      hits: this.#transaction.hitCount + this.#sides.hitCount,
+      misses: this.#transaction.missCount + this.#sides.missCount,
       evictions: this.#cache.evictionCount,
       flushes: this.flusher.flushCount,
       flushedBytes: this.flusher.flushedBytes,

@@ -1,6 +1,7 @@
 /**
  * The Transaction over the record cache: reads go through the overlay, the cache and the database; writes stay in the
  * overlay until `commit`. One object serves all commands, one at a time: `begin`, the command, `commit` or `rollback`.
+ * Further ones may be open beside it on other slots (side-transactions.ts).
  *
  * Invariants
  * - The cache does not change between `begin` and the end, so that Views into it stay valid; what was read from the
@@ -13,7 +14,6 @@ import { assert } from "../base/assert.ts";
 import { type HashKey, hash32 } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PARITY, PageKey } from "./cache-entry.ts";
-import type { DirtyList } from "./dirty-list.ts";
 import { dropStoredExpiry, noteExpiry } from "./expiry-notes.ts";
 import { pageKey, rawPageKey, recordKey } from "./key-codec.ts";
 import { HASHES, rangePiece } from "./loaded-range.ts";
@@ -35,17 +35,10 @@ import { scanMerged } from "./record-scan.ts";
 import type { Ref } from "./slab.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "./transaction.ts";
+import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
 
 const EMPTY = Buffer.alloc(0);
 const NO_HASH_KEY: HashKey = { k0: 0, k1: 0 };
-
-/** What a transaction does to its slot beyond single entries. */
-export interface SlotChanges {
-  /** The slot continues under a new, empty generation. Answers what was dirty in the old one, to be freed. */
-  switchGeneration(space: SlotSpace): readonly DirtyList[];
-  /** A commit or rollback threw half way, and the cache is no state of the slot: ends the node without a flush. Throws it again. */
-  fail(error: unknown): never;
-}
 
 export class OverlayTransaction implements Transaction {
   nowMs = 0;
@@ -57,6 +50,7 @@ export class OverlayTransaction implements Transaction {
   readonly #reads: ReadPath;
   readonly #misses: Misses;
   readonly #changes: SlotChanges;
+  readonly #isBeside: boolean;
   readonly #overlay = new Overlay();
   readonly #edits: PageEdits;
   readonly #pageKey = new PageKey();
@@ -76,7 +70,8 @@ export class OverlayTransaction implements Transaction {
   #lastHash = 0;
   #lastRef: Ref = 0;
 
-  constructor(deps: { readonly cache: RecordCache; readonly reads: ReadPath; readonly changes: SlotChanges }) {
+  constructor(deps: TransactionDeps) {
+    this.#isBeside = deps.isBeside ?? false;
     this.#cache = deps.cache;
     this.#edits = new PageEdits(deps.cache);
     this.#reads = deps.reads;
@@ -103,6 +98,10 @@ export class OverlayTransaction implements Transaction {
   /** From here to the end reads are made on this thread: for recovery, replication, and after many misses. */
   readSynchronously(): void {
     this.#misses.isForcedSync = true;
+  }
+
+  get isOpen(): boolean {
+    return this.#space !== undefined;
   }
 
   /** Whether a commit would change anything. */
@@ -373,7 +372,7 @@ export class OverlayTransaction implements Transaction {
     this.#countDelta = 0;
     this.#lastEnd = -1;
     this.#lastBuf = EMPTY;
-    this.#cache.trim();
+    if (!this.#isBeside) this.#cache.trim();
   }
 
   #activeSpace(): SlotSpace {

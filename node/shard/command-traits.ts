@@ -30,7 +30,7 @@ export class CommandTraitsTable {
       const { flags } = command;
       traits = {
         isWrite: flags.includes("write"),
-        isRandom: flags.includes("random"),
+        isRandom: flags.includes("random") || command.program !== undefined,
         isLimited: flags.includes("denyoom"),
         countsLookups: flags.includes("readonly") ? command.name !== MEMORY_USAGE : ANSWERING_WRITES.has(command.name),
       };

@@ -44,9 +44,11 @@ export class EngineSlotData implements SlotData {
     return { index: appliedIndex, term: appliedTerm, crc: appliedCrc, nowMs };
   }
 
-  begin(stamp: TransactionStamp): void {
+  begin(stamp: TransactionStamp, isBeside = false): void {
     this.#level = stamp.level;
-    this.tx = this.#engine.begin(this.space, stamp.nowMs, stamp.seed);
+    this.tx = isBeside
+      ? this.#engine.beginBeside(this.space, stamp.nowMs, stamp.seed)
+      : this.#engine.begin(this.space, stamp.nowMs, stamp.seed);
     if (!stamp.mayMiss) this.tx.readSynchronously();
   }
 

@@ -15,11 +15,12 @@ import {
   readHeader,
 } from "../binlog/entry.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
-import { BLOCK, type DataCommand } from "../commands/command.ts";
+import type { DataCommand } from "../commands/command.ts";
 import { WHOLE_REPLY } from "../commands/reply-part.ts";
 import { LONG_WRITE_ARGUMENTS, sliceWrite } from "../commands/write-slices.ts";
 import { MISS } from "../engine/transaction.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
 import type { DraftedWrite, SlicedCommand } from "./drafted-write.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotData, SlotState } from "./slot-data.ts";
@@ -136,7 +137,7 @@ function executeCommands(node: ShardNode, data: SlotData, entry: EntryBytes): bo
       }
       replayReply.rewind(0);
       data.tx.random.reseed(seedInBatch(header.seed, i));
-      executeInBatch(command, context);
+      command.execute(context);
     }
     return true;
   } catch (thrown) {
@@ -152,11 +153,10 @@ export function seedInBatch(seed: number, position: number): number {
   return (seed + Math.imul(position, 0x9e3779b1)) >>> 0;
 }
 
-/** Runs one command of several (EXEC, a replay): one that would block replies as at a time-out. */
-export function executeInBatch(command: DataCommand, context: ShardNode["context"]): void {
-  if (command.execute(context) !== BLOCK) return;
-  if (command.replyTimeout) command.replyTimeout(context.reply);
-  else context.reply.nilArray();
+/** The reply of a command that would block where it may not: that of its time-out. */
+export function writeTimeout(command: DataCommand, reply: ReplyWriter): void {
+  if (command.replyTimeout) command.replyTimeout(reply);
+  else reply.nilArray();
 }
 
 function unknownEntry(

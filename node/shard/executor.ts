@@ -8,6 +8,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { DataCommand } from "../commands/command.ts";
+import type { TableReach } from "../commands/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -41,6 +42,11 @@ export interface LongRun {
   cancel(): void;
 }
 
+export interface BatchStep {
+  readonly command: DataCommand;
+  readonly argv: Argv;
+}
+
 export type Refusal =
   | { readonly reason: "notLeader" }
   | { readonly reason: "fenced" }
@@ -65,10 +71,15 @@ export interface SlotExecutor {
   /** Runs one command and, if it changed data, makes its log entry. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome;
   /**
-   * Runs the commands of an EXEC as one: one overlay, one log entry; replies are written one after the other
-   * (the caller opened the array). Commands that would block reply as at a time-out. Never answers `block` or `long`.
+   * Runs the commands of an EXEC as one; replies are written one after the other (the caller opened the array). Commands that
+   * would block reply as at a time-out. Never answers `block` or `long`. Where the table's slots lead together, their keys may be
+   * of any slots, and it is refused while one of those is not served here.
    */
-  executeAll(batch: readonly { readonly command: DataCommand; readonly argv: Argv }[], reply: ReplyWriter): Outcome;
+  executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome;
+  /** As `executeAll`, for one command that calls others or has keys of several slots. It may answer `block`. */
+  executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome;
+  /** The slots that the last of these two calls has changed. */
+  readonly writtenSlots: readonly number[];
   /**
    * Begins a command for which `execute` answered `long`, at any later time and whatever its key holds by then.
    * `argv` must stay valid and unchanged until the run ends.

@@ -13,10 +13,12 @@ import type { Command, DataContext } from "../commands/command.ts";
 import { ReplyPart, WHOLE_REPLY } from "../commands/reply-part.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
+import type { TableId } from "../meta/ids.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { CommandTraitsTable } from "./command-traits.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
+import type { RunSlot } from "./run-slot.ts";
 import { SteadyTime } from "./steady-time.ts";
 
 /** A DataContext that is filled anew for each command. */
@@ -79,6 +81,8 @@ export class ShardNode {
     part: new ReplyPart("short"),
     stamp: this.stamp,
   };
+  /** The replica of a slot on this node. Set by who keeps them. */
+  findSlot: (table: TableId, slot: number) => RunSlot | undefined = () => undefined;
   /** Long writes wait here by their key, and the replays of long writes under one name. */
   readonly draftQueues = new NamedQueues();
   /** Of the replay: its header, arguments, and replies that nobody reads. */

@@ -26,6 +26,7 @@ export class Shards implements Executors {
 
   constructor(node: ShardNode) {
     this.#node = node;
+    node.findSlot = (table, slot) => this.find(table, slot);
   }
 
   /** See ShardNode. */

@@ -7,6 +7,7 @@
  * 2. After `commit` the data is the state behind the entry of that position, and no other.
  */
 
+import { MAX_BODY_BYTES } from "../binlog/segment.ts";
 import type { AppliedPosition, SlotRecord } from "../engine/slot-record.ts";
 import { MISS, type Transaction, View } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";
@@ -17,6 +18,10 @@ import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
  * ahead some 200 MB.
  */
 export const MAX_MISSES = 32;
+
+/** A command or transaction whose arguments take more cannot be logged. */
+export const MAX_ENTRY_BYTES = MAX_BODY_BYTES - 1024 * 1024;
+export const TOO_LARGE = "ERR the command is too large for the log";
 
 /** What a transaction is begun with. One object is reused. */
 export interface TransactionStamp {
@@ -40,7 +45,8 @@ export interface SlotData {
   /** Keys and values, estimated. */
   readonly sizeBytes: number;
   readonly termEnds?: SlotRecord["termEnds"];
-  begin(stamp: TransactionStamp): void;
+  /** @param isBeside the transaction of another slot is open, and ends after this one. */
+  begin(stamp: TransactionStamp, isBeside?: boolean): void;
   /** Whether the transaction would change anything. */
   hasChanges(): boolean;
   /** Visits the keys of records that the open transaction writes or deletes. Returns false where it removes all others too (FLUSHDB). */

@@ -13,40 +13,40 @@ import { assert } from "../base/assert.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
-import { MAX_BODY_BYTES } from "../binlog/segment.ts";
 import { BLOCK, type DataCommand } from "../commands/command.ts";
+import type { TableReach } from "../commands/key-slots.ts";
 import { LONG, WHOLE_REPLY } from "../commands/reply-part.ts";
 import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/write-slices.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import { executeInBatch, type MutableState, replayEntry, seedInBatch } from "./entry-replay.ts";
-import type { LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
+import { type MutableState, replayEntry } from "./entry-replay.ts";
+import type { BatchStep, LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";
 import { KeyWatchers } from "./key-watchers.ts";
 import { LongRead } from "./long-read.ts";
 import type { PreparedWrite, RunHost } from "./long-run.ts";
 import { isLongWrite, LongWrite } from "./long-write.ts";
+import { ReplayLock } from "./replay-lock.ts";
 import type { ReplicaRole } from "./replica-log.ts";
+import type { RunSlot } from "./run-slot.ts";
 import type { ShardNode } from "./shard-node.ts";
-import { MAX_MISSES, type SlotData, type SlotState } from "./slot-data.ts";
+import { MAX_ENTRY_BYTES, MAX_MISSES, type SlotData, type SlotState, TOO_LARGE } from "./slot-data.ts";
 import { replayUpTo } from "./slot-replay.ts";
-import { SteadyTime } from "./steady-time.ts";
+import { SlotTime } from "./slot-time.ts";
+import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./table-run.ts";
 import { areUnchanged, markKeys, readExpireAtMs } from "./watch-marks.ts";
-
-/** A command or EXEC whose arguments take more cannot be logged as one entry. */
-const MAX_ENTRY_BYTES = MAX_BODY_BYTES - 1024 * 1024;
 
 const NOT_LEADER: Refusal = { reason: "notLeader" };
 const FENCED: Refusal = { reason: "fenced" };
 const RECOVERING: Refusal = { reason: "recovering" };
-const TOO_LARGE = "ERR the command is too large for the log";
 
-export class SlotShard implements SlotExecutor, RunHost {
+export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
   refusal: Refusal | undefined;
+  writtenSlots: readonly number[] = [];
   /** The position that the data is at. */
   readonly state: MutableState;
   /** Called after each turn that put entries of this slot into the log. */
@@ -68,10 +68,11 @@ export class SlotShard implements SlotExecutor, RunHost {
   #missCount = 0;
   /** Made when a random command misses for the first time. */
   #keptSeeds: KeptSeeds | undefined;
-  #replaying: Promise<void> | undefined;
+  /** What the last miss waits for where it was that of a TableRun, which may have missed in other slots. */
+  #runLoading: Promise<void> | undefined;
+  readonly #replays = new ReplayLock();
   #undoing: Promise<void> = Promise.resolve();
-  /** The slot's time while the clock is behind it: its last leader's clock was ahead. */
-  #aheadTime: SteadyTime | undefined;
+  #time = new SlotTime();
 
   constructor(node: ShardNode, log: SlotLog, start: { readonly data: SlotData; readonly state: SlotState }) {
     this.#node = node;
@@ -142,51 +143,12 @@ export class SlotShard implements SlotExecutor, RunHost {
     return result === BLOCK ? "block" : "done";
   }
 
-  executeAll(batch: readonly { readonly command: DataCommand; readonly argv: Argv }[], reply: ReplyWriter): Outcome {
-    if (!this.isServing) return this.#refuse();
-    const node = this.#node;
-    if (batch.some(({ command }) => node.traits.of(command).isLimited) && this.#isLimited()) return "refused";
-    const mark = reply.begin();
-    const { context } = node;
-    const isRandom = batch.some(({ command }) => node.traits.of(command).isRandom);
-    this.#begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0);
-    context.reply = reply;
-    context.tx = this.data.tx;
-    const writes: { readonly argv: Argv }[] = [];
-    let hasChanges: boolean;
-    try {
-      for (const one of batch) {
-        context.argv = one.argv;
-        context.tx.random.reseed(seedInBatch(node.stamp.seed, writes.length));
-        const { found, absent } = lookups;
-        executeInBatch(one.command, context);
-        const { isWrite, countsLookups } = node.traits.of(one.command);
-        if (!countsLookups) {
-          lookups.found = found;
-          lookups.absent = absent;
-        }
-        if (isWrite) writes.push(one);
-      }
-      hasChanges = this.data.hasChanges();
-      if (hasChanges) {
-        if (writes.reduce((sum, { argv }) => sum + argv.sizeBytes() + 4 * argv.count, 0) > MAX_ENTRY_BYTES) {
-          this.#rollback(reply, mark);
-          return this.#refuseWith(TOO_LARGE);
-        }
-        node.log.writer.appendAll(this.log, node.stamp, writes);
-      }
-    } catch (thrown) {
-      const outcome = this.#abort(thrown, reply, mark);
-      if (isRandom && outcome === "miss") this.#keepSeed(batch.map((one) => one.argv));
-      return outcome;
-    }
-    reply.end();
-    this.#missCount = 0;
-    this.commandCount += batch.length;
-    node.countLookups();
-    if (hasChanges) this.#commit();
-    else this.data.rollback();
-    return "done";
+  executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome {
+    return this.#runTogether({ batch, reach, mayBlock: false }, reply, 0);
+  }
+
+  executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome {
+    return this.#runTogether({ batch: [step], reach, mayBlock: true }, reply, 0);
   }
 
   beginLong(command: DataCommand, argv: Argv): LongRun {
@@ -232,7 +194,21 @@ export class SlotShard implements SlotExecutor, RunHost {
   }
 
   loaded(): Promise<void> {
-    return this.data.loaded();
+    return this.#runLoading ?? this.data.loaded();
+  }
+
+  keepChanges(): void {
+    const { state, log } = this;
+    if (this.#watchers?.isActive) this.#touchWatched(this.#watchers);
+    state.index = log.index;
+    state.term = log.term;
+    state.crc = log.crc;
+    state.nowMs = this.#node.stamp.nowMs;
+    this.data.commit(state);
+  }
+
+  notifyWatchers(): void {
+    this.#watchers?.notify();
   }
 
   /** Whether records here have expired and only the time of the slot's last entry keeps them from being removed. */
@@ -313,9 +289,9 @@ export class SlotShard implements SlotExecutor, RunHost {
   /** Executes all that is written in the log, in slices between turns. Resolves when there is nothing left. */
   async replayRest(): Promise<void> {
     for (;;) {
-      if (this.#replaying) await this.#replaying;
+      if (this.#replays.held) await this.#replays.held;
       else if (this.isClosed || this.state.index >= this.#node.log.writer.writtenIndex(this.log)) return;
-      else await this.#startReplay(replayUpTo(this.#node, this, Number.POSITIVE_INFINITY));
+      else await this.#replays.hold(replayUpTo(this.#node, this, Number.POSITIVE_INFINITY));
     }
   }
 
@@ -346,27 +322,27 @@ export class SlotShard implements SlotExecutor, RunHost {
    * False: neither was done, the database is past `index`.
    */
   async rewind(index: number, work = async () => {}): Promise<boolean> {
-    while (this.#replaying) await this.#replaying;
+    while (this.#replays.held) await this.#replays.held;
     let isPast = false;
     const rewindAndWork = async () => {
       isPast = this.data.storedIndex > index || (this.state.index > index && !(await this.#dropAndReplay(index)));
       if (!isPast) await work();
     };
-    await this.#startReplay(rewindAndWork());
+    await this.#replays.hold(rewindAndWork());
     return !isPast;
   }
 
   /** Runs `work`, which replaces the slot's data, while nothing is replayed. The replica is not ready. */
   async whileIdle(work: () => Promise<void>): Promise<void> {
     assert(!this.#isReady, "a slot's data is replaced while it serves nobody");
-    while (this.#replaying) await this.#replaying;
-    await this.#startReplay(work());
+    while (this.#replays.held) await this.#replays.held;
+    await this.#replays.hold(work());
   }
 
   /** The data was replaced by an installed snapshot. */
   resetState(state: SlotState): void {
     Object.assign(this.state, state);
-    this.#aheadTime = undefined;
+    this.#time = new SlotTime();
     this.#watchers?.touchAll();
     this.#watchers?.notify();
   }
@@ -381,17 +357,11 @@ export class SlotShard implements SlotExecutor, RunHost {
 
   /** Resolves when nothing is being replayed or replaced. */
   async idle(): Promise<void> {
-    while (this.#replaying) await this.#replaying.catch(() => undefined);
+    while (this.#replays.held) await this.#replays.held;
   }
 
   nowMs(): number {
-    const wallMs = this.#node.turnWallMs();
-    const { nowMs } = this.state;
-    if (wallMs >= nowMs && this.#aheadTime === undefined) return wallMs;
-    this.#aheadTime ??= new SteadyTime();
-    const steadyMs = this.#aheadTime.advance(Math.max(wallMs, nowMs), this.#node.turnMonotonicMs());
-    if (steadyMs === wallMs) this.#aheadTime = undefined;
-    return steadyMs;
+    return this.#time.nowMs(this.#node, this.state.nowMs);
   }
 
   /** The seed of a random command: where it begins again, the one that its records were read for. */
@@ -402,12 +372,12 @@ export class SlotShard implements SlotExecutor, RunHost {
   /** A random command has just missed. */
   #keepSeed(argvs: readonly Argv[]): void {
     this.#keptSeeds ??= new KeptSeeds();
-    this.#keptSeeds.keep(argvs, this.#node.stamp.seed, this.data.loaded());
+    this.#keptSeeds.keep(argvs, this.#node.stamp.seed, this.loaded());
   }
 
-  #begin(seed: number): void {
+  #begin(seed: number, leastMs = 0): void {
     const { stamp, deps } = this.#node;
-    stamp.nowMs = this.nowMs();
+    stamp.nowMs = Math.max(this.nowMs(), leastMs);
     stamp.seed = seed;
     stamp.level = deps.level();
     stamp.mayMiss = this.#missCount < MAX_MISSES;
@@ -416,17 +386,39 @@ export class SlotShard implements SlotExecutor, RunHost {
     lookups.absent = 0;
   }
 
-  /** The entry is in the turn's buffer: keeps the changes. */
+  #runTogether(what: RunRequest, reply: ReplyWriter, leastMs: number): Outcome {
+    if (!this.isServing) return this.#refuse();
+    const node = this.#node;
+    const { batch, reach } = what;
+    if (batch.some(({ command }) => node.traits.of(command).isLimited) && this.#isLimited()) return "refused";
+    const mark = reply.begin();
+    const isRandom = batch.some(({ command }) => node.traits.of(command).isRandom);
+    this.#begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, leastMs);
+    const run = new TableRun(node, this, reach);
+    let outcome: Outcome;
+    try {
+      outcome = run.executeAll(what, reply);
+      this.writtenSlots = run.commit();
+    } catch (thrown) {
+      if (thrown === MISS) run.noteMiss();
+      this.#runLoading = run.rollback();
+      reply.rewind(mark);
+      reply.end();
+      if (thrown === TOO_EARLY) return this.#runTogether(what, reply, run.laterMs);
+      if (thrown !== MISS) return thrown === NOT_SERVED ? this.refuseForNow() : this.refuseFault(thrown);
+      this.#missCount++;
+      if (isRandom) this.#keepSeed(batch.map((one) => one.argv));
+      return "miss";
+    }
+    reply.end();
+    this.#missCount = 0;
+    node.countLookups();
+    return outcome;
+  }
+
   #commit(): void {
-    const { state, log } = this;
-    const watchers = this.#watchers?.isActive ? this.#watchers : undefined;
-    if (watchers) this.#touchWatched(watchers);
-    state.index = log.index;
-    state.term = log.term;
-    state.crc = log.crc;
-    state.nowMs = this.#node.stamp.nowMs;
-    this.data.commit(state);
-    watchers?.notify();
+    this.keepChanges();
+    this.#watchers?.notify();
   }
 
   #touchWatched(watchers: KeyWatchers): void {
@@ -443,6 +435,7 @@ export class SlotShard implements SlotExecutor, RunHost {
     reply.rewind(mark);
     reply.end();
     this.data.rollbackMiss();
+    this.#runLoading = undefined;
     this.#missCount++;
     return "miss";
   }
@@ -470,15 +463,6 @@ export class SlotShard implements SlotExecutor, RunHost {
   #refuseWith(error: string): "refused" {
     this.refusal = { reason: "limit", error };
     return "refused";
-  }
-
-  /** One replay at a time: others wait for it, and only who started it is told of its failure. */
-  #startReplay(replay: Promise<void>): Promise<void> {
-    const ended = replay.finally(() => {
-      this.#replaying = undefined;
-    });
-    this.#replaying = ended.catch(() => undefined);
-    return ended;
   }
 
   /** False: the database is past `index`. */

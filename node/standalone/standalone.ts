@@ -56,6 +56,7 @@ function makeTopology(clusterId: ClusterId, node: TopologyNode, slots: number): 
     clientRouting: "Forward",
     hashSeed: clusterId.slice(0, 16),
     passwordHashes: [],
+    leaders: "Together",
   };
   const assignments = Array.from(
     { length: slots },

@@ -50,8 +50,12 @@ class MapExecutor extends SlotShard {
     return this.#unlessFaulty(() => super.execute(command, argv, reply));
   }
 
-  override executeAll(batch: Parameters<SlotExecutor["executeAll"]>[0], reply: ReplyWriter): Outcome {
-    return this.#unlessFaulty(() => super.executeAll(batch, reply));
+  override executeAll(...parts: Parameters<SlotExecutor["executeAll"]>): Outcome {
+    return this.#unlessFaulty(() => super.executeAll(...parts));
+  }
+
+  override executeAcross(...parts: Parameters<SlotExecutor["executeAcross"]>): Outcome {
+    return this.#unlessFaulty(() => super.executeAcross(...parts));
   }
 
   override async loaded(): Promise<void> {

@@ -158,7 +158,7 @@ export class MovingSlots {
       get: (shared, name) => {
         if (name === "isServing") return isServing();
         if (name === "execute" && !isServing()) return () => "refused";
-        if (name === "execute" || name === "executeAll") this.#executing.add(node);
+        if (String(name).startsWith("execute")) this.#executing.add(node);
         const value: unknown = Reflect.get(shared, name);
         return typeof value === "function" ? value.bind(shared) : value;
       },

@@ -23,6 +23,8 @@ export interface HarnessTable {
   readonly name: string;
   readonly slots: number;
   readonly password?: string;
+  /** All its slots lead on the first node. */
+  readonly leaders?: "Together";
 }
 
 export interface HarnessOptions {
@@ -216,7 +218,7 @@ function makeTopology(options: HarnessOptions): Topology {
       state: "active",
     });
   }
-  (options.tables ?? [{ name: "default", slots: 16 }]).forEach(({ name, slots, password }, index) => {
+  (options.tables ?? [{ name: "default", slots: 16 }]).forEach(({ name, slots, password, leaders }, index) => {
     const id = tableId(index + 1);
     tables.set(id, {
       id,
@@ -225,6 +227,7 @@ function makeTopology(options: HarnessOptions): Topology {
       replicas: 1,
       consistency: "Asynchronous",
       clientRouting: "Forward",
+      leaders,
       hashSeed: "0123456789abcdef",
       passwordHashes: password === undefined ? [] : [sha256(password)],
     });
@@ -233,7 +236,7 @@ function makeTopology(options: HarnessOptions): Topology {
       Array.from({ length: slots }, (_, slot) => ({
         term: 1,
         leader: 0,
-        replicas: [{ id: (1000 * index + slot + 1) as ReplicaId, node: nodeIdOf(slot % nodeCount) }],
+        replicas: [{ id: (1000 * index + slot + 1) as ReplicaId, node: nodeIdOf(leaders ? 0 : slot % nodeCount) }],
       })),
     );
   });

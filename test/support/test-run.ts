@@ -4,6 +4,7 @@ import { Argv } from "../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { type Protocol, ReplyWriter } from "../../node/resp/reply.ts";
 import type { LongRun, Outcome, SlotExecutor, StepOutcome } from "../../node/shard/executor.ts";
+import { ONE_SLOT } from "./test-log.ts";
 
 export type Parts = readonly (string | number)[];
 
@@ -39,7 +40,7 @@ export async function runWhole(executor: SlotExecutor, parts: Parts, protocol: P
   reply.protocol = protocol;
   const batch = [callOf(parts)];
   for (;;) {
-    const outcome = executor.executeAll(batch, reply);
+    const outcome = executor.executeAll(batch, reply, ONE_SLOT);
     if (outcome === "done") return reply.buf.toString("latin1", 0, reply.length);
     if (outcome !== "miss") throw new Error(`${outcome} ${JSON.stringify(executor.refusal)}`);
     await executor.loaded();

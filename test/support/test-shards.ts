@@ -12,7 +12,7 @@ import { Shards } from "../../node/shard/shards.ts";
 import { SlotReplica } from "../../node/shard/slot-replica.ts";
 import { SlotShard } from "../../node/shard/slot-shard.ts";
 import { MapSlotData } from "./map-slot-data.ts";
-import { REPLICA, TABLE, TestLog } from "./test-log.ts";
+import { ONE_SLOT, REPLICA, TABLE, TestLog } from "./test-log.ts";
 
 const registry = new CommandRegistry<never>(dataCommands);
 
@@ -89,7 +89,7 @@ export class TestShards {
       const argv = Argv.of(...parts);
       return { command: this.command(argv), argv };
     });
-    const outcome = this.shard(slot).executeAll(batch, this.#reply);
+    const outcome = this.shard(slot).executeAll(batch, this.#reply, ONE_SLOT);
     return { outcome, reply: this.#reply.buf.toString("latin1", 0, this.#reply.length) };
   }
 

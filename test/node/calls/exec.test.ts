@@ -132,7 +132,8 @@ it("a transaction stays in its table: what is queued behind SELECT or AUTH must 
 
 it("keys of several slots are refused when they are queued", async () => {
   const client = await (await start()).raw();
-  const cross = "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
+  const cross =
+    "-CROSSSLOT Keys in request don't hash to the same slot: 'a' and 'b'; give them one {hash tag}, or set 'leaders: Together' for the table\r\n";
   client.send(command("MULTI") + command("SET", "a", 1) + command("SET", "b", 1) + command("EXEC"));
   await client.expect(`+OK\r\n+QUEUED\r\n${cross}-EXECABORT Transaction discarded because of previous errors.\r\n`);
   client.send(command("MULTI") + command("SET", "{t}a", 1) + command("SET", "{t}b", 1) + command("EXEC"));

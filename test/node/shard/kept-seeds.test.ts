@@ -4,6 +4,7 @@ import { CommandRegistry, dataCommands } from "../../../node/commands/registry.t
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { KeptSeeds } from "../../../node/shard/kept-seeds.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
+import { ONE_SLOT } from "../../support/test-log.ts";
 
 const registry = new CommandRegistry<never>(dataCommands);
 /** More than any of the commands below should need; without an end they would go on for ever. */
@@ -23,7 +24,9 @@ async function countTries(node: TestDataPlane, ...commands: readonly (readonly (
     reply.rewind(0);
     const [first] = batch;
     const outcome =
-      batch.length === 1 && first ? shard.execute(first.command, first.argv, reply) : shard.executeAll(batch, reply);
+      batch.length === 1 && first
+        ? shard.execute(first.command, first.argv, reply)
+        : shard.executeAll(batch, reply, ONE_SLOT);
     if (outcome !== "miss") return { outcome, count };
     await shard.loaded();
   }

@@ -5,6 +5,7 @@ import { BLOCK, type DataCommand } from "../../../node/commands/command.ts";
 import { MISS } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { budget } from "../../support/random-budget.ts";
+import { ONE_SLOT } from "../../support/test-log.ts";
 import { TestShards } from "../../support/test-shards.ts";
 
 test("a write makes an entry, a read or a write without effect makes none", async () => {
@@ -33,7 +34,10 @@ test("a command that throws what it must not is refused with a text, and has cha
   const argv = Argv.of("SET", "a", "2");
   const reply = new ReplyWriter();
   const shard = node.shard(0);
-  for (const run of [() => shard.execute(command, argv, reply), () => shard.executeAll([{ command, argv }], reply)]) {
+  for (const run of [
+    () => shard.execute(command, argv, reply),
+    () => shard.executeAll([{ command, argv }], reply, ONE_SLOT),
+  ]) {
     expect(run()).toBe("refused");
     expect(shard.refusal).toEqual({ reason: "limit", error: "ERR internal error: a broken invariant" });
     expect(reply.length).toBe(0);

@@ -1,0 +1,40 @@
+/** Appends the entries of one transaction between two brackets, so that recovery keeps all of them or none. */
+
+import type { Argv } from "../base/argv.ts";
+import { KIND_GROUP_BEGIN, KIND_GROUP_END } from "./local-record.ts";
+import type { SlotLog } from "./log-index.ts";
+import { frameRecord } from "./segment.ts";
+import type { EntryStamp, LogWriter } from "./writer.ts";
+
+const BEGIN = frameRecord(Buffer.of(KIND_GROUP_BEGIN));
+const END = frameRecord(Buffer.of(KIND_GROUP_END));
+
+interface SlotCommands {
+  readonly log: SlotLog;
+  readonly commands: readonly { readonly argv: Argv }[];
+}
+
+/** Makes an entry for each slot. One alone is no group. */
+export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: readonly SlotCommands[]): void {
+  if (members.length <= 1) {
+    for (const { log, commands } of members) writer.appendAll(log, stamp, commands);
+    return;
+  }
+  const links = members.map(({ log }) => ({ slot: log.slot, term: log.leadTerm, index: log.index + 1 }));
+  appendAsOne(writer, () => {
+    for (let i = 0; i < members.length; i++) {
+      const { log, commands } = members[i] as SlotCommands;
+      writer.appendAll(log, stamp, commands, links[(i + 1) % links.length]);
+    }
+  });
+}
+
+/** What `append` appends must stay within one segment, so it may not be staged. */
+export function appendAsOne(writer: LogWriter, append: () => void): void {
+  writer.appendFramed(BEGIN);
+  try {
+    append();
+  } finally {
+    writer.appendFramed(END);
+  }
+}

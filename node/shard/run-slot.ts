@@ -1,0 +1,16 @@
+/** A slot's replica as a transaction over several slots sees it (table-run.ts). */
+
+import type { SlotLog } from "../binlog/log-index.ts";
+import type { SlotData } from "./slot-data.ts";
+
+export interface RunSlot {
+  readonly log: SlotLog;
+  readonly data: SlotData;
+  readonly isServing: boolean;
+  commandCount: number;
+  nowMs(): number;
+  /** Its entry is in the turn's buffer: keeps the changes of its open transaction. */
+  keepChanges(): void;
+  /** Tells those who wait for the keys that were changed. No transaction is open then. */
+  notifyWatchers(): void;
+}

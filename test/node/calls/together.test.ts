@@ -1,0 +1,111 @@
+import { afterEach, describe, expect, it } from "vitest";
+import { tableId } from "../../../node/meta/ids.ts";
+import { slotOf } from "../../../node/meta/slot.ts";
+import { command, Harness } from "../../support/server-harness.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const TABLE = tableId(1);
+const SLOTS = 16;
+const slotOfName = (name: string) => slotOf(Buffer.from(name), 0, name.length, SLOTS);
+const multi = (...commands: string[]) => command("MULTI") + commands.join("") + command("EXEC");
+const queued = (count: number) => `+OK\r\n${"+QUEUED\r\n".repeat(count)}`;
+
+let harness: Harness;
+afterEach(() => harness.stop());
+
+async function start() {
+  harness = await new Harness({
+    nodeCount: 2,
+    tables: [{ name: "default", slots: SLOTS, leaders: "Together" }],
+  }).start();
+  expect(new Set(["a", "b", "c"].map(slotOfName)).size).toBe(3);
+}
+
+async function untilBlocked(node: number) {
+  const client = await harness.raw(node);
+  await waitFor(async () => {
+    client.received = "";
+    await client
+      .send(command("INFO", "clients"))
+      .until(() => client.received.includes("blocked_clients"), 3000, String);
+    return client.received.includes("blocked_clients:1");
+  });
+}
+
+describe.each([
+  ["the leader", 0],
+  ["another node", 1],
+])("at %s", (_, node) => {
+  it("an EXEC has keys of any slots, and commands over the whole table", async () => {
+    await start();
+    const client = await harness.raw(node);
+    const steps = [
+      command("MSET", "a", 1, "b", 2),
+      command("RENAME", "a", "c"),
+      command("DBSIZE"),
+      command("KEYS", "c"),
+    ];
+    await client.send(multi(...steps)).expect(`${queued(4)}*4\r\n+OK\r\n+OK\r\n:2\r\n*1\r\n$1\r\nc\r\n`);
+    client.send(multi(command("FLUSHDB"), command("SET", "a", 3), command("RANDOMKEY"), command("SCAN", 0)));
+    await client.expect(`${queued(4)}*4\r\n+OK\r\n+OK\r\n$1\r\na\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n`);
+  });
+
+  it.each(["a", "b", "c"])("a change of the watched key %s ends an EXEC in another slot", async (key) => {
+    await start();
+    const [client, other] = [await harness.raw(node), await harness.raw(0)];
+    const watch = command("WATCH", "a", "b") + command("WATCH", "c");
+    await client.send(watch + multi(command("INCR", "d"))).expect(`+OK\r\n+OK\r\n${queued(1)}*1\r\n:1\r\n`);
+    await client.send(watch).expect("+OK\r\n+OK\r\n");
+    await other.send(command("SET", key, 1)).expect("+OK\r\n");
+    await client.send(multi(command("INCR", "d"))).expect(`${queued(1)}*-1\r\n`);
+  });
+
+  it("a pop waits for keys of several slots, and a move pushes to another slot", async () => {
+    await start();
+    const [popper, mover, writer] = [await harness.raw(node), await harness.raw(1 - node), await harness.raw(0)];
+    popper.send(command("BRPOP", "a", "b", 0));
+    await untilBlocked(node);
+    mover.send(command("BLMOVE", "c", "b", "LEFT", "RIGHT", 0));
+    await untilBlocked(1 - node);
+    await writer.send(command("RPUSH", "c", "x", "y")).expect(":2\r\n");
+    await mover.expect("$1\r\nx\r\n");
+    await popper.expect("*2\r\n$1\r\nb\r\n$1\r\nx\r\n");
+    await writer.send(command("EXISTS", "a", "b") + command("LLEN", "c")).expect(":0\r\n:1\r\n");
+  });
+
+  it("a transaction waits until all its slots are served, and changes none before", async () => {
+    await start();
+    const late = harness.executors.find(TABLE, slotOfName("b"));
+    if (late) late.isServing = false;
+    const [client, other] = [await harness.raw(node), await harness.raw(0)];
+    await client.send(multi(command("INCR", "a"), command("INCR", "b"))).expect(queued(2));
+    await other.send(command("GET", "a")).expect("$-1\r\n");
+    if (late) late.isServing = true;
+    await client.expect("*2\r\n:1\r\n:1\r\n");
+  });
+
+  it("what was queued before the table was spread is refused as a whole", async () => {
+    await start();
+    const client = await harness.raw(node);
+    await client.send(command("MULTI") + command("SET", "a", 1) + command("SET", "b", 1)).expect(queued(2));
+    const tables = [...harness.topology.value.tables].map(
+      ([id, table]) => [id, { ...table, leaders: undefined }] as const,
+    );
+    harness.topology.replace({ tables: new Map(tables) });
+    const refusal = "CROSSSLOT Keys in request don't hash to the same slot: 'a' and 'b'; give them one {hash tag}";
+    client.send(command("EXEC") + command("EXISTS", "a", "b"));
+    await client.expect(
+      `-EXECABORT Transaction discarded because of: ${refusal}, or set 'leaders: Together' for the table\r\n:0\r\n`,
+    );
+  });
+});
+
+it("a table whose slots are not on the same nodes yet says what to wait for", async () => {
+  await start();
+  const { assignments } = harness.topology.value;
+  const elsewhere = { term: 1, leader: 0, replicas: [{ id: 99 as never, node: harness.nodes[1]?.id as never }] };
+  harness.topology.replace({ assignments: new Map([[TABLE, assignments.get(TABLE)?.with(0, elsewhere) ?? []]]) });
+  const client = await harness.raw();
+  await client.send(command("RENAME", "a", "b")).until(() => client.received.endsWith("\n"), 3000, String);
+  expect(client.received).toMatch(/^-CROSSSLOT .* 'a' and 'b'.* wait until the table's slots are on the same nodes/);
+});

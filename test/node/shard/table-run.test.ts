@@ -1,0 +1,131 @@
+import { expect, test } from "vitest";
+import { Argv } from "../../../node/base/argv.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import type { DataCommand } from "../../../node/commands/command.ts";
+import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { slotOf } from "../../../node/meta/slot.ts";
+import { ReplyWriter } from "../../../node/resp/reply.ts";
+import { budget, hangLimitMs, seeds } from "../../support/random-budget.ts";
+import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
+
+type Parts = (string | number)[];
+
+const registry = new CommandRegistry<never>(dataCommands);
+const SLOTS = 8;
+const WALL_MS = 1_700_000_000_000;
+const slotOfName = (name: string) => slotOf(Buffer.from(name), 0, name.length, SLOTS);
+
+function lead(slots: number, disk = new TestDisk(), wallMs = WALL_MS) {
+  const options = { level: () => MAX_FEATURE_LEVEL, segmentBytes: 1_000_000 };
+  return new TestDataPlane(disk, options, wallMs).lead(slots);
+}
+
+/** Runs the commands as an EXEC in a table of `slots` slots, and ends the turn. */
+async function exec(node: TestDataPlane, slots: number, commands: Parts[]) {
+  const batch = commands
+    .map((parts) => Argv.of(...parts))
+    .map((argv) => ({ argv, command: registry.resolve(argv) as DataCommand }));
+  const { shard } = node.replica(0);
+  const reply = new ReplyWriter();
+  for (;;) {
+    const outcome = shard.executeAll(batch, reply, { slots, isTogether: true, wantsTogether: true });
+    if (outcome === "done") break;
+    expect([outcome, shard.refusal]).toEqual(["miss", undefined]);
+    await shard.loaded();
+  }
+  await node.endTurn();
+  return reply.buf.toString("latin1", 0, reply.length);
+}
+
+const KEYS = [..."lszxt"].flatMap((type) => [0, 1, 2, 3].map((number) => `${type}${number}`));
+
+/** Mostly over keys of the fitting type, with values in both forms. */
+function randomCommand(random: Prng): Parts {
+  const pick = <T>(...among: T[]) => among[random.nextBelow(among.length)] as T;
+  const key = (type: string) => (random.nextBelow(12) === 0 ? pick(...KEYS) : `${type}${random.nextBelow(4)}`);
+  const member = () => `m${random.nextBelow(400)}`.padEnd(30, ".");
+  const many = (make: () => Parts) => Array.from({ length: pick(1, 3, 200) }, make).flat();
+  const text = () => member().repeat(pick(1, 1, 700));
+  const [side, end, any] = [pick("LEFT", "right"), pick("MIN", "MAX"), pick(..."lszxt")];
+  return pick<() => Parts>(
+    () => ["RPUSH", key("l"), ...many(() => [member()])],
+    () => ["SADD", key("s"), ...many(() => [member()])],
+    () => ["ZADD", key("z"), ...many(() => [random.nextBelow(50), member()])],
+    () => ["XADD", key("x"), "*", "field", text()],
+    () => ["XGROUP", "CREATE", key("x"), "g", 0, "MKSTREAM"],
+    () => ["PEXPIRE", key(any), 1_000_000],
+    () => [pick("MSET", "MSETNX"), key("t"), text(), key("t"), text()],
+    () => [pick("MGET", "EXISTS", "DEL"), key(any), key(any)],
+    () => [pick("RENAME", "RENAMENX", "COPY"), key(any), key(any)],
+    () => ["COPY", key(any), key(any), "REPLACE"],
+    () => ["LMOVE", key("l"), key("l"), side, pick("left", "RIGHT")],
+    () => ["BLMOVE", key("l"), key("l"), side, "LEFT", 0],
+    () => ["BRPOPLPUSH", key("l"), key("l"), 0],
+    () => [pick("BLPOP", "BRPOP"), key("l"), key("l"), 0],
+    () => ["LMPOP", 2, key("l"), key("l"), side, "COUNT", pick(1, 150)],
+    () => ["BZMPOP", 0, 2, key("z"), key("z"), end, "COUNT", pick(1, 150)],
+    () => ["ZMPOP", 2, key("z"), key("z"), end],
+    () => ["BZPOPMIN", key("z"), key("z"), 0],
+    () => ["SMOVE", key("s"), key("s"), member()],
+    () => [pick("SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE", "SUNION"), key("s"), key("s"), key("s")],
+    () => [pick("ZUNIONSTORE", "ZINTERSTORE", "ZDIFFSTORE"), key("z"), 2, key("z"), key(pick("z", "s"))],
+    () => ["ZRANGESTORE", key("z"), key("z"), 1, -2],
+    () => ["SORT", key("s"), "ALPHA", "GET", "#", "GET", "t*", "STORE", key("l")],
+    () => ["BITOP", "XOR", key("t"), key("t"), key("t")],
+    () => ["XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "STREAMS", key("x"), key("x"), ">", pick(">", "0")],
+  )();
+}
+
+test.each(seeds({ first: 1, count: 1 }))(
+  "eight slots that lead together answer as one slot does, also after their logs were replayed (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    const one = await lead(1);
+    let many = await lead(SLOTS);
+    const readAll = KEYS.flatMap((key) => [
+      ["DUMP", key],
+      ["PEXPIRETIME", key],
+    ]);
+    for (let step = 1; step <= 400; step++) {
+      const commands = Array.from({ length: 1 + random.nextBelow(3) }, () => randomCommand(random));
+      const names = commands.map((parts) => parts.slice(0, 3).join(" ").slice(0, 40)).join(", ");
+      expect(await exec(many, SLOTS, commands), `step ${step}: ${names}`).toBe(await exec(one, 1, commands));
+      if (step % 50 !== 0) continue;
+      if (step % 100 === 0) await many.plane.engine.flusher.flushAll();
+      many = await lead(SLOTS, await many.die(seed + step));
+      expect(await exec(many, SLOTS, readAll), `after step ${step}`).toBe(await exec(one, 1, readAll));
+    }
+    expect(many.fatals).toEqual([]);
+  },
+  hangLimitMs(),
+);
+
+test("a log that ends within a transaction loses all of it", async () => {
+  const keys = ["a", "b", "c"];
+  expect(new Set(keys.map(slotOfName)).size).toBe(3);
+  const seen = new Set<string>();
+  for (let lostBytes = 0; lostBytes < 330; lostBytes += budget(1) > 1 ? 1 : 7) {
+    const node = await lead(SLOTS);
+    await exec(node, SLOTS, [["MSET", ...keys.flatMap((key) => [key, "old"])]]);
+    await exec(node, SLOTS, [["MSET", ...keys.flatMap((key) => [key, "new"])]]);
+    const disk = await node.die();
+    const file = disk.files.open(`/data/binlog/${disk.files.list("/data/binlog").at(-1)}`, "write");
+    file.truncate(file.sizeBytes() - lostBytes);
+    file.close();
+    seen.add((await exec(await lead(SLOTS, disk), SLOTS, [["MGET", ...keys]])).match(/old|new/g)?.join() ?? "");
+  }
+  expect([...seen]).toEqual(["new,new,new", "old,old,old"]);
+});
+
+test("a transaction has one time, which is not before that of any of its slots", async () => {
+  const ahead = await lead(SLOTS, new TestDisk(), WALL_MS + 60_000);
+  await ahead.run(slotOfName("b"), "SET", "b", 1);
+  await ahead.endTurn();
+  const node = await lead(SLOTS, await ahead.die());
+  const commands = ["a", "b"].flatMap((key) => [
+    ["SET", key, 1, "PX", 5],
+    ["PEXPIRETIME", key],
+  ]);
+  expect(await exec(node, SLOTS, commands)).toBe(`+OK\r\n:${WALL_MS + 60_005}\r\n`.repeat(2));
+});
