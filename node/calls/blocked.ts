@@ -47,6 +47,8 @@ const WANTED_TYPES: Readonly<Record<string, string>> = { list: "+list\r\n", "sor
 
 /** When to ask again for an expiry that cannot be read now. */
 const EXPIRY_RETRY_MS = 100;
+/** When the next node is told of an element, if the one that was told has not come for it. */
+const TELL_NEXT_MS = 100;
 
 /** All who wait for one key, in the order of arrival. */
 interface WatchedKey {
@@ -56,7 +58,7 @@ interface WatchedKey {
   /** Each with its attempt, once the key has been touched. */
   readonly waiters: Map<Waiter, Retry | undefined>;
   forget: () => void;
-  /** Runs until the key expires, where that ends a wait. */
+  /** Runs until the key expires, where that ends a wait, or until the next node is told of it. */
   expiry: Timer | undefined;
 }
 
@@ -134,6 +136,7 @@ export class BlockedCalls {
     if (watched.waiters.size === 0) return;
     this.#listen(watched);
     const emptied = new Set<string>();
+    let isTakerDue = false;
     for (const [waiter, known] of [...watched.waiters]) {
       if (!this.#waiters.has(waiter)) continue;
       const { group, reading } = waiter.blocked.call.shape.command;
@@ -144,10 +147,16 @@ export class BlockedCalls {
       if (outcome === "miss") this.#serveOnceLoaded(watched);
       // What a refused read would have got is still there for the next one, and no further write need come.
       if (outcome !== "done" && (outcome !== "refused" || reading === undefined)) emptied.add(retry.queue);
+      else if (outcome === "done" && reading?.announcesTaker?.(retry.argv)) {
+        emptied.add(retry.queue);
+        isTakerDue = true;
+      }
     }
     watched.expiry?.cancel();
     watched.expiry = undefined;
-    if (watched.waiters.keys().some(needsKey)) this.#awaitExpiry(watched);
+    if (isTakerDue && watched.waiters.size > 0) {
+      watched.expiry = this.#clock.after(TELL_NEXT_MS, () => this.#serveAgain(watched));
+    } else if (watched.waiters.keys().some(needsKey)) this.#awaitExpiry(watched);
   }
 
   /** The waiter's command over the key that was touched, whatever its others hold. */
@@ -253,7 +262,8 @@ export class BlockedCalls {
 
 /** Whether its wait ends when its key does: a group goes with its stream. */
 function needsKey({ blocked: { call } }: Waiter): boolean {
-  return call.isWrite && call.shape.command.reading !== undefined;
+  const { reading } = call.shape.command;
+  return reading !== undefined && (call.isWrite || reading.needsKey?.(call.argv) === true);
 }
 
 /** Copies of the keys that a command waits for. */

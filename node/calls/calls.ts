@@ -16,17 +16,20 @@ import { Asker } from "./asker.ts";
 import { Backlog } from "./backlog.ts";
 import { BlockedCalls } from "./blocked.ts";
 import { Bus } from "./bus.ts";
+import { FollowerReads } from "./follower-reads.ts";
 import { HeldReplies } from "./held-replies.ts";
 import { Lane } from "./lane.ts";
 import { LocalSlots } from "./local-slots.ts";
 import { LongRuns } from "./long-runs.ts";
+import { Lookouts } from "./lookouts.ts";
 import type { CallWorld } from "./open-call.ts";
 import { Parts } from "./parts.ts";
 import { PeerRequests } from "./peer-requests.ts";
 import { ReplicaWaits, type WaitFollowers } from "./replica-waits.ts";
 import { Routes } from "./routes.ts";
 import type { SlotCall } from "./slot-call.ts";
-import { SplitCalls } from "./split.ts";
+import { SplitCalls, type TableCommand } from "./split.ts";
+import { SpreadWait, type SpreadWaitDeps } from "./spread-wait.ts";
 import { Tables } from "./tables.ts";
 import { Turn } from "./turn.ts";
 
@@ -57,8 +60,10 @@ export class Calls implements Service {
   readonly waits: ReplicaWaits;
   readonly asker: Asker;
   readonly held: HeldReplies;
+  readonly followerReads: FollowerReads;
   readonly answerer: Answerer;
   readonly #world: CallWorld;
+  readonly #lookouts: Lookouts;
   readonly #deps: CallsDeps;
   #subscriptions: (() => void)[] = [];
   #isChangeDue = false;
@@ -76,11 +81,13 @@ export class Calls implements Service {
     const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, asker, held, writeDelayMs };
     this.#deps = deps;
     this.#world = world;
+    this.#lookouts = new Lookouts(world);
     this.routes = routes;
     this.turn = turn;
     this.backlog = backlog;
     this.asker = asker;
     this.held = held;
+    this.followerReads = new FollowerReads(world, executors);
     this.split = new SplitCalls(world, new Prng(deps.seed));
     this.waits = new ReplicaWaits(world, deps.waitFollowers);
     this.answerer = new Answerer({ world, tables: this.tables, requests: new PeerRequests(this) });
@@ -99,6 +106,11 @@ export class Calls implements Service {
   /** A lane for a client's connection. */
   newLane(): Lane {
     return new Lane(this.#world, "client");
+  }
+
+  /** A blocking pop or a read of streams over slots that may have different leaders. */
+  newSpreadWait(what: TableCommand, onWritten: SpreadWaitDeps["onWritten"]): SpreadWait {
+    return new SpreadWait(what, { world: this.#world, lookouts: this.#lookouts, onWritten });
   }
 
   /** The reply to a call that the node makes for itself. */

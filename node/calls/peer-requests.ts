@@ -5,6 +5,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/key-slots.ts";
+import { readyCommand } from "../commands/ready.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { BatchStep } from "../shard/executor.ts";
@@ -16,6 +17,7 @@ import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type Sl
 import type { SplitCalls } from "./split.ts";
 import type { Watch } from "./watch.ts";
 
+const PEER_COMMANDS = [...dataCommands, readyCommand];
 const MISPLACED = "ERR the keys of a forwarded command are not of the slot that its node named: nothing was executed";
 
 /** A call; or the text of the error that the peer gets; or undefined, where the request is refused. */
@@ -29,9 +31,9 @@ interface PeerRequestsDeps {
 
 export class PeerRequests {
   readonly #deps: PeerRequestsDeps;
-  readonly #registry = new CommandRegistry<never>(dataCommands);
+  readonly #registry = new CommandRegistry<never>(PEER_COMMANDS);
   readonly #shapes = new Map<unknown, CommandShape>(
-    dataCommands.map((command) => [command, new CommandShape(command)]),
+    PEER_COMMANDS.map((command) => [command, new CommandShape(command)]),
   );
   #lastShape: CommandShape | undefined;
   /** The slot of the keys that were checked last. */

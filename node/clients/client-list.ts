@@ -174,6 +174,7 @@ function flagsOf(client: Client, isPaused: boolean): string {
   let flags = "";
   if (client.blocking?.isBlocked || isPaused) flags += "b";
   if (client.session.transaction.isOpen) flags += "x";
+  if (client.session.isReadOnly) flags += "r";
   if (client.session.isNoEvict) flags += "e";
   return flags === "" ? "N" : flags;
 }

@@ -23,6 +23,7 @@ export function createClusterView(calls: Calls, tableOf: () => TableView): Clust
       const { id } = tableOf();
       return routes.isLocal(id, slot) ? calls.countRecords(id, slot) : undefined;
     },
+    describeFollowing: () => calls.followerReads.describe(tableOf()),
     keysInRedisSlot: async (redisSlot, limit) => {
       const table = tableOf();
       const slot = Math.floor((redisSlot * table.slots) / 16_384);

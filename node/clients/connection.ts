@@ -60,7 +60,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   readonly connectedMs: number;
   readonly address: string;
   readonly localAddress: string;
-  blocking: OpenCall | undefined;
+  blocking: Pick<OpenCall, "isBlocked" | "unblock"> | undefined;
   /** What came since a command waits for a leader: it waits by itself. */
   #laterBytes = 0;
   lastActiveMs: number;

@@ -15,9 +15,10 @@ import { render } from "../calls/replies.ts";
 import { acrossCall, type CommandCall, commandCall, isBlocking, type TaskCall } from "../calls/slot-call.ts";
 import type { Turn } from "../calls/turn.ts";
 import type { Command, SessionCommand } from "../commands/command.ts";
+import { goesKeyByKey } from "../commands/key-by-key.ts";
 import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS } from "../commands/key-slots.ts";
 import type { CommandRegistry } from "../commands/registry.ts";
-import { levelTooLowText, MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
+import { levelTooLowText, MAX_FEATURE_LEVEL, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { redisSlotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { Client, Verdict } from "./client.ts";
@@ -121,6 +122,9 @@ export class Dispatcher {
       const isOverTable = slot === NO_KEYS && shape.command.fanOut !== undefined && (table.slots > 1 || shape.isWalk);
       if (isOverTable || (slot === SEVERAL_SLOTS && !isAcross)) {
         if (canSplit(shape, slot)) return this.#runSplit(client, shape, argv);
+        if (goesKeyByKey(shape.command) && table.featureLevel >= NEW_COMMANDS_LEVEL) {
+          return this.#runKeyByKey(client, shape, argv);
+        }
         return this.#refuse(client, shape.crossSlotText(argv, table));
       }
       slot = 0;
@@ -132,6 +136,10 @@ export class Dispatcher {
     const call = isAcross
       ? acrossCall({ table, slot, protocol }, shape, argv)
       : commandCall({ table, slot, protocol }, shape, argv);
+    if (session.isReadOnly && queue.isEmpty) {
+      const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
+      if (verdict !== undefined) return verdict;
+    }
     const moved = table.isRedirecting ? this.#redirection(call) : undefined;
     if (moved !== undefined) return this.#refuse(client, moved);
     if (shape.isWrite) session.written.note(table.id, slot);
@@ -145,6 +153,18 @@ export class Dispatcher {
     const { table } = access;
     if (shape.isWrite) written.noteAll(table.id);
     return this.#call(client, this.#deps.calls.split.callOf({ table, protocol, shape, argv: argv.shared() }));
+  }
+
+  #runKeyByKey(client: Client, shape: CommandShape, argv: Argv): Verdict {
+    if (!client.queue.isEmpty) return "whenEmpty";
+    const { access, written, protocol, lane } = client.session;
+    const { table } = access;
+    const wait = this.#deps.calls.newSpreadWait({ table, protocol, shape, argv: argv.own() }, (slot, epoch) => {
+      written.note(table.id, slot);
+      lane.noteWrite(epoch);
+    });
+    client.blocking = wait;
+    return this.#call(client, wait.call);
   }
 
   #call(client: Client, call: CommandCall | TaskCall): Verdict {

@@ -69,11 +69,17 @@ export class InfoText {
   }
 
   /** @param countKeys counts the records of the asker's table, asked for only if the keyspace is wanted. */
-  async write(asked: readonly string[], countKeys: () => Promise<KeyCounts>): Promise<string> {
+  async write(
+    asked: readonly string[],
+    countKeys: () => Promise<KeyCounts>,
+    asReplica: InfoLines = {},
+  ): Promise<string> {
     const parts: string[] = [];
     for (const section of wantedSections(asked)) {
       const all = section === "keyspace" ? await keyspace(countKeys) : this.lines(section);
-      const text = Object.entries(all).map(([name, value]) => `${name}:${value}\r\n`);
+      const text = Object.entries(section === "replication" ? { ...all, ...asReplica } : all).map(
+        ([name, value]) => `${name}:${value}\r\n`,
+      );
       const title = TITLES[section] ?? `${section[0]?.toUpperCase()}${section.slice(1)}`;
       parts.push(`# ${title}\r\n${text.join("")}`);
     }

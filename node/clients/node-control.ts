@@ -10,6 +10,7 @@ import type { Calls } from "../calls/calls.ts";
 import { shapeNamed } from "../calls/command-shape.ts";
 import { headerNumber, isErrorReply } from "../resp/reply-scan.ts";
 import type { CommandPlan } from "./command-plan.ts";
+import { replicaLines } from "./commands/cluster-role.ts";
 import type { NodeControl } from "./commands/session.ts";
 import type { InfoText, KeyCounts } from "./info.ts";
 import type { Saves } from "./saves.ts";
@@ -31,7 +32,7 @@ export interface NodeControlDeps {
 export function createNodeControl(session: ClientSession, deps: NodeControlDeps): NodeControl {
   const { clock, info, node, saves, statistics } = deps;
   return {
-    info: (sections) => info.write(sections, () => countKeys(session, deps)),
+    info: (sections) => info.write(sections, () => countKeys(session, deps), replicaLines(session)),
     infoLines: (section) => info.lines(section),
     latencies: () =>
       [...deps.plans()]

@@ -63,6 +63,9 @@ export class ClientSession implements Session {
   protocol: Protocol = 2;
   replyMode: ReplyMode = "on";
   isClosing = false;
+  isReadOnly = false;
+  /** How often its present read has missed on a follower. */
+  missCount = 0;
   isNoEvict = false;
   readonly #services: SessionServices;
   #clients: ClientDirectory | undefined;
@@ -172,6 +175,7 @@ export class ClientSession implements Session {
     this.access.reset();
     this.identity.name = "";
     this.protocol = 2;
+    this.isReadOnly = false;
     this.replyMode = "on";
     this.#modeAfterSkip = "on";
     this.isNoEvict = false;

@@ -120,6 +120,10 @@ export interface BlockingRead {
   readonly queueOf: (argv: Argv) => string;
   /** Of a command that may say "from now on", which must keep its meaning when the command is run again. */
   readonly start: OpenStart | undefined;
+  /** Whether the waiter takes nothing itself, but will send a command that does. Then the others of its queue wait on. */
+  readonly announcesTaker?: (argv: Argv) => boolean;
+  /** Whether the wait ends when its key does, although the command is no write. */
+  readonly needsKey?: (argv: Argv) => boolean;
 }
 
 export interface OpenStart {

@@ -10,7 +10,7 @@ import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
 import { BLOCKING_MULTI_POP, BLOCKING_POP } from "./blocking-hooks.ts";
 import { readTimeoutMs } from "./blocking-timeout.ts";
 import { BLOCK, type DataContext } from "./command.ts";
-import { defineCommands, keyRange, ONE_KEY } from "./command-rows.ts";
+import { type CommandExtras, defineCommands, keyRange, ONE_KEY } from "./command-rows.ts";
 import { numberedKeys } from "./numbered-keys.ts";
 import { openCollection } from "./open-collection.ts";
 
@@ -91,7 +91,7 @@ interface SeveralRequest {
 }
 
 /** Reads `numkeys key [key …] MIN|MAX [COUNT count]` from argument `from` on; a text is the error. */
-function readSeveral({ argv }: DataContext, from: number): SeveralRequest | string {
+function readSeveral({ argv }: Pick<DataContext, "argv">, from: number): SeveralRequest | string {
   const keyCount = readClampedInteger(argv, from);
   if (keyCount === undefined || keyCount < 1) return ERRORS.numkeysNotPositive;
   const where = from + 1 + keyCount;
@@ -137,13 +137,23 @@ function executeZmpop(context: DataContext): void {
 
 function executeBzmpop(context: DataContext): typeof BLOCK | undefined {
   const timeoutMs = readTimeoutMs(context.argv, 1);
-  const request = typeof timeoutMs === "string" ? timeoutMs : readSeveral(context, 2);
+  const several = readSeveral(context, 2);
+  const request = typeof several !== "string" && typeof timeoutMs === "string" ? timeoutMs : several;
   if (typeof request === "string") {
     context.reply.error(request);
     return undefined;
   }
   return popSeveral(context, request) ? undefined : BLOCK;
 }
+
+/** BZMPOP reports a mistake in its other arguments before one in its timeout. */
+const BZMPOP_WAIT: CommandExtras = {
+  ...BLOCKING_MULTI_POP,
+  timeoutMs: (argv) => {
+    const request = readSeveral({ argv }, 2);
+    return typeof request === "string" ? request : readTimeoutMs(argv, 1);
+  },
+};
 
 const makeBlockingPop = (end: End) => (context: DataContext) => executeBlockingPop(context, end);
 
@@ -153,5 +163,5 @@ export const sortedSetPopCommands = defineCommands("sorted-set", [
   ["bzpopmin", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("min"), BLOCKING_POP],
   ["bzpopmax", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("max"), BLOCKING_POP],
   ["zmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executeZmpop],
-  ["bzmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBzmpop, BLOCKING_MULTI_POP],
+  ["bzmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBzmpop, BZMPOP_WAIT],
 ]);

@@ -20,7 +20,7 @@ const stream = new Stream();
 /** What `>` stands for. Redis takes the largest id for the same. */
 const UNDELIVERED = MAX_ID;
 /** A reader without COUNT that had to wait gets at most so many entries, as in Redis. */
-const WOKEN_COUNT = 1000;
+export const WOKEN_COUNT = 1000;
 
 const LAST_WITH_GROUP =
   "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
@@ -31,7 +31,11 @@ const UNDELIVERED_WITHOUT_GROUP =
 let blockedStart: string | undefined;
 
 /** Checks the key at `keyIndex`, and answers the id that it is read behind, or the error. */
-function readStart({ argv, tx }: DataContext, request: ReadRequest, keyIndex: number): StreamId | string {
+function readStart(
+  { argv, tx }: DataContext,
+  request: Pick<ReadRequest, "groupIndex" | "keyCount" | "isResumed">,
+  keyIndex: number,
+): StreamId | string {
   const { groupIndex } = request;
   const idIndex = keyIndex + request.keyCount;
   if (!stream.open(tx, argv, keyIndex) && !request.isResumed) return ERRORS.wrongType;
@@ -119,8 +123,29 @@ function executeWokenGroupRead(context: DataContext): typeof BLOCK | void {
   const { argv, reply } = context;
   const result = serve(context, requestOf(argv, true));
   if (typeof result !== "string") return result;
-  if (!stream.exists) reply.error("UNBLOCKED the stream key no longer exists");
-  else reply.error("NOGROUP the consumer group this client was blocked on no longer exists");
+  reply.error(lostGroupText());
+}
+
+/** Why a consumer cannot wait on for the open stream. */
+function lostGroupText(): string {
+  if (!stream.exists) return "UNBLOCKED the stream key no longer exists";
+  return "NOGROUP the consumer group this client was blocked on no longer exists";
+}
+
+/**
+ * How many entries a read would find in the key at `keyIndex`, whose id is the next argument, and behind which id. A read of
+ * a consumer's history always answers, so it counts 1. A text is the error.
+ */
+export function countReadable(
+  context: DataContext,
+  { keyIndex, groupIndex, isWoken }: { keyIndex: number; groupIndex: number; isWoken: boolean },
+): { count: number; start: string } | string {
+  const start = readStart(context, { groupIndex, keyCount: 1, isResumed: isWoken && groupIndex === 0 }, keyIndex);
+  if (typeof start === "string") return isWoken && groupIndex > 0 ? lostGroupText() : start;
+  const group = groupIndex > 0 ? stream.findGroup(context.argv.view(groupIndex)) : undefined;
+  if (group !== undefined && start !== UNDELIVERED) return { count: 1, start: formatId(start) };
+  const count = stream.exists ? stream.length - stream.countUpTo(group?.lastId ?? start) : 0;
+  return { count, start: formatId(start) };
 }
 
 function overKey(argv: Argv, key: Buffer, isOfGroup: boolean): Argv {

@@ -18,6 +18,7 @@ import { createPeerSecret } from "../peers/peer-secret.ts";
 import { PeerServer } from "../peers/peer-server.ts";
 import type { FollowingStatus } from "../replication/follower.ts";
 import type { FollowerProgressSource } from "../replication/follower-waits.ts";
+import { Freshness } from "../replication/freshness.ts";
 import type { FollowerLag } from "../replication/leader.ts";
 import { Replication, type ReplicationDeps } from "../replication/replication.ts";
 
@@ -35,7 +36,7 @@ export interface PeeringOptions {
 }
 
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles"> {
-  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "bus" | "noteRoles">;
+  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "followerReads" | "bus" | "noteRoles">;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
 }
@@ -57,6 +58,8 @@ export class Peering implements Service {
     const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {}, onDrain() {} };
     const { asker, answerer, held, bus } = deps.calls;
     held.followers = this.replication.leader;
+    const { follower, grants } = this.replication;
+    deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.heardMs(node) });
     const secret = createPeerSecret(options.secret);
     const shared = { clock, logger, secret, tls: deps.tls };
     const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };

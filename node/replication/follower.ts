@@ -53,6 +53,8 @@ export interface FollowingStatus {
   readonly unledSinceMs: number | undefined;
 }
 
+export type StreamView = Pick<FollowerStream, "state" | "isInSync" | "log" | "isFetch" | "leaderLastIndex">;
+
 /** Where a replica follows. */
 interface FollowedNode {
   readonly node: NodeId;
@@ -178,9 +180,14 @@ export class ReplicationFollower {
   }
 
   /** How far the replica of a slot is in what it follows or fetches; undefined where it does neither. */
-  streamOf(table: TableId, slot: number): Pick<FollowerStream, "state" | "isInSync" | "log"> | undefined {
+  streamOf(table: TableId, slot: number): StreamView | undefined {
     const key = slotKey(table, slot);
     return this.#leaderOf.get(key)?.followed.get(key);
+  }
+
+  /** The node that the replica of a slot follows or fetches from. */
+  leaderOf(table: TableId, slot: number): NodeId | undefined {
+    return this.#leaderOf.get(slotKey(table, slot))?.node;
   }
 
   /** Whether the replica of a slot is being replaced by a copy: its log says nothing then. */

@@ -12,6 +12,7 @@ import type { TableReach } from "../commands/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
 
 /**
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.
@@ -109,6 +110,8 @@ export interface Executors {
   onServing(listener: () => void): () => void;
   /** The replica of a slot on this node, if there is one. */
   find(table: TableId, slot: number): SlotExecutor | undefined;
+  /** Runs a read on the replica of a slot if that follows, however old its data are. */
+  readAsFollower?(table: TableId, slot: number, read: FollowerRead): FollowerOutcome;
   /** The replicas on this node that lead slots of a table, by slot. */
   leading(table: TableId): Iterable<SlotExecutor>;
   /**

@@ -7,6 +7,7 @@ import { messageOf, OperatingError } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Executors } from "./executor.ts";
+import { type FollowerOutcome, type FollowerRead, readOnFollower } from "./follower-read.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotShard } from "./slot-shard.ts";
 
@@ -49,6 +50,13 @@ export class Shards implements Executors {
 
   find(table: TableId, slot: number): SlotShard | undefined {
     return this.#tables.get(table)?.[slot];
+  }
+
+  readAsFollower(table: TableId, slot: number, read: FollowerRead): FollowerOutcome {
+    const shard = this.find(table, slot);
+    // Data that are ahead of their log are being taken back.
+    if (shard?.role !== "follower" || shard.state.index > shard.log.index) return "refused";
+    return readOnFollower(this.#node, shard, read);
   }
 
   *leading(table: TableId): Iterable<SlotShard> {

@@ -4,6 +4,9 @@
  * master or for a replica of one master, and what CLUSTER SLOTS, SHARDS, NODES and REPLICAS say must agree. So a node that
  * leads a slot is a master and nothing else, and one that only follows is a replica of the node that it follows in most slots.
  * A learner has only a part of the data, and a retired node is gone, so neither counts as following.
+ *
+ * Any node answers DBSIZE, SCAN and KEYS for the whole table, and clients add up what the masters answer. So a table whose
+ * slots lead together shows one master, also while its slots change their leader one by one, and no node that holds nothing of it.
  */
 
 import { redisSlotRange } from "../../meta/slot.ts";
@@ -24,8 +27,44 @@ export interface SlotRange {
   last: number;
 }
 
-/** The shards of the connection's table, by their first slots; members of the cluster that hold nothing come last. */
+/** The shards of the connection's table, by their first slots. In a spread table the nodes that hold nothing come last. */
 export function shardsOf(session: Session): readonly ClusterShard[] {
+  const topology = session.cluster.current();
+  const table = topology.tables.get(session.access.table.id);
+  const shards = shardsByLeader(session);
+  if (table?.leaders !== "Together") return shards;
+  const led = shards.filter(({ ranges }) => ranges.length > 0);
+  const master = masterOfTogether(session);
+  // MOVED names the true leader of a slot, and clients must know that node.
+  if (master === undefined || (table.clientRouting === "Redirect" && led.length > 1)) return led;
+  const ranges = new Map<TopologyNode, SlotRange[]>();
+  for (const range of led.flatMap((one) => one.ranges).sort((a, b) => a.first - b.first))
+    addRange(ranges, master, range);
+  const members = (topology.assignments.get(table.id) ?? []).map((slot) => membersOf(topology, slot));
+  const replicas = [...topology.nodes.values()].filter(
+    (node) => node !== master && members.every(({ leader, followers }) => node === leader || followers.includes(node)),
+  );
+  return [{ master, replicas: replicas.sort(byId), ranges: ranges.get(master) ?? [] }];
+}
+
+/** The node that leads most slots of the connection's table, if those are to lead together. */
+export function masterOfTogether(session: Session): TopologyNode | undefined {
+  const topology = session.cluster.current();
+  const { id } = session.access.table;
+  if (topology.tables.get(id)?.leaders !== "Together") return undefined;
+  const counts = new Map<TopologyNode, number>();
+  for (const assignment of topology.assignments.get(id) ?? []) {
+    const { leader } = membersOf(topology, assignment);
+    if (leader !== undefined) counts.set(leader, (counts.get(leader) ?? 0) + 1);
+  }
+  return counts.size === 0 ? undefined : mostOf(counts);
+}
+
+function byId(a: TopologyNode, b: TopologyNode): number {
+  return a.id < b.id ? -1 : 1;
+}
+
+function shardsByLeader(session: Session): readonly ClusterShard[] {
   const { table } = session.access;
   const topology = session.cluster.current();
   const ranges = new Map<TopologyNode, SlotRange[]>();
@@ -42,7 +81,7 @@ export function shardsOf(session: Session): readonly ClusterShard[] {
   const masters = new Map([...followed].map(([follower, counts]) => [follower, mostOf(counts)]));
   const shards = [...ranges].map(([master, own]) => {
     const replicas = [...masters].flatMap(([node, its]) => (its === master && !ranges.has(node) ? [node] : []));
-    return { master, replicas: replicas.sort((a, b) => (a.id < b.id ? -1 : 1)), ranges: own };
+    return { master, replicas: replicas.sort(byId), ranges: own };
   });
   const idle = [...topology.nodes.values()].filter(
     (node) => node.state !== "retired" && !ranges.has(node) && !followed.has(node),

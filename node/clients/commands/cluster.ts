@@ -15,7 +15,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { type ClusterShard, shardsOf } from "./cluster-shards.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
 import type { Session } from "./session.ts";
-import { ANY_TIME, answerEmpty, answerOk, defineSessionCommands, refuse } from "./session-rows.ts";
+import { ANY_TIME, answerEmpty, answerOk, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
 
 /** Redis's node names have 40 hex digits, ours 32: padded, as clients check the length. */
 const NAME_DIGITS = 40;
@@ -82,11 +82,11 @@ function shards(session: Session, _argv: Argv, reply: ReplyWriter): void {
 
 /** The lines of CLUSTER NODES, by node. */
 function linesOf(session: Session): ReadonlyMap<TopologyNode, string> {
-  const { epoch } = session.cluster.current();
+  const { epoch, nodes: members } = session.cluster.current();
   const lines = new Map<TopologyNode, string>();
   const add = (node: TopologyNode, shard: ClusterShard) => {
     const isMaster = node === shard.master;
-    const kind = isMaster ? "master" : "slave";
+    const kind = isMaster ? "master" : shard.replicas.includes(node) ? "slave" : "slave,nofailover";
     const flags = node.id === session.cluster.self ? `myself,${kind}` : kind;
     const address = `${node.announceHost}:${node.announcePort}@${node.peerPort}`;
     const ranges = shard.ranges.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`));
@@ -94,7 +94,13 @@ function linesOf(session: Session): ReadonlyMap<TopologyNode, string> {
     const fields = [nodeName(node.id), address, flags, name, 0, 0, epoch, "connected", ...(isMaster ? ranges : [])];
     lines.set(node, fields.join(" "));
   };
-  for (const shard of shardsOf(session)) for (const node of [shard.master, ...shard.replicas]) add(node, shard);
+  const all = shardsOf(session);
+  for (const shard of all) for (const node of [shard.master, ...shard.replicas]) add(node, shard);
+  // Clients want a line for the node that they ask. One that no shard has passes all commands on, as a replica without data.
+  const self = members.get(session.cluster.self);
+  if (self !== undefined && self.state !== "retired" && !lines.has(self)) {
+    add(self, all[0] ?? { master: self, replicas: [], ranges: [] });
+  }
   return lines;
 }
 
@@ -141,7 +147,7 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
     cluster_slots_ok: covered,
     cluster_slots_pfail: 0,
     cluster_slots_fail: REDIS_SLOT_COUNT - covered,
-    cluster_known_nodes: all.reduce((sum, shard) => sum + 1 + shard.replicas.length, 0),
+    cluster_known_nodes: linesOf(session).size,
     cluster_size: all.filter(({ ranges }) => ranges.length > 0).length,
     cluster_current_epoch: epoch,
     cluster_my_epoch: epoch,
@@ -197,6 +203,13 @@ function keySlot(_session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.integer(redisSlotOf(argv.buf, argv.start(2), argv.end(2)));
 }
 
+function setReadOnly(isOn: boolean): Execute {
+  return (session, _argv, reply) => {
+    session.isReadOnly = isOn;
+    reply.ok();
+  };
+}
+
 /** The subcommands that HELP lists. */
 const subcommands = defineSessionCommands("cluster", [
   ["cluster|info", 2, ANY_TIME, info],
@@ -231,8 +244,8 @@ export const clusterCommands = [
     ["cluster|setslot", -4, ANY_TIME, refuse(REFUSED)],
     ["cluster|bumpepoch", 2, ANY_TIME, refuse(REFUSED)],
     ["cluster|help", 2, ANY_TIME, answerHelp("CLUSTER", summarize(subcommands))],
-    ["readonly", 1, ["fast", ...ANY_TIME], answerOk],
-    ["readwrite", 1, ["fast", ...ANY_TIME], answerOk],
+    ["readonly", 1, ["fast", ...ANY_TIME], setReadOnly(true)],
+    ["readwrite", 1, ["fast", ...ANY_TIME], setReadOnly(false)],
     ["asking", 1, ["fast", ...ANY_TIME], answerOk],
   ]),
 ];

@@ -6,6 +6,7 @@
 import type { Argv } from "../../base/argv.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
+import { masterFollowed } from "./cluster-role.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 
@@ -115,7 +116,7 @@ function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.bulkText("mode");
   reply.bulkText("cluster");
   reply.bulkText("role");
-  reply.bulkText("master");
+  reply.bulkText(masterFollowed(session) === undefined ? "master" : "replica");
   reply.bulkText("modules");
   reply.array(0);
 }

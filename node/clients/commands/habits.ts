@@ -7,6 +7,7 @@ import type { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { replyTexts } from "./argument-texts.ts";
+import { replyReplicaRole } from "./cluster-role.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, answerOk, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
 
@@ -26,6 +27,7 @@ function wait(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Exec
 
 /** What INFO replication tells, as ROLE has it. */
 function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  if (replyReplicaRole(session, reply)) return;
   const lines = Object.entries(session.node.infoLines("replication"));
   const offset = lines.find(([name]) => name === "master_repl_offset")?.[1];
   const followers = lines.flatMap(([name, line]) => {

@@ -156,6 +156,8 @@ export interface ClusterView {
   current(): Topology;
   /** Records in a slot of the connection's table that this node leads; undefined where it does not lead it. */
   countRecords(slot: number): number | undefined;
+  /** Whether this node answers reads of all slots as a follower, and how many entries of their logs it has executed. */
+  describeFollowing(): { readonly isFresh: boolean; readonly offset: number };
   /** Keys of a Redis slot that this node leads, at most `limit`. */
   keysInRedisSlot(redisSlot: number, limit: number): Promise<readonly Buffer[]>;
 }
@@ -211,6 +213,8 @@ export interface Session {
   readonly slowLog: SlowLogView;
   readonly commands: CommandCatalog;
   readonly cluster: ClusterView;
+  /** After READONLY: a follower may answer its reads. */
+  isReadOnly: boolean;
   readonly node: NodeControl;
   /**
    * AUTH: undefined when the password is right, else the error. `user` is a table's name or `admin`; undefined: the table

@@ -1,0 +1,75 @@
+/**
+ * Reads that a follower answers from its own data, for a client that has sent READONLY in a table whose slots lead together.
+ * Whatever it cannot answer here is a call like any other, which goes to the leader.
+ */
+
+import type { TableId } from "../meta/ids.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import type { Executors } from "../shard/executor.ts";
+import type { CallWorld } from "./open-call.ts";
+import { type CommandCall, isBlocking, LARGE_BYTES } from "./slot-call.ts";
+import type { TableView } from "./tables.ts";
+
+/** A read that has missed so often is left to the leader. */
+const MAX_FOLLOWER_MISSES = 8;
+
+/** One connection's part in it. */
+export interface FollowerReader {
+  /** `missCount` is how often its present command has missed. */
+  readonly session: { missCount: number };
+  /** The command is to be made again. */
+  wake(): void;
+}
+
+export class FollowerReads {
+  /** Set by who replicates. */
+  freshness: { isFresh(table: TableId, slot: number): boolean } | undefined;
+  readonly #world: CallWorld;
+  readonly #executors: Executors;
+
+  constructor(world: CallWorld, executors: Executors) {
+    this.#world = world;
+    this.#executors = executors;
+  }
+
+  /** `done`: the reply is written. `retry`: the reader is woken. Undefined: the call must go to the leader. */
+  attempt(call: CommandCall, reader: FollowerReader, reply: ReplyWriter): "done" | "retry" | undefined {
+    const { table, slot, shape, argv } = call;
+    const { backlog, clock } = this.#world;
+    const { session } = reader;
+    const { missCount } = session;
+    session.missCount = 0;
+    // A follower replays each slot by itself, so over several slots it could show half of a transaction.
+    const isOfOneSlot = !call.isAcross && !shape.isProgram;
+    const isPlainRead = isOfOneSlot && shape.command.flags.includes("readonly") && !isBlocking(call);
+    if (!isPlainRead || call.weightBytes > LARGE_BYTES || missCount >= MAX_FOLLOWER_MISSES) return undefined;
+    const executor = this.#executors.find(table.id, slot);
+    if (executor === undefined || !this.#isFresh(table, slot)) return undefined;
+    if (!shape.isQuick && !backlog.admits(false)) {
+      session.missCount = missCount;
+      backlog.add(() => reader.wake());
+      return "retry";
+    }
+    const fromMs = shape.isQuick ? 0 : clock.monotonicMs();
+    const outcome = this.#executors.readAsFollower?.(table.id, slot, { command: shape.command, argv, reply });
+    if (!shape.isQuick) backlog.spend(clock.monotonicMs() - fromMs);
+    if (outcome !== "miss") return outcome === "done" ? "done" : undefined;
+    session.missCount = missCount + 1;
+    void executor.loaded().then(() => reader.wake());
+    return "retry";
+  }
+
+  /** Whether all slots of the table answer reads here, and how many entries of their logs are executed. */
+  describe(table: TableView): { readonly isFresh: boolean; readonly offset: number } {
+    const slots = Array.from({ length: table.slots }, (_, slot) => slot);
+    return {
+      isFresh: slots.every((slot) => this.#isFresh(table, slot)),
+      offset: slots.reduce((sum, slot) => sum + (this.#executors.find(table.id, slot)?.state.index ?? 0), 0),
+    };
+  }
+
+  /** A node without a lease may be cut off together with a leader that was replaced. */
+  #isFresh(table: TableView, slot: number): boolean {
+    return table.isTogether && this.freshness?.isFresh(table.id, slot) === true && this.#executors.lease.isHeld;
+  }
+}

@@ -1,0 +1,146 @@
+/** What cluster clients see of a table whose slots lead together: node 0 leads, node 1 follows, node 2 holds nothing. */
+
+import { Cluster, Redis } from "ioredis";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { type Clock, SystemClock } from "../../../node/base/clock.ts";
+import { FRESH_MS } from "../../../node/replication/freshness.ts";
+import { LinkedNodes } from "../../support/linked-nodes.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const system = new SystemClock();
+let nowMs = 0;
+/** It stands still, so a busy machine does not make the follower stale. */
+const clock: Clock = {
+  wallMs: () => 1_800_000_000_000 + nowMs,
+  monotonicMs: () => nowMs,
+  after: (delayMs, run) => system.after(delayMs, run),
+};
+let nodes: LinkedNodes;
+const clients: (Redis | Cluster)[] = [];
+
+beforeEach(async () => {
+  nodes = await new LinkedNodes({ slots: 4, cacheBytes: 128 * 1024, clock }).start();
+});
+afterEach(async () => {
+  for (const client of clients.splice(0)) client.disconnect();
+  vi.restoreAllMocks();
+  await nodes.stop();
+  expect(nodes.complaints).toEqual([]);
+});
+
+const portOf = (node: number) => nodes.node(node).server.port;
+/** Keys that reads have found or missed in a node's own data. */
+const lookupsAt = (node: number) => Object.values(nodes.node(node).plane.executors.keyspace).reduce((a, b) => a + b);
+
+async function connect(node: number, isReadOnly = false): Promise<Redis> {
+  const client = new Redis({ port: portOf(node), retryStrategy: () => null });
+  clients.push(client);
+  if (isReadOnly) await client.readonly();
+  return client;
+}
+
+/** The node that answers a GET of the client from its data. */
+async function answererOf(client: Redis): Promise<number> {
+  const before = lookupsAt(1);
+  await client.get("k");
+  return lookupsAt(1) - before;
+}
+
+it("ioredis.Cluster sees one master, counts each key once, and reads from the replica", async () => {
+  const cluster = new Cluster([{ host: "127.0.0.1", port: portOf(2) }], { scaleReads: "slave" });
+  clients.push(cluster);
+  const keys = Array.from({ length: 20 }, (_, i) => `key:${i}`);
+  for (const key of keys) await cluster.set(key, key);
+  await nodes.caughtUp();
+  expect(cluster.nodes("master").map(({ options }) => options.port)).toEqual([portOf(0)]);
+  expect(cluster.nodes("slave").map(({ options }) => options.port)).toEqual([portOf(1)]);
+  expect(await Promise.all(cluster.nodes("master").map((node) => node.dbsize()))).toEqual([20]);
+  for (const key of keys) expect(await cluster.get(key)).toBe(key);
+  expect([0, 1, 2].map(lookupsAt)).toEqual([0, 20, 0]);
+});
+
+it("a node without data is no master in CLUSTER NODES and SHARDS", async () => {
+  const flagsAt = async (node: number) =>
+    String(await (await connect(node)).cluster("NODES"))
+      .trim()
+      .split("\n")
+      .map((line) => line.split(" ")[2]);
+  expect(await flagsAt(0)).toEqual(["myself,master", "slave"]);
+  expect(await flagsAt(2)).toEqual(["master", "slave", "myself,slave,nofailover"]);
+  expect(await (await connect(2)).cluster("SHARDS")).toHaveLength(1);
+});
+
+it("a follower is a replica and reads its own data only after READONLY, and only in such a table", async () => {
+  const client = await connect(1);
+  const state = async () => ({
+    role: (await client.role())[0],
+    info: /role:(\w+)/.exec(await client.info("replication"))?.[1],
+    hello: ((await client.call("hello")) as string[])[11],
+    answerer: await answererOf(client),
+  });
+  const master = { role: "master", info: "master", hello: "master", answerer: 0 };
+  expect(await state()).toEqual(master);
+  await client.readonly();
+  expect(await state()).toEqual({ role: "slave", info: "slave", hello: "replica", answerer: 1 });
+  expect(await client.role()).toEqual(["slave", "127.0.0.1", portOf(0), "connected", expect.any(Number)]);
+  for (const end of ["readwrite", "reset"]) {
+    await client.call(end);
+    expect(await state()).toEqual(master);
+    await client.readonly();
+  }
+  nodes.publish({ leaders: undefined });
+  expect(await state()).toEqual(master);
+});
+
+it("a table that redirects sends only writes away", async () => {
+  nodes.publish({ clientRouting: "Redirect" });
+  const client = await connect(1, true);
+  expect(await answererOf(client)).toBe(1);
+  await expect(client.set("k", 1)).rejects.toThrow(/^MOVED/);
+});
+
+it("a read does not overtake its connection's write, and sees no key that has expired", async () => {
+  const client = await connect(1, true);
+  const replies = await client.pipeline().set("k", "v", "PX", 100).get("k").exec();
+  expect(replies?.[1]).toEqual([null, "v"]);
+  await nodes.caughtUp();
+  nodes.node(0).plane.setActiveExpiry(false);
+  expect(await client.get("k")).toBe("v");
+  nowMs += 100;
+  await waitFor(async () => (await client.get("k")) === null);
+  expect(lookupsAt(0)).toBe(1);
+});
+
+it("a follower forwards while its leader is silent, and while it is far behind", async () => {
+  const [writer, client] = [await connect(0), await connect(1, true)];
+  const { peering, plane } = nodes.node(1);
+  const silence = vi.spyOn(peering.replication.grants, "heardMs").mockReturnValue(nowMs - FRESH_MS - 1);
+  expect(await answererOf(client)).toBe(0);
+  expect(await client.info("replication")).toContain("master_link_status:down");
+  silence.mockImplementation(() => nowMs);
+  expect(await answererOf(client)).toBe(1);
+  for (const shard of plane.executors.all()) vi.spyOn(shard, "replayRest").mockResolvedValue();
+  await writer.set("k", "new");
+  await waitFor(() => peering.following().some(({ lagEntries }) => lagEntries > 0));
+  expect(await client.get("k")).toBeNull();
+  nowMs += FRESH_MS + 1;
+  expect(await client.get("k")).toBe("new");
+});
+
+it("reads what is not cached while entries are replayed, and leaves long replies to the leader", async () => {
+  const [writer, client] = [await connect(0), await connect(1, true)];
+  const keys = Array.from({ length: 200 }, (_, i) => `key:${i}`);
+  const write = (version: number) => Promise.all(keys.map((key) => writer.set(key, `${version}${key.repeat(300)}`)));
+  await write(1);
+  await nodes.caughtUp();
+  await nodes.node(1).plane.save();
+  const { misses } = nodes.node(1).plane.engine.stats;
+  const [values] = await Promise.all([Promise.all(keys.map((key) => client.get(key))), write(2)]);
+  expect(values.map((value) => value?.replace(/^[12]/, ""))).toEqual(keys.map((key) => key.repeat(300)));
+  expect(nodes.node(1).plane.engine.stats.misses).toBeGreaterThan(misses);
+  expect(lookupsAt(0)).toBe(0);
+  await writer.rpush("long", ...Array.from({ length: 20_000 }, (_, i) => i));
+  await nodes.caughtUp();
+  expect(await client.lrange("long", 0, -1)).toHaveLength(20_000);
+  expect(lookupsAt(0)).toBe(1);
+});

@@ -1,0 +1,177 @@
+/**
+ * Whole nodes in this process, without managers: data planes over disks in memory, replication and forwarding over loopback.
+ * They have one table, whose slots all have the same replicas and lead together. The test writes the topology.
+ */
+
+import { type Clock, SystemClock } from "../../node/base/clock.ts";
+import type { Service } from "../../node/base/lifecycle.ts";
+import { Prng } from "../../node/base/prng.ts";
+import type { Calls } from "../../node/calls/calls.ts";
+import { ClientServer } from "../../node/clients/client-server.ts";
+import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import { DataPlane } from "../../node/data-plane.ts";
+import { Peering } from "../../node/member/peering.ts";
+import { replicaId, tableId } from "../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import type { Topology, TopologyTable } from "../../node/meta/topology.ts";
+import type { TopologySource } from "../../node/meta/topology-source.ts";
+import { describeNode } from "../../node/status/node-info.ts";
+import { ABSENT_MANAGER } from "./absent-manager.ts";
+import { createCalls } from "./test-calls.ts";
+import { TestDisk } from "./test-data-plane.ts";
+import { CLUSTER, nodeIdOf, topologyNode } from "./topology-arbitrary.ts";
+import { waitFor } from "./wait-for.ts";
+
+const TABLE = tableId(1);
+const HOST = "127.0.0.1";
+const registry = new CommandRegistry<never>(dataCommands);
+
+export interface LinkedOptions {
+  readonly slots: number;
+  readonly cacheBytes: number;
+  readonly clock?: Clock;
+}
+
+export interface LinkedNode {
+  readonly plane: DataPlane;
+  readonly calls: Calls;
+  readonly peering: Peering;
+  readonly server: ClientServer;
+}
+
+/** Node 0 leads, node 1 follows, and node 2 holds nothing. */
+export class LinkedNodes implements TopologySource {
+  readonly isConfirmed = true;
+  /** What the nodes have logged as errors, or would have ended for. */
+  readonly complaints: unknown[] = [];
+  readonly #nodes: LinkedNode[] = [];
+  readonly #options: LinkedOptions;
+  readonly #clock: Clock;
+  readonly #listeners = new Set<() => void>();
+  readonly #running: Service[] = [];
+  #topology: Topology | undefined;
+
+  constructor(options: LinkedOptions) {
+    this.#options = options;
+    this.#clock = options.clock ?? new SystemClock();
+  }
+
+  current(): Topology | undefined {
+    return this.#topology;
+  }
+
+  onChange(changed: () => void): () => void {
+    this.#listeners.add(changed);
+    return () => this.#listeners.delete(changed);
+  }
+
+  node(index: number): LinkedNode {
+    return this.#nodes[index] as LinkedNode;
+  }
+
+  async start(): Promise<this> {
+    for (const index of [0, 1, 2]) {
+      const node = await this.#create(index);
+      this.#nodes.push(node);
+      for (const part of [node.calls, node.peering, node.server]) {
+        await part.start();
+        this.#running.push(part);
+      }
+    }
+    this.publish({});
+    await this.caughtUp();
+    return this;
+  }
+
+  async stop(): Promise<void> {
+    for (const part of this.#running.splice(0).reverse()) await part.stop();
+  }
+
+  /** A new epoch, in which the table has other settings. */
+  publish(settings: Partial<TopologyTable>): void {
+    const { slots } = this.#options;
+    const nodes = this.#nodes.map(({ peering, server }, index) =>
+      topologyNode(index + 1, { peerPort: peering.port, announcePort: server.port }),
+    );
+    const table: TopologyTable = {
+      ...{ id: TABLE, name: "default", slots, replicas: 2, hashSeed: "0000000100000002", passwordHashes: [] },
+      ...{ consistency: "Asynchronous", clientRouting: "Forward", leaders: "Together" },
+      ...settings,
+    };
+    const assignments = Array.from({ length: slots }, (_, slot) => ({
+      term: 1,
+      leader: 0,
+      replicas: [1, 2].map((number) => ({ id: replicaId(2 * slot + number), node: nodeIdOf(number) })),
+    }));
+    this.#topology = {
+      clusterId: CLUSTER,
+      epoch: (this.#topology?.epoch ?? 0) + 1,
+      nodes: new Map(nodes.map((node) => [node.id, node])),
+      tables: new Map([[TABLE, table]]),
+      assignments: new Map([[TABLE, assignments]]),
+      adminPasswordHashes: [],
+      nodeConfig: {},
+      featureLevel: MAX_FEATURE_LEVEL,
+      managers: [],
+    };
+    for (const changed of [...this.#listeners]) changed();
+  }
+
+  /** Resolves when the follower has executed all that the leader has, and answers reads of every slot. */
+  async caughtUp(): Promise<void> {
+    const [leader, follower] = [this.node(0), this.node(1)];
+    const hasAll = (slot: number) => {
+      const [led, followed] = [leader, follower].map(({ plane }) => plane.executors.find(TABLE, slot));
+      const isFresh = follower.calls.followerReads.freshness?.isFresh(TABLE, slot);
+      return led?.isServing && isFresh && followed?.state.index === led.state.index;
+    };
+    const slots = Array.from({ length: this.#options.slots }, (_, slot) => slot);
+    await waitFor(() => slots.every(hasAll), { what: "the follower to catch up" });
+  }
+
+  async #create(index: number): Promise<LinkedNode> {
+    const clock = this.#clock;
+    const self = nodeIdOf(index + 1);
+    const identity = { cluster: CLUSTER, node: self };
+    const { cacheBytes } = this.#options;
+    const fatal = (error: unknown) => void this.complaints.push(error);
+    const log = { debug() {}, info() {}, warn() {}, error: fatal, child: () => log };
+    const { store, files } = new TestDisk();
+    const plane = new DataPlane(
+      {
+        ...{ identity, cacheBytes, fsync: "no", watermarkBytes: 0, segmentBytes: 4 * 1024 * 1024 },
+        paths: { root: "/data", binlog: "/data/binlog", lostWrites: "/data/lost-writes" },
+        hashKeyOf: () => ({ k0: 1, k1: 2 }),
+        hasPeers: () => true,
+        level: () => MAX_FEATURE_LEVEL,
+      },
+      { clock, store, files, fatal, logger: log, seeds: new Prng(7), resolve: (argv) => registry.resolve(argv) },
+    );
+    await plane.start();
+    this.#running.push(plane);
+    const calls = createCalls({ self, clock, log, fatal, executors: plane.executors, topology: this });
+    const peering = new Peering(
+      { identity, host: HOST, port: 0, secret: "secret" },
+      {
+        ...{ clock, calls, logger: log, random: () => 0, source: this, host: plane.replicas },
+        ...{ manager: ABSENT_MANAGER, onLostWrites: fatal },
+      },
+    );
+    const told = { programVersion: "", plane, peering, topology: () => this.#topology };
+    const server = new ClientServer(
+      { host: HOST, port: 0, maxClients: 1000, idleSeconds: 0, slowLogMicros: -1, cacheBytes },
+      {
+        ...{ clock, log, calls },
+        node: {
+          infoLines: (section) => describeNode(section, told),
+          setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
+          resetStatistics: () => plane.executors.resetKeyspace(),
+          saveTarget: plane,
+          onShutdown: () => fatal("shutdown"),
+          parameters: [],
+        },
+      },
+    );
+    return { plane, calls, peering, server };
+  }
+}
