@@ -153,9 +153,10 @@ export function seedInBatch(seed: number, position: number): number {
   return (seed + Math.imul(position, 0x9e3779b1)) >>> 0;
 }
 
-/** The reply of a command that would block where it may not: that of its time-out. */
+/** The reply of a command that would block where it may not: that of its time-out, but a move answers as LMOVE does. */
 export function writeTimeout(command: DataCommand, reply: ReplyWriter): void {
-  if (command.replyTimeout) command.replyTimeout(reply);
+  if (command.overKey === undefined && command.group === "list") reply.nil();
+  else if (command.replyTimeout) command.replyTimeout(reply);
   else reply.nilArray();
 }
 

@@ -44,16 +44,20 @@ export function runOverTable(run: TableSlots, step: BatchStep, reply: ReplyWrite
 /** It goes on after a miss, so that what all slots lack is read at once. */
 function askAll(run: TableSlots, ask: (slot: number) => Buffer): Buffer[] {
   const replies: Buffer[] = [];
+  let missedSlot: number | undefined;
   for (let slot = 0; slot < run.reach.slots; slot++) {
     try {
       replies.push(ask(slot));
     } catch (thrown) {
       if (thrown !== MISS) throw thrown;
       run.noteMiss();
+      missedSlot = slot;
     }
   }
-  if (replies.length < run.reach.slots) throw MISS;
-  return replies;
+  if (missedSlot === undefined) return replies;
+  // Whoever catches a MISS takes it for one of the slot that was read last.
+  run.transactionOf(missedSlot);
+  throw MISS;
 }
 
 function findAny({ reach: { slots }, seed }: TableSlots, ask: (slot: number) => Buffer): Buffer {
