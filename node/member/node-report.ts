@@ -81,6 +81,7 @@ export class NodeReporter implements NodeReport {
 
   #stateOf(status: FollowingStatus): number {
     const { state, isInSync, keepsUp, leader, wholeMs, unledSinceMs } = status;
+    if (status.isTorn && state !== "copying") return REPLICA_CATCHING_UP;
     if (isInSync || (keepsUp && this.#sources.featureLevel() >= FAILOVER_LEVEL)) {
       return status.isLearner && status.lagEntries > LEARNER_LAG_ENTRIES ? REPLICA_CATCHING_UP : REPLICA_IN_SYNC;
     }

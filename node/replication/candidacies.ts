@@ -68,7 +68,7 @@ interface Candidate extends CandidateWish {
   /** Until when those without a link are waited for, and when others that do not answer, monotonic ms. */
   readonly unlinkedUntilMs: number;
   readonly untilMs: number;
-  fetch: { readonly other: Other; stalledSinceMs: number } | undefined;
+  fetch: { readonly other: Other; stalledSinceMs: number; index: number } | undefined;
   state: "asking" | "fetching" | "promising" | "yielded" | "mayLead";
   isGone: boolean;
   /** What touches the log and must end before anybody else does. */
@@ -282,7 +282,7 @@ export class Candidacies {
       "another replica has more than this one, which is to lead: it is fetched first",
     );
     candidate.state = "fetching";
-    candidate.fetch = { other, stalledSinceMs: this.#deps.clock.monotonicMs() };
+    candidate.fetch = { other, stalledSinceMs: this.#deps.clock.monotonicMs(), index: log.last.index };
     this.#occupy(candidate, async () => {
       log.becomeFollower(log.term);
       await this.#deps.follower.follow(log, term, { node, isFetch: true });
@@ -298,9 +298,13 @@ export class Candidacies {
     if (stream === undefined) return;
     const { isInSync, state } = stream;
     const isMoving = state === "streaming" || state === "copying" || state === "probing" || state === "cutting";
-    if (isMoving) fetch.stalledSinceMs = nowMs;
-    if (!isInSync && nowMs < fetch.stalledSinceMs + WAIT_MS) return;
-    if (!isInSync) {
+    if (isMoving && (stream.held.isEmpty || log.last.index > fetch.index)) fetch.stalledSinceMs = nowMs;
+    fetch.index = log.last.index;
+    const isAtDeadEnd = this.#deps.follower.gate.isAtDeadEnd(stream);
+    if (!isInSync && !isAtDeadEnd && nowMs < fetch.stalledSinceMs + WAIT_MS) return;
+    // The rest begins with a part of a transaction that was lost, so it is lost too.
+    if (isAtDeadEnd) fetch.other.isGivenUp = true;
+    else if (!isInSync) {
       const { table, slot } = log;
       this.#deps.logger.warn(
         { table, slot, node: fetch.other.node },

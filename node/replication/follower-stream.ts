@@ -17,6 +17,7 @@ import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
+import { isGrouped } from "../binlog/group-link.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, LogPosition, StreamAck } from "../wire/binlog-sync.ts";
@@ -25,6 +26,8 @@ import type { Channel } from "./channel.ts";
 import { CopyProgress, type CopyTotals, LOG_OUTRUN } from "./core/copy-progress.ts";
 import { progressOf } from "./core/follower-track.ts";
 import { type ProbeBounds, resolveProbe, UNPROBED } from "./core/log-comparison.ts";
+import type { GroupGate } from "./group-gate.ts";
+import { HeldEntries } from "./held-entries.ts";
 import { viewLog } from "./log-view.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 
@@ -50,6 +53,7 @@ export interface FollowerStreamHost {
   /** Entries were set aside because the leader does not have them. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
   readonly totals: CopyTotals;
+  readonly gate: GroupGate;
   readonly isLearner: (log: ReplicaLog) => boolean;
   /** A learner has caught up. */
   readonly onLearned: () => void;
@@ -65,6 +69,7 @@ export interface FollowerStreamHost {
 export class FollowerStream {
   readonly log: ReplicaLog;
   readonly copy: CopyProgress;
+  readonly held: HeldEntries;
   readonly #host: FollowerStreamHost;
   /** The other side does not lead: this replica is about to, and fetches what that one has more. */
   readonly isFetch: boolean;
@@ -104,6 +109,7 @@ export class FollowerStream {
     this.#term = role.term;
     this.#host = host;
     this.copy = new CopyProgress(host.totals);
+    this.held = new HeldEntries(host.clock);
     this.#stopListening = log.onWritten(() => this.#written());
   }
 
@@ -113,6 +119,10 @@ export class FollowerStream {
 
   get term(): number {
     return this.#term;
+  }
+
+  get takenIndex(): number {
+    return this.#sentIndex;
   }
 
   /** Has what the leader had when it last said something. */
@@ -181,8 +191,23 @@ export class FollowerStream {
     if (!this.#hasCaughtUp && this.isLearner && !this.#admitCopied(entries)) return;
     this.#goal ??= { index: message.lastIndex, toldMs: this.#host.clock.monotonicMs() };
     this.#checkGoal();
-    if ((entries.at(-1)?.length ?? 0) > STEPPED_FROM_BYTES) void this.#prepareAndAppend(entries);
+    if (entries.length === 0 && this.held.isEmpty) this.#append(entries);
+    else if (!this.held.hold(entries)) this.take(entries);
+    this.#host.gate.advance(this);
+  }
+
+  take(entries: readonly Buffer[]): void {
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    // Steps would part an entry from its group, and nothing may follow one that is being prepared.
+    const isStepped = last.length > STEPPED_FROM_BYTES && !isGrouped(last) && this.held.isEmpty;
+    if (isStepped) void this.#prepareAndAppend(entries);
     else this.#append(entries);
+  }
+
+  reopen(): void {
+    this.#channel?.send("binlogSyncClose", this.id, {});
+    this.#reopen();
   }
 
   /** Counts entries that a learner catches up with. False where its disk has no room for them. */
@@ -201,6 +226,7 @@ export class FollowerStream {
     }
     if (this.#hasCaughtUp || !(this.isInSync || this.keepsUp)) return;
     this.#hasCaughtUp = true;
+    this.#host.gate.noteCaughtUp(this);
     this.#isBehindCopy = false;
     this.copy.failure = undefined;
     if (!this.isLearner) return;
@@ -285,6 +311,7 @@ export class FollowerStream {
       onTaken: (chunkCount) => this.#channel?.send("snapshotAck", stream, { chunkCount }),
       onCommitted: () => {
         this.#wantsSnapshot = false;
+        this.#host.gate.noteSnapshot(this.log);
       },
       onInstalled: () => {
         this.#host.logger.info({ table, slot, index: message.position.index }, "snapshot installed");
@@ -347,6 +374,7 @@ export class FollowerStream {
     this.#reachedMs = Number.NEGATIVE_INFINITY;
     this.#hasCaughtUp = false;
     this.id = this.#host.register(this, channel);
+    this.#host.gate.noteOpened(this);
     const { table, slot, replica, last } = this.log;
     this.#sentIndex = last.index;
     channel.send("binlogSyncOpen", this.id, {
@@ -386,6 +414,7 @@ export class FollowerStream {
   #leaveStream(): void {
     if (this.isInSync) this.#host.noteWhole(this.log);
     this.#preparing = undefined;
+    this.held.clear();
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#receiver?.cancel();

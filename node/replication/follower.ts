@@ -17,6 +17,7 @@ import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd, Snapshot
 import { type Channel, slotKey } from "./channel.ts";
 import { CopyTotals } from "./core/copy-progress.ts";
 import { type FollowerState, FollowerStream, type FollowerStreamHost } from "./follower-stream.ts";
+import { GroupGate } from "./group-gate.ts";
 
 export interface ReplicationFollowerDeps {
   readonly clock: Clock;
@@ -28,6 +29,9 @@ export interface ReplicationFollowerDeps {
   readonly defer: (run: () => void) => void;
   /** Entries were set aside because the leader does not have them; `path` is the file. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
+  readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
+  /** Absent: the slots of no table lead together. */
+  readonly wantsTogether?: (table: TableId) => boolean;
   /** Absent: no replica is a learner. */
   readonly isLearner?: (log: ReplicaLog) => boolean;
   /** A learner has caught up. */
@@ -45,6 +49,8 @@ export interface FollowingStatus {
   /** See FollowerStream. */
   readonly keepsUp: boolean;
   readonly isLearner: boolean;
+  /** It may lack its part of a transaction that another slot here has (group-gate.ts). */
+  readonly isTorn: boolean;
   /** Entries that the leader is known to have and this replica has not applied. */
   readonly lagEntries: number;
   /** For one that is not in sync: when it last was, with any leader, monotonic ms; −Infinity: not since the start. */
@@ -52,8 +58,6 @@ export interface FollowingStatus {
   /** See FollowerStream. */
   readonly unledSinceMs: number | undefined;
 }
-
-export type StreamView = Pick<FollowerStream, "state" | "isInSync" | "log" | "isFetch" | "leaderLastIndex">;
 
 /** Where a replica follows. */
 interface FollowedNode {
@@ -85,6 +89,7 @@ const MAX_ACKS_PER_MESSAGE = 50_000;
 
 export class ReplicationFollower {
   readonly totals = new CopyTotals();
+  readonly gate: GroupGate;
   readonly #deps: ReplicationFollowerDeps;
   readonly #host: FollowerStreamHost;
   readonly #peers = new Map<NodeId, Peer>();
@@ -95,11 +100,18 @@ export class ReplicationFollower {
 
   constructor(deps: ReplicationFollowerDeps) {
     this.#deps = deps;
+    this.gate = new GroupGate({
+      wantsTogether: () => false,
+      ...deps,
+      findStream: (table, slot) => this.streamOf(table, slot),
+      streams: () => this.#peers.values().flatMap(({ followed }) => followed.values()),
+    });
     this.#host = {
       isLearner: () => false,
       onLearned: () => {},
       ...deps,
       totals: this.totals,
+      gate: this.gate,
       noteWhole: (log) => this.noteWhole(log),
       register: (stream, channel) => this.#register(stream, channel),
       unregister: (stream, channel) => this.#unregister(stream, channel),
@@ -180,7 +192,7 @@ export class ReplicationFollower {
   }
 
   /** How far the replica of a slot is in what it follows or fetches; undefined where it does neither. */
-  streamOf(table: TableId, slot: number): StreamView | undefined {
+  streamOf(table: TableId, slot: number): FollowerStream | undefined {
     const key = slotKey(table, slot);
     return this.#leaderOf.get(key)?.followed.get(key);
   }
@@ -217,6 +229,7 @@ export class ReplicationFollower {
           isInSync,
           keepsUp,
           isLearner,
+          isTorn: this.gate.isTorn(stream),
           lagEntries,
           wholeMs,
           unledSinceMs,
@@ -244,6 +257,7 @@ export class ReplicationFollower {
     this.#leaderOf.clear();
     for (const { followed } of this.#peers.values()) followed.clear();
     this.#timer?.cancel();
+    this.gate.stop();
     await Promise.all(streams.map((stream) => stream.stop()));
   }
 

@@ -77,6 +77,8 @@ export class Replication {
       epoch,
       defer,
       onLost: deps.onLostWrites,
+      findLog: (table, slot) => host.find(table, slot),
+      wantsTogether: (table) => source.current()?.tables.get(table)?.leaders === "Together",
       isLearner: (log) => isLearnerIn(source.current(), log),
       onLearned: () => this.#reportLearners(),
     });

@@ -171,6 +171,8 @@ export interface ReplicaLog {
    * @param last what `prepareAppend` gave for the last body.
    */
   appendFromLeader(bodies: readonly Buffer[], last?: PreparedCommands): AppendResult;
+  /** What `append` gives to the logs of this node outlasts a crash as a whole or not at all. It must prepare nothing. */
+  appendAsOne(append: () => void): void;
   /** The work on a large body that can be done in steps before it is appended. It changes nothing in the log. */
   prepareAppend(body: Buffer): PreparedCommands;
   /** Sets the entries behind `position` aside (a divergent tail) and goes on from there. */

@@ -18,6 +18,7 @@ import {
   viewOf,
 } from "../binlog/entry.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
+import { appendAsOne } from "../binlog/group-writer.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { DurableIndex } from "./durable-index.ts";
@@ -246,6 +247,11 @@ export class SlotReplica implements ReplicaLog {
     if (isAppended) this.#deps.shards.requestEnd();
     else this.#execute();
     return { kind: "appended", last: { term: log.term, index: log.index, crc: log.crc } };
+  }
+
+  appendAsOne(append: () => void): void {
+    appendAsOne(this.#deps.node.log.writer, append);
+    this.#deps.shards.requestEnd();
   }
 
   async cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult> {

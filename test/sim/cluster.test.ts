@@ -20,6 +20,14 @@ test(`an autoscaler's changes go unnoticed, from seed ${first} on`, { timeout: h
   expect(results.some(({ counts }) => counts.moves)).toBe(true);
 });
 
+test(`nobody sees a part of a transaction, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
+  const results = await Array.fromAsync(runJob({ first, count: budget(20), story: "transactions" }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
+    expect.arrayContaining(["transactions", "copies"]),
+  );
+});
+
 test("a seed gives the same trace twice, whatever ran before it", { timeout: hangLimitMs() }, async () => {
   const traces = await Array.fromAsync(runJob({ first, count: 4 }), ({ trace }) => trace);
   expect(await Array.fromAsync(runJob({ first: first + 2, count: 2 }), ({ trace }) => trace)).toEqual(traces.slice(2));

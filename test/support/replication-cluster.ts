@@ -86,6 +86,7 @@ class Process {
       epoch,
       defer,
       onLost: () => {},
+      findLog: (table, slot) => host.find(table, slot),
       isLearner: (log) => isLearnerIn(this.topology, log),
       onLearned: () => cluster.learnedCount++,
     });

@@ -47,7 +47,7 @@ beforeEach(async () => {
   topology = ledBy(ASKER, 9);
   const logger = silentLogger;
   const deps = { clock: new VirtualClock(), logger, random: () => 0, epoch: () => 9, defer: queueMicrotask };
-  follower = new ReplicationFollower({ ...deps, onLost: () => {} });
+  follower = new ReplicationFollower({ ...deps, onLost: () => {}, findLog: () => undefined });
   answerer = new PositionAnswerer({
     host: machine.host,
     follower,

@@ -9,6 +9,8 @@ interface Mutant {
   readonly edits: readonly (readonly [right: string, wrong: string])[];
   /** The checks that count as finding it. A mutant that only crashes proves nothing. */
   readonly foundBy: RegExp;
+  /** The story in which it is looked for, where that is not one of the usual ones. */
+  readonly story?: string;
 }
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
@@ -66,6 +68,24 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       ],
     ],
     foundBy: /^two leaders/,
+  },
+  "append-part-of-group": {
+    file: "node/replication/held-entries.ts",
+    edits: [["if (this.isEmpty && !entries.some(isOfGroup)) return false;", "return false;"]],
+    foundBy: /^half a transaction/,
+    story: "transactions",
+  },
+  "recover-part-of-group": {
+    file: "node/binlog/recovery.ts",
+    edits: [["!hasGroupEnd(bytes, view, end)", "false"]],
+    foundBy: /^half a transaction/,
+    story: "transactions",
+  },
+  "promote-torn-follower": {
+    file: "node/member/node-report.ts",
+    edits: [["status.isTorn &&", "false &&"]],
+    foundBy: /^half a transaction/,
+    story: "transactions",
   },
 };
 

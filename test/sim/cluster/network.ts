@@ -17,6 +17,8 @@ export class Network {
   readonly sockets = new Set<Socket>();
   lossShare = 0;
   maxDelayMs = 2;
+  /** Whether what was written at once may arrive in parts, of which a reset loses the later ones. */
+  splitsWrites = false;
   readonly #world: SimulatedWorld;
   readonly #cuts = new Set<{ readonly from: string; readonly to: string }>();
   readonly #servers = new Map<string, { readonly owner: Process; readonly accept: (socket: Socket) => void }>();
@@ -37,6 +39,13 @@ export class Network {
     if (this.#isCut(from, to) || random.nextFloat() < this.lossShare)
       clock.after(RESEND_MS, () => this.carry(from, to, arrive));
     else clock.after(0.1 + random.nextFloat() * this.maxDelayMs, arrive);
+  }
+
+  /** How many of the bytes that wait arrive now. */
+  arriving(waitingBytes: number): number {
+    return this.splitsWrites
+      ? Math.min(waitingBytes, 1 + this.#world.random.nextBelow(2 * waitingBytes))
+      : waitingBytes;
   }
 
   isListening(host: string): boolean {
@@ -139,10 +148,18 @@ class Socket extends EventEmitter {
   }
 
   send(packet: Packet): void {
-    const { other } = this;
-    if (other === undefined || this.#unsent.push(packet) > 1) return;
+    if (this.other !== undefined && this.#unsent.push(packet) === 1) this.#carry(this.other);
+  }
+
+  #carry(other: Socket): void {
     this.#network.carry(this.owner.host, other.owner.host, () => {
-      other.#unread.push(...this.#unsent.splice(0));
+      const [first] = this.#unsent;
+      const sizeBytes = Buffer.isBuffer(first) ? this.#network.arriving(first.length) : 0;
+      if (Buffer.isBuffer(first) && sizeBytes < first.length) {
+        other.#unread.push(first.subarray(0, sizeBytes));
+        this.#unsent[0] = first.subarray(sizeBytes);
+        this.#carry(other);
+      } else other.#unread.push(...this.#unsent.splice(0));
       other.owner.enter(other.#read);
     });
   }

@@ -21,7 +21,8 @@ function say(line: string): void {
 }
 
 function replayOf(seed: number, name: string | undefined): string {
-  return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}${story ? ` STORY=${story}` : ""}`;
+  const told = story ?? MUTANTS[name ?? ""]?.story;
+  return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}${told ? ` STORY=${told}` : ""}`;
 }
 
 async function simulate(): Promise<boolean> {
@@ -60,9 +61,10 @@ async function simulate(): Promise<boolean> {
 
 /** A seed that fails without the mutant, too, has not found it. */
 async function find(name: string): Promise<boolean> {
-  for await (const { seed, failure } of runJob({ first, count, mutant: name })) {
+  const story = MUTANTS[name]?.story;
+  for await (const { seed, failure } of runJob({ first, count, mutant: name, story })) {
     if (!MUTANTS[name]?.foundBy.test(failure ?? "")) continue;
-    const [control] = await Array.fromAsync(runJob({ first: seed, count: 1 }));
+    const [control] = await Array.fromAsync(runJob({ first: seed, count: 1, story }));
     if (control?.failure !== undefined) continue;
     say(`found ${name}: ${failure} (${replayOf(seed, name)})`);
     return true;

@@ -9,6 +9,7 @@ import { hasSucceeded } from "./clients.ts";
 import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
+import { Transactions } from "./transactions.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 type FaultName = keyof typeof FAULTS;
@@ -186,6 +187,41 @@ async function deathDuringMove(cluster: Cluster): Promise<void> {
   if (cluster.slots.some((slot) => replicaOn(slot, source.id))) world.fail("late: the drained node holds a replica");
 }
 
+/** Transactions over slots meet deaths in the middle of their messages, snapshots of single slots, hand-overs and moves. */
+async function transactions(cluster: Cluster): Promise<void> {
+  const { world, shape, network } = cluster;
+  const clients = new Transactions(world, shape.slots);
+  const load = every(world.clock, 30, () => {
+    const { node } = world.pick(cluster.machines);
+    if (node !== undefined) clients[world.random.nextBelow(8) === 0 ? "read" : "write"](node);
+  });
+  network.splitsWrites = true;
+  for (let count = 0; count < 4; count++) {
+    const [machine, durationMs] = [world.pick(cluster.machines), world.pick([20, 300, 1500])];
+    await inflict(cluster, world.pick(["isolate", "kill", "badNetwork", "handOver", "drain"]), { machine, durationMs });
+    await world.pass(world.random.nextBelow(durationMs));
+    if (world.pick([true, false])) await inflict(cluster, "dropLog");
+    await world.pass(world.random.nextBelow(durationMs));
+    const { node } = pickLeader(cluster);
+    for (let burst = 0; node !== undefined && burst < 3; burst++) clients.write(node);
+    await world.pass(world.random.nextFloat() * 3);
+    const leader = pickLeader(cluster);
+    await inflict(cluster, world.pick(["kill", "powerCut", "isolate"]), {
+      machine: leader,
+      durationMs: world.pick([20, 3000]),
+    });
+    await inflict(cluster, "resetLinks", { machine: leader });
+    await world.pass(world.random.nextBelow(3500));
+  }
+  load.cancel();
+  await cluster.finish();
+  clients.lastRead = undefined;
+  clients.read(present(pickLeader(cluster).node, "a leader"));
+  await world.reach(10_000, () => (clients.lastRead ? undefined : "the table cannot be read"));
+  const lost = clients.acknowledged.find((token) => !clients.lastRead?.includes(token));
+  if (lost && shape.minInSyncReplicas > 0 && shape.fsync === "always") world.fail(`lost write: ${lost}`);
+}
+
 const STORIES = [
   storm,
   plannedChanges,
@@ -201,7 +237,7 @@ const STORIES = [
 ];
 
 /** These take longer, and run only where they are named. */
-const OTHER_STORIES = [managersAwayForHours, autoscaler];
+const OTHER_STORIES = [managersAwayForHours, autoscaler, transactions];
 
 /** @param story without it the seed chooses. */
 export function chooseScenario(
@@ -224,7 +260,7 @@ export function chooseScenario(
       nodes,
       replicas,
       minInSyncReplicas,
-      leaders: world.pick(["Spread", "Spread", "Together"] as const),
+      leaders: play === transactions ? "Together" : world.pick(["Spread", "Spread", "Together"] as const),
       slots: world.pick([2, 4]),
       fsync: world.pick(["always", "no"] as const),
     },

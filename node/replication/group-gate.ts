@@ -1,0 +1,204 @@
+/**
+ * Lets a follower append the entries of a transaction over several slots only all at once. Each slot has a stream of its own,
+ * so such an entry is held at the head of its stream until the rest of its group has reached theirs.
+ *
+ * Invariants
+ * 1. The leader's order is the same in all streams, so the oldest group that is held always gets complete.
+ * 2. Where a stream cannot wait, because another slot is being copied, that slot is torn until it has caught up. So are all
+ *    slots after a snapshot of one. A node with a torn slot is not promoted.
+ * 3. A candidate that fetches never appends a part of a group.
+ */
+
+import type { Clock, Timer } from "../base/clock.ts";
+import type { GroupLink } from "../binlog/group-link.ts";
+import type { TableId } from "../meta/ids.ts";
+import { REDIS_SLOT_COUNT } from "../meta/slot.ts";
+import type { ReplicaLog } from "../shard/replica-log.ts";
+import { slotKey } from "./channel.ts";
+import type { HeldEntries } from "./held-entries.ts";
+
+/** How long a slot that has no running stream is waited for. After a broken link all streams open within moments. */
+const HOLD_MS = 1000;
+const LOOK_AGAIN_MS = 100;
+
+export interface GatedStream {
+  readonly log: ReplicaLog;
+  readonly held: HeldEntries;
+  readonly isFetch: boolean;
+  readonly term: number;
+  readonly state: string;
+  readonly isInSync: boolean;
+  readonly leaderLastIndex: number;
+  /** The last index that it has appended, this turn included. */
+  readonly takenIndex: number;
+  /** Appends entries that were held. */
+  take(entries: readonly Buffer[]): void;
+  /** Asks its leader anew where the log ends. */
+  reopen(): void;
+}
+
+export interface GroupGateDeps {
+  readonly clock: Clock;
+  readonly findStream: (table: TableId, slot: number) => GatedStream | undefined;
+  readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
+  readonly streams: () => Iterable<GatedStream>;
+  readonly wantsTogether: (table: TableId) => boolean;
+}
+
+/** `next`: it is at the head of its stream. `owed`: the group is appended without it. `dead`: no log will ever have it. */
+type Member = "present" | "next" | "awaited" | "owed" | "dead";
+
+export class GroupGate {
+  readonly #deps: GroupGateDeps;
+  /** The streams whose heads name an entry of a slot, by that slot. */
+  readonly #waiting = new Map<number, Set<GatedStream>>();
+  /** By slot: the last of its entries without which a group was appended. */
+  readonly #owed = new Map<number, GroupLink>();
+  readonly #snapshotCounts = new Map<TableId, number>();
+  /** The table's count of snapshots when a stream was opened, and that of the last stream on which a slot has caught up. */
+  readonly #openedAt = new WeakMap<GatedStream, number>();
+  readonly #provenAt = new WeakMap<ReplicaLog, number>();
+  #timer: Timer | undefined;
+
+  constructor(deps: GroupGateDeps) {
+    this.#deps = deps;
+  }
+
+  /** The stream has got a message. Appends all that this completes. */
+  advance(first: GatedStream): void {
+    if (first.held.isEmpty && this.#waiting.size === 0) return;
+    const moved = [first];
+    for (let stream = moved.pop(); stream !== undefined; stream = moved.pop()) {
+      stream.take(stream.held.takePlain());
+      for (const one of [stream, ...this.#takeWaiting(slotKey(stream.log.table, stream.log.slot))]) {
+        const group = this.#findGroup(one);
+        if (group === undefined) this.#wait(one);
+        else {
+          one.log.appendAsOne(() => group.map((member) => member.take(member.held.takeHead())));
+          moved.push(...group);
+        }
+      }
+    }
+  }
+
+  /** Whether the stream's slot may lack its part of a transaction that another slot here has. */
+  isTorn(stream: GatedStream): boolean {
+    const { log } = stream;
+    return this.#isOwed(stream) || (this.#provenAt.get(log) ?? 0) < (this.#snapshotCounts.get(log.table) ?? 0);
+  }
+
+  /** Whether a fetch has come to a transaction of which another slot has gone on without its part. */
+  isAtDeadEnd(stream: GatedStream): boolean {
+    return this.#walk(stream).end === "dead";
+  }
+
+  noteOpened(stream: GatedStream): void {
+    this.#openedAt.set(stream, this.#snapshotCounts.get(stream.log.table) ?? 0);
+  }
+
+  noteCaughtUp(stream: GatedStream): void {
+    this.#provenAt.set(stream.log, this.#openedAt.get(stream) ?? 0);
+  }
+
+  noteSnapshot({ table }: ReplicaLog): void {
+    if (!this.#deps.wantsTogether(table)) return;
+    this.#snapshotCounts.set(table, (this.#snapshotCounts.get(table) ?? 0) + 1);
+    this.#lookLater();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** The streams whose heads are to be appended now. */
+  #findGroup(first: GatedStream): readonly GatedStream[] | undefined {
+    const { group, end, link } = this.#walk(first);
+    if (link === undefined || end === "awaited" || end === "next" || (end === "dead" && first.isFetch))
+      return undefined;
+    const key = slotKey(first.log.table, link.slot);
+    if (end === "owed" && link.index > (this.#owed.get(key)?.index ?? 0)) this.#owed.set(key, link);
+    return group;
+  }
+
+  /** Follows the links from a stream's head, until they lead back to it or to an entry that is not a head. */
+  #walk(first: GatedStream): { group: GatedStream[]; end: Member; link: GroupLink | undefined } {
+    const group = [first];
+    for (let link = first.held.head?.next; link !== undefined; link = group.at(-1)?.held.head?.next) {
+      const other = this.#deps.findStream(first.log.table, link.slot);
+      const end = other === first ? "present" : this.#judge(first, link, other);
+      // Links that go round without coming back are no leader's work.
+      if (end !== "next" || group.length > REDIS_SLOT_COUNT) return { group, end, link };
+      group.push(other as GatedStream);
+    }
+    return { group, end: "awaited", link: undefined };
+  }
+
+  #judge(first: GatedStream, link: GroupLink, other: GatedStream | undefined): Member {
+    const head = other?.held.head;
+    if (head?.index === link.index && head.term === link.term) return "next";
+    if (!first.isFetch && other?.state === "streaming" && other.term >= link.term) {
+      if (other.takenIndex >= link.index) return "present";
+      const hasGoneOn =
+        other.leaderLastIndex < link.index || Math.max(head?.term ?? 0, other.log.last.term) > link.term;
+      return other.term > link.term && hasGoneOn ? "dead" : "awaited";
+    }
+    const log = this.#deps.findLog(first.log.table, link.slot);
+    if (log === undefined || hasEntry(log, link)) return "present";
+    if (first.isFetch) return log.role === "leader" || log.last.term > link.term ? "dead" : "awaited";
+    const isLate = this.#deps.clock.monotonicMs() >= first.held.sinceMs + HOLD_MS;
+    return isLate || other?.state === "copying" || this.#owed.has(slotKey(log.table, log.slot)) ? "owed" : "awaited";
+  }
+
+  #isOwed({ log, state, term, isInSync }: GatedStream): boolean {
+    const key = slotKey(log.table, log.slot);
+    const link = this.#owed.get(key);
+    if (link === undefined) return false;
+    const isPaid =
+      state === "streaming" && term >= link.term && (log.last.index >= link.index || (term > link.term && isInSync));
+    if (isPaid) this.#owed.delete(key);
+    return !isPaid;
+  }
+
+  #wait(stream: GatedStream): void {
+    const link = stream.held.head?.next;
+    if (link === undefined) return;
+    const key = slotKey(stream.log.table, link.slot);
+    this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(stream));
+    this.#lookLater();
+  }
+
+  #takeWaiting(key: number): Iterable<GatedStream> {
+    const waiting = this.#waiting.get(key) ?? [];
+    this.#waiting.delete(key);
+    return waiting;
+  }
+
+  /** What no message tells of: a wait that has lasted too long, another role, a finished snapshot. */
+  #lookLater(): void {
+    this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
+      this.#timer = undefined;
+      for (const key of [...this.#waiting.keys()]) for (const stream of this.#takeWaiting(key)) this.advance(stream);
+      this.#reopenUnproven();
+    });
+  }
+
+  /** A stream that is opened after a snapshot learns of an end of its log that is not before the snapshot's moment. */
+  #reopenUnproven(): void {
+    if (this.#snapshotCounts.size === 0) return;
+    const streams = [...this.#deps.streams()];
+    const copied = new Set(streams.filter(({ state }) => state === "copying").map(({ log }) => log.table));
+    for (const stream of streams) {
+      const { table } = stream.log;
+      const isStale = (this.#openedAt.get(stream) ?? 0) < (this.#snapshotCounts.get(table) ?? 0);
+      if (!isStale || stream.isFetch || stream.state === "away") continue;
+      if (stream.state === "streaming" && !copied.has(table)) stream.reopen();
+      else this.#lookLater();
+    }
+  }
+}
+
+/** What the log no longer holds is in its database, and is taken to be that entry. */
+function hasEntry(log: ReplicaLog, { term, index }: GroupLink): boolean {
+  return log.last.index >= index && (log.positionAt(index)?.term ?? term) === term;
+}

@@ -1,0 +1,65 @@
+/**
+ * Clients of a table whose slots lead together. A transaction appends one token to keys of several slots, and another reads
+ * all keys. Each token names its slots, so every read shows whether it sees a part of a transaction.
+ */
+
+import { Argv } from "../../../node/base/argv.ts";
+import { shapeNamed } from "../../../node/calls/command-shape.ts";
+import { batchCall } from "../../../node/calls/slot-call.ts";
+import { slotOf } from "../../../node/meta/slot.ts";
+import type { NodeProcess } from "./machine.ts";
+import type { SimulatedWorld } from "./world.ts";
+
+const MAX_OPEN = 40;
+
+export class Transactions {
+  /** The tokens of those that were acknowledged. */
+  readonly acknowledged: string[] = [];
+  lastRead: string | undefined;
+  readonly #world: SimulatedWorld;
+  readonly #keys: string[] = [];
+  readonly #openCounts = new WeakMap<NodeProcess, number>();
+  #count = 0;
+
+  constructor(world: SimulatedWorld, slotCount: number) {
+    this.#world = world;
+    for (const tag of "abcdefghijklmnopqrstuvwxyz")
+      this.#keys[slotOf(Buffer.from(tag), 0, 1, slotCount)] = `{${tag}}all`;
+  }
+
+  write(node: NodeProcess): void {
+    const slots = [...this.#keys.keys()].filter(() => this.#world.random.nextBelow(3) > 0);
+    const token = `[${++this.#count}:${slots.join("")}]`;
+    const commands = slots.map((slot) => Argv.of("append", this.#keys[slot] as string, token));
+    if (slots.length > 0) this.#send(node, commands, () => this.acknowledged.push(token));
+  }
+
+  read(node: NodeProcess): void {
+    this.#send(node, [Argv.of("mget", ...this.#keys)], (reply) => {
+      const values = reply.split("$").slice(1);
+      for (const [token, slots = ""] of reply.matchAll(/\[\d+:(\d+)\]/g)) {
+        const lacking = [...slots].find((slot) => !values[Number(slot)]?.includes(token));
+        if (lacking !== undefined) this.#world.fail(`half a transaction: slot ${lacking} lacks ${token}`);
+      }
+      this.lastRead = reply;
+    });
+  }
+
+  #send(node: NodeProcess, commands: Argv[], onSuccess: (reply: string) => void): void {
+    const table = node.calls?.tables.named("default");
+    const count = (change: number) => this.#openCounts.set(node, (this.#openCounts.get(node) ?? 0) + change);
+    if (table === undefined || !node.takesClients || (this.#openCounts.get(node) ?? 0) >= MAX_OPEN) return;
+    const steps = commands.map((argv) => ({ command: shapeNamed(argv.text(0)).command, argv }));
+    const slot = this.#world.random.nextBelow(table.slots);
+    count(1);
+    node.process.soon(async () => {
+      const reply = String(await node.calls?.ask(batchCall({ table, slot, protocol: 2 }, steps, undefined)));
+      count(-1);
+      this.#world.note(`${node.machine.host} transaction: ${commands[0]?.text(2)} ${reply.split("\r", 1)}`);
+      if (reply.includes("CROSSSLOT")) this.#world.fail(`error reply: ${reply.trim()}`);
+      if (!reply.startsWith("*")) return;
+      this.#world.count("transactions");
+      onSuccess(reply);
+    });
+  }
+}
