@@ -1,0 +1,106 @@
+/** Two slots of a follower, against a leader that the test plays with the entries of a real one. */
+
+import { beforeEach, expect, it } from "vitest";
+import { Argv } from "../../../node/base/argv.ts";
+import { nextTurn } from "../../../node/base/clock.ts";
+import { silentLogger } from "../../../node/base/log.ts";
+import { shapeNamed } from "../../../node/calls/command-shape.ts";
+import { ReplicationFollower } from "../../../node/replication/follower.ts";
+import type { FollowerStream } from "../../../node/replication/follower-stream.ts";
+import { ReplyWriter } from "../../../node/resp/reply.ts";
+import { ReplicaMachine } from "../../support/replica-machine.ts";
+import { TABLE } from "../../support/test-log.ts";
+import { nodeIdOf } from "../../support/topology-arbitrary.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+const TERM = 2;
+const channel = { peer: nodeIdOf(1), hasBulkRoom: true, isOpen: true, send() {}, sendUrgent() {} };
+
+let leader: ReplicaMachine;
+let own: ReplicaMachine;
+let clock: VirtualClock;
+let follower: ReplicationFollower;
+
+const streamOf = (slot: number) => follower.streamOf(TABLE, slot) as FollowerStream;
+const indexes = () => [0, 1].map((slot) => own.replica(slot).last.index);
+const torn = () => follower.statuses().map(({ isTorn }) => isTorn);
+
+beforeEach(async () => {
+  [leader, own] = [await ReplicaMachine.withReplicas(2), await ReplicaMachine.withReplicas(2, 11)];
+  clock = new VirtualClock();
+  const deps = { clock, logger: silentLogger, random: () => 0, epoch: () => 1, defer: queueMicrotask, onLost() {} };
+  follower = new ReplicationFollower({ ...deps, findLog: (table, slot) => own.host.find(table, slot), wantsTogether: () => true });
+  follower.onOpen(channel);
+  for (const slot of [0, 1]) await leader.replica(slot).becomeLeader(TERM);
+  const step = { command: shapeNamed("mset").command, argv: Argv.of("MSET", "a", 1, "b", 2) };
+  leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots: 2, isTogether: true, wantsTogether: true });
+  leader.write(0);
+});
+
+async function follow(slots: number[], isFetch = false) {
+  for (const slot of slots) {
+    own.replica(slot).becomeFollower(TERM);
+    await follower.follow(own.replica(slot), TERM, { node: channel.peer, isFetch });
+  }
+}
+
+/** Sends all that the slot's stream lacks, or only where the log ends. */
+async function send(slot: number, withEntries = true) {
+  const log = leader.replica(slot);
+  const entries = withEntries ? (log.entriesFrom(streamOf(slot).takenIndex + 1, 1e6) ?? []) : [];
+  streamOf(slot).onBinlogSync({ term: TERM, lastIndex: log.last.index, entries });
+  await nextTurn();
+}
+
+it("holds an entry, and those behind it, for as long as the other stream runs without its part", async () => {
+  await follow([0, 1]);
+  await send(1, false);
+  await send(0);
+  await clock.advanceAsync(60_000);
+  await nextTurn();
+  expect(indexes()).toEqual([0, 0]);
+  await send(1);
+  expect([indexes(), torn()]).toEqual([[2, 1], [false, false]]);
+});
+
+it("drops what it holds with the link", async () => {
+  await follow([0, 1]);
+  await send(0);
+  follower.onClose(channel);
+  await clock.advanceAsync(60_000);
+  await nextTurn();
+  expect([indexes(), torn()]).toEqual([[0, 0], [false, false]]);
+});
+
+it("goes on without a slot whose stream does not open, which is torn until it has its part", async () => {
+  await follow([0, 1]);
+  await send(0);
+  await clock.advanceAsync(1200);
+  await nextTurn();
+  await send(1, false);
+  expect([indexes(), torn()]).toEqual([[2, 0], [false, true]]);
+  await send(1);
+  expect([indexes(), torn()]).toEqual([[2, 1], [false, false]]);
+});
+
+it("takes every slot for torn after a snapshot, until it has caught up on a later stream", async () => {
+  await follow([0, 1]);
+  for (const slot of [0, 1]) await send(slot);
+  follower.gate.noteSnapshot(own.replica(0));
+  await send(1, false);
+  expect(torn()).toEqual([true, true]);
+  await clock.advanceAsync(200);
+  await send(1, false);
+  expect(torn()).toEqual([true, false]);
+});
+
+it("never lets a candidate fetch a part, and tells when the rest cannot come", async () => {
+  await follow([0], true);
+  await send(0);
+  await clock.advanceAsync(60_000);
+  expect(follower.gate.isAtDeadEnd(streamOf(0))).toBe(false);
+  await own.replica(1).becomeLeader(TERM + 1);
+  await clock.advanceAsync(200);
+  await nextTurn();
+  expect([indexes(), follower.gate.isAtDeadEnd(streamOf(0))]).toEqual([[0, 0], true]);
+});
