@@ -8,7 +8,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { GROUP_LINK_BYTES, isGrouped } from "./group-link.ts";
+import { GROUP_LINK_BYTES, type GroupLink, isGrouped } from "./group-link.ts";
 
 export const ENTRY_HEADER_BYTES = 48;
 /** A body of this size is worked on in steps, and lies in memory that is never reused. */
@@ -40,6 +40,12 @@ export class EntryHeader {
   level = 0;
   /** Number of commands. */
   count = 0;
+}
+
+export interface EntryCommands {
+  readonly commands: readonly { readonly argv: Argv }[];
+  /** The next entry of its group. */
+  readonly link?: GroupLink | undefined;
 }
 
 /** Where bytes are encoded to: a buffer and a view of the same memory. */

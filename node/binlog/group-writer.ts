@@ -17,14 +17,14 @@ interface SlotCommands {
 /** Makes an entry for each slot. One alone is no group. */
 export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: readonly SlotCommands[]): void {
   if (members.length <= 1) {
-    for (const { log, commands } of members) writer.appendAll(log, stamp, commands);
+    for (const member of members) writer.appendAll(member.log, stamp, member);
     return;
   }
   const links = members.map(({ log }) => ({ slot: log.slot, term: log.leadTerm, index: log.index + 1 }));
   appendAsOne(writer, () => {
     for (let i = 0; i < members.length; i++) {
       const { log, commands } = members[i] as SlotCommands;
-      writer.appendAll(log, stamp, commands, links[(i + 1) % links.length]);
+      writer.appendAll(log, stamp, { commands, link: links[(i + 1) % links.length] });
     }
   });
 }

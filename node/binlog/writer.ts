@@ -20,6 +20,7 @@ import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import {
   commandSizeBytes,
   ENTRY_HEADER_BYTES,
+  type EntryCommands,
   EntryHeader,
   KIND_COMMANDS,
   KIND_NOOP,
@@ -30,7 +31,7 @@ import {
   writeHeader,
 } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
-import { FLAG_GROUPED, GROUP_LINK_BYTES, type GroupLink, writeGroupLink } from "./group-link.ts";
+import { FLAG_GROUPED, GROUP_LINK_BYTES, writeGroupLink } from "./group-link.ts";
 import type { LargeBodies } from "./large-bodies.ts";
 import {
   encodeDurable,
@@ -150,8 +151,8 @@ export class LogWriter {
     this.#finish(log, chunk, end);
   }
 
-  /** Appends several commands (EXEC) as one entry. `link` names the next entry of its group. */
-  appendAll(log: SlotLog, stamp: EntryStamp, commands: readonly { readonly argv: Argv }[], link?: GroupLink): void {
+  /** Appends several commands (EXEC) as one entry. */
+  appendAll(log: SlotLog, stamp: EntryStamp, { commands, link }: EntryCommands): void {
     let bodyBytes = ENTRY_HEADER_BYTES + (link ? GROUP_LINK_BYTES : 0);
     for (const { argv } of commands) bodyBytes += commandSizeBytes(argv);
     const chunk = this.#room(RECORD_HEADER_BYTES + bodyBytes);

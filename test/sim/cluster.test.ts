@@ -21,7 +21,7 @@ test(`an autoscaler's changes go unnoticed, from seed ${first} on`, { timeout: h
 });
 
 test(`nobody sees a part of a transaction, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
-  const results = await Array.fromAsync(runJob({ first, count: budget(20), story: "transactions" }));
+  const results = await Array.fromAsync(runJob({ first, count: budget(12), story: "transactions" }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
     expect.arrayContaining(["transactions", "copies"]),

@@ -31,7 +31,7 @@ test.each([
   plain.writer.appendAll(
     appendSet(plain, 0, "before"),
     STAMP,
-    commands.map((argv) => ({ argv })),
+    { commands: commands.map((argv) => ({ argv })) },
   );
   appendSet(stepped, 0, "behind");
   stepped.writer.endTurn();

@@ -201,7 +201,8 @@ test("a command whose keys are not of the named slot is not executed; one withou
   const misplaced = [expect.stringMatching(/^-ERR the keys of a forwarded command are not of the slot/)];
   await expectAnswers(run(["SET a 1"]), misplaced);
   await expectAnswers(forward(["SET a 1"]), misplaced);
-  await expectAnswers(forward(["SET b 1", "GET a"]), misplaced);
+  await expectAnswers(forward(["GET a", "SET b 1"]), misplaced);
+  await expectAnswers(forward(["SET b 1", "GET a"]), [expect.stringMatching(/^-EXECABORT .* CROSSSLOT/)]);
   expect(executor.executedCount).toBe(0);
   await expectAnswers(forward(["MSET a 1 b"]), [expect.stringMatching(/^-ERR wrong number of arguments/)]);
 });

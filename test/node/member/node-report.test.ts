@@ -35,11 +35,15 @@ test("slots' loads are told every five seconds, with a full report, and when the
 
 test.each([
   [{ isLearner: false, lagEntries: 1e6 }, REPLICA_IN_SYNC],
+  [{ isTorn: true, lagEntries: 0 }, REPLICA_CATCHING_UP],
   [{ isLearner: true, lagEntries: 100 }, REPLICA_IN_SYNC],
   [{ isLearner: true, lagEntries: 1e6 }, REPLICA_CATCHING_UP],
-])("a replica that keeps up is in sync, but a learner must have executed nearly all: %o", async (status, state) => {
-  const { plane } = await ReplicaMachine.withReplicas(1);
-  const following = () => [{ replica: 1, isInSync: false, keepsUp: true, ...status }];
-  const sources = { plane: () => plane, peering: () => ({ following }), featureLevel: () => 2 };
-  expect([...new NodeReporter(sources as unknown as ReportSources).positions()]).toEqual([[1, 0, 0, state]]);
-});
+])(
+  "a replica that keeps up is in sync, unless it is torn, or a learner with much to execute: %o",
+  async (status, state) => {
+    const { plane } = await ReplicaMachine.withReplicas(1);
+    const following = () => [{ replica: 1, isInSync: false, keepsUp: true, ...status }];
+    const sources = { plane: () => plane, peering: () => ({ following }), featureLevel: () => 2 };
+    expect([...new NodeReporter(sources as unknown as ReportSources).positions()]).toEqual([[1, 0, 0, state]]);
+  },
+);

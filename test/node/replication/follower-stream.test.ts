@@ -5,6 +5,7 @@ import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { CopyTotals } from "../../../node/replication/core/copy-progress.ts";
 import { FollowerStream } from "../../../node/replication/follower-stream.ts";
+import { GroupGate } from "../../../node/replication/group-gate.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
 import { makeEntries, ReplicaMachine } from "../../support/replica-machine.ts";
@@ -57,6 +58,13 @@ beforeEach(async () => {
       random: () => 0.5,
       epoch: () => 1,
       totals: new CopyTotals(),
+      gate: new GroupGate({
+        clock,
+        findStream: () => stream,
+        findLog: () => replica,
+        streams: () => [],
+        wantsTogether: () => false,
+      }),
       isLearner: () => false,
       onLearned: () => {},
       noteWhole: () => {},

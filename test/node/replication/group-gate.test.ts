@@ -35,6 +35,7 @@ beforeEach(async () => {
   const step = { command: shapeNamed("mset").command, argv: Argv.of("MSET", "a", 1, "b", 2) };
   leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots: 2, isTogether: true, wantsTogether: true });
   leader.write(0);
+  leader.plane.executors.endTurn();
 });
 
 async function follow(slots: number[], isFetch = false) {

@@ -81,12 +81,6 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^half a transaction/,
     story: "transactions",
   },
-  "promote-torn-follower": {
-    file: "node/member/node-report.ts",
-    edits: [["status.isTorn &&", "false &&"]],
-    foundBy: /^half a transaction/,
-    story: "transactions",
-  },
 };
 
 /** @throws unless each of the mutant's patterns is in its file exactly once. */

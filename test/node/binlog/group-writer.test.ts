@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { Argv } from "../../../node/base/argv.ts";
+import { EntryHeader, isWellFormedEntry } from "../../../node/binlog/entry.ts";
+import { isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
+import { appendGroup } from "../../../node/binlog/group-writer.ts";
+import { TestShards } from "../../support/test-shards.ts";
+
+test("the entries of a group name each other in a ring, and one alone is no group", async () => {
+  const { log, replicas, shards } = await new TestShards().leadAll();
+  const members = replicas.map(({ shard }) => ({ log: shard.log, commands: [{ argv: Argv.of("DEL", "k") }] }));
+  const stamp = { nowMs: 1, seed: 0, level: 2 };
+  appendGroup(log.writer, stamp, members.slice(0, 1));
+  appendGroup(log.writer, stamp, members);
+  shards.endTurn();
+  const bodies = replicas.flatMap((replica) => replica.entriesFrom(1, 1e6) ?? []);
+  const links = bodies.map((body) => isGrouped(body) && Object.values(readGroupLink(body)));
+  expect(links).toEqual([false, [1, 1, 1], [2, 1, 1], [0, 1, 2]]);
+  const scratch = { header: new EntryHeader(), argv: new Argv() };
+  expect(bodies.every((body) => isWellFormedEntry(body, scratch))).toBe(true);
+  expect(bodies.some((body) => isWellFormedEntry(body.subarray(0, -1), scratch))).toBe(false);
+});
