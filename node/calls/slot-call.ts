@@ -93,7 +93,7 @@ export function acrossCall({ table, slot, protocol }: CallTarget, shape: Command
 }
 
 /** Whether the call may read or write in other slots than its own. */
-export function mayLeaveSlot(call: SlotCall): boolean {
+function mayLeaveSlot(call: SlotCall): boolean {
   return call.table.isTogether && (call.kind === "command" ? call.isAcross : call.kind !== "task");
 }
 

@@ -28,11 +28,7 @@ test.each([
     expect(prepared.sizeBytes - before).toBeLessThan(2.5 * STEP_BYTES);
   }
   stepped.writer.appendPrepared(appendSet(stepped, 0, "before"), STAMP, prepared);
-  plain.writer.appendAll(
-    appendSet(plain, 0, "before"),
-    STAMP,
-    { commands: commands.map((argv) => ({ argv })) },
-  );
+  plain.writer.appendAll(appendSet(plain, 0, "before"), STAMP, { commands: commands.map((argv) => ({ argv })) });
   appendSet(stepped, 0, "behind");
   stepped.writer.endTurn();
   const { index, crc } = machine.open().slot(TABLE, 0, REPLICA);

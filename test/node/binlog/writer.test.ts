@@ -25,7 +25,11 @@ test("an EXEC is one entry, a noop has no command", () => {
   const log = machine.open();
   const slot = log.slot(TABLE, 0, 7 as never);
   slot.leadTerm = 4;
-  log.writer.appendAll(slot, { nowMs: 5, seed: 6, level: 1 }, { commands: [{ argv: Argv.of("A") }, { argv: Argv.of("B", "x") }] });
+  log.writer.appendAll(
+    slot,
+    { nowMs: 5, seed: 6, level: 1 },
+    { commands: [{ argv: Argv.of("A") }, { argv: Argv.of("B", "x") }] },
+  );
   log.writer.appendNoop(slot, { nowMs: 7, seed: 0, level: 1 });
   log.writer.endTurn();
   const seen: number[] = [];

@@ -29,7 +29,11 @@ beforeEach(async () => {
   [leader, own] = [await ReplicaMachine.withReplicas(2), await ReplicaMachine.withReplicas(2, 11)];
   clock = new VirtualClock();
   const deps = { clock, logger: silentLogger, random: () => 0, epoch: () => 1, defer: queueMicrotask, onLost() {} };
-  follower = new ReplicationFollower({ ...deps, findLog: (table, slot) => own.host.find(table, slot), wantsTogether: () => true });
+  follower = new ReplicationFollower({
+    ...deps,
+    findLog: (table, slot) => own.host.find(table, slot),
+    wantsTogether: () => true,
+  });
   follower.onOpen(channel);
   for (const slot of [0, 1]) await leader.replica(slot).becomeLeader(TERM);
   const step = { command: shapeNamed("mset").command, argv: Argv.of("MSET", "a", 1, "b", 2) };
@@ -61,7 +65,10 @@ it("holds an entry, and those behind it, for as long as the other stream runs wi
   await nextTurn();
   expect(indexes()).toEqual([0, 0]);
   await send(1);
-  expect([indexes(), torn()]).toEqual([[2, 1], [false, false]]);
+  expect([indexes(), torn()]).toEqual([
+    [2, 1],
+    [false, false],
+  ]);
 });
 
 it("drops what it holds with the link", async () => {
@@ -70,7 +77,10 @@ it("drops what it holds with the link", async () => {
   follower.onClose(channel);
   await clock.advanceAsync(60_000);
   await nextTurn();
-  expect([indexes(), torn()]).toEqual([[0, 0], [false, false]]);
+  expect([indexes(), torn()]).toEqual([
+    [0, 0],
+    [false, false],
+  ]);
 });
 
 it("goes on without a slot whose stream does not open, which is torn until it has its part", async () => {
@@ -79,9 +89,15 @@ it("goes on without a slot whose stream does not open, which is torn until it ha
   await clock.advanceAsync(1200);
   await nextTurn();
   await send(1, false);
-  expect([indexes(), torn()]).toEqual([[2, 0], [false, true]]);
+  expect([indexes(), torn()]).toEqual([
+    [2, 0],
+    [false, true],
+  ]);
   await send(1);
-  expect([indexes(), torn()]).toEqual([[2, 1], [false, false]]);
+  expect([indexes(), torn()]).toEqual([
+    [2, 1],
+    [false, false],
+  ]);
 });
 
 it("takes every slot for torn after a snapshot, until it has caught up on a later stream", async () => {
