@@ -81,6 +81,10 @@ sim-mutants: install ## plant bugs in the product, each of which the simulation 
 chaos: test-tools ## put five nodes, three managers and etcd through faults under load: MINUTES=10 (needs root)
 	$(NODE) test/chaos/run.ts --minutes $(or $(MINUTES),10)
 
+.PHONY: apps
+apps: install ## run real clients and frameworks against three nodes and kill the leader: APPS="celery rq" (needs their languages)
+	$(NODE) test/apps/run.ts $(APPS)
+
 .PHONY: build
 build: install ## emit JavaScript to dist/ for the image and the npm package
 	npm run --silent build

@@ -1,0 +1,60 @@
+/** Stands for a Kubernetes Service: a port on loopback that gives each new connection to the next node that takes it. */
+
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+
+export class Balancer {
+  /** How many connections each of the ports has taken. */
+  readonly counts = new Map<number, number>();
+  readonly #ports: readonly number[];
+  readonly #sockets = new Set<Socket>();
+  readonly #server = createServer({ noDelay: true }, (client) => void this.#serve(client));
+  #turn = 0;
+
+  constructor(ports: readonly number[]) {
+    this.#ports = ports;
+  }
+
+  /** Resolves to its own port. */
+  async start(): Promise<number> {
+    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** Breaks all connections, and goes on taking new ones. */
+  cut(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  stop(): void {
+    this.#server.close();
+    this.cut();
+  }
+
+  async #serve(client: Socket): Promise<void> {
+    this.#track(client);
+    const first = this.#turn++;
+    for (let i = 0; i < this.#ports.length; i++) {
+      const port = this.#ports[(first + i) % this.#ports.length] as number;
+      const node = this.#track(connect({ host: "127.0.0.1", port, noDelay: true }));
+      const isTaken = await once(node, "connect").then(
+        () => true,
+        () => false,
+      );
+      if (!isTaken) continue;
+      this.counts.set(port, (this.counts.get(port) ?? 0) + 1);
+      if (client.destroyed) node.destroy();
+      client.pipe(node).pipe(client);
+      client.once("close", () => node.destroySoon());
+      node.once("close", () => client.destroySoon());
+      return;
+    }
+    client.destroy();
+  }
+
+  #track(socket: Socket): Socket {
+    this.#sockets.add(socket);
+    // An error closes the socket, and that closes the other side.
+    return socket.on("error", () => undefined).once("close", () => this.#sockets.delete(socket));
+  }
+}

@@ -1,0 +1,86 @@
+/** How the applications of each language are installed and started. Each folder is copied to the tests' cache and built there. */
+
+import { spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { cacheFolder } from "../kube/tool-cache.ts";
+
+interface Toolchain {
+  /** What a person must have installed, and a shell command that fails without it. */
+  readonly needs: readonly [what: string, probe: string];
+  /** Shell commands. Each runs again when one of the files that it matches has changed. */
+  readonly steps: readonly (readonly [files: RegExp, command: string])[];
+  /** What goes before an application's `main`. */
+  readonly launcher: readonly string[];
+}
+
+const TOOLCHAINS = {
+  javascript: {
+    needs: ["npm", "command -v npm"],
+    steps: [[/package\.json/, "npm install --no-audit --no-fund --no-package-lock --ignore-scripts --loglevel=error"]],
+    launcher: [process.execPath],
+  },
+  python: {
+    needs: ["Python 3.10 or later with venv (Debian: python3-venv)", "python3 -c 'import venv, ensurepip'"],
+    steps: [[/requirements/, "python3 -m venv venv && venv/bin/pip install -q --no-compile -r requirements.txt"]],
+    launcher: ["venv/bin/python", "-u"],
+  },
+  ruby: {
+    needs: ["Ruby with Sidekiq (Debian: ruby-sidekiq)", "command -v sidekiq"],
+    steps: [],
+    launcher: ["ruby"],
+  },
+  go: {
+    needs: ["Go 1.26 or later", "command -v go"],
+    steps: [[/./, "go build -mod=mod -o shop ."]],
+    launcher: [],
+  },
+  rust: {
+    needs: ["Rust with cargo", "command -v cargo"],
+    steps: [[/./, "cargo build --quiet --target-dir target"]],
+    launcher: [],
+  },
+  java: {
+    needs: ["a JDK 17 or later and Maven", "command -v javac && command -v mvn"],
+    steps: [
+      [/pom\.xml/, "rm -rf lib && mvn -B -q dependency:copy-dependencies -DoutputDirectory=lib"],
+      [/./, "javac -J-XX:TieredStopAtLevel=1 -proc:none -cp 'lib/*' -d classes *.java"],
+    ],
+    // These programs end before the optimizing compiler would pay for itself.
+    launcher: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "classes:lib/*"],
+  },
+} satisfies Record<string, Toolchain>;
+
+export type Language = keyof typeof TOOLCHAINS;
+
+export function folderOf(language: Language): string {
+  return join(cacheFolder(), "apps", language);
+}
+
+export function launcherOf(language: Language): readonly string[] {
+  return TOOLCHAINS[language].launcher;
+}
+
+/** @throws Error that says what to install, or which command failed. */
+export function install(language: Language, say: (text: string) => void): void {
+  const { needs, steps }: Toolchain = TOOLCHAINS[language];
+  if (spawnSync(needs[1], { shell: true }).status !== 0) throw new Error(`it needs ${needs[0]}`);
+  const source = join(import.meta.dirname, language);
+  const folder = folderOf(language);
+  cpSync(source, folder, { recursive: true });
+  const paths = readdirSync(source, { recursive: true, encoding: "utf8" })
+    .filter((path) => statSync(join(source, path)).isFile())
+    .toSorted();
+  for (const [index, [files, command]] of steps.entries()) {
+    const hash = createHash("sha256").update(command);
+    for (const path of paths.filter((path) => files.test(path))) hash.update(readFileSync(join(source, path)));
+    const digest = hash.digest("hex");
+    const stamp = join(folder, `.step-${index}`);
+    if (existsSync(stamp) && readFileSync(stamp, "utf8") === digest) continue;
+    say(`${language}: ${command}`);
+    const { status } = spawnSync(command, { shell: true, cwd: folder, stdio: "inherit" });
+    if (status !== 0) throw new Error(`this failed in ${folder}: ${command}`);
+    writeFileSync(stamp, digest);
+  }
+}

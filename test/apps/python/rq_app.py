@@ -1,0 +1,51 @@
+"""RQ with a worker and its scheduler: jobs with results, a dependency, a retry, a failure, and a scheduled job."""
+
+import subprocess
+import sys
+from datetime import timedelta
+
+from redis import Redis
+from rq import Queue, Retry, get_current_job
+
+from halves import URL, await_kill, expect, until
+
+
+def square(n):
+    return n * n
+
+
+def flaky():
+    if get_current_job().retries_left > 0:
+        raise RuntimeError("the first attempt fails")
+    return "second attempt"
+
+
+def result_of(job):
+    until(f"the job {job.description}", lambda: job.is_finished)
+    return job.return_value(refresh=True)
+
+
+def run_jobs(half):
+    jobs = [(urgent if n % 2 else queue).enqueue("rq_app.square", n, result_ttl=3600) for n in range(6)]
+    jobs.append(queue.enqueue("rq_app.square", 6, depends_on=jobs[-2:]))
+    jobs.append(queue.enqueue_in(timedelta(seconds=1), "rq_app.square", 7))
+    expect([result_of(job) for job in jobs], [n * n for n in range(8)])
+    expect(result_of(queue.enqueue("rq_app.flaky", retry=Retry(max=1))), "second attempt")
+    broken = queue.enqueue("rq_app.square", "no number")
+    until("the failure", lambda: broken.is_failed)
+    expect(queue.failed_job_registry.count, half)
+    return jobs
+
+
+if __name__ == "__main__":
+    redis = Redis.from_url(URL)
+    urgent, queue = Queue("urgent", connection=redis), Queue(connection=redis)
+    worker = [sys.executable, "-m", "rq.cli", "worker", "--url", URL, "--quiet", "--with-scheduler", "urgent", "default"]
+    subprocess.Popen(worker, stdin=subprocess.DEVNULL)
+    first = run_jobs(1)
+
+    await_kill()
+
+    run_jobs(2)
+    expect(queue.fetch_job(first[4].id).return_value(), 16)
+    expect((urgent.count, queue.count), (0, 0))

@@ -1,0 +1,122 @@
+/**
+ * `make apps`: real clients and frameworks do their ordinary jobs against three nodes, and the table's leader is killed in the middle.
+ * `node test/apps/run.ts celery rq` runs only these. `--redis` takes a redis-server instead, `--install` only installs,
+ * `--verbose` prints the output of those that pass, too. Each application's first connection goes to the leader and the next ones to
+ * the other nodes in turn; `--first 1` and `--first 2` begin at another node.
+ */
+
+import { parseArgs } from "node:util";
+import { messageOf } from "../../node/base/errors.ts";
+import { ApplicationProcess } from "./application-process.ts";
+import { APPLICATIONS, type Application } from "./applications.ts";
+import { Balancer } from "./balancer.ts";
+import { folderOf, install, launcherOf } from "./languages.ts";
+import { OneRedis, type Servers, ThreeNodes } from "./servers.ts";
+
+interface Run {
+  readonly name: string;
+  readonly balancer: Balancer;
+  readonly child: ApplicationProcess;
+}
+
+const { values: options, positionals: names } = parseArgs({
+  allowPositionals: true,
+  options: {
+    redis: { type: "boolean", default: false },
+    install: { type: "boolean", default: false },
+    verbose: { type: "boolean", default: false },
+    first: { type: "string", default: "0" },
+  },
+});
+const failed = new Set<string>();
+const runs: Run[] = [];
+let passedCount = 0;
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`);
+}
+
+function fail(name: string, error: unknown, output = ""): void {
+  failed.add(name);
+  say(`FAILED ${name}: ${messageOf(error)}${indent(output)}`);
+}
+
+function indent(output: string): string {
+  return output && `\n${output.trimEnd().replace(/^/gm, "    ")}`;
+}
+
+function choose(): readonly Application[] {
+  const known = APPLICATIONS.map(({ name }) => name);
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new Error(`no application ${unknown}; there are ${known.join(", ")}`);
+  if (!/^[012]$/.test(options.first)) throw new Error("--first takes 0, 1 or 2");
+  return APPLICATIONS.filter(({ name }) => names.length === 0 || names.includes(name));
+}
+
+/** Gives those that can run. The others have failed. */
+function installAll(chosen: readonly Application[]): Application[] {
+  for (const [language, applications] of Map.groupBy(chosen, ({ language }) => language)) {
+    try {
+      install(language, say);
+    } catch (error) {
+      for (const { name } of applications) fail(name, error);
+    }
+  }
+  return chosen.filter(({ name }) => !failed.has(name));
+}
+
+async function launch({ name, language, main, database }: Application, ports: readonly number[]): Promise<Run> {
+  const first = Number(options.first);
+  const balancer = new Balancer([...ports.slice(first), ...ports.slice(0, first)]);
+  const url = `redis://127.0.0.1:${await balancer.start()}${database === undefined ? "" : `/${database}`}`;
+  return { name, balancer, child: new ApplicationProcess([...launcherOf(language), main], folderOf(language), url) };
+}
+
+async function finish({ name, balancer, child }: Run, ports: readonly number[]): Promise<void> {
+  const startMs = performance.now();
+  await child.runSecondHalf();
+  if (balancer.counts.size < Math.min(2, ports.length)) throw new Error("it has used only one node");
+  const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
+  const counts = ports.map((port) => balancer.counts.get(port) ?? 0).join(" + ");
+  say(`ok ${name}: ${counts} connections, second half in ${seconds} s${options.verbose ? indent(child.output) : ""}`);
+  passedCount++;
+}
+
+async function runAll(applications: readonly Application[], servers: Servers): Promise<void> {
+  const ports = await servers.start();
+  // They start one after another, so that no library's timeout expires only because the machine is busy.
+  for (const application of applications) {
+    const run = await launch(application, ports);
+    runs.push(run);
+    await run.child.awaitFirstHalf().catch((error) => {
+      fail(run.name, error, run.child.output);
+      run.child.stop();
+    });
+  }
+  say(options.redis ? "breaking all connections" : "killing the leader");
+  servers.strike(runs.map(({ balancer }) => balancer));
+  const going = runs.filter(({ name }) => !failed.has(name));
+  await Promise.all(going.map((run) => finish(run, ports).catch((error) => fail(run.name, error, run.child.output))));
+  await servers.verify().catch((error) => fail("the cluster", error));
+}
+
+async function removeAll(servers: Servers): Promise<void> {
+  for (const { child, balancer } of runs.splice(0)) {
+    child.stop();
+    balancer.stop();
+  }
+  await servers.remove();
+}
+
+const installed = installAll(choose());
+if (!options.install) {
+  if (installed.length > 0) {
+    const servers = options.redis ? new OneRedis() : await ThreeNodes.create();
+    for (const signal of ["SIGINT", "SIGTERM"]) {
+      process.once(signal, () => void removeAll(servers).finally(() => process.exit(1)));
+    }
+    await runAll(installed, servers).finally(() => removeAll(servers));
+  }
+  say(`${passedCount} passed, ${failed.size} failed`);
+}
+process.exitCode = failed.size > 0 ? 1 : 0;
