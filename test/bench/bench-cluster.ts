@@ -20,6 +20,8 @@ export interface ClusterShape {
   readonly root?: string | undefined;
   /** What each node may take, such as `640Mi`; by default its share of the machine. */
   readonly memory?: string | undefined;
+  readonly maxClients?: number;
+  readonly leaders?: "Together";
 }
 
 const manifestOf = (shape: ClusterShape) => `apiVersion: pika.io/v1alpha1
@@ -29,7 +31,7 @@ metadata:
 spec:
   nodes:
     replicas: ${shape.nodeCount}
-    config: ${JSON.stringify({ memoryBytes: shape.memory })}
+    config: ${JSON.stringify({ memoryBytes: shape.memory, maxClients: shape.maxClients })}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
@@ -40,7 +42,7 @@ spec:
     name: bench
   slots: ${shape.slotCount}
   replicas: ${shape.replicaCount}
-`;
+${shape.leaders ? `  leaders: ${shape.leaders}\n` : ""}`;
 
 const execute = promisify(execFile);
 const START_DEADLINE_MS = 120_000;

@@ -3,7 +3,7 @@
 import { createRequire } from "node:module";
 import { connect, type Socket } from "node:net";
 
-type Part = string | number;
+export type Part = string | number;
 
 /** A reply that was an error, as text. */
 export type RespReply = string | number | null | Error | readonly RespReply[];
@@ -60,7 +60,7 @@ export class RespClient {
     });
     this.#replies = [];
     this.#awaited = commands.length;
-    this.#socket.write(commands.map(encode).join(""));
+    this.#socket.write(commands.map(encodeCommand).join(""));
     await done;
     if (this.#error) throw this.#error;
     const failed = this.#replies.find((reply) => reply instanceof Error);
@@ -83,6 +83,6 @@ export class RespClient {
   }
 }
 
-function encode(parts: readonly Part[]): string {
+export function encodeCommand(parts: readonly Part[]): string {
   return `*${parts.length}\r\n${parts.map((part) => `$${Buffer.byteLength(String(part))}\r\n${part}\r\n`).join("")}`;
 }

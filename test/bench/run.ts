@@ -4,6 +4,7 @@
  * takes ten minutes a load and 10 GB of data. The parts `large-database` and `large-move` run only where they are named.
  * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
  * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
+ * The part `many-clients` takes `--clients 10000`, and runs only where it is named: it needs `ulimit -Hn` of 16,384 or more.
  */
 
 import { parseArgs } from "node:util";
@@ -13,6 +14,7 @@ import { canRun } from "../support/not-run.ts";
 import { benchCollections } from "./collections-over-network.ts";
 import { benchEmptySlots } from "./empty-slots.ts";
 import { benchFailover } from "./failover.ts";
+import { benchFamilies } from "./families.ts";
 import { benchForwarded } from "./forwarded.ts";
 import { benchForwardedTls } from "./forwarded-tls.ts";
 import { judgeBesideRedis, judgeLimit } from "./judge-rows.ts";
@@ -20,6 +22,7 @@ import { formatJudgement, type Judged } from "./judgement.ts";
 import { benchLargeValues } from "./large-values.ts";
 import { benchLargerThanCache } from "./larger-than-cache.ts";
 import { loadsOf } from "./loads.ts";
+import { benchManyClients } from "./many-clients.ts";
 import { benchMemory } from "./memory.ts";
 import { benchLargeMove, benchMoves, type MoveOptions } from "./moves.ts";
 import { describeMachine, formatTable, writeSection } from "./report.ts";
@@ -36,6 +39,7 @@ interface BenchOptions extends MoveOptions {
   readonly isQuick: boolean;
   /** 10 minutes a load, 10 GB of data. */
   readonly isLong: boolean;
+  readonly clientCount: number;
 }
 
 /** Each part with its title, in the order of the report. */
@@ -51,6 +55,8 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   ],
   forwarded: ["Forwarded", benchForwarded],
   "forwarded-tls": ["Forwarded over TLS", benchForwardedTls],
+  families: ["Streams, bitmaps, HyperLogLog, geo and transactions", benchFamilies],
+  "many-clients": ["Many clients", benchManyClients],
   collections: ["Large collections", benchCollections],
   "large-values": ["Small commands beside large values", () => benchLargeValues()],
   "larger-than-cache": ["Random writes over ten times the cache", benchLargerThanCache],
@@ -69,8 +75,8 @@ function besideRedis(loads: readonly Load[], options: BenchOptions): Promise<str
   return sideBySide([REDIS, pikaNode()], loads, { ...options, judge: judgeBesideRedis });
 }
 
-/** These fill tens of gigabytes. */
-const ONLY_BY_NAME = new Set(["large-database", "large-move"]);
+/** These fill tens of gigabytes, or need more open files than many machines allow. */
+const ONLY_BY_NAME = new Set(["large-database", "large-move", "many-clients"]);
 
 function localLoads(options: BenchOptions): Load[] {
   const pipelines = options.isQuick ? [1, 16] : [1, 16, 100];
@@ -118,6 +124,7 @@ async function main(): Promise<void> {
       "move-keys": { type: "string", default: "3000000" },
       "move-fields": { type: "string", default: "10000000" },
       "move-string-mib": { type: "string", default: "256" },
+      clients: { type: "string", default: "10000" },
       long: { type: "boolean", default: false },
     },
   });
@@ -125,6 +132,7 @@ async function main(): Promise<void> {
     rounds: Number(values.rounds),
     isQuick: values.quick,
     isLong: values.long,
+    clientCount: Number(values.clients),
     slotBytes: Number(values["move-gb"]) * 1e9,
     valueBytes: Number(values["move-value-bytes"]),
     limitMiBps: values["move-mibps"] === undefined ? undefined : Number(values["move-mibps"]),

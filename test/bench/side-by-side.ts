@@ -3,13 +3,15 @@
  * rate, latency and CPU of each, and the ratios to the first server within each round.
  */
 
+import { type RequestMaker, runOwnLoad } from "./own-load.ts";
 import { type BenchmarkResult, runRedisBenchmark } from "./redis-benchmark.ts";
 import type { ServerProcess } from "./server-process.ts";
 import { type Spread, spreadOf } from "./statistics.ts";
 
 export interface Load {
   readonly name: string;
-  readonly what: readonly string[];
+  /** Arguments of redis-benchmark, or requests that it cannot make. */
+  readonly what: readonly string[] | RequestMaker;
   readonly requests: number;
   readonly pipeline: number;
   readonly keyspace: number;
@@ -34,11 +36,13 @@ interface Sample extends BenchmarkResult {
   readonly cpuPerMillion: number;
 }
 
+type Server = Pick<ServerProcess, "name" | "port" | "cpuSeconds">;
+
 const CLIENTS = 50;
 const VALUE_BYTES = 100;
 
 /** Runs `rounds` rounds of a load over the servers; the first is what the ratios are to. */
-export async function measure(load: Load, servers: readonly ServerProcess[], rounds: number): Promise<Measured[]> {
+export async function measure(load: Load, servers: readonly Server[], rounds: number): Promise<Measured[]> {
   const samples = servers.map((): Sample[] => []);
   for (let round = 0; round < rounds; round++) {
     for (const [index, server] of servers.entries()) samples[index]?.push(await sample(load, server));
@@ -64,17 +68,13 @@ export async function measure(load: Load, servers: readonly ServerProcess[], rou
   });
 }
 
-async function sample(load: Load, server: ServerProcess): Promise<Sample> {
+async function sample(load: Load, server: Server): Promise<Sample> {
   const before = server.cpuSeconds();
-  const result = await runRedisBenchmark({
-    port: server.port,
-    what: load.what,
-    requests: load.requests,
-    pipeline: load.pipeline,
-    keyspace: load.keyspace,
-    clients: CLIENTS,
-    valueBytes: VALUE_BYTES,
-  });
+  const { what, requests, pipeline, keyspace } = load;
+  const run = { port: server.port, requests, pipeline, clients: CLIENTS };
+  const result = await (typeof what === "function"
+    ? runOwnLoad({ ...run, makeRequest: what })
+    : runRedisBenchmark({ ...run, what, keyspace, valueBytes: VALUE_BYTES }));
   const cpuSeconds = server.cpuSeconds() - before;
   return { ...result, cpuPerMillion: (1e6 * cpuSeconds) / load.requests };
 }

@@ -1,0 +1,94 @@
+/**
+ * A load that redis-benchmark cannot send: transactions, and commands with random numbers, which it pads with zeros.
+ * Requests are encoded before the clock starts and replies are only skipped, so that this process costs little.
+ */
+
+import { once } from "node:events";
+import { connect } from "node:net";
+import type { BenchmarkResult } from "./redis-benchmark.ts";
+import { encodeCommand, type Part } from "./resp-client.ts";
+
+/** Makes the commands of one request, as many each time. */
+export type RequestMaker = () => readonly (readonly Part[])[];
+
+export interface OwnRun {
+  readonly port: number;
+  readonly makeRequest: RequestMaker;
+  readonly requests: number;
+  readonly pipeline: number;
+  readonly clients: number;
+}
+
+const [ARRAY, BULK, ERROR, CR] = Buffer.from("*$-\r");
+
+/** @throws Error when a reply is an error, or a connection breaks. */
+export async function runOwnLoad({ port, makeRequest, requests, pipeline, clients }: OwnRun): Promise<BenchmarkResult> {
+  const batches = Array.from({ length: Math.ceil(requests / pipeline) }, () =>
+    Buffer.from(Array.from({ length: pipeline }, makeRequest).flat().map(encodeCommand).join("")),
+  );
+  const replyCount = pipeline * makeRequest().length;
+  const latencies = new Float64Array(batches.length);
+  const sockets = Array.from({ length: clients }, () => connect({ host: "127.0.0.1", port, noDelay: true }));
+  try {
+    await Promise.all(sockets.map((socket) => once(socket, "connect")));
+    let next = 0;
+    const startMs = performance.now();
+    const drive = (socket: (typeof sockets)[number]) =>
+      new Promise<void>((resolve, reject) => {
+        const skipper = new ReplySkipper();
+        let index = 0;
+        let sentMs = 0;
+        const send = () => {
+          index = next++;
+          const batch = batches[index];
+          if (!batch) return resolve();
+          skipper.dueCount = replyCount;
+          sentMs = performance.now();
+          socket.write(batch);
+        };
+        socket.on("error", reject).on("close", () => reject(new Error("the server closed a connection")));
+        socket.on("data", (chunk: Buffer) => {
+          const error = skipper.skip(chunk);
+          if (error !== undefined) return reject(new Error(error));
+          if (skipper.dueCount > 0) return;
+          latencies[index] = performance.now() - sentMs;
+          send();
+        });
+        send();
+      });
+    await Promise.all(sockets.map(drive));
+    const requestsPerSecond = (1000 * pipeline * batches.length) / (performance.now() - startMs);
+    latencies.sort();
+    const at = (share: number) => latencies[Math.ceil(share * latencies.length) - 1] ?? Number.NaN;
+    return { requestsPerSecond, p50Ms: at(0.5), p99Ms: at(0.99), p999Ms: at(0.999), maxMs: at(1) };
+  } finally {
+    for (const socket of sockets) socket.destroy();
+  }
+}
+
+/** Counts values of RESP2 down as they arrive. An array adds its elements to what is due. */
+class ReplySkipper {
+  dueCount = 0;
+  #rest: Buffer | undefined;
+
+  /** Gives the text of an error reply, if there is one. */
+  skip(chunk: Buffer): string | undefined {
+    const bytes = this.#rest ? Buffer.concat([this.#rest, chunk]) : chunk;
+    let at = 0;
+    while (at < bytes.length) {
+      const type = bytes[at];
+      let end = at + 1;
+      let size = 0;
+      for (; end < bytes.length && bytes[end] !== CR; end++) size = 10 * size + (bytes[end] as number) - 48;
+      // The length of a null is -1.
+      const hasSize = bytes[at + 1] !== ERROR;
+      const next = end + 2 + (type === BULK && hasSize ? size + 2 : 0);
+      if (next > bytes.length) break;
+      if (type === ERROR) return bytes.toString("utf8", at + 1, end);
+      this.dueCount += (type === ARRAY && hasSize ? size : 0) - 1;
+      at = next;
+    }
+    this.#rest = at < bytes.length ? bytes.subarray(at) : undefined;
+    return undefined;
+  }
+}
