@@ -234,7 +234,7 @@ export class AnsweredPeer {
     const target = { table, slot, protocol: 2 as const };
     return watchCall(
       target,
-      keys.map((key) => Buffer.from(key)),
+      keys.map(({ database, key }) => ({ database, key: Buffer.from(key) })),
       new Watch(this.#deps.world.routes, target),
     );
   }

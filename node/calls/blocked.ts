@@ -14,6 +14,7 @@ import { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { DataCommand } from "../commands/command.ts";
+import { type DatabaseKey, nameOf } from "../meta/databases.ts";
 import { slotOf } from "../meta/slot.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import { shapeNamed } from "./command-shape.ts";
@@ -51,9 +52,8 @@ const EXPIRY_RETRY_MS = 100;
 const TELL_NEXT_MS = 100;
 
 /** All who wait for one key, in the order of arrival. */
-interface WatchedKey {
+interface WatchedKey extends DatabaseKey {
   readonly name: string;
-  readonly key: Buffer;
   readonly executor: SlotExecutor;
   /** Each with its attempt, once the key has been touched. */
   readonly waiters: Map<Waiter, Retry | undefined>;
@@ -103,7 +103,7 @@ export class BlockedCalls {
     const waiter: Waiter = { blocked, owner, watched: [], timer: undefined };
     this.#waiters.add(waiter);
     for (const key of awaitedKeys(blocked.call)) {
-      const watched = this.#watch(key, this.#executorOf(key, blocked));
+      const watched = this.#watch({ database: blocked.call.argv.database, key }, this.#executorOf(key, blocked));
       watched.waiters.set(waiter, undefined);
       waiter.watched.push(watched);
       if (needsKey(waiter) && watched.expiry === undefined) this.#awaitExpiry(watched);
@@ -210,7 +210,7 @@ export class BlockedCalls {
 
   /** No command touches a key when it expires, so a timer stands in for one. */
   #awaitExpiry(watched: WatchedKey): void {
-    const ttl = render(2, (reply) => watched.executor.execute(this.#ttlCommand, Argv.of("PTTL", watched.key), reply));
+    const ttl = render(2, (reply) => watched.executor.execute(this.#ttlCommand, askOf("PTTL", watched), reply));
     const ttlMs = ttl.length === 0 ? EXPIRY_RETRY_MS : Number(ttl.toString("latin1", 1));
     if (ttlMs !== -1) watched.expiry = this.#clock.after(Math.max(1, ttlMs), () => this.#serveAgain(watched));
   }
@@ -218,7 +218,7 @@ export class BlockedCalls {
   #holds(watched: WatchedKey, group: string): boolean {
     const wanted = WANTED_TYPES[group];
     if (wanted === undefined) return true;
-    const type = render(2, (reply) => watched.executor.execute(this.#typeCommand, Argv.of("TYPE", watched.key), reply));
+    const type = render(2, (reply) => watched.executor.execute(this.#typeCommand, askOf("TYPE", watched), reply));
     // Where the type cannot be told now, the waiter's own command finds out why.
     return type.length === 0 || type.toString("latin1") === wanted;
   }
@@ -232,11 +232,11 @@ export class BlockedCalls {
     );
   }
 
-  #watch(key: Buffer, executor: SlotExecutor): WatchedKey {
-    const name = `${executor.table}/${executor.slot}/${key.toString("latin1")}`;
+  #watch(key: DatabaseKey, executor: SlotExecutor): WatchedKey {
+    const name = `${executor.table}/${executor.slot}/${nameOf(key)}`;
     const known = this.#keys.get(name);
     if (known !== undefined && known.executor === executor) return known;
-    const watched: WatchedKey = { name, key, executor, waiters: new Map(), forget: () => {}, expiry: undefined };
+    const watched: WatchedKey = { name, ...key, executor, waiters: new Map(), forget: () => {}, expiry: undefined };
     this.#keys.set(name, watched);
     this.#listen(watched);
     return watched;
@@ -244,7 +244,7 @@ export class BlockedCalls {
 
   #listen(watched: WatchedKey): void {
     watched.forget();
-    watched.forget = watched.executor.onTouched(watched.key, () => this.#touched.add(watched));
+    watched.forget = watched.executor.onTouched(watched, () => this.#touched.add(watched));
   }
 
   #forget(waiter: Waiter): void {
@@ -258,6 +258,12 @@ export class BlockedCalls {
       if (this.#keys.get(watched.name) === watched) this.#keys.delete(watched.name);
     }
   }
+}
+
+function askOf(name: string, { database, key }: DatabaseKey): Argv {
+  const argv = Argv.of(name, key);
+  argv.database = database;
+  return argv;
 }
 
 /** Whether its wait ends when its key does: a group goes with its stream. */

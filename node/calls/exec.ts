@@ -3,6 +3,7 @@
  * Each method writes its reply, or gives a promise of it.
  */
 
+import type { DatabaseKey } from "../meta/databases.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
 import type { BatchStep } from "../shard/executor.ts";
@@ -20,7 +21,7 @@ export class ExecCalls {
   watchedSlot = -1;
   readonly #lane: Lane;
   #watch: Watch | undefined;
-  #keys: Buffer[] = [];
+  #keys: DatabaseKey[] = [];
   #watchedBytes = 0;
 
   constructor(lane: Lane) {
@@ -28,11 +29,11 @@ export class ExecCalls {
   }
 
   get watchedKeys(): readonly Buffer[] {
-    return this.#keys;
+    return this.#keys.map(({ key }) => key);
   }
 
   /** A WATCH that fails makes the next EXEC answer nil, since the client may have sent that already. */
-  watch(target: CallTarget, keys: readonly Buffer[], reply: ReplyWriter): Promise<Buffer> | undefined {
+  watch(target: CallTarget, keys: readonly DatabaseKey[], reply: ReplyWriter): Promise<Buffer> | undefined {
     this.#watch ??= new Watch(this.#lane.world.routes, target);
     const watch = this.#watch;
     this.#watchedBytes += watchedBytesOf(keys);

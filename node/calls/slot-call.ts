@@ -4,6 +4,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import type { DatabaseKey } from "../meta/databases.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import type { BatchStep } from "../shard/executor.ts";
@@ -53,7 +54,7 @@ export interface BatchCall extends CallBase {
 /** Adds keys to a watch. */
 export interface WatchCall extends CallBase {
   readonly kind: "watch";
-  readonly keys: readonly Buffer[];
+  readonly keys: readonly DatabaseKey[];
   readonly watch: Watch;
 }
 
@@ -104,7 +105,11 @@ export function batchCall(target: CallTarget, steps: readonly BatchStep[], watch
   return { kind: "batch", table, slot, protocol, isWrite, weightBytes, steps, watch };
 }
 
-export function watchCall({ table, slot, protocol }: CallTarget, keys: readonly Buffer[], watch: Watch): WatchCall {
+export function watchCall(
+  { table, slot, protocol }: CallTarget,
+  keys: readonly DatabaseKey[],
+  watch: Watch,
+): WatchCall {
   return { kind: "watch", table, slot, protocol, isWrite: false, weightBytes: 0, keys, watch };
 }
 
@@ -135,7 +140,7 @@ export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
 /** After a broken link each read of a pipeline is compared with each later write. */
 const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 
-/** Empty where the call may concern any key. */
+/** Empty where the call may concern any key. Databases need no telling apart: a SELECT waits for all calls before it. */
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);
   if (keys === undefined) {

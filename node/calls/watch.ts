@@ -8,6 +8,7 @@
  * - the slot may have lost writes since, by a failover or a restart. The client may have read one of them.
  */
 
+import { type DatabaseKey, nameOf } from "../meta/databases.ts";
 import type { TableId } from "../meta/ids.ts";
 import { slotOf } from "../meta/slot.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
@@ -33,7 +34,7 @@ interface WatchTarget {
 
 /** What a leader on this node knows of a key. */
 interface Version {
-  readonly key: Buffer;
+  readonly key: DatabaseKey;
   readonly executor: SlotExecutor;
   readonly interruptionCount: number;
   readonly number: number;
@@ -49,7 +50,7 @@ export class Watch {
   /** One for each WATCH; undefined once one of them had no mark. */
   #marked: MarkedKeys[] | undefined = [];
   #isBroken = false;
-  /** At most one of these two is set, and that one has all keys. The first has them by their bytes as latin1. */
+  /** At most one of these two is set, and that one has all keys. The first has them by `nameOf`. */
   #here: Map<string, Version> | undefined;
   #there: { readonly link: PeerLink; readonly id: number } | undefined;
 
@@ -71,17 +72,17 @@ export class Watch {
   }
 
   /** A key that is watched already keeps its first version. False, with nothing done, where a key's slot is not served here. */
-  addHere(executors: Executors, keys: readonly Buffer[]): boolean {
+  addHere(executors: Executors, keys: readonly DatabaseKey[]): boolean {
     const { table, slot } = this.#target;
     const home = executors.find(table.id, slot);
-    const leaders = keys.map((key) => executors.find(table.id, slotOf(key, 0, key.length, table.slots)));
+    const leaders = keys.map(({ key }) => executors.find(table.id, slotOf(key, 0, key.length, table.slots)));
     if (home === undefined || !leaders.every((one) => one?.isServing)) return false;
     const versions = this.#isEmpty ? new Map<string, Version>() : this.#versionsAt(home);
     this.#here = versions;
     this.#forgetThere();
     this.#note(keys, leaders.every((one) => one === home) ? home.markWatch(keys) : undefined);
     for (const [i, key] of keys.entries()) {
-      const name = key.toString("latin1");
+      const name = nameOf(key);
       if (versions === undefined || versions.has(name)) continue;
       const executor = leaders[i] as SlotExecutor;
       versions.set(name, {
@@ -105,7 +106,7 @@ export class Watch {
   }
 
   /** A peer has answered a WATCH of these keys. */
-  noteThere(link: PeerLink, keys: readonly Buffer[], { watchId, mark }: WatchMade): void {
+  noteThere(link: PeerLink, keys: readonly DatabaseKey[], { watchId, mark }: WatchMade): void {
     this.#forgetThere();
     this.#here = undefined;
     if (watchId !== undefined) this.#there = { link, id: watchId };
@@ -138,7 +139,7 @@ export class Watch {
     return this.#marked?.length === 0;
   }
 
-  #note(keys: readonly Buffer[], mark: WatchMark | undefined): void {
+  #note(keys: readonly DatabaseKey[], mark: WatchMark | undefined): void {
     this.sizeBytes += watchedBytesOf(keys);
     if (mark === undefined) this.#marked = undefined;
     else this.#marked?.push({ keys, mark });
@@ -172,6 +173,6 @@ export class Watch {
 }
 
 /** What watching the keys counts as against a limit of memory. */
-export function watchedBytesOf(keys: readonly Buffer[]): number {
-  return keys.reduce((sum, key) => sum + key.length + KEY_BYTES, 0);
+export function watchedBytesOf(keys: readonly DatabaseKey[]): number {
+  return keys.reduce((sum, { key }) => sum + key.length + KEY_BYTES, 0);
 }

@@ -8,7 +8,10 @@
  *   password. That gives them no rights over tables that have one.
  */
 
+import { Argv } from "../base/argv.ts";
 import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } from "../calls/tables.ts";
+import { readDatabase } from "../commands/databases.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { SessionAccess, UserDescription } from "./commands/session.ts";
 
@@ -36,6 +39,7 @@ export function isRefusal(error: string): boolean {
 
 export class Access implements SessionAccess {
   table: TableView;
+  database = 0;
   userName = DEFAULT_TABLE;
   readonly #tables: Tables;
   /** Tables that were entered by a password, or while none was wanted. */
@@ -125,11 +129,26 @@ export class Access implements SessionAccess {
     return undefined;
   }
 
-  select(database: string): string | undefined {
-    if (!/^-?\d+$/.test(database)) return this.#selectTable(database);
-    if (!Number.isSafeInteger(Number(database))) return ERRORS.notInteger;
-    if (Number(database) !== 0) return ERRORS.invalidDatabase;
-    return this.#selectTable(this.homeName);
+  select(word: string): string | undefined {
+    const place = this.findSelected(word, this.database);
+    if (typeof place === "string") return place;
+    const error = this.#selectTable(place.tableName);
+    if (error === undefined) this.database = place.database;
+    return error;
+  }
+
+  /**
+   * Where SELECT leads from a database of the present table, or its error. A number stays in the table, but SELECT 0 in
+   * database 0 enters the table that the connection logged in to, as it did before there were databases.
+   */
+  findSelected(word: string, from: number): { readonly tableName: string; readonly database: number } | string {
+    if (!/^-?\d+$/.test(word)) return { tableName: word, database: 0 };
+    const database = readDatabase(Argv.of(word), 0);
+    if (typeof database === "string") return database;
+    if (database !== 0 && this.table.exists && this.table.featureLevel < NEW_COMMANDS_LEVEL) {
+      return levelTooLowText(`select ${database}`, NEW_COMMANDS_LEVEL);
+    }
+    return { tableName: database === 0 && from === 0 ? this.homeName : this.table.name, database };
   }
 
   knowsUser(name: string): boolean {
@@ -156,6 +175,7 @@ export class Access implements SessionAccess {
     this.#entered.clear();
     this.#isInside = false;
     this.#hasBegun = false;
+    this.database = 0;
     this.userName = DEFAULT_TABLE;
     this.table = this.#tables.default;
     this.#enterOpen();

@@ -141,7 +141,7 @@ export class ClientList {
       age: Math.floor((nowMs - client.connectedMs) / 1000),
       idle: Math.floor((nowMs - client.lastActiveMs) / 1000),
       flags: flagsOf(client, this.#pause.isWaiting(client)),
-      db: 0,
+      db: session.access.database,
       sub: 0,
       psub: 0,
       ssub: 0,

@@ -58,6 +58,7 @@ export class Dispatcher {
   dispatch(client: Client, argv: Argv): Verdict {
     const { session } = client;
     const { reply } = this.#turn;
+    argv.database = session.access.database;
     const found = this.#registry.resolve(argv);
     if (typeof found === "string") {
       this.plan = undefined;

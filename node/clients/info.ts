@@ -52,7 +52,7 @@ function wantedSections(asked: readonly string[]): readonly string[] {
   return ALL_SECTIONS.filter((section) => wanted.has(section));
 }
 
-/** Records of a table, expired ones that are not collected yet included. */
+/** Records of one database of a table, expired ones that are not collected yet included. */
 export interface KeyCounts {
   readonly all: number;
   /** Those that have an expiry. */
@@ -68,10 +68,10 @@ export class InfoText {
     this.#startedMs = sources.clock.monotonicMs();
   }
 
-  /** @param countKeys counts the records of the asker's table, asked for only if the keyspace is wanted. */
+  /** @param countKeys counts the records of the asker's table by database, asked for only if the keyspace is wanted. */
   async write(
     asked: readonly string[],
-    countKeys: () => Promise<KeyCounts>,
+    countKeys: () => Promise<readonly KeyCounts[]>,
     asReplica: InfoLines = {},
   ): Promise<string> {
     const parts: string[] = [];
@@ -296,7 +296,9 @@ function cpu(): InfoLines {
 }
 
 /** The average time to live is not known: 0, as Redis says where it has not sampled any. */
-async function keyspace(countKeys: () => Promise<KeyCounts>): Promise<InfoLines> {
-  const { all, expiring } = await countKeys();
-  return all > 0 ? { db0: `keys=${all},expires=${expiring},avg_ttl=0` } : {};
+async function keyspace(countKeys: () => Promise<readonly KeyCounts[]>): Promise<InfoLines> {
+  const lines = (await countKeys()).flatMap(({ all, expiring }, database) =>
+    all > 0 ? [[`db${database}`, `keys=${all},expires=${expiring},avg_ttl=0`]] : [],
+  );
+  return Object.fromEntries(lines);
 }

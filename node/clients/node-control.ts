@@ -8,7 +8,9 @@ import type { Clock } from "../base/clock.ts";
 import { delay } from "../base/clock.ts";
 import type { Calls } from "../calls/calls.ts";
 import { shapeNamed } from "../calls/command-shape.ts";
-import { headerNumber, isErrorReply } from "../resp/reply-scan.ts";
+import { DATABASE_COUNT } from "../meta/databases.ts";
+import { NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
+import { isErrorReply } from "../resp/reply-scan.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import { replicaLines } from "./commands/cluster-role.ts";
 import type { NodeControl } from "./commands/session.ts";
@@ -77,10 +79,10 @@ function describeHeap(): string {
 
 /** INFO must answer soon, also while a slot waits for its leader. */
 const KEYS_WAIT_MS = 1000;
-const NO_KEYS: KeyCounts = { all: 0, expiring: 0 };
+const NO_KEYS: readonly KeyCounts[] = [];
 
-/** Records of the connection's table in the whole cluster; 0 where a leader does not answer, or not soon. */
-async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<KeyCounts> {
+/** Records of the connection's table in the whole cluster, by database; none where a leader does not answer, or not soon. */
+async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<readonly KeyCounts[]> {
   const { access } = session;
   if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
   const { calls, clock } = deps;
@@ -89,9 +91,18 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
     const reply = await calls.ask(
       calls.split.callOf({ table: access.table, shape: shapeNamed(name), argv, protocol: 2 }),
     );
-    return isErrorReply(reply) ? 0 : headerNumber(reply, 0);
+    return isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)].map(([, text]) => Number(text));
   };
-  const counted = Promise.all([count("dbsize"), count("pika|expiring")]).then(([all, expiring]) => ({ all, expiring }));
+  // Both ways give the two counts of each database in turn.
+  const names = access.table.featureLevel < NEW_COMMANDS_LEVEL ? ["dbsize", "pika|expiring"] : ["pika|keyspace"];
+  const counted = Promise.all(names.map(count)).then((replies) => {
+    const numbers = replies[0]?.length ? replies.flat() : [];
+    const countsOf = (database: number) => ({
+      all: numbers[2 * database] ?? 0,
+      expiring: numbers[2 * database + 1] ?? 0,
+    });
+    return Array.from({ length: DATABASE_COUNT }, (_, database) => countsOf(database));
+  });
   const isCounted = new AbortController();
   const none = () => NO_KEYS;
   const counts = await Promise.race([counted, delay(clock, KEYS_WAIT_MS, isCounted.signal).then(none, none)]);

@@ -100,7 +100,7 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
       apply: (value) =>
         (settings.outputLimits = readOutputLimits(value, settings.outputLimits) ?? settings.outputLimits),
     },
-    { name: "databases", value: "1", kind: "number", isFixed: true },
+    { name: "databases", value: "16", kind: "number", isFixed: true },
     { name: "cluster-enabled", value: "no", kind: "yesno", isFixed: true },
     { name: "appendonly", value: "yes", kind: "yesno" },
     {

@@ -44,6 +44,8 @@ export class Transaction implements SessionTransaction {
   readonly #calls: ExecCalls;
   #commands: QueuedCommand[] = [];
   #slot = NO_KEYS;
+  /** Of the next command that is queued. A SELECT is executed behind the data commands, so it takes effect here first. */
+  #database = 0;
   #isSpoilt = false;
   #queuedBytes = 0;
 
@@ -77,6 +79,7 @@ export class Transaction implements SessionTransaction {
 
   begin(): void {
     this.isOpen = true;
+    this.#database = this.#session.access.database;
   }
 
   /** A command was refused: EXEC will answer EXECABORT, so what was queued is let go and no more is kept. */
@@ -96,6 +99,11 @@ export class Transaction implements SessionTransaction {
     }
     if (this.#isSpoilt) return undefined;
     const owned = argv.own();
+    owned.database = this.#database;
+    if (plan.command.name === "select") {
+      const place = this.#session.access.findSelected(argv.text(1), this.#database);
+      if (typeof place !== "string") this.#database = place.database;
+    }
     this.#queuedBytes += owned.buf.length + COMMAND_BYTES;
     this.#commands.push({ plan, argv: owned });
     return undefined;
@@ -130,7 +138,8 @@ export class Transaction implements SessionTransaction {
     const slots = keys.map((key) => slotOf(key, 0, key.length, table.slots));
     const slot = this.isWatching ? this.#calls.watchedSlot : (slots[0] ?? 0);
     if (table.isTogether || slots.every((one) => one === slot)) {
-      return this.#calls.watch(this.#targetOf(slot), keys, reply)?.then(asLaterReply);
+      const watched = keys.map((key) => ({ database: argv.database, key }));
+      return this.#calls.watch(this.#targetOf(slot), watched, reply)?.then(asLaterReply);
     }
     reply.error(crossSlotText([...this.#calls.watchedKeys, ...keys], table));
   }
@@ -183,10 +192,8 @@ export class Transaction implements SessionTransaction {
   #leavesTable(name: string, argv: Argv): boolean {
     if (name === "auth") return true;
     if (name === "select") {
-      const database = argv.text(1);
-      const isNumber = /^-?\d+$/.test(database);
-      if (isNumber && Number(database) !== 0) return false;
-      return (isNumber ? this.#session.access.homeName : database) !== this.#session.access.table.name;
+      const place = this.#session.access.findSelected(argv.text(1), this.#database);
+      return typeof place !== "string" && place.tableName !== this.#session.access.table.name;
     }
     if (name !== "hello") return false;
     for (let i = 2; i < argv.count; i++) if (argv.text(i).toUpperCase() === "AUTH") return true;

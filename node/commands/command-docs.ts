@@ -77,12 +77,16 @@ export const DATA_COMMAND_DOCS = {
   restore: "2.6.0 | O(N) where N is the size of the value | Makes a key of a payload that DUMP gave, here or in Redis.",
 
   dbsize:
-    "1.0.0 | O(1) for each slot | Counts the keys of the table, expired ones that are not collected yet included.",
+    "1.0.0 | O(1) for each slot | Counts the keys of the selected database, expired ones that are not collected yet included.",
   "pika|expiring":
-    "1.0.0 | O(1) for each slot | Counts the keys of the table that have an expiry, expired ones that are not collected yet included.",
+    "1.0.0 | O(1) for each slot | Counts the keys of the selected database that have an expiry, expired ones that are not collected yet included.",
+  "pika|keyspace":
+    "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases.",
   flushdb:
-    "1.0.0 | O(1) for each slot | Deletes all keys of the table, at once for clients and in the background on disk.",
-  flushall: "1.0.0 | O(1) for each slot | Deletes all keys of the table: the same as FLUSHDB.",
+    "1.0.0 | O(1) for each slot | Deletes all keys of the selected database; their space is freed in the background.",
+  flushall: "1.0.0 | O(1) for each slot | Deletes all keys of all databases of the table.",
+  swapdb: "4.0.0 | O(1) for each slot | Exchanges the keys of two databases of the table.",
+  move: "1.0.0 | O(1) | Moves a key to another database of the table.",
   "debug|object": "1.0.0 | O(1) | Describes how a value is kept.",
   "memory|usage": "4.0.0 | O(1) | Estimates the bytes that a key and its value take.",
 

@@ -46,7 +46,7 @@ export type FanOut =
   /** Split by key (each key with the `step - 1` arguments behind it). */
   | { readonly over: "keys"; readonly join: "array" | "sum" | "ok" }
   /** Sent to every leader of the table, run on each slot that it leads. */
-  | { readonly over: "leaders"; readonly join: "arrays" | "sum" | "ok" | "anyValue" }
+  | { readonly over: "leaders"; readonly join: "arrays" | "sum" | "sums" | "ok" | "anyValue" }
   /** Keys in byte order: every leader walks its slots in steps, see key-page.ts. */
   | { readonly over: "leaders"; readonly join: "keyRange" }
   /** SCAN: asked of one slot after the other, see scan-join.ts. */

@@ -1,11 +1,10 @@
-/** The commands over keys of any type: existence, deletion, types, whole slots. Expiry, SCAN and the like: own files. */
+/** The commands over keys of any type: existence, deletion, types. Databases, expiry, SCAN and the like: own files. */
 
 import { LiveRecord } from "../datatypes/record.ts";
 import type { View } from "../engine/transaction.ts";
-import { ERRORS } from "../resp/error-texts.ts";
-import { isWord, optionWord } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
 import { ALL_KEYS, type CommandExtras, defineCommands, NO_KEYS, ONE_KEY } from "./command-rows.ts";
+import { databaseCommands } from "./databases.ts";
 import { dumpCommands } from "./dump.ts";
 import { expireCommands } from "./expire.ts";
 import { objectCommands } from "./object.ts";
@@ -14,8 +13,6 @@ import { scanCommands } from "./scan.ts";
 import { typeName } from "./type-name.ts";
 
 const record = new LiveRecord();
-const ASYNC = optionWord("ASYNC");
-const SYNC = optionWord("SYNC");
 /** Live keys that RANDOMKEY draws one of: enough that the gaps between hashes even out, few enough to be read at once. */
 const RANDOM_CANDIDATES = 32;
 
@@ -59,28 +56,8 @@ function executeRandomkey({ reply, tx }: DataContext): void {
   else reply.nil();
 }
 
-function executeDbsize({ reply, tx }: DataContext): void {
-  reply.integer(tx.recordCount());
-}
-
-function executeExpiring({ reply, tx }: DataContext): void {
-  reply.integer(tx.expiringCount());
-}
-
-function executeFlush({ argv, reply, tx }: DataContext): void {
-  const isMode = argv.count === 2 && (isWord(argv, 1, ASYNC) || isWord(argv, 1, SYNC));
-  if (argv.count > 1 && !isMode) {
-    reply.error(ERRORS.syntax);
-    return;
-  }
-  tx.flushAll();
-  reply.ok();
-}
-
 const SUM_OF_KEYS: CommandExtras = { fanOut: { over: "keys", join: "sum" } };
-const SUM_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "sum" } };
 const ANY_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "anyValue" } };
-const OK_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "ok" } };
 
 export const keyCommands: readonly DataCommand[] = [
   ...defineCommands("generic", [
@@ -91,12 +68,7 @@ export const keyCommands: readonly DataCommand[] = [
     ["type", 2, ["readonly", "fast"], ONE_KEY, executeType],
     ["randomkey", 1, ["readonly", "random"], NO_KEYS, executeRandomkey, ANY_OF_LEADERS],
   ]),
-  ...defineCommands("server", [
-    ["dbsize", 1, ["readonly", "fast"], NO_KEYS, executeDbsize, SUM_OF_LEADERS],
-    ["pika|expiring", 2, ["readonly", "fast"], NO_KEYS, executeExpiring, SUM_OF_LEADERS],
-    ["flushdb", -1, ["write"], NO_KEYS, executeFlush, OK_OF_LEADERS],
-    ["flushall", -1, ["write"], NO_KEYS, executeFlush, OK_OF_LEADERS],
-  ]),
+  ...databaseCommands,
   ...expireCommands,
   ...renameCommands,
   ...scanCommands,

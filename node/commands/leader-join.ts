@@ -17,6 +17,7 @@ export function joinLeaders(how: LeaderJoin, replies: readonly Buffer[], into: R
   if (error !== undefined) into.raw(error);
   else if (how.join === "ok") into.ok();
   else if (how.join === "sum") into.integer(sumOf(replies));
+  else if (how.join === "sums") joinSums(replies, into);
   else if (how.join === "arrays") {
     into.array(sumOf(replies));
     for (const reply of replies) into.raw(reply, lineEnd(reply, 0));
@@ -26,6 +27,18 @@ export function joinLeaders(how: LeaderJoin, replies: readonly Buffer[], into: R
     if (chosen === undefined) into.nil();
     else into.raw(chosen);
   }
+}
+
+/** Adds arrays of integers up, element by element. */
+function joinSums(replies: readonly Buffer[], into: ReplyWriter): void {
+  const sums: number[] = [];
+  for (const reply of replies) {
+    for (let at = lineEnd(reply, 0), i = 0; at < reply.length; at = lineEnd(reply, at), i++) {
+      sums[i] = (sums[i] ?? 0) + headerNumber(reply, at);
+    }
+  }
+  into.array(sums.length);
+  for (const sum of sums) into.integer(sum);
 }
 
 export function sumOf(replies: readonly Buffer[]): number {

@@ -3,10 +3,12 @@
 import type { Argv } from "../base/argv.ts";
 import { copyValue, moveValue } from "../datatypes/move-value.ts";
 import { LiveRecord } from "../datatypes/record.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { ERRORS } from "../resp/error-texts.ts";
-import { isSameArgument, isWord, optionWord, readInteger } from "./argument-reader.ts";
+import { isSameArgument, isWord, optionWord } from "./argument-reader.ts";
 import type { DataContext } from "./command.ts";
 import { defineCommands, TWO_KEYS } from "./command-rows.ts";
+import { readDatabase } from "./databases.ts";
 
 const source = new LiveRecord();
 const target = new LiveRecord();
@@ -38,36 +40,40 @@ function executeRenamenx({ argv, reply, tx }: DataContext): void {
   reply.integer(1);
 }
 
-/** Reads COPY's options: whether to replace, or the error text. A table has database 0 alone. */
-function readCopyOptions(argv: Argv): boolean | string {
+/** Reads COPY's options, or answers the error text. */
+function readCopyOptions(argv: Argv, from: number, level: number): { isReplacing: boolean; to: number } | string {
   let isReplacing = false;
+  let to = from;
   for (let i = 3; i < argv.count; i++) {
     if (isWord(argv, i, REPLACE)) isReplacing = true;
     else if (isWord(argv, i, DB) && i + 1 < argv.count) {
-      const database = readInteger(argv, ++i);
-      if (database === undefined) return ERRORS.notInteger;
-      if (database !== 0) return ERRORS.invalidDatabase;
+      const database = readDatabase(argv, ++i);
+      if (typeof database === "string") return database;
+      if (database !== 0 && level < NEW_COMMANDS_LEVEL) return levelTooLowText("copy db", NEW_COMMANDS_LEVEL);
+      to = database;
     } else return ERRORS.syntax;
   }
-  return isReplacing;
+  return { isReplacing, to };
 }
 
-function executeCopy({ argv, reply, tx }: DataContext): void {
-  const isReplacing = readCopyOptions(argv);
-  if (typeof isReplacing === "string") {
-    reply.error(isReplacing);
+function executeCopy({ argv, reply, tx, stamp }: DataContext): void {
+  const from = tx.database;
+  // The entry's level decides, because an EXEC of level 1 was logged together with the COPY … DB that it refused.
+  const options = readCopyOptions(argv, from, stamp?.level ?? NEW_COMMANDS_LEVEL);
+  if (typeof options === "string") {
+    reply.error(options);
     return;
   }
-  if (isSameArgument(argv, 1, 2)) {
+  if (options.to === from && isSameArgument(argv, 1, 2)) {
     reply.error(ERRORS.sameObject);
     return;
   }
-  if (!source.findArgument(tx, argv, 1) || (target.findArgument(tx, argv, 2) && !isReplacing)) {
-    reply.integer(0);
-    return;
-  }
-  copyValue(tx, source, target);
-  reply.integer(1);
+  const isThere = source.findArgument(tx, argv, 1);
+  tx.database = options.to;
+  const isCopied = isThere && (!target.findArgument(tx, argv, 2) || options.isReplacing);
+  if (isCopied) copyValue(tx, source, target);
+  tx.database = from;
+  reply.integer(Number(isCopied));
 }
 
 export const renameCommands = defineCommands("generic", [

@@ -98,12 +98,15 @@ export function findEffects(trial: Trial): readonly Argv[] {
   return RULES[trial.command.name]?.(trial) ?? trial.tx.changes.map((change) => replaceValue(trial, change));
 }
 
-function replaceValue({ command, argv, tx, reply }: Trial, { key }: TrialChange): Argv {
+function replaceValue({ command, argv, tx, reply }: Trial, { database, key }: TrialChange): Argv {
   const removal = argv.derive("DEL", key);
+  // COPY may write to another database than its own.
+  removal.database = database;
+  tx.database = database;
   if (!record.findArgument(tx, removal, 1)) return removal;
   requireMemory(reply, command.name, COPIES * estimateBytes());
   const { expireAtMs } = record;
-  return argv.derive("RESTORE", key, expireAtMs, dumpAsRdb({ tx, argv: removal, record }), "REPLACE", "ABSTTL");
+  return removal.derive("RESTORE", key, expireAtMs, dumpAsRdb({ tx, argv: removal, record }), "REPLACE", "ABSTTL");
 }
 
 /** Of the value that `record` stands at. The count of a string's tree includes its holes, which a payload fills. */

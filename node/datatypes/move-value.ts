@@ -15,11 +15,16 @@ const scratch = new Scratch();
 
 /** Gives the value of `source`, with its expiry, to `target` in place of whatever that held, and removes `source`. */
 export function moveValue(tx: Transaction, source: LiveRecord, target: LiveRecord): void {
+  giveValue(tx, source, target);
+  source.deleteKeepingTrees(tx);
+}
+
+/** The first half of a move. The caller must remove `source` without its trees, which may be in another database. */
+export function giveValue(tx: Transaction, source: LiveRecord, target: LiveRecord): void {
   assert(source.exists, "a value that is moved exists");
   const start = copyPayload(source);
   target.expireAtMs = source.expireAtMs;
   target.replace(tx, source.kind, scratch.buf, start, start + source.payloadSize);
-  source.deleteKeepingTrees(tx);
 }
 
 /** Makes `target` a value of its own equal to that of `source`, with the same expiry, in place of whatever it held. */

@@ -3,7 +3,7 @@
  *
  *   word 0  sign bit (the slab's), flags, key length (low 16 bits)
  *   word 1  value length
- *   word 2  hash: of the user key under the table's seed, or of the page's key (hashPage)
+ *   word 2  hash: of the user key under the table's seed, salted (keyspace-salt.ts), or of the page's key (hashPage)
  *   word 3  generation, its low 32 bits
  *   word 4  position in its slot's dirty list, while dirty
  *

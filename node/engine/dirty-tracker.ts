@@ -108,6 +108,7 @@ export class DirtyTracker {
     const list = space.dirty ?? new DirtyList();
     const frozen: FrozenSet = {
       list,
+      hashKey: space.hashKey,
       record: space.toRecord(),
       droppedTrees: new Set(space.droppedTrees),
       droppedGenerations: space.droppedGenerations,

@@ -1,6 +1,6 @@
 /**
  * The node's data: one database, one cache in front of it, the slots' states, and what runs behind them (flusher,
- * garbage collector, expirer). Those who execute log entries use it like this:
+ * collectors, expirer). Those who execute log entries use it like this:
  *
  *   const space = engine.openSlot({ table, slot, hashKey }, replica)
  *   const tx = engine.begin(space, nowMs, seed)
@@ -30,6 +30,7 @@ import {
   slotKey,
   slotKeyRange,
 } from "./key-codec.ts";
+import { KeyspaceCollector } from "./keyspace-collector.ts";
 import { OverlayTransaction } from "./overlay-transaction.ts";
 import { dropPagesAhead } from "./pages-ahead.ts";
 import { ReadPath } from "./read-path.ts";
@@ -82,6 +83,7 @@ export interface StoredSlot {
 export class Engine {
   readonly flusher: Flusher;
   readonly garbage: GarbageCollector;
+  readonly keyspaces: KeyspaceCollector;
   readonly expirer: Expirer;
   readonly incoming: IncomingGenerations;
   readonly #store: Store;
@@ -141,7 +143,9 @@ export class Engine {
     });
     const background = { store, cache, clock, spaces: () => this.#spaces.values(), fatal: deps.fatal };
     this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runAlone(work) });
-    this.expirer = new Expirer({ ...background, begin: (space, nowMs, seed) => this.begin(space, nowMs, seed) });
+    const begin = (space: SlotSpace, nowMs: number, seed: number) => this.begin(space, nowMs, seed);
+    this.keyspaces = new KeyspaceCollector({ ...background, begin, isBehind: () => this.flusher.writeDelayMs() > 0 });
+    this.expirer = new Expirer({ ...background, begin });
   }
 
   /** Opens the database and reads what slots it has. */
@@ -166,6 +170,7 @@ export class Engine {
   start(): void {
     this.flusher.start();
     this.garbage.start();
+    this.keyspaces.start();
     this.expirer.start();
   }
 
@@ -182,7 +187,7 @@ export class Engine {
 
   /** Ends the background work without a flush, as a crash would, but for the database, which stays open. */
   async abandon(): Promise<void> {
-    await Promise.all([this.expirer.stop(), this.garbage.stop(), this.flusher.stop()]);
+    await Promise.all([this.expirer.stop(), this.keyspaces.stop(), this.garbage.stop(), this.flusher.stop()]);
   }
 
   /** Slots whose data the database has and that were not opened (or dropped) yet. */

@@ -4,6 +4,7 @@
  * `staleExpiryKeys`.
  */
 
+import { hash32 } from "../base/hash.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_ABSENT,
@@ -14,6 +15,7 @@ import {
   WORD_LENGTH,
 } from "./cache-entry.ts";
 import { expiryKey, rawPageKey, recordKey } from "./key-codec.ts";
+import { keyspaceOf } from "./keyspace-salt.ts";
 import { hasRecordExpiry, recordExpireAtMs } from "./record-format.ts";
 import type { Ref, Slab } from "./slab.ts";
 import type { FrozenSet } from "./slot-space.ts";
@@ -39,7 +41,7 @@ export function encodeEntry(
   const { frozen, out } = target;
   const { generation } = frozen.record;
   const range = { buf, start, end };
-  const key = flags & FLAG_PAGE ? rawPageKey(generation, range) : recordKey(generation, hash, range);
+  const key = flags & FLAG_PAGE ? rawPageKey(generation, range) : keyOfRecord(frozen, hash, range);
   if (flags & FLAG_ABSENT) {
     out.delete(key);
     return;
@@ -50,4 +52,14 @@ export function encodeEntry(
     out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
     if (expireAtMs < frozen.nextExpiryMs) frozen.nextExpiryMs = expireAtMs;
   }
+}
+
+function keyOfRecord(
+  { record, hashKey }: FrozenSet,
+  saltedHash: number,
+  key: { readonly buf: Buffer; readonly start: number; readonly end: number },
+): Buffer {
+  // A slot without a map has dirty records in key space 0 alone, and is spared the hashing.
+  const hash = record.databases === undefined ? saltedHash : hash32(hashKey, key.buf, key.start, key.end);
+  return recordKey({ generation: record.generation, keyspace: keyspaceOf(saltedHash, hash) }, hash, key);
 }

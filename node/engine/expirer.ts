@@ -10,9 +10,13 @@
 
 import type { Clock } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
+import { hash32 } from "../base/hash.ts";
+import { DATABASE_COUNT } from "../meta/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "./background-rounds.ts";
+import { NO_DATABASE } from "./database-map.ts";
 import { findDueDirty } from "./dirty-expiry.ts";
-import { EXPIRY_KEY_OFFSET, expiryKeyTime, expiryRange } from "./key-codec.ts";
+import { EXPIRY_KEY_OFFSET, expiryKeyHash, expiryKeyTime, expiryRange } from "./key-codec.ts";
+import { keyspaceOf } from "./keyspace-salt.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
 import { Pace } from "./pace.ts";
 import { isRecordExpired, recordExpireAtMs, recordTreeIds } from "./record-format.ts";
@@ -37,6 +41,8 @@ export class Expirer {
   expiredCount = 0;
   /** DEBUG SET-ACTIVE-EXPIRE. */
   isEnabled = true;
+  /** Each is told of a key of a client's database after its record was removed, on followers too. No transaction is open then. */
+  readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
   readonly #deps: ExpirerDeps;
   readonly #clock: Clock;
   readonly #rounds: BackgroundRounds;
@@ -126,28 +132,36 @@ export class Expirer {
     for (;;) {
       if (space.generation !== generation || space.isDropped || this.#rounds.isStopped) return false;
       const tx = this.#deps.begin(space, space.nowMs, 0);
+      let database: number;
       try {
-        this.#removeExpired(tx, indexKey, space.nowMs);
+        database = this.#removeExpired(tx, indexKey, space.nowMs) ? tx.database : NO_DATABASE;
         tx.commit();
-        space.staleExpiryKeys.add(indexKey);
-        cache.dirty.enqueue(space);
-        return true;
       } catch (thrown) {
         tx.rollback();
         if (thrown !== MISS) throw thrown;
+        await tx.loadMissed();
+        continue;
       }
-      await tx.loadMissed();
+      space.staleExpiryKeys.add(indexKey);
+      cache.dirty.enqueue(space);
+      if (database === NO_DATABASE || database >= DATABASE_COUNT) return true;
+      this.expiredCount++;
+      for (const listener of this.listeners) listener(space, database, indexKey.subarray(EXPIRY_KEY_OFFSET));
+      return true;
     }
   }
 
-  #removeExpired(tx: OverlayTransaction, indexKey: Buffer, nowMs: number): void {
+  /** Answers whether there was a record to remove. */
+  #removeExpired(tx: OverlayTransaction, indexKey: Buffer, nowMs: number): boolean {
     const value = this.#value;
-    if (!tx.readRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length, value)) return;
+    const hash = hash32(tx.hashKey, indexKey, EXPIRY_KEY_OFFSET, indexKey.length);
+    tx.enterKeyspace(keyspaceOf(expiryKeyHash(indexKey), hash));
+    if (!tx.readRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length, value)) return false;
     const { buf, start, end } = value;
-    if (!isRecordExpired(buf, start, nowMs) || recordExpireAtMs(buf, start) !== expiryKeyTime(indexKey)) return;
+    if (!isRecordExpired(buf, start, nowMs) || recordExpireAtMs(buf, start) !== expiryKeyTime(indexKey)) return false;
     for (const tree of recordTreeIds(buf, start, end)) tx.discardTree(tree);
     tx.deleteRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length);
-    this.expiredCount++;
+    return true;
   }
 
   #failed(error: unknown): void {

@@ -32,9 +32,9 @@ const TURN_BYTES = 4 * 1024 * 1024;
  * Nothing is written to a dropped generation's range again, so LevelDB would keep its tables for good. It is compacted in steps of
  * this size, each of which holds up other compactions for about a second.
  */
-const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
+export const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
 /** Less than this shares its tables with other data, and is not worth rewriting them. */
-const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
+export const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
 /** Cache items looked at in a row. */
 const SWEEP_ITEMS = 2048;
 /** A key with this behind it is the next possible key. */

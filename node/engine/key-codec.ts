@@ -8,6 +8,7 @@
 
 import { assert } from "../base/assert.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../base/bytes.ts";
+import type { Keyspace } from "../meta/databases.ts";
 import type { StoreRange } from "./store.ts";
 import type { PageNumber, TreeId } from "./transaction.ts";
 
@@ -19,6 +20,8 @@ const KIND_RECORD = 0x01;
 export const KIND_PAGE = 0x02;
 const KIND_EXPIRY = 0x03;
 export const KIND_DROPPED_TREE = 0x04;
+/** A record of another key space than 0. */
+const KIND_KEYSPACE_RECORD = 0x05;
 
 /** The kind byte within generation 0. */
 const NODE_COUNTERS = 0x01;
@@ -27,8 +30,8 @@ const NODE_DROPPED_GENERATION = 0x03;
 const NODE_INCOMING_GENERATION = 0x04;
 
 const PREFIX_BYTES = 9;
-/** Where the user key starts in the key of a record. */
-export const RECORD_KEY_OFFSET = PREFIX_BYTES + 4;
+/** One more than the highest key space. */
+export const KEYSPACES = 2 ** 32;
 /** Where the user key starts in the key of an expiry entry. */
 export const EXPIRY_KEY_OFFSET = PREFIX_BYTES + 12;
 const TREE_BYTES = 6;
@@ -95,29 +98,62 @@ export function incomingGenerationRange(): StoreRange {
   return kindRange(0, NODE_INCOMING_GENERATION);
 }
 
-/** The key of the record of user key `buf[start, end)` with that hash. */
+/** Where the records of one database are stored. */
+export interface RecordPlace {
+  readonly generation: Generation;
+  readonly keyspace: Keyspace;
+}
+
+/** A key that begins as those of the place's records do, with room behind that. */
+function newRecordKey({ generation, keyspace }: RecordPlace, restBytes: number): Buffer {
+  if (keyspace === 0) return newKey(generation, KIND_RECORD, restBytes);
+  const key = newKey(generation, KIND_KEYSPACE_RECORD, 4 + restBytes);
+  writeU32(key, PREFIX_BYTES, keyspace);
+  return key;
+}
+
+/** The key of the record of user key `buf[start, end)` with that hash, which is not salted. */
 export function recordKey(
-  generation: Generation,
+  place: RecordPlace,
   hash: number,
   userKey: { readonly buf: Buffer; readonly start: number; readonly end: number },
 ): Buffer {
-  const key = newKey(generation, KIND_RECORD, 4 + userKey.end - userKey.start);
-  writeU32(key, PREFIX_BYTES, hash);
-  userKey.buf.copy(key, RECORD_KEY_OFFSET, userKey.start, userKey.end);
+  const key = newRecordKey(place, 4 + userKey.end - userKey.start);
+  const offset = recordKeyOffset(key);
+  writeU32(key, offset - 4, hash);
+  userKey.buf.copy(key, offset, userKey.start, userKey.end);
   return key;
+}
+
+/** Where the user key starts in the key of a record. */
+export function recordKeyOffset(key: Buffer): number {
+  return key[8] === KIND_RECORD ? PREFIX_BYTES + 4 : PREFIX_BYTES + 8;
+}
+
+export function recordKeyspace(key: Buffer): Keyspace {
+  return key[8] === KIND_RECORD ? 0 : readU32(key, PREFIX_BYTES);
 }
 
 /** The hash in a record's key. */
 export function recordKeyHash(key: Buffer): number {
-  return readU32(key, PREFIX_BYTES);
+  return readU32(key, recordKeyOffset(key) - 4);
 }
 
-/** All records of a generation whose hash is at least `fromHash`. */
-export function recordRange(generation: Generation, fromHash: number, limit?: number): StoreRange {
-  const gte = newKey(generation, KIND_RECORD, 4);
-  writeU32(gte, PREFIX_BYTES, fromHash);
-  const range = { gte, lt: newKey(generation, KIND_RECORD + 1, 0) };
+/** All records of a key space whose hash is at least `fromHash`. */
+export function recordRange(place: RecordPlace, fromHash: number, limit?: number): StoreRange {
+  const gte = newRecordKey(place, 4);
+  writeU32(gte, gte.length - 4, fromHash);
+  const range = { gte, lt: keyspacesRange(place.generation, place.keyspace, place.keyspace + 1).lt };
   return limit === undefined ? range : { ...range, limit };
+}
+
+/** All records of the key spaces from `first` up to `end`, without that. Key space 0 must be alone, as pages lie behind it. */
+export function keyspacesRange(generation: Generation, first: Keyspace, end: Keyspace): StoreRange {
+  assert(first > 0 || end === 1, "key space 0 is a range of its own");
+  if (first === 0) return kindRange(generation, KIND_RECORD);
+  const gte = newRecordKey({ generation, keyspace: first }, 0);
+  if (end === KEYSPACES) return { gte, lt: kindRange(generation, KIND_KEYSPACE_RECORD).lt };
+  return { gte, lt: newRecordKey({ generation, keyspace: end }, 0) };
 }
 
 export function pageKey(generation: Generation, tree: TreeId, page: PageNumber): Buffer {
@@ -147,7 +183,7 @@ export function treeRange(generation: Generation, tree: TreeId, limit?: number):
   return limit === undefined ? { gte, lt } : { gte, lt, limit };
 }
 
-/** The expiry entry of a record: visited by the expirer from `expireAtMs` on. */
+/** The expiry entry of a record: visited by the expirer from `expireAtMs` on. Its hash is salted (keyspace-salt.ts). */
 export function expiryKey(
   generation: Generation,
   due: { readonly expireAtMs: number; readonly hash: number },
@@ -163,6 +199,11 @@ export function expiryKey(
 /** When an expiry entry is due: milliseconds since 1970. */
 export function expiryKeyTime(key: Buffer): number {
   return readU64(key, PREFIX_BYTES);
+}
+
+/** The salted hash in an expiry entry. */
+export function expiryKeyHash(key: Buffer): number {
+  return readU32(key, PREFIX_BYTES + 8);
 }
 
 /** The expiry entries of a generation, the earliest first, from `gte` on where it is given. */

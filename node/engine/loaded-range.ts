@@ -6,15 +6,21 @@
  * the end: so a new piece does not push out the others, until there are too many.
  */
 
+import type { Keyspace } from "../meta/databases.ts";
 import { RecordPack } from "./record-pack.ts";
 import type { SlotSpace } from "./slot-space.ts";
 
-export interface LoadedRange {
+/** Where a scan begins. */
+export interface ScanStart {
   readonly space: SlotSpace;
+  readonly keyspace: Keyspace;
+  readonly fromHash: number;
+}
+
+export interface LoadedRange extends ScanStart {
   readonly generation: number;
   /** The slot's `settleCount` when the read began: where it has grown the piece may be out of date. */
   readonly settleCount: number;
-  readonly fromHash: number;
   readonly limit: number;
   readonly pack: RecordPack;
 }
@@ -61,24 +67,26 @@ export class LoadedRanges {
   #recordCount = 0;
 
   /** Of the pieces that a scan from `fromHash` can begin with, the one that reaches farthest. */
-  find(space: SlotSpace, fromHash: number): LoadedRange | undefined {
+  find({ space, keyspace, fromHash }: ScanStart): LoadedRange | undefined {
     let best: LoadedRange | undefined;
     for (const range of this.#ranges) {
       const isFresh =
         range.space === space && range.generation === space.generation && range.settleCount === space.settleCount;
-      if (!isFresh || !rangeCovers(range, fromHash)) continue;
+      if (!isFresh || range.keyspace !== keyspace || !rangeCovers(range, fromHash)) continue;
       if (best === undefined || rangeEnd(range) > rangeEnd(best)) best = range;
     }
     return best;
   }
 
   /** The piece that was read last from `fromHash` on, be it out of date. */
-  lastFrom(space: SlotSpace, fromHash: number): LoadedRange | undefined {
-    return this.#ranges.find((range) => range.space === space && range.fromHash === fromHash);
+  lastFrom({ space, keyspace, fromHash }: ScanStart): LoadedRange | undefined {
+    return this.#ranges.find(
+      (range) => range.space === space && range.keyspace === keyspace && range.fromHash === fromHash,
+    );
   }
 
   add(range: LoadedRange): void {
-    const replaced = this.lastFrom(range.space, range.fromHash);
+    const replaced = this.lastFrom(range);
     if (replaced !== undefined) this.drop(replaced);
     this.#ranges.push(range);
     this.#recordCount += range.pack.count;

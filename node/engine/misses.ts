@@ -7,7 +7,7 @@ import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
 import { pageKey } from "./key-codec.ts";
-import type { LoadedRange } from "./loaded-range.ts";
+import type { LoadedRange, ScanStart } from "./loaded-range.ts";
 import type { MissedEntry, ReadPath } from "./read-path.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { MISS, type PageNumber, type TreeId } from "./transaction.ts";
@@ -22,7 +22,7 @@ const MAX_ENTRIES = 2048;
 
 type Missed =
   | { readonly kind: "entries"; readonly entries: MissedEntry[] }
-  | { readonly kind: "range"; readonly space: SlotSpace; readonly fromHash: number; readonly limit: number };
+  | { readonly kind: "range"; readonly start: ScanStart; readonly limit: number };
 
 export class Misses {
   count = 0;
@@ -60,7 +60,7 @@ export class Misses {
     const missed = this.#missed;
     this.#missed = undefined;
     assert(missed !== undefined, "something was missed");
-    if (missed.kind === "range") return this.#reads.loadRange(missed.space, missed.fromHash, missed.limit);
+    if (missed.kind === "range") return this.#reads.loadRange(missed.start, missed.limit);
     return Promise.all(missed.entries.map((entry) => this.#reads.load(entry))).then(() => undefined);
   }
 
@@ -88,25 +88,26 @@ export class Misses {
     missed.entries.push(missedPage(space.origin ?? space, tree, page));
   }
 
-  /** The database's records that a scan from `fromHash` begins with, or undefined where the database has none. */
-  rangeFrom(space: SlotSpace, fromHash: number): LoadedRange | undefined {
+  /** The database's records that a scan begins with, or undefined where the database has none. */
+  rangeFrom(start: ScanStart): LoadedRange | undefined {
+    const { space } = start;
     if (space.isComplete && space.settleCount === 0) return undefined;
     const { ranges } = this.#reads;
-    const found = ranges.find(space, fromHash);
+    const found = ranges.find(start);
     if (found !== undefined) return found;
     // Of a range that a flush has made stale so much is wanted again: a long scan would not end if it began anew.
-    return this.#missRecords(space, fromHash, ranges.lastFrom(space, fromHash)?.limit ?? FIRST_RANGE_ENTRIES);
+    return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? FIRST_RANGE_ENTRIES);
   }
 
-  /** Ends the attempt of a scan that needs more records from `fromHash` on than were read. */
-  missRange(space: SlotSpace, fromHash: number): never {
-    const tooShort = this.#reads.ranges.lastFrom(space, fromHash);
-    this.#missRecords(space, fromHash, tooShort ? tooShort.limit * RANGE_GROWTH : FIRST_RANGE_ENTRIES);
+  /** Ends the attempt of a scan that needs more records than were read. */
+  missRange(start: ScanStart): never {
+    const tooShort = this.#reads.ranges.lastFrom(start);
+    this.#missRecords(start, tooShort ? tooShort.limit * RANGE_GROWTH : FIRST_RANGE_ENTRIES);
   }
 
-  #missRecords(space: SlotSpace, fromHash: number, limit: number): never {
+  #missRecords(start: ScanStart, limit: number): never {
     this.count++;
-    this.#missed = { kind: "range", space, fromHash, limit };
+    this.#missed = { kind: "range", start, limit };
     this.#hasMissed = true;
     throw MISS;
   }

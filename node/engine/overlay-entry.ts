@@ -3,6 +3,7 @@
  * Entries are pooled: a transaction reuses them, so that GET and SET make no garbage.
  */
 
+import type { Keyspace } from "../meta/databases.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
 import { hasRecordExpiry, recordExpireAtMs } from "./record-format.ts";
 import type { Ref } from "./slab.ts";
@@ -23,7 +24,11 @@ export class OverlayEntry {
   state: number = OVERLAY_VOID;
   /** FLAG_PAGE or 0. */
   pageFlag = 0;
+  /** Of a record it is salted (keyspace-salt.ts). */
   hash = 0;
+  /** Of a record: its key space, and the database in which it was last changed. */
+  keyspace: Keyspace = 0;
+  database = 0;
   tree: TreeId = 0;
   page: PageNumber = 0;
   keyBuf: Buffer = EMPTY;
@@ -143,6 +148,11 @@ export class OverlayEntry {
   /** Of a written record: when its new value expires, or 0. */
   get expireAtMs(): number {
     return this.head.length > 0 ? recordExpireAtMs(this.head, 0) : recordExpireAtMs(this.body, this.bodyStart);
+  }
+
+  /** By how much it changes the number of records: -1, 0 or 1. */
+  get countDelta(): number {
+    return this.pageFlag === 0 ? Number(this.isPresent) - Number(this.existed) : 0;
   }
 
   /** By how much it changes the number of records with an expiry: -1, 0 or 1. */

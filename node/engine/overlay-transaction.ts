@@ -13,12 +13,13 @@
 import { assert } from "../base/assert.ts";
 import { type HashKey, hash32 } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
+import type { Keyspace, ReplacedDatabases } from "../meta/databases.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PARITY, PageKey } from "./cache-entry.ts";
-import { dropStoredExpiry, noteExpiry } from "./expiry-notes.ts";
-import { pageKey, rawPageKey, recordKey } from "./key-codec.ts";
-import { HASHES, rangePiece } from "./loaded-range.ts";
+import { DatabaseOverlay } from "./database-overlay.ts";
+import { pageKey, recordKey } from "./key-codec.ts";
 import { lostPage, Misses } from "./misses.ts";
-import { Overlay } from "./overlay.ts";
+import { Overlay, type TouchedVisitor } from "./overlay.ts";
+import { OverlayCommit } from "./overlay-commit.ts";
 import {
   OVERLAY_DELETED,
   OVERLAY_KNOWN,
@@ -31,7 +32,7 @@ import { PageEdits } from "./page-edits.ts";
 import type { ReadPath } from "./read-path.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { recordExpireAtMs } from "./record-format.ts";
-import { scanMerged } from "./record-scan.ts";
+import { scanKeyspace } from "./record-scan.ts";
 import type { Ref } from "./slab.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "./transaction.ts";
@@ -52,13 +53,14 @@ export class OverlayTransaction implements Transaction {
   readonly #changes: SlotChanges;
   readonly #isBeside: boolean;
   readonly #overlay = new Overlay();
+  readonly #databases = new DatabaseOverlay();
   readonly #edits: PageEdits;
+  readonly #commit: OverlayCommit;
   readonly #pageKey = new PageKey();
   readonly #view = new View();
   readonly #edited = new View();
   readonly #discarded: TreeId[] = [];
   #space: SlotSpace | undefined;
-  #isFlushed = false;
   #hasWrites = false;
   /** Where nothing is written the slot's next tree id is this again: a replay finds the trees that the first run made. */
   #firstTreeId = 1;
@@ -68,12 +70,14 @@ export class OverlayTransaction implements Transaction {
   #lastStart = 0;
   #lastEnd = -1;
   #lastHash = 0;
+  #lastSalt = 0;
   #lastRef: Ref = 0;
 
   constructor(deps: TransactionDeps) {
     this.#isBeside = deps.isBeside ?? false;
     this.#cache = deps.cache;
     this.#edits = new PageEdits(deps.cache);
+    this.#commit = new OverlayCommit(this.#overlay, deps.cache, this.#edits);
     this.#reads = deps.reads;
     this.#misses = new Misses(deps.reads);
     this.#changes = deps.changes;
@@ -88,6 +92,7 @@ export class OverlayTransaction implements Transaction {
   begin(space: SlotSpace, nowMs: number, seed: number): void {
     assert(this.#space === undefined, "a transaction ends before the next begins");
     this.#space = space;
+    this.#databases.begin(space);
     this.#firstTreeId = space.nextTreeId;
     this.nowMs = nowMs;
     this.hashKey = space.hashKey;
@@ -109,19 +114,25 @@ export class OverlayTransaction implements Transaction {
     return this.#hasWrites;
   }
 
-  /** Whether the slot's records are all dropped by this transaction (FLUSHDB), before the writes that it still has. */
-  get isFlushed(): boolean {
-    return this.#isFlushed;
+  get database(): number {
+    return this.#databases.database;
   }
 
-  /** Visits the user keys of records that a commit would write or delete. Nothing may be written meanwhile. */
-  forEachTouched(visit: (buf: Buffer, start: number, end: number) => void): void {
-    for (const entry of this.#overlay.list()) {
-      if (entry.pageFlag !== 0) continue;
-      if (entry.state === OVERLAY_WRITTEN || entry.state === OVERLAY_DELETED) {
-        visit(entry.keyBuf, entry.keyStart, entry.keyEnd);
-      }
-    }
+  set database(database: number) {
+    if (database !== this.#databases.database) this.#databases.select(database);
+  }
+
+  /** For work in the background. `database` then tells whose key space it is, and is NO_DATABASE for an abandoned one. */
+  enterKeyspace(keyspace: Keyspace): void {
+    this.#databases.enter(keyspace);
+  }
+
+  get replaced(): ReplacedDatabases {
+    return this.#databases;
+  }
+
+  forEachTouched(visit: TouchedVisitor): void {
+    this.#overlay.forEachTouched(visit);
   }
 
   /** Makes the overlay's writes the slot's state, as one. Returns whether there were any. */
@@ -135,18 +146,18 @@ export class OverlayTransaction implements Transaction {
 
   #keep(): boolean {
     const space = this.#activeSpace();
-    const { count } = this.#overlay;
     const hadWrites = this.#hasWrites;
     if (!hadWrites) space.nextTreeId = this.#firstTreeId;
-    if (count === 0 && !hadWrites) {
+    if (this.#overlay.count === 0 && !hadWrites) {
       this.#space = undefined;
       this.#misses.isForcedSync = false;
       this.#lastEnd = -1;
       return false;
     }
-    const abandoned = this.#isFlushed ? this.#changes.switchGeneration(space) : undefined;
+    const abandoned = this.#databases.isEmptied ? this.#changes.switchGeneration(space) : undefined;
     if (hadWrites) {
-      this.#commitWrites(space, count);
+      space.databases = this.#databases.map;
+      this.#commit.writeTo(space);
       space.keyCount += this.#countDelta;
       for (const tree of this.#discarded) space.droppedTrees.push(tree);
       this.#cache.dirty.enqueue(space);
@@ -162,7 +173,7 @@ export class OverlayTransaction implements Transaction {
     try {
       this.#undoEdits(space);
       space.nextTreeId = this.#firstTreeId;
-      this.#isFlushed = false;
+      this.#databases.isEmptied = false;
       this.#end(space);
     } catch (error) {
       this.#changes.fail(error);
@@ -178,12 +189,13 @@ export class OverlayTransaction implements Transaction {
   }
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
-    const hash = hash32(this.hashKey, buf, start, end);
+    const { salt } = this.#databases;
+    const hash = (hash32(this.hashKey, buf, start, end) ^ salt) >>> 0;
     if (this.#overlay.count !== 0) {
       const entry = this.#overlay.findRecord(hash, buf, start, end);
       if (entry !== undefined) return entry.viewPresent(out);
     }
-    if (this.#isFlushed) return false;
+    if (this.#databases.isEmptied) return false;
     const space = this.#activeSpace();
     const ref = this.#cache.index.find(space.generation, hash, buf, start, end);
     if (ref === 0 && !space.isComplete) return this.#loadRecord(hash, buf, start, end).viewPresent(out);
@@ -192,6 +204,7 @@ export class OverlayTransaction implements Transaction {
     this.#lastStart = start;
     this.#lastEnd = end;
     this.#lastHash = hash;
+    this.#lastSalt = salt;
     this.#lastRef = ref;
     return ref !== 0 && this.#cache.view(ref, out);
   }
@@ -205,6 +218,7 @@ export class OverlayTransaction implements Transaction {
   ): void {
     const entry = this.#recordToChange(key.buf, key.start, key.end);
     if (!entry.isPresent) this.#countDelta++;
+    this.#databases.noteWritten(entry, this.#activeSpace());
     entry.state = OVERLAY_WRITTEN;
     entry.setValue(head, body, bodyStart, bodyEnd);
     this.#hasWrites = true;
@@ -216,6 +230,7 @@ export class OverlayTransaction implements Transaction {
       this.#countDelta--;
       this.#hasWrites = true;
       entry.state = OVERLAY_DELETED;
+      entry.database = this.database;
     }
   }
 
@@ -237,7 +252,8 @@ export class OverlayTransaction implements Transaction {
       this.hitCount++;
       return;
     }
-    if (ref !== 0 || this.#isFlushed || this.#activeSpace().isComplete) throw lostPage(this.#activeSpace(), tree, page);
+    if (ref !== 0 || this.#databases.isEmptied || this.#activeSpace().isComplete)
+      throw lostPage(this.#activeSpace(), tree, page);
     this.#loadPage(tree, page).viewPresent(out);
   }
 
@@ -278,47 +294,33 @@ export class OverlayTransaction implements Transaction {
 
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number {
     const space = this.#activeSpace();
-    const range = this.#isFlushed ? undefined : this.#misses.rangeFrom(space, fromHash);
-    const stored = rangePiece(range, fromHash);
-    let isStopped = false;
-    const next = scanMerged(
-      {
-        cache: this.#cache,
-        space,
-        stored,
-        overlay: this.#overlay.list(),
-        isFlushed: this.#isFlushed,
-      },
-      fromHash,
-      (key, value) => {
-        if (visit(key, value)) return true;
-        isStopped = true;
-        return false;
-      },
-    );
-    if (!isStopped && next < HASHES) {
-      this.#misses.missRange(space, fromHash);
-    }
-    if (range !== undefined) this.#misses.noteScanned(range);
-    return next >= HASHES ? -1 : next;
+    const { keyspace, isEmptied } = this.#databases;
+    const isBlank = isEmptied || (space.databases === undefined && keyspace !== 0);
+    const sources = { cache: this.#cache, misses: this.#misses, overlay: this.#overlay.list() };
+    return scanKeyspace({ ...sources, space, keyspace, isBlank }, fromHash, visit);
   }
 
   recordCount(): number {
-    return (this.#isFlushed ? 0 : this.#activeSpace().keyCount) + this.#countDelta;
+    return this.#databases.countsOf(this.#activeSpace(), this.#overlay, this.database).keyCount;
   }
 
   expiringCount(): number {
-    let count = this.#isFlushed ? 0 : this.#activeSpace().expiringCount;
-    for (const entry of this.#overlay.list()) count += entry.expiringDelta;
-    return count;
+    return this.#databases.countsOf(this.#activeSpace(), this.#overlay, this.database).expiringCount;
+  }
+
+  flushDatabase(): void {
+    if (this.#databases.flush(this.#activeSpace(), this.database)) this.#hasWrites = true;
+    else if (this.database === 0) this.flushAll();
   }
 
   flushAll(): void {
     const space = this.#activeSpace();
-    if (this.#hasWrites || space.keyCount > 0 || space.sizeBytes > 0) {
-      this.#isFlushed = true;
+    if (this.#databases.flushBesideInternal(space, this.#overlay)) {
       this.#hasWrites = true;
+      return;
     }
+    this.#hasWrites ||= space.keyCount > 0 || space.sizeBytes > 0 || space.databases !== undefined;
+    if (this.#hasWrites) this.#databases.empty();
     this.#undoEdits(space);
     this.#overlay.clear();
     this.#discarded.length = 0;
@@ -326,29 +328,8 @@ export class OverlayTransaction implements Transaction {
     this.#lastEnd = -1;
   }
 
-  #commitWrites(space: SlotSpace, count: number): void {
-    const cache = this.#cache;
-    const isAlone = count === 1;
-    for (let i = 0; i < count; i++) {
-      const entry = this.#overlay.at(i);
-      space.expiringCount += entry.expiringDelta;
-      if (entry.storedExpireAtMs !== 0) dropStoredExpiry(space, entry);
-      if (entry.state === OVERLAY_WRITTEN) {
-        if (entry.pageFlag === 0 && entry.hasExpiry) noteExpiry(space, entry.expireAtMs);
-        if (entry.isInPlace) cache.edited(space, entry);
-        else cache.write(space, entry, isAlone);
-        const newBytes = entry.keyEnd - entry.keyStart + entry.head.length + entry.bodyEnd - entry.bodyStart;
-        space.sizeBytes += newBytes - entry.oldBytes;
-      } else if (entry.state === OVERLAY_DELETED && (entry.existed || entry.pageFlag !== 0)) {
-        cache.remove(space, entry, isAlone);
-        if (entry.ref === 0 && !entry.existed) space.unseenPages.add(rawPageKey(space.generation, entry.keyRange));
-        else space.sizeBytes -= entry.oldBytes;
-      } else {
-        // A page of a tree that was discarded later.
-        this.#edits.undo(space, entry);
-      }
-    }
-    if (!isAlone) cache.endCommit();
+  swapDatabases(one: number, other: number): void {
+    if (this.#databases.swap(this.#activeSpace(), one, other)) this.#hasWrites = true;
   }
 
   #undoEdits(space: SlotSpace): void {
@@ -356,7 +337,7 @@ export class OverlayTransaction implements Transaction {
   }
 
   #end(space: SlotSpace): void {
-    if (this.#overlay.hasLoaded && !this.#isFlushed) {
+    if (this.#overlay.hasLoaded && !this.#databases.isEmptied) {
       for (let i = 0; i < this.#overlay.count; i++) {
         const entry = this.#overlay.at(i);
         if (entry.state === OVERLAY_LOADED) this.#cache.insertLoaded(space, entry);
@@ -367,7 +348,6 @@ export class OverlayTransaction implements Transaction {
     if (this.#discarded.length > 0) this.#discarded.length = 0;
     this.#space = undefined;
     this.#misses.isForcedSync = false;
-    this.#isFlushed = false;
     this.#hasWrites = false;
     this.#countDelta = 0;
     this.#lastEnd = -1;
@@ -383,19 +363,22 @@ export class OverlayTransaction implements Transaction {
 
   /** The overlay's entry of a record that is about to be written or deleted; its earlier state is known then. */
   #recordToChange(buf: Buffer, start: number, end: number): OverlayEntry {
-    const isLast = buf === this.#lastBuf && start === this.#lastStart && end === this.#lastEnd;
-    const hash = isLast ? this.#lastHash : hash32(this.hashKey, buf, start, end);
+    const { salt, keyspace } = this.#databases;
+    const isLast =
+      buf === this.#lastBuf && start === this.#lastStart && end === this.#lastEnd && salt === this.#lastSalt;
+    const hash = isLast ? this.#lastHash : (hash32(this.hashKey, buf, start, end) ^ salt) >>> 0;
     if (this.#overlay.count !== 0) {
       const known = this.#overlay.findRecord(hash, buf, start, end);
       if (known !== undefined) return known;
     }
     const space = this.#activeSpace();
     let ref: Ref = 0;
-    if (!this.#isFlushed) {
+    if (!this.#databases.isEmptied) {
       ref = isLast ? this.#lastRef : this.#cache.index.find(space.generation, hash, buf, start, end);
       if (ref === 0 && !space.isComplete) return this.#loadRecord(hash, buf, start, end);
     }
     const entry = this.#overlay.addRecord(hash, buf, start, end);
+    entry.keyspace = keyspace;
     this.#setPrevious(entry, ref);
     entry.state = OVERLAY_KNOWN;
     return entry;
@@ -412,19 +395,21 @@ export class OverlayTransaction implements Transaction {
 
   #loadRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry {
     const space = this.#activeSpace();
-    const databaseKey = recordKey(space.generation, hash, { buf, start, end });
+    const { salt, keyspace } = this.#databases;
+    const databaseKey = recordKey({ generation: space.generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
     if (this.#misses.mustMiss()) {
       const key = Buffer.from(buf.subarray(start, end));
       this.#misses.missEntry({ space, pageFlag: 0, hash, key, databaseKey });
     }
     const value = this.#reads.readSync(databaseKey);
     const entry = this.#overlay.addRecord(hash, buf, start, end);
+    entry.keyspace = keyspace;
     this.#setLoaded(entry, value);
     return entry;
   }
 
   #findPage(tree: TreeId, page: PageNumber, lookBeforeEnd: number): Ref {
-    if (this.#isFlushed) return 0;
+    if (this.#databases.isEmptied) return 0;
     this.#pageKey.set(tree, page);
     return this.#cache.index.findPage(this.#activeSpace().generation, this.#pageKey, lookBeforeEnd);
   }
@@ -488,6 +473,6 @@ export class OverlayTransaction implements Transaction {
   }
 
   #isNew(tree: TreeId): boolean {
-    return this.#isFlushed || tree >= this.#activeSpace().flushed.nextTreeId;
+    return this.#databases.isEmptied || tree >= this.#activeSpace().flushed.nextTreeId;
   }
 }

@@ -3,8 +3,9 @@
  * table of hashes. Invariant: at most one entry for each record and page; `clear` keeps the memory for the next.
  */
 
+import { DATABASE_COUNT } from "../meta/databases.ts";
 import { hashPage } from "./cache-entry.ts";
-import { OVERLAY_VOID, OverlayEntry } from "./overlay-entry.ts";
+import { OVERLAY_DELETED, OVERLAY_VOID, OVERLAY_WRITTEN, OverlayEntry } from "./overlay-entry.ts";
 import type { PageNumber, TreeId } from "./transaction.ts";
 
 /** Up to this many entries a search one by one is faster than the table. */
@@ -12,6 +13,8 @@ const LINEAR_ENTRIES = 8;
 const FIRST_TABLE_PLACES = 64;
 /** A larger pool is let go after the transaction that needed it. */
 const MAX_POOLED_ENTRIES = 4096;
+
+export type TouchedVisitor = (buf: Buffer, start: number, end: number, database: number) => void;
 
 export class Overlay {
   count = 0;
@@ -32,6 +35,15 @@ export class Overlay {
   /** The entries in use. */
   list(): OverlayEntry[] {
     return this.#pool.slice(0, this.count);
+  }
+
+  /** Visits the user keys of the records that are written or deleted, but for internal ones. Nothing may be written meanwhile. */
+  forEachTouched(visit: TouchedVisitor): void {
+    for (let i = 0; i < this.count; i++) {
+      const { state, pageFlag, database, keyBuf, keyStart, keyEnd } = this.at(i);
+      const isChanged = state === OVERLAY_WRITTEN || state === OVERLAY_DELETED;
+      if (isChanged && pageFlag === 0 && database < DATABASE_COUNT) visit(keyBuf, keyStart, keyEnd, database);
+    }
   }
 
   findRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry | undefined {

@@ -9,6 +9,7 @@ export abstract class ReadOnlyTransaction implements Transaction {
   readonly nowMs: number;
   readonly random = new Prng(0);
   readonly hashKey: HashKey;
+  database = 0;
   readonly writeRecord = refuse;
   readonly deleteRecord = refuse;
   readonly newTreeId = refuse;
@@ -19,7 +20,9 @@ export abstract class ReadOnlyTransaction implements Transaction {
   readonly scanRecords = refuse;
   readonly recordCount = refuse;
   readonly expiringCount = refuse;
+  readonly flushDatabase = refuse;
   readonly flushAll = refuse;
+  readonly swapDatabases = refuse;
 
   constructor(nowMs: number, hashKey: HashKey) {
     this.nowMs = nowMs;

@@ -7,7 +7,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import { recordRange } from "./key-codec.ts";
-import { LoadedRanges } from "./loaded-range.ts";
+import { LoadedRanges, type ScanStart } from "./loaded-range.ts";
 import { FIRST_READ_MODE, nextReadMode, type ReadMode } from "./read-mode.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { RecordPack } from "./record-pack.ts";
@@ -133,12 +133,12 @@ export class ReadPath {
     return promise;
   }
 
-  /** Reads the slot's next `limit` records from `fromHash` on and keeps them for the scan that missed them. */
-  async loadRange(space: SlotSpace, fromHash: number, limit: number): Promise<void> {
+  /** Reads the key space's next `limit` records from `fromHash` on and keeps them for the scan that missed them. */
+  async loadRange({ space, keyspace, fromHash }: ScanStart, limit: number): Promise<void> {
     while (this.#paused !== undefined) await this.#paused.resumed;
     const pauseCount = this.#pauseCount;
     const { generation, settleCount } = space;
-    const iterator = this.#store.iterate(recordRange(generation, fromHash, limit));
+    const iterator = this.#store.iterate(recordRange({ generation, keyspace }, fromHash, limit));
     const pack = new RecordPack();
     try {
       for (;;) {
@@ -155,7 +155,7 @@ export class ReadPath {
     } finally {
       await iterator.close();
     }
-    this.ranges.add({ space, generation, settleCount, fromHash, limit, pack });
+    this.ranges.add({ space, keyspace, generation, settleCount, fromHash, limit, pack });
   }
 
   /** A database that cannot be read may be broken: the node ends, as after a failed sync. */

@@ -4,7 +4,7 @@
  * its values, and no object for each. Records are only ever added at the end.
  */
 
-import { RECORD_KEY_OFFSET, recordKeyHash } from "./key-codec.ts";
+import { recordKeyHash, recordKeyOffset } from "./key-codec.ts";
 import { MAX_RECORD_HEADER_BYTES } from "./record-format.ts";
 import type { StoreEntry } from "./store.ts";
 import type { View } from "./transaction.ts";
@@ -25,11 +25,12 @@ export class RecordPack {
 
   /** Adds a record of the database; its key is at or behind the last one. */
   add({ key, value }: StoreEntry): void {
-    const keyBytes = key.length - RECORD_KEY_OFFSET;
+    const keyOffset = recordKeyOffset(key);
+    const keyBytes = key.length - keyOffset;
     const valueBytes = Math.min(value.length, SCANNED_VALUE_BYTES);
     this.#reserve(keyBytes + valueBytes);
     const start = this.#usedBytes;
-    key.copy(this.#bytes, start, RECORD_KEY_OFFSET);
+    key.copy(this.#bytes, start, keyOffset);
     value.copy(this.#bytes, start + keyBytes, 0, valueBytes);
     this.#hashes[this.count] = recordKeyHash(key);
     this.#offsets[2 * this.count] = start;

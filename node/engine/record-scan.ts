@@ -1,12 +1,16 @@
 /**
- * Visits a slot's records in the order of (hash, key) by merging three sources: the piece that was read from the
+ * Visits the records of a slot's key space in the order of (hash, key) by merging three sources: the piece that was read from the
  * database, what is dirty in the cache, and the transaction's overlay; the later ones override the earlier.
  * Invariant: nothing between `fromHash` and the hash that is answered is left out or visited twice.
  */
 
+import { hash32 } from "../base/hash.ts";
+import type { Keyspace } from "../meta/databases.ts";
 import { FLAG_PAGE } from "./cache-entry.ts";
 import { type DirtyList, orderByKey } from "./dirty-list.ts";
-import type { StoredPiece } from "./loaded-range.ts";
+import { saltOf } from "./keyspace-salt.ts";
+import { HASHES, rangePiece, type StoredPiece } from "./loaded-range.ts";
+import type { Misses } from "./misses.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
 import type { RecordCache } from "./record-cache.ts";
 import type { RecordPack } from "./record-pack.ts";
@@ -23,22 +27,42 @@ interface Candidate {
   readonly value: View | undefined;
 }
 
-export interface ScanSources {
+export interface ScanTarget {
   readonly cache: RecordCache;
+  readonly misses: Misses;
   readonly space: SlotSpace;
-  /** Records of the database from `fromHash` on. */
-  readonly stored: StoredPiece;
+  readonly keyspace: Keyspace;
   /** The overlay's records; others are ignored. */
   readonly overlay: readonly OverlayEntry[];
-  /** The overlay begins with an empty slot. */
-  readonly isFlushed: boolean;
+  /** The key space has no records but the overlay's. */
+  readonly isBlank: boolean;
+}
+
+interface ScanSources extends ScanTarget {
+  /** Records of the database from `fromHash` on. */
+  readonly stored: StoredPiece;
+}
+
+/** `Transaction.scanRecords`. Throws MISS where it needs more of the database than was read. */
+export function scanKeyspace(target: ScanTarget, fromHash: number, visit: (key: View, value: View) => boolean): number {
+  const { misses, space, keyspace } = target;
+  const start = { space, keyspace, fromHash };
+  const range = target.isBlank ? undefined : misses.rangeFrom(start);
+  let isStopped = false;
+  const next = scanMerged({ ...target, stored: rangePiece(range, fromHash) }, fromHash, (key, value) => {
+    if (visit(key, value)) return true;
+    isStopped = true;
+    return false;
+  });
+  if (!isStopped && next < HASHES) misses.missRange(start);
+  if (range !== undefined) misses.noteScanned(range);
+  return next >= HASHES ? -1 : next;
 }
 
 /** Visits until `visit` answers false. Answers the hash to go on from (`endHash` at most), or END. */
-export function scanMerged(sources: ScanSources, fromHash: number, visit: (key: View, value: View) => boolean): number {
+function scanMerged(sources: ScanSources, fromHash: number, visit: (key: View, value: View) => boolean): number {
   const cached = dirtyRecords(sources, fromHash);
-  const overlay = sources.overlay.filter((entry) => isRecordChange(entry) && isWithin(entry.hash, fromHash, sources));
-  overlay.sort((left, right) => left.hash - right.hash);
+  const overlay = changedRecords(sources, fromHash);
   const { pack, endHash } = sources.stored;
   let storedAt = sources.stored.from;
   const key = new View();
@@ -64,7 +88,7 @@ export function scanMerged(sources: ScanSources, fromHash: number, visit: (key: 
       addCached(group, sources, cached.refs[cached.order[cachedAt] as number] as Ref);
     }
     for (let next = overlay[overlayAt]; next && next.hash === hash; next = overlay[++overlayAt])
-      addOverlay(group, next);
+      addOverlay(group, next.entry);
     if (!visitGroup(group, visit)) return nextHash(hash, endHash);
   }
 }
@@ -117,8 +141,13 @@ function isRecordChange(entry: OverlayEntry): boolean {
   return entry.pageFlag === 0 && (entry.state === OVERLAY_WRITTEN || entry.state === OVERLAY_DELETED);
 }
 
-function isWithin(hash: number, fromHash: number, { stored }: ScanSources): boolean {
-  return hash >= fromHash && hash < stored.endHash;
+/** The overlay's records within the scan, by their hashes without the salt. */
+function changedRecords({ overlay, keyspace, stored }: ScanSources, fromHash: number) {
+  return overlay
+    .filter((entry) => isRecordChange(entry) && entry.keyspace === keyspace)
+    .map((entry) => ({ entry, hash: (entry.hash ^ saltOf(keyspace)) >>> 0 }))
+    .filter(({ hash }) => hash >= fromHash && hash < stored.endHash)
+    .sort((left, right) => left.hash - right.hash);
 }
 
 /** The slot's dirty records within the scan: `order` has the numbers of `hashes` and `refs` by hash. */
@@ -130,24 +159,32 @@ interface DirtyRecords {
 }
 
 function dirtyRecords(sources: ScanSources, fromHash: number): DirtyRecords {
-  const { space, isFlushed } = sources;
+  const { space, isBlank } = sources;
   const found: DirtyRecords = { fromHash, hashes: [], refs: [], order: new Uint32Array(0) };
-  if (isFlushed) return found;
+  if (isBlank) return found;
   if (space.frozen !== undefined && !space.frozen.isAbandoned) collect(sources, space.frozen.list, found);
   if (space.dirty !== undefined) collect(sources, space.dirty, found);
   found.order = orderByKey(found.hashes, found.hashes.length);
   return found;
 }
 
-function collect({ cache, stored }: ScanSources, list: DirtyList, into: DirtyRecords): void {
+function collect({ cache, stored, space, keyspace }: ScanSources, list: DirtyList, into: DirtyRecords): void {
   const { endHash } = stored;
   const { fromHash } = into;
+  const salt = saltOf(keyspace);
+  const key = new View();
   for (let position = 0; position < list.count; position++) {
-    const hash = list.sortKeys[position] as number;
+    const sortKey = list.sortKeys[position] as number;
+    const hash = (sortKey ^ salt) >>> 0;
     const ref = list.refs[position] as Ref;
     // Pages sort behind all hashes.
-    if (hash < fromHash || hash >= endHash || hash >= END || ref === 0) continue;
+    if (hash < fromHash || hash >= endHash || sortKey >= END || ref === 0) continue;
     if (cache.flagsOf(ref) & FLAG_PAGE) continue;
+    if (space.databases !== undefined) {
+      // Taking this salt off leaves the key's hash only where the record is of this key space.
+      cache.viewKey(ref, key);
+      if (hash32(space.hashKey, key.buf, key.start, key.end) !== hash) continue;
+    }
     into.hashes.push(hash);
     into.refs.push(ref);
   }

@@ -11,6 +11,7 @@
 import { assert } from "../base/assert.ts";
 import type { HashKey } from "../base/hash.ts";
 import { FLAG_PARITY } from "./cache-entry.ts";
+import { DatabaseMap } from "./database-map.ts";
 import { type DirtyList, type EarlyWrites, KeyPack } from "./dirty-list.ts";
 import type { Generation } from "./key-codec.ts";
 import { MAX_TERM_ENDS, type SlotRecord } from "./slot-record.ts";
@@ -19,6 +20,7 @@ import type { TreeId } from "./transaction.ts";
 /** A slot's dirty set at one applied index, on its way to the database. */
 export interface FrozenSet {
   readonly list: DirtyList;
+  readonly hashKey: HashKey;
   /** What the slot record will say with it. */
   record: SlotRecord;
   readonly droppedTrees: ReadonlySet<TreeId>;
@@ -60,9 +62,12 @@ export class SlotSpace {
   termEnds: SlotRecord["termEnds"];
   /** Never goes back. Milliseconds since 1970. */
   nowMs: number;
+  /** All records of the generation: those of every database, and those that wait for the collector. */
   keyCount: number;
-  /** Keys that have an expiry, collected or not. */
+  /** Those of them that have an expiry, over or not. */
   expiringCount: number;
+  /** Undefined while the generation has used database 0 alone. */
+  databases: DatabaseMap | undefined;
   nextTreeId: number;
   /** Keys and values of records and pages, estimated. */
   sizeBytes: number;
@@ -114,10 +119,16 @@ export class SlotSpace {
     this.nowMs = record.nowMs;
     this.keyCount = record.keyCount;
     this.expiringCount = record.expiringCount;
+    this.databases = record.databases && new DatabaseMap(record.databases);
     this.nextTreeId = record.nextTreeId;
     this.sizeBytes = record.sizeBytes;
     this.isComplete = isComplete;
     this.flushed = record;
+  }
+
+  /** Records of key spaces that no database has any more. */
+  get abandonedCount(): number {
+    return this.databases === undefined ? 0 : this.keyCount - this.databases.keptCount;
   }
 
   /** Bytes of entries that no freeze has taken yet. */
@@ -160,6 +171,7 @@ export class SlotSpace {
       nextTreeId: this.nextTreeId,
       sizeBytes: Math.max(0, this.sizeBytes),
       termEnds: this.termEnds,
+      databases: this.databases?.toRecord(),
     };
   }
 
@@ -167,6 +179,7 @@ export class SlotSpace {
   startEmpty(): void {
     this.keyCount = 0;
     this.expiringCount = 0;
+    this.databases = undefined;
     this.sizeBytes = 0;
     this.isComplete = true;
     this.droppedTrees = [];
@@ -191,6 +204,7 @@ export class SlotSpace {
     this.nowMs = flushed.nowMs;
     this.keyCount = flushed.keyCount;
     this.expiringCount = flushed.expiringCount;
+    this.databases = flushed.databases && new DatabaseMap(flushed.databases);
     this.nextTreeId = flushed.nextTreeId;
     this.sizeBytes = flushed.sizeBytes;
     this.isComplete = false;

@@ -49,6 +49,11 @@ export interface Transaction {
   readonly random: Prng;
   /** The table's hash key: order of hashed trees, SCAN cursors. */
   readonly hashKey: HashKey;
+  /**
+   * The database that records are read, written, scanned and counted in: 0 to 15, or INTERNAL_DATABASE. It is 0 when the
+   * transaction begins, and whoever runs a command sets it first. Trees belong to the slot, so a value can change its database.
+   */
+  database: number;
 
   /**
    * Finds the record of the user key `buf[start, end)`, whatever its expiry, and points `out` at its value
@@ -93,15 +98,19 @@ export interface Transaction {
   discardTree(tree: TreeId): void;
 
   /**
-   * Visits records of the slot in the order of (hash, key), from hash `fromHash` on, the overlay included,
+   * Visits records of the database in the order of (hash, key), from hash `fromHash` on, the overlay included,
    * until `visit` returns false. All records of one hash are visited before it may stop. Returns the hash
    * to go on from, or -1 at the end. Of a value only the first SCANNED_VALUE_BYTES, its header, are sure to be there.
    */
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number;
-  /** Records of the slot, expired ones that are not collected yet included. */
+  /** Records of the database, expired ones that are not collected yet included. */
   recordCount(): number;
   /** Those of them that have an expiry. */
   expiringCount(): number;
-  /** FLUSHDB: the slot continues under a new, empty generation at commit. */
+  /** Empties the database. Like the next two, it takes the same time however many records there are. */
+  flushDatabase(): void;
+  /** Empties all databases but the internal one. */
   flushAll(): void;
+  /** Gives each of two databases the records of the other. */
+  swapDatabases(one: number, other: number): void;
 }

@@ -10,6 +10,7 @@
 import { AssertionError, present } from "../base/assert.ts";
 import type { HashKey } from "../base/hash.ts";
 import type { Prng } from "../base/prng.ts";
+import { nameOfKey } from "../meta/databases.ts";
 import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from "./record-format.ts";
 import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "./transaction.ts";
 import { DESCRIPTOR_BYTES } from "./tree-pages.ts";
@@ -31,6 +32,7 @@ interface TrialTree {
 
 /** A key that the command has written or deleted. */
 export interface TrialChange {
+  readonly database: number;
   readonly key: Buffer;
   /** Undefined: deleted. */
   readonly value: Buffer | undefined;
@@ -40,12 +42,15 @@ export class TrialTransaction implements Transaction {
   readonly nowMs: number;
   readonly random: Prng;
   readonly hashKey: HashKey;
+  database = 0;
   readonly scanRecords = refuse;
   readonly recordCount = refuse;
   readonly expiringCount = refuse;
+  readonly flushDatabase = refuse;
   readonly flushAll = refuse;
+  readonly swapDatabases = refuse;
   readonly #slots: SlotTransactions;
-  /** By the key's bytes as latin1, in the order of their first change. */
+  /** By `nameOfKey`, in the order of their first change. */
   readonly #changes = new Map<string, TrialChange>();
   /** The tree with the id n is at n − 1. */
   readonly #trees: TrialTree[] = [];
@@ -64,10 +69,12 @@ export class TrialTransaction implements Transaction {
   }
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
-    const change = this.#changes.size === 0 ? undefined : this.#changes.get(buf.toString("latin1", start, end));
+    const change = this.#changes.size === 0 ? undefined : this.#changes.get(nameOfKey(this.database, buf, start, end));
     if (change !== undefined) return change.value !== undefined && show(change.value, out);
     const slot = this.#slots.slotOf(buf, start, end);
-    if (!this.#slots.transactionOf(slot).readRecord(buf, start, end, out)) return false;
+    const below = this.#slots.transactionOf(slot);
+    below.database = this.database;
+    if (!below.readRecord(buf, start, end, out)) return false;
     return !isRecordTree(out.buf, out.start) || show(this.#withOwnIds(slot, out), out);
   }
 
@@ -122,7 +129,8 @@ export class TrialTransaction implements Transaction {
   discardTree(): void {}
 
   #change(key: Buffer, value: Buffer | undefined): void {
-    this.#changes.set(key.toString("latin1"), { key, value });
+    const { database } = this;
+    this.#changes.set(nameOfKey(database, key, 0, key.length), { database, key, value });
   }
 
   #treeOf(id: TreeId): TrialTree {

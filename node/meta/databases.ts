@@ -1,4 +1,4 @@
-/** The numbered databases of a table, and what a slot knows of them (docs/decisions/0033-numbered-databases.md). */
+/** The numbered databases of a table, and what a slot knows of them (docs/decisions/0034-numbered-databases.md). */
 
 /** Clients select the databases from 0 up to this number, without it. */
 export const DATABASE_COUNT = 16;
@@ -8,6 +8,21 @@ export const DATABASE_COUNT = 16;
  * a client sees, and no flush empties it. Its records must not have an expiry.
  */
 export const INTERNAL_DATABASE = 16;
+
+/** Keys of different databases are different keys. */
+export interface DatabaseKey {
+  readonly database: number;
+  readonly key: Buffer;
+}
+
+/** A text that stands for a key in its database: one character for the database, then one for each byte. */
+export function nameOfKey(database: number, buf: Buffer, start: number, end: number): string {
+  return String.fromCharCode(database) + buf.toString("latin1", start, end);
+}
+
+export function nameOf({ database, key }: DatabaseKey): string {
+  return nameOfKey(database, key, 0, key.length);
+}
 
 /** The number under which the records of a database are stored within a generation: a u32. */
 export type Keyspace = number;

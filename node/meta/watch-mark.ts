@@ -1,5 +1,7 @@
 /** What a WATCH remembers of its slot, so that a later leader can tell whether its keys have changed. */
 
+import type { DatabaseKey } from "./databases.ts";
+
 /** Times are ms since 1970, and 0 stands for none. */
 export interface WatchMark {
   /** The last entry of the slot's log. */
@@ -12,6 +14,6 @@ export interface WatchMark {
 
 /** The keys of one WATCH. */
 export interface MarkedKeys {
-  readonly keys: readonly Buffer[];
+  readonly keys: readonly DatabaseKey[];
   readonly mark: WatchMark;
 }

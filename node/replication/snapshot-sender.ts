@@ -110,7 +110,7 @@ export class SnapshotSender {
   async #send(source: SnapshotSource): Promise<boolean> {
     const { channel, stream, term, cause } = this.#target;
     if (!this.#isWanted()) return false;
-    const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds } = source;
+    const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds, databases } = source;
     channel.send("snapshotBegin", stream, {
       term,
       position,
@@ -119,6 +119,7 @@ export class SnapshotSender {
       expiringCount,
       sizeBytes,
       termEnds,
+      databases,
       cause,
     });
     if (this.#target.canResume) await this.#offer(source);

@@ -30,6 +30,8 @@ export class DraftedWrite {
   readonly #command: DataCommand;
   readonly #slices: WriteSlices;
   readonly #key: Buffer;
+  /** In the slot. The draft has one record, which is in its database 0. */
+  readonly #database: number;
   readonly #data: SlotData;
   readonly #clock: Clock;
   #draft: ValueDraft | undefined;
@@ -45,6 +47,7 @@ export class DraftedWrite {
     this.#command = command;
     this.#slices = slices;
     this.#key = Buffer.from(argv.view(1));
+    this.#database = argv.database;
     this.#data = data;
     this.#clock = clock;
     this.#draft = data.openDraft();
@@ -90,7 +93,7 @@ export class DraftedWrite {
   }
 
   #readOldValue(nowMs: number): void {
-    const value = peekRecord(this.#data, this.#key, nowMs);
+    const value = peekRecord(this.#data, { database: this.#database, key: this.#key }, nowMs);
     if (value === MISS) this.close();
     else this.#oldValue = value !== undefined && !isRecordExpired(value, 0, nowMs) ? value : undefined;
   }

@@ -23,7 +23,7 @@ export class EngineSlotData implements SlotData {
   }
 
   get recordCount(): number {
-    return this.space.keyCount;
+    return this.space.databases?.visibleCount ?? this.space.keyCount;
   }
 
   get nextExpiryMs(): number {
@@ -56,9 +56,13 @@ export class EngineSlotData implements SlotData {
     return this.tx.hasWrites;
   }
 
-  visitTouched(visit: (buf: Buffer, start: number, end: number) => void): boolean {
+  visitTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): boolean {
     this.tx.forEachTouched(visit);
-    return !this.tx.isFlushed;
+    return (this.replaced.flushed | this.replaced.swapped) === 0;
+  }
+
+  get replaced(): SlotData["replaced"] {
+    return this.tx.replaced;
   }
 
   commit(state: SlotState): void {

@@ -81,6 +81,7 @@ export function commitLongEntry(
 ): boolean {
   begin(node, target, header);
   try {
+    target.data.tx.database = argv.database;
     drafted.execute({ argv, reply: node.replayReply, tx: target.data.tx, part: WHOLE_REPLY, stamp: node.stamp });
   } catch (thrown) {
     return abort(target.data, thrown);
@@ -137,6 +138,7 @@ function executeCommands(node: ShardNode, data: SlotData, entry: EntryBytes): bo
       }
       replayReply.rewind(0);
       data.tx.random.reseed(seedInBatch(header.seed, i));
+      data.tx.database = replayArgv.database;
       command.execute(context);
     }
     return true;

@@ -9,6 +9,7 @@
 import type { Argv } from "../base/argv.ts";
 import type { DataCommand } from "../commands/command.ts";
 import type { TableReach } from "../commands/key-slots.ts";
+import type { DatabaseKey } from "../meta/databases.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -92,13 +93,13 @@ export interface SlotExecutor {
    * Number of the last change of a key of this slot, for WATCH; grows whenever the record changes or expires. NaN, which
    * equals no version, where that cannot be known now.
    */
-  watchVersion(key: Buffer): number;
+  watchVersion(key: DatabaseKey): number;
   /** What a later leader needs to tell whether the keys have changed from now on; undefined where they cannot be read now. */
-  markWatch(keys: readonly Buffer[]): WatchMark | undefined;
+  markWatch(keys: readonly DatabaseKey[]): WatchMark | undefined;
   /** Whether the log shows that no key has changed since its mark. False also where it cannot show that in one turn. */
   areUnchanged(watched: readonly MarkedKeys[]): boolean;
   /** Calls `changed` once, after the next commit that touches the key. Returns how to forget it. For WATCH and blocked clients. */
-  onTouched(key: Buffer, changed: () => void): () => void;
+  onTouched(key: DatabaseKey, changed: () => void): () => void;
   /** Records, expired ones that are not collected yet included. */
   readonly recordCount: number;
 }

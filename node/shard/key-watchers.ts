@@ -8,6 +8,8 @@
  * 2. A hook is called at most once.
  */
 
+import { type DatabaseKey, nameOf, type ReplacedDatabases } from "../meta/databases.ts";
+
 /** Versions that are remembered; when there are more, all are forgotten. */
 const MAX_VERSIONS = 65_536;
 /** A version that was not asked for this long is forgotten, so that a WATCH without an end costs nothing for ever. */
@@ -39,8 +41,8 @@ export class KeyWatchers {
    * The key's version. `expireAtMs` reads when its record expires (0 never, undefined where there is none); called
    * when that is not known yet.
    */
-  versionOf(key: Buffer, nowMs: number, expireAtMs: () => number | undefined): number {
-    const name = key.toString("latin1");
+  versionOf(key: DatabaseKey, nowMs: number, expireAtMs: () => number | undefined): number {
+    const name = nameOf(key);
     let known = this.#versions.get(name);
     if (known === undefined) {
       if (this.#versions.size >= MAX_VERSIONS) this.#versions.clear();
@@ -63,8 +65,8 @@ export class KeyWatchers {
   }
 
   /** Calls `changed` once, after the next change of the key. */
-  onTouched(key: Buffer, changed: () => void): () => void {
-    const name = key.toString("latin1");
+  onTouched(key: DatabaseKey, changed: () => void): () => void {
+    const name = nameOf(key);
     let hooks = this.#hooks.get(name);
     if (hooks === undefined) {
       hooks = new Set();
@@ -79,7 +81,7 @@ export class KeyWatchers {
     };
   }
 
-  /** A key is being changed: its hooks fall due. */
+  /** The key of that `nameOf` is being changed: its hooks fall due. */
   touch(name: string): void {
     this.#versions.delete(name);
     const hooks = this.#hooks.get(name);
@@ -91,18 +93,28 @@ export class KeyWatchers {
   /** All keys may have changed. */
   touchAll(): void {
     this.#versions.clear();
-    this.#touchHooks();
+    for (const name of this.#hooks.keys()) this.touch(name);
   }
 
-  /** All records are removed: what was absent has not changed. */
-  flush(): void {
-    for (const [name, { wasAbsent }] of this.#versions) if (!wasAbsent) this.#versions.delete(name);
-    this.#touchHooks();
-  }
-
-  #touchHooks(): void {
-    for (const hooks of this.#hooks.values()) this.#due.push(...hooks);
-    this.#hooks.clear();
+  /**
+   * Databases are being flushed or swapped. A key that is absent before and after that has not changed.
+   * @param isAbsent is asked once the change is committed.
+   */
+  replace({ flushed, swapped }: ReplacedDatabases, isAbsent: (key: DatabaseKey) => boolean): void {
+    for (const [name, { wasAbsent }] of this.#versions) {
+      const database = name.charCodeAt(0);
+      if (!wasAbsent && (flushed | swapped) & (1 << database)) this.#versions.delete(name);
+      else if (swapped & (1 << database)) {
+        this.#due.push(() => {
+          if (!isAbsent({ database, key: Buffer.from(name.slice(1), "latin1") })) this.#versions.delete(name);
+        });
+      }
+    }
+    for (const [name, hooks] of this.#hooks) {
+      if (((flushed | swapped) & (1 << name.charCodeAt(0))) === 0) continue;
+      this.#hooks.delete(name);
+      this.#due.push(...hooks);
+    }
   }
 
   /** Calls the hooks that fell due, once the change is committed. */

@@ -54,7 +54,9 @@ export class LongWrite extends SlotRun {
     const { data, log } = this.host;
     this.#hasWaited = true;
     if (!this.#slices?.needsOldValue) return data.relief();
-    const { before, leave } = this.node.draftQueues.enter(`${log.table}/${log.slot}/${this.argv.text(1)}`);
+    const { before, leave } = this.node.draftQueues.enter(
+      `${log.table}/${log.slot}/${this.argv.database}/${this.argv.text(1)}`,
+    );
     this.#leaveQueue = leave;
     return before?.then(() => data.relief()) ?? data.relief();
   }
@@ -64,7 +66,8 @@ export class LongWrite extends SlotRun {
     const slices = this.#slices;
     if (slices === undefined) return undefined;
     const drafted = new DraftedWrite({ command, argv, slices }, host.data, this.node.deps.clock);
-    if (slices.needsOldValue) this.#forgetKey = host.onTouched(argv.view(1), () => drafted.close());
+    const key = { database: argv.database, key: argv.view(1) };
+    if (slices.needsOldValue) this.#forgetKey = host.onTouched(key, () => drafted.close());
     return drafted;
   }
 
@@ -72,7 +75,10 @@ export class LongWrite extends SlotRun {
     const { command, argv, node, host } = this;
     return {
       command,
-      execute: (context) => (this.#drafted ?? command).execute({ argv, ...context }),
+      execute: (context) => {
+        context.tx.database = argv.database;
+        (this.#drafted ?? command).execute({ argv, ...context });
+      },
       append: () => {
         if (this.#payload === undefined) node.log.writer.append(host.log, node.stamp, argv);
         else node.log.writer.appendPrepared(host.log, node.stamp, this.#payload);

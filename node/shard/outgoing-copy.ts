@@ -8,6 +8,7 @@ import type { SnapshotEntry, SnapshotSource } from "./replica-log.ts";
 export class OutgoingCopy implements SnapshotSource {
   readonly position;
   readonly termEnds;
+  readonly databases;
   readonly nowMs: number;
   readonly keyCount: number;
   readonly expiringCount: number;
@@ -21,6 +22,7 @@ export class OutgoingCopy implements SnapshotSource {
   constructor(iterator: StoreIterator | undefined, record: SlotRecord | undefined) {
     this.position = record?.applied ?? { term: 0, index: 0, crc: 0 };
     this.termEnds = record?.termEnds;
+    this.databases = record?.databases;
     this.nowMs = record?.nowMs ?? 0;
     this.keyCount = record?.keyCount ?? 0;
     this.expiringCount = record?.expiringCount ?? 0;

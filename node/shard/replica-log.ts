@@ -56,6 +56,7 @@ export interface SnapshotSource {
   /** Estimated. */
   readonly sizeBytes: number;
   readonly termEnds?: SlotRecord["termEnds"];
+  readonly databases?: SlotRecord["databases"];
   /** The next entries, about `maxBytes` of them; none at the end. */
   next(maxBytes: number): Promise<readonly SnapshotEntry[]>;
   close(): Promise<void>;
@@ -97,6 +98,7 @@ export interface SnapshotState {
   readonly expiringCount: number;
   readonly sizeBytes: number;
   readonly termEnds?: SlotRecord["termEnds"];
+  readonly databases?: SlotRecord["databases"];
 }
 
 /** What a leader's followers need of it. */

@@ -16,7 +16,7 @@ import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Command, DataCommand } from "../commands/command.ts";
 import type { Engine } from "../engine/engine.ts";
-import { generationRange, RECORD_KEY_OFFSET, recordRange, slotKey } from "../engine/key-codec.ts";
+import { generationRange, recordKeyOffset, recordRange, slotKey } from "../engine/key-codec.ts";
 import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
 import { decodeSlotRecord, type SlotRecord } from "../engine/slot-record.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
@@ -98,7 +98,7 @@ export class EngineSlotCopies implements SlotCopies {
   }
 
   /**
-   * The exclusive or of a SHA-256 of each record: key, expiry, and what DUMP says of it, which does not depend on the
+   * The exclusive or of a SHA-256 of each record: database, key, expiry, and what DUMP says of it, which does not depend on the
    * layout. Of records that have not expired by the slot's own time.
    */
   async digest(shard: SlotShard): Promise<string> {
@@ -106,11 +106,13 @@ export class EngineSlotCopies implements SlotCopies {
     const { snapshot, record } = await this.#freeze(shard);
     const sum = Buffer.alloc(DIGEST_BYTES);
     const space = spaceOf(engine, shard);
-    if (record !== undefined) {
+    for (const [database, { keyspace }] of (record?.databases?.states ?? [{ keyspace: 0 }]).entries()) {
+      if (record === undefined) break;
       const { generation, nowMs } = record;
-      const tx = new SnapshotTransaction({ snapshot, generation, nowMs, hashKey: space.hashKey });
+      const tx = new SnapshotTransaction({ snapshot, generation, keyspace, nowMs, hashKey: space.hashKey });
+      tx.database = database;
       const dump = this.#dumpCommand();
-      const iterator = store.iterate(recordRange(generation, 0), snapshot);
+      const iterator = store.iterate(recordRange({ generation, keyspace }, 0), snapshot);
       for (;;) {
         const entries = await iterator.next(DIGEST_SLICE);
         if (entries.length === 0) break;
@@ -179,7 +181,7 @@ class EngineSnapshotSink implements SnapshotSink {
     await this.#copy.finish();
     this.#isEnded = true;
     const shard = this.#shard;
-    const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds } = this.#state;
+    const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds, databases } = this.#state;
     const { engine, node } = this.#deps;
     const record = {
       replica: shard.log.replica,
@@ -191,6 +193,7 @@ class EngineSnapshotSink implements SnapshotSink {
       nextTreeId: this.#copy.nextTreeId,
       sizeBytes,
       termEnds,
+      databases,
     };
     await shard.whileIdle(async () => {
       let isLogged = false;
@@ -267,11 +270,13 @@ function addToDigest(
   },
 ): void {
   const { key, value, dump, tx } = record;
-  const userKey = key.subarray(RECORD_KEY_OFFSET);
+  const userKey = key.subarray(recordKeyOffset(key));
   reply.rewind(0);
   dump.execute({ argv: Argv.of("DUMP", userKey), reply, tx, stamp: FIRST_LEVEL });
   const head = Buffer.alloc(16);
   writeU64(head, 0, userKey.length);
+  // No key is long enough to use this byte, so database 0 has the digest that it had before there were others.
+  head[0] = tx.database;
   writeU64(head, 8, recordExpireAtMs(value, 0));
   const hash = createHash("sha256").update(head).update(userKey).update(reply.buf.subarray(0, reply.length)).digest();
   for (let at = 0; at < DIGEST_BYTES; at++) sum[at] = (sum[at] as number) ^ (hash[at] as number);

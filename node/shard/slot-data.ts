@@ -12,6 +12,7 @@ import type { AppliedPosition, SlotRecord } from "../engine/slot-record.ts";
 import { MISS, type Transaction, View } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
+import type { DatabaseKey, ReplacedDatabases } from "../meta/databases.ts";
 
 /**
  * After this many misses of one command it reads on the main thread, so that it ends. By then a walk has read
@@ -38,7 +39,7 @@ export interface SlotState extends AppliedPosition {
 
 export interface SlotData {
   readonly tx: Transaction;
-  /** Records, expired ones that are not collected yet included. */
+  /** Records of the databases that clients see, expired ones that are not collected yet included. */
   readonly recordCount: number;
   /** No record that can be removed expires before this; 0 where that is not known yet. Milliseconds since 1970. */
   readonly nextExpiryMs: number;
@@ -49,8 +50,12 @@ export interface SlotData {
   begin(stamp: TransactionStamp, isBeside?: boolean): void;
   /** Whether the transaction would change anything. */
   hasChanges(): boolean;
-  /** Visits the keys of records that the open transaction writes or deletes. Returns false where it removes all others too (FLUSHDB). */
-  visitTouched(visit: (buf: Buffer, start: number, end: number) => void): boolean;
+  /**
+   * Visits the keys of records that the open transaction writes or deletes, but none of the internal database.
+   * Returns false where it also flushes or swaps databases, which `replaced` names.
+   */
+  visitTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): boolean;
+  readonly replaced: ReplacedDatabases;
   /** Keeps the changes; the data is at `state` from now on. Also without changes. */
   commit(state: SlotState): void;
   rollback(): void;
@@ -82,9 +87,14 @@ export function copyRecord(tx: Transaction, key: Buffer): Buffer | undefined {
 }
 
 /** The same in a transaction of its own, read on this thread. Answers MISS only while the database is closed. */
-export function peekRecord(data: SlotData, key: Buffer, nowMs: number): Buffer | undefined | typeof MISS {
+export function peekRecord(
+  data: SlotData,
+  { database, key }: DatabaseKey,
+  nowMs: number,
+): Buffer | undefined | typeof MISS {
   data.begin({ nowMs, seed: 0, level: 1, mayMiss: false });
   try {
+    data.tx.database = database;
     return copyRecord(data.tx, key);
   } catch (thrown) {
     if (thrown !== MISS) throw thrown;

@@ -19,6 +19,7 @@ import { LONG, WHOLE_REPLY } from "../commands/reply-part.ts";
 import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/write-slices.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
+import { type DatabaseKey, nameOfKey } from "../meta/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { type MutableState, replayEntry } from "./entry-replay.ts";
@@ -36,7 +37,7 @@ import { MAX_ENTRY_BYTES, MAX_MISSES, type SlotData, type SlotState, TOO_LARGE }
 import { replayUpTo } from "./slot-replay.ts";
 import { SlotTime } from "./slot-time.ts";
 import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./table-run.ts";
-import { areUnchanged, markKeys, readExpireAtMs } from "./watch-marks.ts";
+import { areUnchanged, isAbsent, markKeys, readExpireAtMs } from "./watch-marks.ts";
 
 const NOT_LEADER: Refusal = { reason: "notLeader" };
 const FENCED: Refusal = { reason: "fenced" };
@@ -116,6 +117,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     context.argv = argv;
     context.reply = reply;
     context.tx = this.data.tx;
+    context.tx.database = argv.database;
     let result: typeof BLOCK | void;
     let hasChanges: boolean;
     try {
@@ -227,7 +229,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     return true;
   }
 
-  watchVersion(key: Buffer): number {
+  watchVersion(key: DatabaseKey): number {
     const nowMs = this.nowMs();
     this.#watchers ??= new KeyWatchers();
     try {
@@ -239,7 +241,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     }
   }
 
-  markWatch(keys: readonly Buffer[]): WatchMark | undefined {
+  markWatch(keys: readonly DatabaseKey[]): WatchMark | undefined {
     return markKeys(this, keys);
   }
 
@@ -247,7 +249,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     return areUnchanged(this.#node, this, watched);
   }
 
-  onTouched(key: Buffer, changed: () => void): () => void {
+  onTouched(key: DatabaseKey, changed: () => void): () => void {
     this.#watchers ??= new KeyWatchers();
     return this.#watchers.onTouched(key, changed);
   }
@@ -423,8 +425,10 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
 
   #touchWatched(watchers: KeyWatchers): void {
     watchers.sweep(this.#node.stamp.nowMs);
-    const areListed = this.data.visitTouched((buf, start, end) => watchers.touch(buf.toString("latin1", start, end)));
-    if (!areListed) watchers.flush();
+    const areListed = this.data.visitTouched((buf, start, end, database) =>
+      watchers.touch(nameOfKey(database, buf, start, end)),
+    );
+    if (!areListed) watchers.replace(this.data.replaced, (key) => isAbsent(this, key));
   }
 
   #abort(thrown: unknown, reply: ReplyWriter, mark: number): "miss" | "refused" {

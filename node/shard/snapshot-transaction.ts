@@ -1,18 +1,17 @@
 /**
- * A Transaction that only reads, over the database at one moment: for the digest of a slot, which commands' own code
+ * A Transaction that only reads, over one key space of the database at one moment: for the digest of a slot, which commands' own code
  * makes. Nothing is cached and nothing misses.
  */
 
 import { OperatingError } from "../base/errors.ts";
 import { type HashKey, hash32 } from "../base/hash.ts";
-import { type Generation, pageKey, recordKey } from "../engine/key-codec.ts";
+import { pageKey, type RecordPlace, recordKey } from "../engine/key-codec.ts";
 import { ReadOnlyTransaction } from "../engine/read-only-transaction.ts";
 import type { StoreSnapshot } from "../engine/store.ts";
 import type { PageNumber, TreeId, View } from "../engine/transaction.ts";
 
-export interface SnapshotPlace {
+export interface SnapshotPlace extends RecordPlace {
   readonly snapshot: StoreSnapshot;
-  readonly generation: Generation;
   readonly hashKey: HashKey;
   readonly nowMs: number;
 }
@@ -26,8 +25,8 @@ export class SnapshotTransaction extends ReadOnlyTransaction {
   }
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
-    const { snapshot, generation } = this.#place;
-    const value = snapshot.getSync(recordKey(generation, hash32(this.hashKey, buf, start, end), { buf, start, end }));
+    const place = this.#place;
+    const value = place.snapshot.getSync(recordKey(place, hash32(this.hashKey, buf, start, end), { buf, start, end }));
     return this.show(value, out);
   }
 

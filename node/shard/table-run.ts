@@ -160,6 +160,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     context.argv = step.argv;
     context.reply = reply;
     context.tx = share.slot.data.tx;
+    context.tx.database = step.argv.database;
     context.tx.random.reseed(seedInBatch(stamp.seed, share.commands.length));
     share.slot.commandCount++;
     const result = step.command.execute(context);
@@ -224,6 +225,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   #runAcross(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | void {
     const { context, replayReply, deps } = this.#node;
     const tx = new TrialTransaction(this, this.#home.slot.data.tx);
+    tx.database = argv.database;
     const mark = reply.mark();
     context.argv = argv;
     context.reply = reply;

@@ -13,8 +13,9 @@ import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, KIND_NOOP, readCommand,
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { findKeyPositions } from "../commands/key-positions.ts";
-import { recordExpireAtMs } from "../engine/record-format.ts";
+import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
 import { MISS } from "../engine/transaction.ts";
+import { type DatabaseKey, nameOf, nameOfKey } from "../meta/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ShardNode } from "./shard-node.ts";
 import { peekRecord, type SlotData } from "./slot-data.ts";
@@ -26,6 +27,9 @@ const ARGUMENT_BYTES = 512;
 /** The former leader's clock may be ahead by so much, and may have shown a client that a key has expired. */
 export const CLOCK_SKEW_MS = 1000;
 
+/** The commands that may write a key in another database than their own. */
+const ACROSS_DATABASES: ReadonlySet<string> = new Set(["move", "copy"]);
+
 /** A replica that serves, so its data is at the end of its log. */
 interface WatchedSlot {
   readonly log: SlotLog;
@@ -34,14 +38,20 @@ interface WatchedSlot {
 }
 
 /** When the key's record expires: 0 never, undefined where there is none. @throws MISS while the database is closed. */
-export function readExpireAtMs(slot: WatchedSlot, key: Buffer): number | undefined {
+export function readExpireAtMs(slot: WatchedSlot, key: DatabaseKey): number | undefined {
   const value = peekRecord(slot.data, key, slot.nowMs());
   if (value === MISS) throw MISS;
   return value && recordExpireAtMs(value, 0);
 }
 
+/** False also where that cannot be read now. */
+export function isAbsent(slot: WatchedSlot, key: DatabaseKey): boolean {
+  const value = peekRecord(slot.data, key, slot.nowMs());
+  return value === undefined || (value !== MISS && isRecordExpired(value, 0, slot.nowMs()));
+}
+
 /** Undefined while the database is closed. */
-export function markKeys(slot: WatchedSlot, keys: readonly Buffer[]): WatchMark | undefined {
+export function markKeys(slot: WatchedSlot, keys: readonly DatabaseKey[]): WatchMark | undefined {
   const { term, index, crc } = slot.log;
   const nowMs = slot.nowMs();
   let lastExpiredMs = 0;
@@ -87,8 +97,9 @@ function hasSameExpiries({ lastExpiredMs, nextExpiryMs }: WatchMark, nowMs: numb
 class LogScan {
   readonly #node: ShardNode;
   readonly #watched: readonly MarkedKeys[];
-  /** The keys of the marks that were reached, as latin1. */
+  /** The keys of the marks that were reached, by `nameOf`, and their databases. */
   readonly #names = new Set<string>();
+  readonly #databases = new Set<number>();
   readonly #header = new EntryHeader();
   readonly #argv = new Argv();
   #reachedCount = 0;
@@ -126,7 +137,10 @@ class LogScan {
     for (; ; this.#reachedCount++) {
       const next = this.#watched[this.#reachedCount];
       if (next?.mark.position.index !== index || next.mark.position.crc !== crc) return;
-      for (const key of next.keys) this.#names.add(key.toString("latin1"));
+      for (const key of next.keys) {
+        this.#names.add(nameOf(key));
+        this.#databases.add(key.database);
+      }
     }
   }
 
@@ -137,11 +151,14 @@ class LogScan {
       at = readCommand(entry, { at, end: entry.end }, argv);
       if (at < 0 || !this.#spend(argv.count * ARGUMENT_BYTES)) return false;
       const command = this.#node.deps.resolve(argv);
-      const positions = typeof command === "string" ? undefined : findKeyPositions(command.keys, argv);
+      if (typeof command === "string") return false;
+      const positions = findKeyPositions(command.keys, argv);
       // A write without keys, such as FLUSHDB, may change any.
       if (positions === undefined || positions.length === 0) return false;
-      if (positions.some((one) => this.#names.has(argv.buf.toString("latin1", argv.start(one), argv.end(one)))))
-        return false;
+      for (const database of ACROSS_DATABASES.has(command.name) ? this.#databases : [argv.database]) {
+        const isWatched = (at: number) => this.#names.has(nameOfKey(database, argv.buf, argv.start(at), argv.end(at)));
+        if (positions.some(isWatched)) return false;
+      }
     }
     return true;
   }

@@ -11,7 +11,7 @@ import type { BatchStep } from "./executor.ts";
 
 /** A transaction needs all that it scans in memory at once, and the engine keeps some 65,000 scanned records. */
 const MAX_SCANNED_KEYS = 50_000;
-const TOO_MANY_KEYS = `ERR KEYS in a transaction or script takes tables of at most ${MAX_SCANNED_KEYS} keys: use SCAN, or send KEYS alone`;
+const TOO_MANY_KEYS = `ERR KEYS in a transaction or script takes databases of at most ${MAX_SCANNED_KEYS} keys: use SCAN, or send KEYS alone`;
 const IN_STEPS = "ERR this command reads all slots in steps, so it cannot be part of a transaction or script";
 
 /** The open run (table-run.ts). */
@@ -37,7 +37,7 @@ export function runOverTable(run: TableSlots, step: BatchStep, reply: ReplyWrite
   if (fanOut?.over !== "leaders") scan(run, step.argv, ask).write(reply);
   else if (fanOut.join === "keyRange") reply.error(IN_STEPS);
   else if (fanOut.join === "anyValue") reply.raw(findAny(run, ask));
-  else if (fanOut.join === "arrays" && countKeys(run) > MAX_SCANNED_KEYS) reply.error(TOO_MANY_KEYS);
+  else if (fanOut.join === "arrays" && countKeys(run, step.argv) > MAX_SCANNED_KEYS) reply.error(TOO_MANY_KEYS);
   else joinLeaders({ join: fanOut.join, pick: 0 }, askAll(run, ask), reply);
 }
 
@@ -70,15 +70,21 @@ function findAny({ reach: { slots }, seed }: TableSlots, ask: (slot: number) => 
 function scan(run: TableSlots, argv: Argv, ask: (slot: number, question: Argv) => Buffer): ScanJoin {
   const join = new ScanJoin(argv, run.reach.slots);
   for (let keyCount = 0, isFirst = true; !join.isDone; isFirst = false) {
-    keyCount += run.transactionOf(join.slot).recordCount();
+    keyCount += countIn(run, join.slot, argv);
     if (keyCount > MAX_SCANNED_KEYS && !isFirst) join.stop();
     else join.add(ask(join.slot, join.question()));
   }
   return join;
 }
 
-function countKeys(run: TableSlots): number {
+function countKeys(run: TableSlots, argv: Argv): number {
   let count = 0;
-  for (let slot = 0; slot < run.reach.slots; slot++) count += run.transactionOf(slot).recordCount();
+  for (let slot = 0; slot < run.reach.slots; slot++) count += countIn(run, slot, argv);
   return count;
+}
+
+function countIn(run: TableSlots, slot: number, { database }: Argv): number {
+  const tx = run.transactionOf(slot);
+  tx.database = database;
+  return tx.recordCount();
 }

@@ -7,6 +7,7 @@
 
 import type { ByteReader } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
+import { DATABASE_COUNT, type DatabaseKey } from "../meta/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import { readPosition, writePosition } from "./binlog-sync.ts";
 import type { MessageCodec } from "./message-codec.ts";
@@ -17,7 +18,7 @@ const MARK_BYTES = 36;
 export interface Watch {
   readonly table: number;
   readonly slot: number;
-  readonly keys: readonly Buffer[];
+  readonly keys: readonly DatabaseKey[];
 }
 
 export const watchCodec: MessageCodec<Watch> = {
@@ -122,11 +123,24 @@ function readMark(input: ByteReader): WatchMark {
   return { position: readPosition(input), lastExpiredMs: input.u64(), nextExpiryMs: input.u64() };
 }
 
-function writeKeys(out: ByteWriter, keys: readonly Buffer[]): void {
+/** There is at least one key. So a count of 0 can say that the true one follows, and that each key has its database before it. */
+function writeKeys(out: ByteWriter, keys: readonly DatabaseKey[]): void {
+  const hasDatabases = keys.some(({ database }) => database !== 0);
+  if (hasDatabases) out.varint(0);
   out.varint(keys.length);
-  for (const key of keys) out.bytes(key, 0, key.length);
+  for (const { database, key } of keys) {
+    if (hasDatabases) out.u8(database);
+    out.bytes(key, 0, key.length);
+  }
 }
 
-function readKeys(input: ByteReader): Buffer[] {
-  return Array.from({ length: input.count(1) }, () => input.bytes());
+function readKeys(input: ByteReader): DatabaseKey[] {
+  const first = input.count(1);
+  const length = first || input.count(2);
+  if (length === 0) throw protocolError("a watch without keys");
+  return Array.from({ length }, () => {
+    const database = first === 0 ? input.u8() : 0;
+    if (database >= DATABASE_COUNT) throw protocolError(`a watch in the database ${database}`);
+    return { database, key: input.bytes() };
+  });
 }

@@ -15,6 +15,7 @@ import {
 } from "../../node/engine/record-format.ts";
 import { SCANNED_VALUE_BYTES } from "../../node/engine/record-pack.ts";
 import { type Transaction, View } from "../../node/engine/transaction.ts";
+import { DATABASE_COUNT, INTERNAL_DATABASE } from "../../node/meta/databases.ts";
 import { budget } from "../support/random-budget.ts";
 
 export interface TransactionHarness {
@@ -106,6 +107,9 @@ export type Operation =
     }
   | { readonly kind: "deletePage"; readonly page: number }
   | { readonly kind: "discardTree" }
+  | { readonly kind: "select"; readonly database: number }
+  | { readonly kind: "swap"; readonly one: number; readonly other: number }
+  | { readonly kind: "flushDatabase" }
   | { readonly kind: "flushAll" };
 
 const key = fc.string({ unit: fc.constantFrom("a", "b", "c", "d", "é"), minLength: 0, maxLength: 2 });
@@ -118,6 +122,8 @@ const value = fc.oneof(
 );
 const page = fc.integer({ min: 1, max: 4 });
 const fill = fc.nat(255);
+const DATABASES = [0, 1, DATABASE_COUNT - 1, INTERNAL_DATABASE];
+const visible = fc.constantFrom(...DATABASES.slice(0, -1));
 
 export const operation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 8, arbitrary: fc.record({ kind: fc.constant("write" as const), key, value }) },
@@ -147,20 +153,55 @@ export const operation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("deletePage" as const), page }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("discardTree" as const) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("flushAll" as const) }) },
+  {
+    weight: 3,
+    arbitrary: fc.record({ kind: fc.constant("select" as const), database: fc.constantFrom(0, ...DATABASES) }),
+  },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("swap" as const), one: visible, other: visible }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant("flushDatabase" as const) }) },
 );
 
-/** The state that operations make: records, and the pages of one tree at a time. */
-export class SlotModel {
-  records = new Map<string, string>();
+class DatabaseModel {
+  readonly records: Map<string, string>;
   /** Keys of the records that have an expiry. */
-  expiring = new Set<string>();
+  readonly expiring: Set<string>;
+
+  constructor(copied?: DatabaseModel) {
+    this.records = new Map(copied?.records);
+    this.expiring = new Set(copied?.expiring);
+  }
+}
+
+/** The state that operations make: records by database, and the pages of one tree at a time. */
+export class SlotModel {
+  databases = new Map(DATABASES.map((database) => [database, new DatabaseModel()]));
+  database = 0;
   pages = new Map<number, Buffer>();
   tree = 0;
 
+  get records(): Map<string, string> {
+    return this.of(this.database).records;
+  }
+
+  get expiring(): Set<string> {
+    return this.of(this.database).expiring;
+  }
+
+  of(database: number): DatabaseModel {
+    return this.databases.get(database) as DatabaseModel;
+  }
+
+  /** No record refers to the tree, so a flush may take it or leave it. */
+  flush(databases: readonly number[]): void {
+    for (const database of databases) this.databases.set(database, new DatabaseModel());
+    this.pages.clear();
+    this.tree = 0;
+  }
+
   clone(): SlotModel {
     const copy = new SlotModel();
-    copy.records = new Map(this.records);
-    copy.expiring = new Set(this.expiring);
+    copy.databases = new Map(DATABASES.map((database) => [database, new DatabaseModel(this.of(database))]));
+    copy.database = this.database;
     copy.pages = new Map(this.pages);
     copy.tree = this.tree;
     return copy;
@@ -169,6 +210,9 @@ export class SlotModel {
 
 /** Does the same to a transaction and to the model, and compares what both read on the way. */
 export function applyOperation(tx: Transaction, model: SlotModel, each: Operation): void {
+  tx.database = model.database;
+  const isInternal = model.database === INTERNAL_DATABASE;
+  if (isInternal && (each.kind === "writeExpiring" || each.kind === "flushDatabase")) return;
   switch (each.kind) {
     case "write":
       writeText(tx, each.key, each.value);
@@ -195,11 +239,22 @@ export function applyOperation(tx: Transaction, model: SlotModel, each: Operatio
       break;
     case "flushAll":
       tx.flushAll();
-      model.records.clear();
-      model.expiring.clear();
-      model.pages.clear();
-      model.tree = 0;
+      model.flush(DATABASES.slice(0, -1));
       break;
+    case "flushDatabase":
+      tx.flushDatabase();
+      model.flush([model.database]);
+      break;
+    case "select":
+      tx.database = each.database;
+      model.database = each.database;
+      break;
+    case "swap": {
+      tx.swapDatabases(each.one, each.other);
+      const first = model.of(each.one);
+      model.databases.set(each.one, model.of(each.other)).set(each.other, first);
+      break;
+    }
     default:
       applyPageOperation(tx, model, each);
   }
@@ -263,12 +318,16 @@ function applyPageOperation(tx: Transaction, model: SlotModel, each: PageOperati
 
 /** Compares all that can be read with the model. */
 export function compareWithModel(tx: Transaction, model: SlotModel): void {
-  expect(tx.recordCount()).toBe(model.records.size);
-  expect(tx.expiringCount()).toBe(model.expiring.size);
-  for (const name of ["", "a", "b", "ab", "é", "cc", ...model.records.keys()]) {
-    expect(readText(tx, name)).toBe(model.records.get(name));
+  for (const [database, { records, expiring }] of model.databases) {
+    tx.database = database;
+    const names = ["", "a", "b", "ab", "é", "cc", ...records.keys()];
+    expect([tx.recordCount(), tx.expiringCount(), names.map((name) => readText(tx, name)), scanAll(tx)]).toEqual([
+      records.size,
+      expiring.size,
+      names.map((name) => records.get(name)),
+      inHashOrder(tx, records, expiring),
+    ]);
   }
-  expect(scanAll(tx)).toEqual(inHashOrder(tx, model.records, model.expiring));
   const view = new View();
   for (const [number, bytes] of model.pages) {
     tx.readPage(model.tree, number, view);
@@ -368,7 +427,11 @@ export function describeTransaction(name: string, create: () => Promise<Transact
       await fc.assert(
         fc.asyncProperty(runs, async (list) => {
           let model = new SlotModel();
-          await slot.run((tx) => tx.flushAll());
+          await slot.run((tx) => {
+            tx.database = INTERNAL_DATABASE;
+            for (const [name] of scanAll(tx)) deleteText(tx, name);
+            tx.flushAll();
+          });
           for (const { operations, keeps } of list) {
             const after = await slot.run((tx) => {
               const next = model.clone();

@@ -56,7 +56,7 @@ const command = fc
   .map((words) => Argv.of(...words.map((word) => Buffer.from(word, "latin1"))));
 const protocol = fc.constantFrom(2 as const, 3 as const);
 
-const keys = fc.array(bytes, { maxLength: 3 });
+const keys = fc.array(fc.record({ database: fc.constantFrom(0, 0, 0, 9, 16), key: bytes }), { maxLength: 3 });
 const mark = fc.record({ position, lastExpiredMs: u64, nextExpiryMs: u64 });
 const since = fc.record({ epoch: u64, watched: fc.array(fc.record({ keys, mark }), { maxLength: 3 }) });
 

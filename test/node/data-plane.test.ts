@@ -137,7 +137,7 @@ test("a WATCH while a full disk keeps the database closed ends its EXEC with nil
   const { shard } = node.replica(0);
   const routes = new Routes(nodeIdOf(1), node.clock);
   const watch = new Watch(routes, { table: { id: TABLE, slots: 1 }, slot: 0 });
-  watch.addHere(node.plane.executors, [Buffer.from("a")]);
+  watch.addHere(node.plane.executors, [{ database: 0, key: Buffer.from("a") }]);
   expect(watch.lastMark).toBeUndefined();
   expect(watch.isIntactHere(shard)).toBe(false);
   expect(await node.run(1, "GET", "b")).toBe("$1\r\n1\r\n");

@@ -51,6 +51,10 @@ export const anyBytes = fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.f
 export const anyId128 = fc
   .uint8Array({ minLength: 16, maxLength: 16 })
   .map((bytes) => Buffer.from(bytes).toString("hex"));
+export const anyWatchedKeys = fc.array(fc.record({ database: fc.constantFrom(0, 0, 1, 15), key: anyBytes }), {
+  minLength: 1,
+  maxLength: 4,
+});
 export const anyWatchMark = fc.record({
   position: fc.record({ term: anyU64, index: anyU64, crc: anyU32 }),
   lastExpiredMs: anyU64,

@@ -9,6 +9,7 @@ import { type Decoded, decodeReplies } from "./reply-decoder.ts";
 
 export class EngineCommands {
   harness: EngineHarness;
+  database = 0;
   readonly #commands: ReadonlyMap<string, DataCommand>;
   readonly #reply = new ReplyWriter();
 
@@ -24,6 +25,7 @@ export class EngineCommands {
     const reply = this.#reply;
     await this.harness.run((tx) => {
       reply.rewind(0);
+      tx.database = this.database;
       command.execute({ argv, reply, tx });
     });
     const replies = decodeReplies(Buffer.from(reply.buf.subarray(0, reply.length)));

@@ -31,9 +31,13 @@ export class MapSlotData implements SlotData {
     return this.tx.hasChanges();
   }
 
-  visitTouched(visit: (buf: Buffer, start: number, end: number) => void): boolean {
+  visitTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): boolean {
     this.tx.forEachTouched(visit);
     return !this.tx.isFlushed;
+  }
+
+  get replaced(): SlotData["replaced"] {
+    return this.tx.replaced;
   }
 
   commit(state: SlotState): void {

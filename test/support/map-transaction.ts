@@ -9,7 +9,7 @@
 import { assert } from "../../node/base/assert.ts";
 import { type HashKey, hash32 } from "../../node/base/hash.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { hasRecordExpiry } from "../../node/engine/record-format.ts";
+import { hasRecordExpiry, recordTreeIds } from "../../node/engine/record-format.ts";
 import {
   MISS,
   type PageChange,
@@ -18,6 +18,7 @@ import {
   type TreeId,
   View,
 } from "../../node/engine/transaction.ts";
+import { ALL_DATABASES, DATABASE_COUNT } from "../../node/meta/databases.ts";
 
 const POISON = 0xaa;
 /** An edited page's buffer is longer than the page by this. */
@@ -25,8 +26,21 @@ const SPARE_BYTES = 8;
 /** A command that was run again this often without an end reads something new each time: not restartable. */
 const MAX_ATTEMPTS = 100_000;
 
-/** Pages that exist and those deleted, by `tree:page`; records by their key as latin1; undefined is deleted. */
+/** Pages that exist and those deleted, by `tree:page`; records by `recordName`; undefined is deleted. */
 type Changes = Map<string, Buffer | undefined>;
+
+/** A record's key as latin1. In another database than 0 a character beyond latin1 stands before it. */
+function recordName(database: number, key: string): string {
+  return database === 0 ? key : `${String.fromCharCode(256 + database)}${key}`;
+}
+
+function databaseOf(name: string): number {
+  return name.charCodeAt(0) > 256 ? name.charCodeAt(0) - 256 : 0;
+}
+
+function keyOf(name: string): string {
+  return databaseOf(name) === 0 ? name : name.slice(1);
+}
 
 /** A generator that knows whether it was used since it was seeded. */
 class CountingPrng extends Prng {
@@ -56,6 +70,8 @@ export interface MapTransactionOptions {
 export class MapTransaction implements Transaction {
   nowMs = 1_700_000_000_000;
   seed = 1;
+  database = 0;
+  replaced = { flushed: 0, swapped: 0 };
   readonly random = new CountingPrng(1);
   readonly hashKey: HashKey;
   readonly missEverything: boolean;
@@ -94,23 +110,24 @@ export class MapTransaction implements Transaction {
     this.random.reseed(this.seed);
     this.#treeIdAtBegin = this.#nextTreeId;
     this.readCount = 0;
+    this.database = 0;
   }
 
   /** Whether the overlay holds any change. */
   hasChanges(): boolean {
-    return this.#records.size + this.#pages.size + this.#discarded.size > 0 || this.#isFlushed;
+    return this.#records.size + this.#pages.size + this.#discarded.size > 0 || this.isFlushed;
   }
 
-  /** Whether FLUSHDB is among the changes. */
+  /** Whether a flush or a swap is among the changes. */
   get isFlushed(): boolean {
-    return this.#isFlushed;
+    return (this.replaced.flushed | this.replaced.swapped) !== 0;
   }
 
   /** Visits the user keys of the records that a commit would write or delete. */
-  forEachTouched(visit: (buf: Buffer, start: number, end: number) => void): void {
+  forEachTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): void {
     for (const name of this.#records.keys()) {
-      const key = Buffer.from(name, "latin1");
-      visit(key, 0, key.length);
+      const key = Buffer.from(keyOf(name), "latin1");
+      if (databaseOf(name) < DATABASE_COUNT) visit(key, 0, key.length, databaseOf(name));
     }
   }
 
@@ -161,7 +178,7 @@ export class MapTransaction implements Transaction {
   }
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
-    const key = buf.toString("latin1", start, end);
+    const key = recordName(this.database, buf.toString("latin1", start, end));
     const name = `record:${key}`;
     const changed = this.#records.has(key);
     if (!changed) this.#touch(name);
@@ -179,7 +196,7 @@ export class MapTransaction implements Transaction {
     bodyEnd: number,
   ): void {
     assert(bodyStart >= 0 && bodyStart <= bodyEnd && bodyEnd <= body.length, "a record's body lies in its buffer");
-    const name = key.buf.toString("latin1", key.start, key.end);
+    const name = recordName(this.database, key.buf.toString("latin1", key.start, key.end));
     const value = Buffer.concat([head, body.subarray(bodyStart, bodyEnd)]);
     assert(value.length > 0, "a record's value has at least its header");
     this.#heads.set(name, { head, copy: Buffer.from(head) });
@@ -188,7 +205,10 @@ export class MapTransaction implements Transaction {
   }
 
   deleteRecord(buf: Buffer, start: number, end: number): void {
-    const name = buf.toString("latin1", start, end);
+    this.#remove(recordName(this.database, buf.toString("latin1", start, end)));
+  }
+
+  #remove(name: string): void {
     this.#takeBack(`record:${name}`);
     this.#heads.delete(name);
     if (this.records.has(name) && !this.#isFlushed) this.#records.set(name, undefined);
@@ -275,7 +295,39 @@ export class MapTransaction implements Transaction {
     return values.filter((value) => value !== undefined && hasRecordExpiry(value, 0)).length;
   }
 
+  flushDatabase(): void {
+    this.#flush(1 << this.database);
+  }
+
   flushAll(): void {
+    this.#flush(ALL_DATABASES);
+  }
+
+  swapDatabases(one: number, other: number): void {
+    if (one === other) return;
+    this.replaced.swapped |= (1 << one) | (1 << other);
+    const moved = this.#take((1 << one) | (1 << other));
+    for (const [name, value] of moved) {
+      this.#records.set(recordName(one + other - databaseOf(name), keyOf(name)), value);
+    }
+  }
+
+  /** Removes the records of a set of databases, and answers them. */
+  #take(databases: number): (readonly [string, Buffer])[] {
+    const names = this.#allNames().filter((name) => databases & (1 << databaseOf(name)));
+    const taken = names.map((name) => [name, (this.#records.get(name) ?? this.records.get(name)) as Buffer] as const);
+    for (const name of names) this.#remove(name);
+    return taken;
+  }
+
+  #flush(databases: number): void {
+    this.replaced.flushed |= databases;
+    if (databases % 2 === 0 || this.#allNames().some((name) => (databases & (1 << databaseOf(name))) === 0)) {
+      for (const [, value] of this.#take(databases)) {
+        for (const tree of recordTreeIds(value, 0, value.length)) this.discardTree(tree);
+      }
+      return;
+    }
     this.#isFlushed = true;
     this.#records.clear();
     this.#pages.clear();
@@ -336,9 +388,14 @@ export class MapTransaction implements Transaction {
     this.#pages = new Map();
     this.#discarded = new Set();
     this.#isFlushed = false;
+    this.replaced = { flushed: 0, swapped: 0 };
   }
 
   #recordNames(): string[] {
+    return this.#allNames().filter((name) => databaseOf(name) === this.database);
+  }
+
+  #allNames(): string[] {
     const committed = this.#isFlushed ? [] : [...this.records.keys()].filter((name) => !this.#records.has(name));
     const changed = [...this.#records].filter(([, value]) => value !== undefined).map(([name]) => name);
     return [...committed, ...changed];
@@ -347,14 +404,14 @@ export class MapTransaction implements Transaction {
   #recordsByHash(): { readonly hash: number; readonly name: string }[] {
     return this.#recordNames()
       .map((name) => {
-        const key = Buffer.from(name, "latin1");
+        const key = Buffer.from(keyOf(name), "latin1");
         return { hash: hash32(this.hashKey, key, 0, key.length), name };
       })
       .sort((a, b) => a.hash - b.hash || (a.name < b.name ? -1 : 1));
   }
 
   #keyView(name: string): View {
-    const buf = Buffer.from(name, "latin1");
+    const buf = Buffer.from(keyOf(name), "latin1");
     return { buf, start: 0, end: buf.length, lookBeforeEnd: 0 };
   }
 

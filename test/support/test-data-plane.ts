@@ -42,6 +42,8 @@ export class TestDataPlane {
   readonly clock: VirtualClock;
   readonly plane: DataPlane;
   readonly fatals: unknown[] = [];
+  /** What `run` runs in. */
+  database = 0;
   readonly #reply = new ReplyWriter();
   #isDead = false;
 
@@ -93,6 +95,7 @@ export class TestDataPlane {
   /** Runs a command within the current turn; waits for what it misses. */
   async run(slot: number, ...parts: readonly (string | number)[]): Promise<string> {
     const argv = Argv.of(...parts);
+    argv.database = this.database;
     const command = registry.resolve(argv);
     if (typeof command === "string" || command.scope !== "data") throw new Error(String(command));
     for (;;) {
@@ -100,7 +103,7 @@ export class TestDataPlane {
       const shard = this.replica(slot).shard;
       const outcome: Outcome = shard.execute(command, argv, this.#reply);
       if (outcome === "done") return this.#reply.buf.toString("latin1", 0, this.#reply.length);
-      if (outcome === "long") return await new TestRun(shard, parts).finish();
+      if (outcome === "long") return await new TestRun(shard, argv).finish();
       if (outcome !== "miss") throw new Error(`${outcome} ${JSON.stringify(shard.refusal)}`);
       await shard.loaded();
     }

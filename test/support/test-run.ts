@@ -10,8 +10,8 @@ export type Parts = readonly (string | number)[];
 
 const registry = new CommandRegistry<never>(dataCommands);
 
-export function callOf(parts: Parts) {
-  const argv = Argv.of(...parts);
+export function callOf(parts: Parts | Argv) {
+  const argv = parts instanceof Argv ? parts : Argv.of(...parts);
   const command = registry.resolve(argv);
   if (typeof command === "string" || command.scope !== "data") throw new Error(String(command));
   return { command, argv };
@@ -55,7 +55,7 @@ export class TestRun {
   readonly #executor: SlotExecutor;
   readonly #reply = new ReplyWriter();
 
-  constructor(executor: SlotExecutor, parts: Parts, protocol: Protocol = 2) {
+  constructor(executor: SlotExecutor, parts: Parts | Argv, protocol: Protocol = 2) {
     const { command, argv } = callOf(parts);
     this.run = executor.beginLong(command, argv);
     this.#executor = executor;

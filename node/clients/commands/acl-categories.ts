@@ -54,8 +54,8 @@ const SORTS = ["sort", "sort_ro"];
 
 /** What does not follow from group and flags. Here some commands of Redis's administrators are open to a table's users. */
 const LISTED: Readonly<Partial<Record<Category, readonly string[]>>> = {
-  keyspace: ["dbsize", "flushdb", "flushall", "swapdb", "move"],
-  write: ["function|flush", "swapdb", "move"],
+  keyspace: ["dbsize", "flushdb", "flushall", "swapdb"],
+  write: ["function|flush"],
   dangerous: [
     "flushdb",
     "flushall",

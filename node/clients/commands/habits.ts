@@ -43,7 +43,6 @@ function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
 
 const NO_REPLICAOF =
   "ERR REPLICAOF is not how replicas are made here: set the table's replicas (spec.replicas of its PikaTable)";
-const NO_DATABASES = "ERR there are no numbered databases: tables are isolated from each other";
 
 function save(session: Session): ReturnType<Execute> {
   return session.node
@@ -74,6 +73,4 @@ export const habitCommands = defineSessionCommands("server", [
   ["role", 1, ["fast", ...ANY_TIME], role],
   ["replicaof", 3, ["admin", "stale"], refuse(NO_REPLICAOF)],
   ["slaveof", 3, ["admin", "stale"], refuse(NO_REPLICAOF)],
-  ["swapdb", 3, ["fast"], refuse(NO_DATABASES)],
-  ["move", 3, ["fast"], refuse(NO_DATABASES)],
 ]);

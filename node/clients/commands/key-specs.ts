@@ -50,7 +50,7 @@ const USES: Readonly<Record<string, string>> = {
   "RW+access+delete@1..-2": "blpop brpop bzpopmin bzpopmax",
   "RW+access+delete@#1": "lmpop zmpop",
   "RW+access+delete@#2": "blmpop bzmpop",
-  "RW+access+update@1": "getex getset incr decr incrby decrby incrbyfloat hincrby hincrbyfloat zincrby setbit",
+  "RW+access+update@1": "getex getset incr decr incrby decrby incrbyfloat hincrby hincrbyfloat zincrby setbit move",
   "RW+access+update+variable_flags@1": "set bitfield",
   "RW+delete@1": "ltrim lrem hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim",
   "RW+insert@1": "append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd",

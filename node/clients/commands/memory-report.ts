@@ -58,7 +58,7 @@ const TABLE_PARTS = ["overhead.hashtable.main", "overhead.hashtable.expires", "o
 
 async function stats(session: Session): Promise<LaterReply> {
   const keyspace = await session.node.info(["keyspace"]);
-  const keyCount = Number(/keys=(\d+)/.exec(keyspace)?.[1] ?? 0);
+  const keyCount = [...keyspace.matchAll(/keys=(\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
   const lines = session.node.infoLines("memory");
   const figures = figuresOf(session, keyCount);
   return (reply) => {

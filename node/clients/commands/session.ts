@@ -24,8 +24,8 @@ export interface SessionAccess {
   readonly table: { readonly id: TableId; readonly name: string; readonly slots: number };
   /** `default`, the name of a table, or `admin`. */
   readonly userName: string;
-  /** The table that SELECT 0 enters: the one that the connection logged in to; the administrator's is `default`. */
-  readonly homeName: string;
+  /** The selected one of the table's numbered databases. */
+  readonly database: number;
   readonly isAuthenticated: boolean;
   /** Logged in as administrator: may enter any table, and see and close its clients. */
   readonly isAdmin: boolean;

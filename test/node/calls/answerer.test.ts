@@ -92,7 +92,7 @@ async function start(options: HarnessOptions & { readonly knowsNoTables?: boolea
       return ask((id) => answerer.handlers.forward(link, id, { ...forward, watchId: undefined, ...over }));
     },
     watch: (key: Buffer) =>
-      Number(ask((id) => answerer.handlers.watch(link, id, { table: 1, slot: 0, keys: [key] }))[0]),
+      Number(ask((id) => answerer.handlers.watch(link, id, { table: 1, slot: 0, keys: [{ database: 0, key }] }))[0]),
   };
 }
 
@@ -250,7 +250,7 @@ test.each([
 test("a watch in a lane counts against the link's limit, unless it is refused", async () => {
   const { answerer, executor, link, watch } = await start();
   const key = Buffer.alloc(32 * 1024);
-  const keys = new Array<Buffer>(2044).fill(key);
+  const keys = Array.from({ length: 2044 }, () => ({ database: 0, key }));
   const ask = (id: number) => {
     const texts: string[] = [];
     link.answers.set(id, texts);

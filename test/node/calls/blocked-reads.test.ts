@@ -166,7 +166,7 @@ describe.each([
     const [first, second] = [await wait("XREAD BLOCK 0 STREAMS s 0"), await wait("XREAD BLOCK 0 STREAMS s 0")];
     const { promise, resolve } = Promise.withResolvers<void>();
     executor.loaded = () => promise;
-    executor.onTouched(Buffer.from("s"), () => execute.mockReturnValueOnce("miss"));
+    executor.onTouched({ database: 0, key: Buffer.from("s") }, () => execute.mockReturnValueOnce("miss"));
     await write("XADD s 1 f v");
     await (await own.raw(via)).send(commands("CLIENT UNBLOCK 2")).expect(":1\r\n");
     await first.expect("*-1\r\n");

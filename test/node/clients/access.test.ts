@@ -136,7 +136,7 @@ it("SELECT 0 enters the table that was authenticated for; the administrator's is
     .send(command("MULTI") + command("SELECT", 0) + command("EXEC") + command("SELECT", "default"))
     .expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n+OK\r\n");
   await orders.send(command("MULTI") + command("SELECT", 0)).expect(`+OK\r\n${refused}`);
-  await plain.send(command("SELECT", 1)).expect("-ERR DB index is out of range\r\n");
+  await plain.send(command("SELECT", 16)).expect("-ERR DB index is out of range\r\n");
 });
 
 const WITH_NAME =

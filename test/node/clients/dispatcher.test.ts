@@ -95,7 +95,7 @@ describe("refusals", () => {
       command("RENAME", "a", "b"),
       "-CROSSSLOT Keys in request don't hash to the same slot: 'a' and 'b'; give them one {hash tag}, or set 'leaders: Together' for the table\r\n",
     ],
-    [command("SELECT", 1), "-ERR DB index is out of range\r\n"],
+    [command("SELECT", 16), "-ERR DB index is out of range\r\n"],
     [command("EXEC"), "-ERR EXEC without MULTI\r\n"],
     [command("DISCARD"), "-ERR DISCARD without MULTI\r\n"],
   ])("answers %j", async (bytes, reply) => {

@@ -74,7 +74,7 @@ test("collections in tree form are moved and copied with all their trees", () =>
 test("COPY's options", () => {
   expect(run.call("COPY", "short", "short")).toEqual({ error: "ERR source and destination objects are the same" });
   expect(run.call("COPY", "short", "new", "DB", "0")).toBe(1);
-  expect(run.call("COPY", "short", "new", "DB", "1")).toEqual({ error: "ERR DB index is out of range" });
+  expect(run.call("COPY", "short", "new", "DB", "16")).toEqual({ error: "ERR DB index is out of range" });
   expect(run.call("COPY", "short", "new", "DB", "x")).toEqual({ error: "ERR value is not an integer or out of range" });
   expect(run.call("COPY", "short", "new", "DB")).toEqual({ error: "ERR syntax error" });
   expect(run.call("COPY", "none", "new")).toBe(0);

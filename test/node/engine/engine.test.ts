@@ -100,7 +100,7 @@ class Scenario {
     else if (each.kind === "doubtFlush") await this.#failFlush(true);
     else if (each.kind === "turn") await nextTurn();
     else if (each.kind === "shut") await this.#shut();
-    else if (each.kind === "collect") await engine.garbage.collect().catch(expectFullOrClosed);
+    else if (each.kind === "collect") await this.#collect();
     else if (each.kind === "revert") await this.#replayAfter(() => engine.revert(this.harness.space));
     else {
       await this.#replayAfter(async () => {
@@ -112,6 +112,11 @@ class Scenario {
     }
     await this.harness.run((tx) => compareWithModel(tx, this.model));
     expect(this.harness.failures).toEqual([]);
+  }
+
+  async #collect(): Promise<void> {
+    const { garbage, keyspaces } = this.harness.engine;
+    for (const collector of [keyspaces, garbage]) await collector.collect().catch(expectFullOrClosed);
   }
 
   /**

@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
-import { LoadedRanges } from "../../../node/engine/loaded-range.ts";
+import { LoadedRanges, type ScanStart } from "../../../node/engine/loaded-range.ts";
 import { Misses } from "../../../node/engine/misses.ts";
 import type { ReadPath } from "../../../node/engine/read-path.ts";
 import { RecordPack } from "../../../node/engine/record-pack.ts";
-import type { SlotSpace } from "../../../node/engine/slot-space.ts";
 import { MISS } from "../../../node/engine/transaction.ts";
 import { EngineHarness } from "../../support/engine-harness.ts";
 
@@ -14,7 +13,7 @@ function record(): { misses: Misses; loads: unknown[]; ranges: LoadedRanges } {
     shouldMiss: (isForcedSync: boolean) => !isForcedSync,
     load: async (entry: { readonly hash: number }) => void loads.push(entry.hash),
     ranges: new LoadedRanges(),
-    loadRange: async (_: SlotSpace, fromHash: number, limit: number) => void loads.push([fromHash, limit]),
+    loadRange: async ({ fromHash }: ScanStart, limit: number) => void loads.push([fromHash, limit]),
   };
   return { misses: new Misses(reads as unknown as ReadPath), loads, ranges: reads.ranges };
 }
@@ -49,22 +48,22 @@ test("nothing is missed once reads are made here", () => {
 test("a scan that needs more than the last piece gets a larger one, from elsewhere a small one", async () => {
   const { misses, loads, ranges } = record();
   const { space } = await EngineHarness.open();
-  expect(misses.rangeFrom(space, 5)).toBeUndefined();
+  expect(misses.rangeFrom({ space, keyspace: 0, fromHash: 5 })).toBeUndefined();
   space.isComplete = false;
-  missed(() => misses.rangeFrom(space, 5));
+  missed(() => misses.rangeFrom({ space, keyspace: 0, fromHash: 5 }));
   await misses.load();
   const { generation, settleCount } = space;
-  const short = { space, generation, settleCount, fromHash: 5, limit: 128, pack: new RecordPack() };
+  const short = { space, keyspace: 0, generation, settleCount, fromHash: 5, limit: 128, pack: new RecordPack() };
   ranges.add(short);
-  expect(misses.rangeFrom(space, 5)).toBe(short);
-  missed(() => misses.missRange(space, 5));
+  expect(misses.rangeFrom({ space, keyspace: 0, fromHash: 5 })).toBe(short);
+  missed(() => misses.missRange({ space, keyspace: 0, fromHash: 5 }));
   await misses.load();
-  missed(() => misses.missRange(space, 9));
+  missed(() => misses.missRange({ space, keyspace: 0, fromHash: 9 }));
   await misses.load();
   // A flush makes a long piece stale: the scan goes on with as long a one.
   ranges.add({ ...short, limit: 8192 });
   space.settleCount++;
-  missed(() => misses.rangeFrom(space, 5));
+  missed(() => misses.rangeFrom({ space, keyspace: 0, fromHash: 5 }));
   await misses.load();
   expect(loads).toEqual([
     [5, 128],
@@ -79,13 +78,13 @@ test("a long piece goes once its scan is through, but not while the command want
   const { space } = await EngineHarness.open();
   space.isComplete = false;
   const { generation, settleCount } = space;
-  const long = { space, generation, settleCount, fromHash: 5, limit: 8192, pack: new RecordPack() };
+  const long = { space, keyspace: 0, generation, settleCount, fromHash: 5, limit: 8192, pack: new RecordPack() };
   ranges.add(long);
   misses.noteScanned(long);
-  missed(() => misses.rangeFrom(space, 0));
+  missed(() => misses.rangeFrom({ space, keyspace: 0, fromHash: 0 }));
   misses.forget();
-  expect(misses.rangeFrom(space, 5)).toBe(long);
+  expect(misses.rangeFrom({ space, keyspace: 0, fromHash: 5 })).toBe(long);
   misses.noteScanned(long);
   misses.forget();
-  missed(() => misses.rangeFrom(space, 5));
+  missed(() => misses.rangeFrom({ space, keyspace: 0, fromHash: 5 }));
 });

@@ -26,9 +26,9 @@ test("touched keys and FLUSHDB are known before the commit", async () => {
   const touched: string[] = [];
   tx.forEachTouched((buf, start, end) => touched.push(buf.toString("utf8", start, end)));
   expect(touched).toEqual(["a", "b"]);
-  expect([tx.hasWrites, tx.isFlushed]).toEqual([true, false]);
+  expect([tx.hasWrites, tx.replaced.flushed]).toEqual([true, 0]);
   tx.flushAll();
-  expect(tx.isFlushed).toBe(true);
+  expect(tx.replaced.flushed).toBe(0xffff);
   tx.rollback();
   expect(await harness.run((next) => readText(next, "old"))).toBe("1");
 });

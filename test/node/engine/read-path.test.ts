@@ -24,7 +24,7 @@ test("the flusher holds a slot back until its records are read for a scan, howev
   harness.store.faults.delayRead = async () => {
     dirty.tick += 5;
   };
-  await reads.loadRange(harness.space, 0, 10);
+  await reads.loadRange({ space: harness.space, keyspace: 0, fromHash: 0 }, 10);
   expect(harness.space.holdUntilTick).toBeGreaterThan(dirty.tick);
 });
 

@@ -13,7 +13,10 @@ test("keys and the heads of values are as they were added, and found by hash", (
       records.sort((a, b) => a.hash - b.hash);
       const pack = new RecordPack();
       for (const { hash, key, value } of records) {
-        pack.add({ key: recordKey(1, hash, { buf: key, start: 0, end: key.length }), value });
+        pack.add({
+          key: recordKey({ generation: 1, keyspace: 0 }, hash, { buf: key, start: 0, end: key.length }),
+          value,
+        });
       }
       const view = new View();
       const shown = records.map((_, index) => {

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
+import { nameOf } from "../../../node/meta/databases.ts";
 import { KeyWatchers } from "../../../node/shard/key-watchers.ts";
 
-const KEY = Buffer.from("k");
+const keyOf = (name: string, database = 0) => ({ database, key: Buffer.from(name) });
+const KEY = keyOf("k");
 const never = () => 0;
 
 test("is active only while someone watches", () => {
@@ -14,7 +16,7 @@ test("is active only while someone watches", () => {
   expect(watchers.isActive).toBe(false);
   watchers.versionOf(KEY, 0, never);
   expect(watchers.isActive).toBe(true);
-  watchers.touch("k");
+  watchers.touch(nameOf(KEY));
   expect(watchers.isActive).toBe(false);
 });
 
@@ -32,7 +34,7 @@ test("a key that is expired when first asked for counts as absent, one that expi
   const watchers = new KeyWatchers();
   const first = watchers.versionOf(KEY, 1000, () => 500);
   expect(watchers.versionOf(KEY, 9999, never)).toBe(first);
-  const other = Buffer.from("o");
+  const other = keyOf("o");
   const before = watchers.versionOf(other, 1000, () => 2000);
   expect(watchers.versionOf(other, 1999, never)).toBe(before);
   const after = watchers.versionOf(other, 2000, never);
@@ -42,8 +44,7 @@ test("a key that is expired when first asked for counts as absent, one that expi
 
 test("a flush changes what is there, not what was absent or expired", () => {
   const watchers = new KeyWatchers();
-  const ask = (name: string, expireAtMs: number | undefined) =>
-    watchers.versionOf(Buffer.from(name), 1000, () => expireAtMs);
+  const ask = (name: string, expireAtMs: number | undefined) => watchers.versionOf(keyOf(name), 1000, () => expireAtMs);
   const cases = [
     ["live", 0, true],
     ["later", 2000, true],
@@ -51,7 +52,7 @@ test("a flush changes what is there, not what was absent or expired", () => {
     ["absent", undefined, false],
   ] as const;
   const before = cases.map(([name, at]) => ask(name, at));
-  watchers.flush();
+  watchers.replace({ flushed: 1, swapped: 0 }, () => true);
   const after = cases.map(([name]) => ask(name, undefined));
   expect(after.map((version, i) => version !== before[i])).toEqual(cases.map(([, , isChanged]) => isChanged));
 });
@@ -59,7 +60,7 @@ test("a flush changes what is there, not what was absent or expired", () => {
 test("more versions than the bound are forgotten all at once", () => {
   const watchers = new KeyWatchers();
   const first = watchers.versionOf(KEY, 0, never);
-  for (let i = 0; i < 65_536; i++) watchers.versionOf(Buffer.from(`${i}`), 0, never);
+  for (let i = 0; i < 65_536; i++) watchers.versionOf(keyOf(`${i}`), 0, never);
   expect(watchers.versionOf(KEY, 0, never)).not.toBe(first);
 });
 
@@ -67,12 +68,27 @@ test("hooks fall due by touch and are called by notify, once", () => {
   const watchers = new KeyWatchers();
   let calls = 0;
   watchers.onTouched(KEY, () => calls++);
-  watchers.onTouched(Buffer.from("other"), () => calls++);
-  watchers.touch("k");
+  watchers.onTouched(keyOf("other"), () => calls++);
+  watchers.touch(nameOf(KEY));
   expect(calls).toBe(0);
   watchers.notify();
   watchers.touchAll();
   watchers.notify();
   watchers.notify();
   expect(calls).toBe(2);
+});
+
+test("a swap changes the keys of its two databases that are there before or after it", () => {
+  const watchers = new KeyWatchers();
+  const keys = [keyOf("there", 1), keyOf("comes", 2), keyOf("never", 2), keyOf("there", 3)];
+  const ask = () => keys.map((one) => watchers.versionOf(one, 0, () => (`${one.key}` === "there" ? 0 : undefined)));
+  const woken: number[] = [];
+  for (const key of keys) watchers.onTouched(key, () => woken.push(key.database));
+  const before = ask();
+  watchers.replace({ flushed: 0, swapped: 0b110 }, ({ key }) => `${key}` === "never");
+  watchers.notify();
+  expect([ask().map((version, i) => version !== before[i]), woken]).toEqual([
+    [true, true, false, false],
+    [1, 2, 2],
+  ]);
 });

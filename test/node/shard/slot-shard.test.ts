@@ -198,7 +198,7 @@ test("commands that need room are refused while there is none, others go on", as
 
 test("WATCH sees changes, expiry, FLUSHDB and undone turns, and nothing else", async () => {
   const node = await new TestShards().leadAll();
-  const version = () => node.shard(0).watchVersion(Buffer.from("k"));
+  const version = () => node.shard(0).watchVersion({ database: 0, key: Buffer.from("k") });
   const changes = (change: () => void) => {
     const before = version();
     expect(version()).toBe(before);
@@ -234,8 +234,8 @@ test("hooks are called once, after the commit, and can be forgotten", async () =
   const node = await new TestShards().leadAll();
   const seen: string[] = [];
   const hook = (name: string) => () => seen.push(`${name}:${node.shard(0).state.index}`);
-  node.shard(0).onTouched(Buffer.from("k"), hook("a"));
-  const forget = node.shard(0).onTouched(Buffer.from("k"), hook("b"));
+  node.shard(0).onTouched({ database: 0, key: Buffer.from("k") }, hook("a"));
+  const forget = node.shard(0).onTouched({ database: 0, key: Buffer.from("k") }, hook("b"));
   forget();
   node.run(0, "SET", "other", "1");
   node.run(0, "SET", "k", "1");

@@ -22,7 +22,7 @@ function write(node: TestShards, line: string): void {
 }
 
 function watch(node: TestShards, ...names: readonly string[]): MarkedKeys {
-  const keys = names.map((name) => Buffer.from(name));
+  const keys = names.map((name) => ({ database: 0, key: Buffer.from(name) }));
   return { keys, mark: node.shard(0).markWatch(keys) as WatchMark };
 }
 

@@ -4,9 +4,19 @@ import { Argv } from "../../../node/base/argv.ts";
 import { ByteReader } from "../../../node/base/byte-reader.ts";
 import { type Forward, forwardCodec, forwardSizeBytes } from "../../../node/wire/forward.ts";
 import { protocolError } from "../../../node/wire/protocol-error.ts";
-import { anyBytes, anyU32, anyU64, anyWatchMark, describeCodec, encodeMessage } from "../../support/codec-suite.ts";
+import {
+  anyBytes,
+  anyU32,
+  anyU64,
+  anyWatchedKeys,
+  anyWatchMark,
+  describeCodec,
+  encodeMessage,
+} from "../../support/codec-suite.ts";
 
-const anyCommand = fc.array(anyBytes, { minLength: 1, maxLength: 20 }).map((parts) => Argv.of(...parts));
+const anyCommand = fc
+  .tuple(fc.array(anyBytes, { minLength: 1, maxLength: 20 }), fc.constantFrom(0, 0, 1, 15))
+  .map(([parts, database]) => Object.assign(Argv.of(...parts), { database }));
 const anyCommands = fc.oneof(
   fc.record({ isExec: fc.constant(true), commands: fc.array(anyCommand, { maxLength: 4 }) }),
   fc.record({ isExec: fc.constant(false), commands: anyCommand.map((command) => [command]) }),
@@ -24,7 +34,7 @@ const anyForward: fc.Arbitrary<Forward> = fc
   .map(([header, commands]) => ({ ...header, ...commands }));
 const anySince = fc.record({
   epoch: anyU64,
-  watched: fc.array(fc.record({ mark: anyWatchMark, keys: fc.array(anyBytes, { maxLength: 3 }) }), { maxLength: 3 }),
+  watched: fc.array(fc.record({ mark: anyWatchMark, keys: anyWatchedKeys }), { maxLength: 3 }),
 });
 
 const partsOf = (m: Forward) => ({

@@ -1,4 +1,5 @@
 import fc from "fast-check";
+import { DatabaseMap } from "../../../node/engine/database-map.ts";
 import {
   snapshotAbortCodec,
   snapshotAckCodec,
@@ -36,6 +37,29 @@ describeCodec({
     sizeBytes: anyU64,
     cause: fc.constantFrom("logGone", "diverged", "emptyFollower"),
   }),
+});
+
+const databases = DatabaseMap.first({ keyCount: 2, expiringCount: 1 }).toRecord();
+const plainBegin = {
+  term: 0,
+  position: { term: 0, index: 0, crc: 0 },
+  nowMs: 0,
+  keyCount: 0,
+  expiringCount: 0,
+  sizeBytes: 0,
+};
+const hexOf = (value: number, sizeBytes: number) => value.toString(16).padStart(2 * sizeBytes, "0");
+
+describeCodec({
+  name: "snapshot begin with databases",
+  codec: snapshotBeginCodec,
+  golden: {
+    message: { ...plainBegin, cause: "logGone", databases },
+    hex: `${hexOf(0, 60)} 01 00 00000011 ${databases.states.map((_, i) => hexOf(i, 4) + hexOf(i ? 0 : 2, 8) + hexOf(i ? 0 : 1, 8)).join(" ")}`,
+  },
+  arbitrary: fc
+    .array(fc.record({ term: anyU64, index: anyU64 }), { minLength: 1, maxLength: 3 })
+    .map((termEnds) => ({ ...plainBegin, cause: "logGone" as const, termEnds, databases })),
 });
 
 describeCodec({

@@ -1,12 +1,15 @@
 import fc from "fast-check";
 import { laneWatchCodec, unwatchCodec, watchCodec, watchMadeCodec, watchReplyCodec } from "../../../node/wire/watch.ts";
-import { anyBytes, anyU16, anyU32, anyU64, anyWatchMark, describeCodec } from "../../support/codec-suite.ts";
+import { anyU16, anyU32, anyU64, anyWatchedKeys, anyWatchMark, describeCodec } from "../../support/codec-suite.ts";
 
 describeCodec({
   name: "watch",
   codec: watchCodec,
-  golden: { message: { table: 1, slot: 3, keys: [Buffer.from("k")] }, hex: "00000001 0003 01 016b" },
-  arbitrary: fc.record({ table: anyU32, slot: anyU16, keys: fc.array(anyBytes, { maxLength: 5 }) }),
+  golden: {
+    message: { table: 1, slot: 3, keys: [{ database: 0, key: Buffer.from("k") }] },
+    hex: "00000001 0003 01 016b",
+  },
+  arbitrary: fc.record({ table: anyU32, slot: anyU16, keys: anyWatchedKeys }),
 });
 
 describeCodec({
@@ -27,7 +30,7 @@ describeCodec({
   name: "lane watch",
   codec: laneWatchCodec,
   golden: {
-    message: { epoch: 9, lane: 2, table: 1, slot: 3, keys: [Buffer.from("k")] },
+    message: { epoch: 9, lane: 2, table: 1, slot: 3, keys: [{ database: 0, key: Buffer.from("k") }] },
     hex: "0000000000000009 00000002 00000001 0003 01 016b",
   },
   arbitrary: fc.record({
@@ -35,7 +38,7 @@ describeCodec({
     lane: anyU32,
     table: anyU32,
     slot: anyU16,
-    keys: fc.array(anyBytes, { maxLength: 5 }),
+    keys: anyWatchedKeys,
   }),
 });
 

@@ -139,7 +139,6 @@ it("what is asked out of habit is answered, what cannot be is refused with a rea
   expect(Number(seconds)).toBeGreaterThan(1.7e9);
   expect(Number(micros)).toBeLessThan(1e6);
   await expect(call("REPLICAOF", "a", 1)).rejects.toThrow(/replicas/);
-  await expect(call("SWAPDB", 0, 1)).rejects.toThrow(/numbered databases/);
   await expect(call("CLIENT", "TRACKING", "ON")).rejects.toThrow(/not supported/);
   await expect(call("CLIENT", "SETNAME", "a b")).rejects.toThrow(/cannot contain spaces/);
   expect(await call("CLIENT", "HELP")).toEqual(expect.arrayContaining(["HELP"]));

@@ -1,0 +1,200 @@
+/**
+ * Removes the records of abandoned key spaces in the background: what FLUSHDB has left beside other databases.
+ *
+ * Invariants
+ * 1. Records are deleted by transactions that are not logged, as the expirer's are. So their trees, expiry entries and counts
+ *    go with them in one flush, and a crash or a revert leaves a state from which the work goes on.
+ * 2. Only the slot's present map says what is abandoned. It is asked in the transaction that deletes.
+ * 3. A pass sees what the database has. What was dirty then is found by the next one, which waits for a flush.
+ */
+
+import { OperatingError } from "../base/errors.ts";
+import type { Keyspace } from "../meta/databases.ts";
+import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "./background-rounds.ts";
+import { type DatabaseMap, NO_DATABASE } from "./database-map.ts";
+import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "./garbage.ts";
+import { type Generation, KEYSPACES, keyspacesRange, recordKeyOffset, recordKeyspace } from "./key-codec.ts";
+import type { OverlayTransaction } from "./overlay-transaction.ts";
+import { Pace } from "./pace.ts";
+import { recordTreeIds } from "./record-format.ts";
+import type { SlotSpace } from "./slot-space.ts";
+import { isStoreDamage, type StoreEntry, type StoreRange } from "./store.ts";
+import { MISS, View } from "./transaction.ts";
+
+const REST_MS = 500;
+/** Records read in one turn, and their values at most. */
+const TURN_RECORDS = 1024;
+const TURN_BYTES = 1024 * 1024;
+/** Records deleted by one transaction. */
+const GROUP_RECORDS = 32;
+/** A key with this behind it is the next possible key. */
+const LOWEST = Buffer.alloc(1);
+
+export interface KeyspaceCollectorDeps extends BackgroundDeps {
+  readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
+  /** Whether so much is dirty that writes wait. */
+  readonly isBehind: () => boolean;
+}
+
+/** One walk over the abandoned key spaces of a slot, a run of them at a time. */
+interface Pass {
+  readonly generation: Generation;
+  /** The slot's `settleCount` when it began. */
+  readonly settleCount: number;
+  /** Where the next run is looked for. */
+  nextKeyspace: Keyspace;
+  /** What is left of the present run. */
+  run: StoreRange | undefined;
+  /** What was deleted of the run since it was last compacted. */
+  uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
+  /** What is to be compacted once the database has its deletions, which is at this `settleCount` at the latest. */
+  compaction: { readonly range: StoreRange; readonly settleCount: number } | undefined;
+}
+
+export class KeyspaceCollector {
+  readonly #deps: KeyspaceCollectorDeps;
+  readonly #rounds: BackgroundRounds;
+  readonly #turns: SlotTurns;
+  #passes = new WeakMap<SlotSpace, Pass>();
+  readonly #value = new View();
+
+  constructor(deps: KeyspaceCollectorDeps) {
+    this.#deps = deps;
+    this.#turns = new SlotTurns(deps.spaces, (space) => this.#hasWork(space));
+    this.#rounds = new BackgroundRounds(deps.clock, {
+      restMs: REST_MS,
+      turn: () => this.#turn(),
+      failed: (error) => this.#failed(error),
+    });
+  }
+
+  start(): void {
+    this.#rounds.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.#rounds.stop();
+  }
+
+  /** One round. Answers whether nothing is left that can be done before the next flush. */
+  collect(): Promise<boolean> {
+    return this.#rounds.run();
+  }
+
+  #hasWork(space: SlotSpace): boolean {
+    if (space.databases === undefined || space.isDropped) return false;
+    const pass = this.#passOf(space);
+    if (pass?.compaction !== undefined) {
+      return space.settleCount >= pass.compaction.settleCount || (!space.isQueued && space.frozen === undefined);
+    }
+    if (pass !== undefined && !isOver(pass)) return true;
+    return space.abandonedCount > 0 && pass?.settleCount !== space.settleCount;
+  }
+
+  #passOf(space: SlotSpace): Pass | undefined {
+    const pass = this.#passes.get(space);
+    return pass?.generation === space.generation ? pass : undefined;
+  }
+
+  async #turn(): Promise<boolean> {
+    const space = this.#deps.isBehind() ? undefined : this.#turns.next();
+    if (space?.databases === undefined) return false;
+    let pass = this.#passOf(space);
+    if (pass?.compaction !== undefined) {
+      const { range } = pass.compaction;
+      pass.compaction = undefined;
+      await this.#deps.store.compact(range);
+      return true;
+    }
+    if (pass === undefined || isOver(pass)) {
+      const { generation, settleCount } = space;
+      pass = {
+        generation,
+        settleCount,
+        nextKeyspace: 0,
+        run: undefined,
+        uncompacted: undefined,
+        compaction: undefined,
+      };
+      this.#passes.set(space, pass);
+    }
+    if (pass.run !== undefined) await this.#workOff(space, pass, pass.run);
+    else if (space.abandonedCount > 0) beginRun(pass, space.databases);
+    else pass.nextKeyspace = KEYSPACES;
+    return true;
+  }
+
+  /** Deletes the next records of a run. */
+  async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
+    const entries = await this.#read(run);
+    const pace = new Pace(this.#deps.clock);
+    for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
+      await this.#remove(space, pass.generation, entries.slice(at, at + GROUP_RECORDS));
+      if (pace.isDue(at + GROUP_RECORDS - 1)) await pace.nextTurn();
+    }
+    const last = entries.at(-1);
+    pass.run = last && { gte: Buffer.concat([last.key, LOWEST]), lt: run.lt };
+    pass.uncompacted ??= { gte: run.gte, sizeBytes: 0 };
+    for (const { key, value } of entries) pass.uncompacted.sizeBytes += key.length + value.length;
+    const { gte, sizeBytes } = pass.uncompacted;
+    if (pass.run !== undefined && sizeBytes < COMPACT_STEP_BYTES) return;
+    pass.uncompacted = undefined;
+    if (sizeBytes < COMPACT_FROM_BYTES) return;
+    // A flush that is under way lacks the last deletions. The one behind it has them.
+    pass.compaction = { range: { gte, lt: pass.run?.gte ?? run.lt }, settleCount: space.settleCount + 2 };
+  }
+
+  async #read(range: StoreRange): Promise<readonly StoreEntry[]> {
+    const iterator = this.#deps.store.iterate({ ...range, limit: TURN_RECORDS });
+    try {
+      return await iterator.next(TURN_RECORDS, TURN_BYTES);
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  async #remove(space: SlotSpace, generation: Generation, entries: readonly StoreEntry[]): Promise<void> {
+    while (space.generation === generation && !space.isDropped && !this.#rounds.isStopped) {
+      const tx = this.#deps.begin(space, space.nowMs, 0);
+      // These records were read a moment ago, so reading them again does not wait for the disk.
+      tx.readSynchronously();
+      try {
+        for (const { key } of entries) this.#removeAbandoned(tx, key);
+      } catch (thrown) {
+        tx.rollback();
+        if (thrown !== MISS) throw thrown;
+        await tx.loadMissed();
+        continue;
+      }
+      tx.commit();
+      return;
+    }
+  }
+
+  #removeAbandoned(tx: OverlayTransaction, key: Buffer): void {
+    const value = this.#value;
+    const start = recordKeyOffset(key);
+    tx.enterKeyspace(recordKeyspace(key));
+    if (tx.database !== NO_DATABASE || !tx.readRecord(key, start, key.length, value)) return;
+    for (const tree of recordTreeIds(value.buf, value.start, value.end)) tx.discardTree(tree);
+    tx.deleteRecord(key, start, key.length);
+  }
+
+  #failed(error: unknown): void {
+    this.#passes = new WeakMap();
+    if (!(error instanceof OperatingError) || isStoreDamage(error)) this.#deps.fatal(error);
+  }
+}
+
+function isOver({ run, nextKeyspace }: Pass): boolean {
+  return run === undefined && nextKeyspace >= KEYSPACES;
+}
+
+/** Finds the next key spaces in a row that no database has. Key space 0 lies apart from the others, so it is a run of its own. */
+function beginRun(pass: Pass, map: DatabaseMap): void {
+  let first = pass.nextKeyspace;
+  while (map.databaseOf(first) !== NO_DATABASE) first++;
+  const end = first === 0 ? 1 : Math.min(KEYSPACES, ...map.keyspaces.filter((keyspace) => keyspace > first));
+  pass.nextKeyspace = end;
+  if (first < end) pass.run = keyspacesRange(pass.generation, first, end);
+}

@@ -1,0 +1,161 @@
+/** Numbered databases as clients see them, beside a redis-server. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { startRedis } from "../../support/import-bench.ts";
+import { LiveNode } from "../../support/live-node.ts";
+import { budget, seedOr } from "../../support/random-budget.ts";
+import { RandomSource } from "../../support/random-commands/family.ts";
+import { ReplySocket } from "../../support/redis-server.ts";
+import { type Decoded, decodeReplies } from "../../support/reply-decoder.ts";
+import { Harness, type HarnessOptions } from "../../support/server-harness.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+type Ask = (...lines: readonly string[]) => Promise<Decoded[]>;
+
+const SEED = seedOr(1);
+const KEYS = ["a", "b", "c"];
+const DATABASES = ["0", "0", "1", "1", "15"];
+const ODD_DATABASES = ["16", "-1", "01", "4294967296", "99999999999999999999"];
+
+async function connect(port: number): Promise<Ask> {
+  const socket = await ReplySocket.connect(port);
+  onTestFinished(() => socket.close());
+  return async (...lines) => decodeReplies(Buffer.concat(await socket.pipeline(lines.map((line) => line.split(" ")))));
+}
+
+async function startCluster(
+  options: HarnessOptions = {},
+): Promise<{ harness: Harness; at: (node: number) => Promise<Ask> }> {
+  const harness = await new Harness({ nodeCount: 3, ...options }).start();
+  onTestFinished(() => harness.stop());
+  return { harness, at: (node) => connect(harness.nodes[node]?.port ?? 0) };
+}
+
+function drawCommand(random: RandomSource, isSpread: boolean): string {
+  const key = random.pick(KEYS);
+  const database = () => random.pick(random.chance(0.05) ? ODD_DATABASES : DATABASES);
+  const value = `${random.integer(0, 1e9)}`;
+  return random.pick([
+    `SELECT ${database()}`,
+    `SELECT ${database()}`,
+    `SET ${key} ${value}`,
+    `SET ${key} ${value} EXAT 5000000000`,
+    `RPUSH ${key} ${value.repeat(150)}`,
+    `RPUSH ${key} ${value.repeat(150)}`,
+    `MSET a ${value} c ${value}`,
+    `DEL a b`,
+    `MOVE ${key} ${database()}`,
+    `COPY ${key} ${isSpread ? key : random.pick(KEYS)} DB ${database()}${random.pick(["", " REPLACE"])}`,
+    `SWAPDB ${database()} ${database()}`,
+    random.pick(["FLUSHDB", "FLUSHDB", "FLUSHDB ASYNC", "FLUSHDB NOW", "FLUSHALL"]),
+    "MGET a b c",
+    `LRANGE ${key} 0 -1`,
+    `EXPIRETIME ${key}`,
+    "DBSIZE",
+    random.pick(["KEYS *", "SCAN 0 COUNT 100", "INFO keyspace"]),
+  ]);
+}
+
+/** Without what may differ: the order of keys, and the mean time to live. */
+function comparable(line: string, reply: Decoded | undefined): unknown {
+  if (line.startsWith("INFO")) return String(reply).replaceAll(/avg_ttl=\d+/g, "");
+  return /^(KEYS|SCAN)/.test(line) ? ([reply] as unknown[]).flat(2).sort() : reply;
+}
+
+/** Two clients take turns. In a table that is not spread the first one also watches, and runs transactions. */
+async function expectSameAsRedis(ours: readonly Ask[], isSpread: boolean): Promise<void> {
+  const random = new RandomSource(SEED);
+  const redis = await startRedis();
+  const theirs = [await connect(redis.port), await connect(redis.port)];
+  for (let step = 0; step < budget(1500); step++) {
+    const client = random.integer(0, 1);
+    let lines = Array.from({ length: random.integer(1, 3) }, () => drawCommand(random, isSpread));
+    if (!isSpread && client === 0 && random.chance(0.7)) {
+      const queued = lines.filter((line) => !/^(KEYS|SCAN|INFO)/.test(line));
+      lines = random.chance(0.5) ? [`WATCH ${random.pick(KEYS)}`] : ["MULTI", ...queued, "EXEC"];
+    }
+    const [our, their] = await Promise.all(
+      [ours, theirs].map(async (side) => {
+        const replies = (await side[client]?.(...lines)) ?? [];
+        return lines.map((line, at) => comparable(line, replies[at]));
+      }),
+    );
+    expect(our, `step ${step}: ${lines.map((line) => line.slice(0, 30)).join("; ")}`).toEqual(their);
+  }
+}
+
+test(`a table that is spread over three nodes answers as Redis does, seed ${SEED}`, async () => {
+  const { at } = await startCluster();
+  await expectSameAsRedis([await at(0), await at(1)], true);
+});
+
+test(`transactions and watches that are forwarded answer as Redis does, seed ${SEED}`, async () => {
+  const { at } = await startCluster({ tables: [{ name: "default", slots: 1 }] });
+  await expectSameAsRedis([await at(1), await at(2)], false);
+});
+
+test(`transactions over slots that lead together answer as Redis does, seed ${SEED}`, async () => {
+  const { at } = await startCluster({ tables: [{ name: "default", slots: 4, leaders: "Together" }] });
+  await expectSameAsRedis([await at(1), await at(0)], false);
+});
+
+test(`a node with a tiny cache answers as Redis does, and its log gives the same state, seed ${SEED}`, async () => {
+  const node = await LiveNode.start({ slots: 1, cacheBytes: 32 * 1024 });
+  onTestFinished(() => node.stop());
+  await expectSameAsRedis([await connect(node.port), await connect(node.port)], false);
+  const { live, replayed } = await node.digests();
+  expect([replayed, node.complaints]).toEqual([live, []]);
+});
+
+test.each([0, 1])("a client that is blocked at node %i waits in its own database", async (node) => {
+  const { at } = await startCluster({ tables: [{ name: "default", slots: 1 }] });
+  const [waiter, other] = [await at(node), await at(node)];
+  const wake = async (blocking: string, ...lines: string[]) => {
+    const reply = waiter(blocking);
+    await waitFor(async () => String(await other("INFO clients")).includes("blocked_clients:1"));
+    await other(...lines);
+    return (await reply)[0];
+  };
+  await waiter("SELECT 3");
+  expect(await wake("BLPOP x q 0", "RPUSH q zero", "SELECT 3", "RPUSH q three")).toEqual(["q", "three"]);
+  expect(await wake("BLPOP x q 0", "SWAPDB 0 3")).toEqual(["q", "zero"]);
+  expect(await wake("BZMPOP 0 1 z MIN", "SELECT 4", "ZADD z 1 m", "MOVE z 3")).toEqual(["z", [["m", "1"]]]);
+  await waiter("XGROUP CREATE s g $ MKSTREAM");
+  const read = "XREADGROUP GROUP g c BLOCK 0 STREAMS s >";
+  expect(await wake(read, "FLUSHDB", "SELECT 3", "XADD s 1-1 f v")).toEqual([["s", [["1-1", ["f", "v"]]]]]);
+  expect(JSON.stringify(await wake(read, "FLUSHDB"))).toContain("UNBLOCKED the stream key no longer exists");
+});
+
+test("walks over all slots stay in the database", async () => {
+  const ask = await (await startCluster()).at(1);
+  await ask("MSET a zero b zero", "SELECT 2", "SET c two");
+  expect(await ask("RANDOMKEY", "PKSCANRANGE string_with_value a z")).toEqual(["c", ["", ["c", "two"]]]);
+});
+
+test("a number keeps the table that was selected by name, and a name or RESET goes back to database 0", async () => {
+  const tables = ["default", "orders"].map((name) => ({ name, slots: 2 }));
+  const ask = await (await startCluster({ tables, nodeCount: 1 })).at(0);
+  const placeAfter = async (...lines: string[]) => {
+    const info = String((await ask(...lines, "CLIENT INFO")).at(-1));
+    return `${/table=(\w+)/.exec(info)?.[1]} ${/ db=(\d+)/.exec(info)?.[1]}`;
+  };
+  expect(await placeAfter("SELECT 4", "SELECT orders")).toBe("orders 0");
+  expect(await placeAfter("SELECT 7")).toBe("orders 7");
+  expect(await placeAfter("MULTI", "SELECT 0", "SELECT 0", "EXEC")).toBe("orders 7");
+  expect(await placeAfter("SELECT 0")).toBe("orders 0");
+  expect(await placeAfter("SELECT 0")).toBe("default 0");
+  expect(await placeAfter("SELECT 2", "MULTI", "SELECT default", "SET k v", "EXEC")).toBe("default 0");
+  expect(await ask("GET k")).toEqual(["v"]);
+  expect(await placeAfter("SELECT 9", "RESET")).toBe("default 0");
+});
+
+test("below feature level 2 there is database 0 alone", async () => {
+  const { harness, at } = await startCluster();
+  const ask = await at(0);
+  harness.topology.replace({ featureLevel: 1 });
+  for (const line of ["SELECT 1", "MOVE a 1", "SWAPDB 0 1"]) {
+    expect(JSON.stringify(await ask(line))).toContain("needs feature level 2");
+  }
+  await ask("MULTI", "SELECT 1", "SET a 1", "EXEC");
+  expect(await ask("SELECT 0", "INFO keyspace")).toEqual(["OK", "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n"]);
+});
