@@ -8,6 +8,9 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 const count = z.int().nonnegative();
 
 const positionSchema = z.object({
+  /** Of an import of all databases: the one that the rest is about, and whether an earlier one lacks keys. */
+  database: count.default(0),
+  isIncomplete: z.boolean().default(false),
   /** All keys are copied first. Then each is looked for in the target, and copied where it is missing. */
   pass: z.enum(["copy", "check"]),
   /** Identities of the source's masters that this pass has been through, and of the one that `cursor` belongs to. */
@@ -36,7 +39,7 @@ export type Position = z.infer<typeof positionSchema>;
 export const START_OF_PASS = { doneMasters: [], master: "", cursor: "0", seen: 0 } as const;
 
 export const START: Position = {
-  ...{ pass: "copy", ...START_OF_PASS },
+  ...{ database: 0, isIncomplete: false, pass: "copy", ...START_OF_PASS },
   ...{ copied: 0, kept: 0, gone: 0, present: 0, late: 0, missing: 0, stale: 0, failures: [] },
 };
 

@@ -3,7 +3,7 @@
 import { every } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Output } from "../output.ts";
-import { type GivenEnd, readAddress } from "./address.ts";
+import { type Address, type GivenEnd, readAddress } from "./address.ts";
 import { Journal, type Position, START } from "./journal.ts";
 import { KeyCopier } from "./key-copier.ts";
 import { KeyPages } from "./key-pages.ts";
@@ -11,7 +11,7 @@ import { Passes } from "./passes.ts";
 import { type ImportDeps, Patience } from "./patience.ts";
 import { type Ends, type Plan, preflight } from "./preflight.ts";
 import { formatNumber, Progress } from "./progress.ts";
-import { Server } from "./server.ts";
+import { Server, unlessRefused } from "./server.ts";
 import { countKeys, findDatabases } from "./survey.ts";
 
 export interface ImportOptions {
@@ -32,39 +32,64 @@ interface Job extends Ends {
 
 const TICK_MS = 1000;
 
+/** The databases that an import copies, and the lines that name the others. */
+interface Databases {
+  readonly copied: readonly number[];
+  readonly leftOut: readonly string[];
+}
+
 /**
- * Answers whether the target has all that the source has.
+ * Answers whether the target has all that the source has. Where neither URL names a database, each one goes to the
+ * target's of the same number, one after the other.
  * @throws OperatingError where the import could not begin or go on, or the signal's reason.
  */
 export async function runImport(options: ImportOptions, deps: ImportDeps): Promise<boolean> {
   const { clock, output, signal } = deps;
   signal.throwIfAborted();
-  const source = new Server(readAddress("source", options.source), clock);
-  const target = new Server(readAddress("target", options.target), clock);
-  const name = `${source.address.label} to ${target.address.label}${options.isReplacing ? ", replacing" : ""}`;
+  const addresses = { source: readAddress("source", options.source), target: readAddress("target", options.target) };
+  const name = `${addresses.source.label} to ${addresses.target.label}${options.isReplacing ? ", replacing" : ""}`;
   const journal = new Journal(name, options.stateFile);
   const resumed = journal.read();
+  const servers: Server[] = [];
   const close = (reason: unknown) => {
-    for (const server of [source, target]) server.close(reason);
+    for (const server of servers) server.close(reason);
+  };
+  const patience = new Patience(options.patienceSeconds, deps);
+  const beginJob = async (database: number): Promise<Job> => {
+    signal.throwIfAborted();
+    const source = new Server(inDatabase(addresses.source, database), clock);
+    const target = new Server(inDatabase(addresses.target, database), clock);
+    servers.push(source, target);
+    return { source, target, options, plan: await preflight({ source, target }), journal, patience };
   };
   const abort = () => close(signal.reason);
   signal.addEventListener("abort", abort);
   try {
-    const plan = await preflight({ source, target });
-    const job = { source, target, options, plan, journal, patience: new Patience(options.patienceSeconds, deps) };
-    const leftOut = await describeOtherDatabases(job);
-    const totalKeys = await introduce(job, output);
-    for (const line of leftOut) output.line(line);
-    if (resumed) output.line(`resuming from ${journal.path}`);
-    const position = await runPasses(job, { from: resumed ?? START, totalKeys, close }, deps);
-    await conclude(job, position, output);
+    const first = await beginJob(0);
+    const { copied, leftOut } = await chooseDatabases(first);
+    let isIncomplete = resumed?.isIncomplete ?? false;
+    for (const database of copied.filter((number) => number >= (resumed?.database ?? 0))) {
+      const job = database === 0 ? first : await beginJob(database);
+      const totalKeys = await introduce(job, output);
+      if (database === 0) for (const line of leftOut) output.line(line);
+      if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
+      const from: Position = resumed?.database === database ? resumed : { ...START, database, isIncomplete };
+      const position = await runPasses(job, { from, totalKeys, close }, deps);
+      await conclude(job, position, output);
+      isIncomplete ||= position.missing + position.stale > 0;
+    }
     for (const line of leftOut) output.line(line);
     journal.remove();
-    return position.missing + position.stale === 0 && (leftOut.length === 0 || source.address.database !== undefined);
+    return !isIncomplete && (leftOut.length === 0 || addresses.source.database !== undefined);
   } finally {
     signal.removeEventListener("abort", abort);
     close(new OperatingError("Stopped", "the import has ended"));
   }
+}
+
+/** For 0 the address as it was given, which may name a database itself. */
+function inDatabase(address: Address, database: number): Address {
+  return database === 0 ? address : { ...address, database, label: `${address.label}/${database}` };
 }
 
 /** Answers the number of the source's keys. */
@@ -81,13 +106,28 @@ async function introduce(job: Job, output: Output): Promise<number> {
   return counts.source;
 }
 
-async function describeOtherDatabases({ source, plan }: Job): Promise<readonly string[]> {
+async function chooseDatabases({ source, target, plan, patience }: Job): Promise<Databases> {
   const { database } = source.address;
   const others = [...(await findDatabases(source, plan.source))].filter(([number]) => number !== (database ?? 0));
-  if (others.length === 0) return [];
-  const names = others.map(([number, count]) => `${number}${count > 0 ? ` (${keys(count)})` : ""}`);
+  const isForAll = database === undefined && target.address.database === undefined;
+  const copied = [0];
+  const names: string[] = [];
+  for (const [number, count] of others.sort(([one], [other]) => one - other)) {
+    if (isForAll && (await patience.insist(() => hasDatabase(target, number)))) copied.push(number);
+    else names.push(`${number}${count > 0 ? ` (${keys(count)})` : ""}`);
+  }
+  if (names.length === 0) return { copied, leftOut: [] };
+  const why = isForAll ? ", which the target does not have" : "";
   const remedy = "end the source's URL with /N to copy database N, or with /0 if only that one is wanted";
-  return [`not copied: the source's database ${names.join(", ")}${database === undefined ? `; ${remedy}` : ""}`];
+  const line = `not copied: the source's database ${names.join(", ")}${why}`;
+  return { copied, leftOut: [database === undefined ? `${line}; ${remedy}` : line] };
+}
+
+/** Nothing else may use `target` meanwhile, whose database is 0. */
+async function hasDatabase(target: Server, database: number): Promise<boolean> {
+  if ((await unlessRefused(target.call(["SELECT", database]))) === undefined) return false;
+  await target.call(["SELECT", 0]);
+  return true;
 }
 
 async function runPasses(

@@ -5,6 +5,7 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { freePort } from "../../../support/free-port.ts";
 import {
   importBetween,
+  makeFolder,
   type Rewrite,
   readAll,
   startProxy,
@@ -147,20 +148,58 @@ test("keys that the target has are kept, unless they are to be replaced", async 
   expect(await readAll(table)).toEqual(await readAll(redis));
 });
 
-test("other databases are named, and fail the import until the URL says which one is meant", async () => {
-  const [redis, table] = await Promise.all([startRedis(), startTable()]);
+test("each database goes to the one of its number, unless a URL names one or the target lacks it", async () => {
+  const [redis, table] = await Promise.all([startRedis("--databases", "32"), startTable()]);
+  const keysOf = async (database: number) =>
+    (
+      (
+        await table.send([
+          ["SELECT", `${database}`],
+          ["KEYS", "*"],
+        ])
+      )[1] as string[]
+    ).sort();
   await redis.send([
     ["SET", "zero", "v"],
     ["SELECT", "5"],
     ["MSET", "five", "v", "more", "v"],
   ]);
-  const unnamed = await importBetween(redis.url, table.url);
-  expect(unnamed).toEqual({
+  expect((await importBetween(redis.url, table.url)).result).toBe(true);
+  expect([await keysOf(0), await keysOf(5)]).toEqual([["zero"], ["five", "more"]]);
+  expect(await importBetween(redis.url, `${table.url}/1`)).toEqual({
     result: false,
     text: expect.stringMatching(/not copied: the source's database 5 \(2 keys\); end .*\n$/),
   });
-  expect((await importBetween(`${redis.url}/5`, table.url)).result).toBe(true);
-  expect(Object.keys(await readAll(table)).sort()).toEqual(["five", "more", "zero"]);
+  expect((await importBetween(`${redis.url}/5`, `${table.url}/2`)).result).toBe(true);
+  expect([await keysOf(1), await keysOf(2)]).toEqual([["zero"], ["five", "more"]]);
+  await redis.send([["MOVE", "more", "20"]]);
+  expect(await importBetween(redis.url, table.url)).toEqual({
+    result: false,
+    text: expect.stringContaining("not copied: the source's database 20 (1 key), which the target does not have;"),
+  });
+});
+
+test("an import of several databases goes on in the one where it was stopped", async () => {
+  const [redis, table] = await Promise.all([startRedis(), startTable()]);
+  await redis.send(
+    [0, 3, 7].flatMap((database) => [
+      ["SELECT", `${database}`],
+      ["SET", `key ${database}`, "v"],
+    ]),
+  );
+  const stop = new AbortController();
+  const target = await startProxy(table, (command) => {
+    if (command[0] === "RESTORE" && command[1] === "key 3") stop.abort(new Error("stopped"));
+    return command;
+  });
+  const stateFile = `${makeFolder()}/state.json`;
+  expect((await importBetween(redis.url, target, { stateFile, signal: stop.signal })).result).toBe("stopped");
+  const { result, text } = await importBetween(redis.url, target, { stateFile });
+  expect([result, text.match(/^source: \S+\/\d|^source|^resuming/gm)]).toEqual([
+    true,
+    [`source: ${redis.url}/3`, "resuming", `source: ${redis.url}/7`],
+  ]);
+  expect(await table.ask("INFO", "keyspace")).toMatch(/db0:keys=1,.*\r\ndb3:keys=1,.*\r\ndb7:keys=1,/);
 });
 
 test("into a Redis Cluster, and out of all its masters", async () => {
