@@ -42,6 +42,7 @@ export function readOnFollower(
   context.argv = argv;
   context.reply = reply;
   context.tx = data.tx;
+  context.tx.database = argv.database;
   const mark = reply.begin();
   let outcome: FollowerOutcome;
   try {
