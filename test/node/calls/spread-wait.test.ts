@@ -195,6 +195,19 @@ describe("a pop that waits", () => {
     slots.move(1, 2);
     await waiter.send(command("wait", 1, 0)).expect(":0\r\n");
   });
+
+  it("sees its own database only", async () => {
+    const writer = await start();
+    const other = connect(0);
+    await other.select(1);
+    const popped = other.blpop("b", "c", 0);
+    const waiter = await wait("blpop b c 0");
+    await writer.select(1);
+    await run(writer, "rpush c x y");
+    expect(await popped).toEqual(["c", "x"]);
+    await slots.settle();
+    expect(waiter.received).toBe("");
+  });
 });
 
 describe("a read of streams that waits", () => {

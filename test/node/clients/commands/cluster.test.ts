@@ -127,3 +127,16 @@ it("redis-cli --cluster check finds all slots covered and every node of one mind
   expect(stdout).toMatch(new RegExp(`S: ${name(2)}[^]*replicates ${name(0)}`));
   expect(stdout).toMatch(/slots:\[0-6143\],\[10240-12287\] \(8192 slots\) master\s+1 additional replica/);
 });
+
+it("a table that is to lead together shows one master while its slots still have two, unless it redirects", async () => {
+  const { tables } = harness.topology.value;
+  const rangesWith = async (clientRouting: "Forward" | "Redirect") => {
+    const changed = [...tables].map(([id, table]) => [id, { ...table, clientRouting, leaders: "Together" }] as const);
+    harness.topology.replace({ tables: new Map(changed) });
+    const ranges = (await ask("SLOTS")) as [number, number, ...[string, number, string][]][];
+    harness.topology.replace({ tables });
+    return ranges.map(([first, last, ...nodes]) => [first, last, ...nodes.map((node) => node[2])]);
+  };
+  expect(await rangesWith("Forward")).toEqual([[0, 16_383, name(0)]]);
+  expect(new Set((await rangesWith("Redirect")).map((range) => range[2]))).toEqual(new Set([name(0), name(1)]));
+});
