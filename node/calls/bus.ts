@@ -101,6 +101,11 @@ export class Bus {
     };
   }
 
+  /** Writes what waits: for who sends at the end of a turn, when it would else wait for the next. */
+  flush(): void {
+    for (const peer of this.#told.values()) peer.link.flush();
+  }
+
   /** False while the peer lives and is behind. Senders that can wait do so, with `whenRoom`. */
   hasRoom(peer: NodeId): boolean {
     return this.#told.get(peer)?.hasRoom ?? true;
@@ -153,9 +158,11 @@ export class Bus {
 
   #greet(peer: ToldPeer): void {
     peer.hasGap = false;
+    peer.isGreeting = true;
     peer.send(TOPICS.greetingBegins, NO_BYTES);
     for (const handler of this.#topics.values()) handler.greet?.(peer.link.peer as NodeId);
     peer.send(TOPICS.greetingEnds, NO_BYTES);
+    peer.isGreeting = false;
   }
 
   #onAnswer(link: BusLink, id: number, answer: Buffer): void {

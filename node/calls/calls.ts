@@ -10,6 +10,7 @@ import { Prng } from "../base/prng.ts";
 import { Rests } from "../base/rests.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
+import type { Announcer } from "../shard/announcer.ts";
 import type { Executors } from "../shard/executor.ts";
 import { Answerer } from "./answerer.ts";
 import { Asker } from "./asker.ts";
@@ -101,6 +102,11 @@ export class Calls implements Service {
 
   async stop(): Promise<void> {
     for (const forget of this.#subscriptions.splice(0)) forget();
+  }
+
+  /** Names who takes what scripts and keyspace notifications publish. */
+  useAnnouncer(announcer: Announcer): void {
+    this.#deps.executors.useAnnouncer?.(announcer);
   }
 
   /** A lane for a client's connection. */

@@ -50,6 +50,7 @@ NO_TABLE.exists = false;
 export class Tables {
   readonly #byId = new Map<TableId, TableView>();
   readonly #byName = new Map<string, TableView>();
+  readonly #listeners: (() => void)[] = [];
   #adminHashes: readonly string[] = [];
   /** Tables that want a password. */
   #lockedCount = 0;
@@ -76,6 +77,12 @@ export class Tables {
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;
     }
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Calls `listener` after each new topology, for as long as the node runs. */
+  onUpdate(listener: () => void): void {
+    this.#listeners.push(listener);
   }
 
   /** All that exist, in no order. */

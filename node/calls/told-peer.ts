@@ -20,7 +20,7 @@ const MAX_UNCONFIRMED_BYTES = 32 * 1024 * 1024;
 const MESSAGE_BYTES = 64;
 const MAX_ID = 2 ** 30 - 1;
 
-export type BusLink = Pick<PeerLink, "peer" | "version" | "send">;
+export type BusLink = Pick<PeerLink, "peer" | "version" | "send" | "flush">;
 /** Gets the answer, or undefined where the peer is not waited for. */
 export type TakeAnswer = (answer: Buffer | undefined) => void;
 
@@ -34,6 +34,8 @@ export class ToldPeer {
   readonly link: BusLink;
   /** A message was dropped since the last greeting. */
   hasGap = false;
+  /** A greeting is as large as the state that it tells, and must not make a gap. */
+  isGreeting = false;
   readonly #questions = new Map<number, Question>();
   #lastId = 0;
   #sentBytes = 0;
@@ -62,7 +64,7 @@ export class ToldPeer {
       take?.(undefined);
       return false;
     }
-    this.#sentBytes += payload.length + MESSAGE_BYTES;
+    if (!this.isGreeting) this.#sentBytes += payload.length + MESSAGE_BYTES;
     const isAsked = take !== undefined || this.#sentBytes - this.#askedBytes >= CONFIRM_EVERY_BYTES;
     if (isAsked) {
       this.#lastId = (this.#lastId % MAX_ID) + 1;

@@ -142,9 +142,9 @@ export class ClientList {
       idle: Math.floor((nowMs - client.lastActiveMs) / 1000),
       flags: flagsOf(client, this.#pause.isWaiting(client)),
       db: session.access.database,
-      sub: 0,
-      psub: 0,
-      ssub: 0,
+      sub: session.pubsub.count("channel"),
+      psub: session.pubsub.count("pattern"),
+      ssub: session.pubsub.count("shard"),
       multi: session.transaction.isOpen ? session.transaction.queuedCount : -1,
       qbuf: inputBytes,
       "qbuf-free": 0,
@@ -172,6 +172,7 @@ export class ClientList {
 
 function flagsOf(client: Client, isPaused: boolean): string {
   let flags = "";
+  if (client.session.isSubscribed) flags += "P";
   if (client.blocking?.isBlocked || isPaused) flags += "b";
   if (client.session.transaction.isOpen) flags += "x";
   if (client.session.isReadOnly) flags += "r";
@@ -194,7 +195,7 @@ function matches(client: Client, filter: ClientFilter, asker: { session: ClientS
   if (filter.address !== undefined && client.address !== filter.address) return false;
   if (filter.localAddress !== undefined && client.localAddress !== filter.localAddress) return false;
   if (filter.user !== undefined && client.session.access.userName !== filter.user) return false;
-  if (filter.type !== undefined && filter.type !== "normal") return false;
+  if (filter.type !== undefined && filter.type !== (client.session.isSubscribed ? "pubsub" : "normal")) return false;
   const ageMs = asker.nowMs - client.connectedMs;
   if (filter.maxAgeSeconds !== undefined && ageMs < 1000 * filter.maxAgeSeconds) return false;
   return !(filter.isSelfSkipped === true && client.session === asker.session);

@@ -18,9 +18,10 @@ import { type InfoLines, InfoText } from "./info.ts";
 import { Uploads } from "./input.ts";
 import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
 import { createNodeControl } from "./node-control.ts";
-import { DEFAULT_OUTPUT_LIMITS, type OutputLimits } from "./output-limits.ts";
+import { DEFAULT_OUTPUT_LIMITS, DEFAULT_PUBSUB_LIMITS, type OutputLimits } from "./output-limits.ts";
 import { listParameters, type OpenFileRoom, type ServerSettings } from "./parameters.ts";
 import { ClientPause } from "./pause.ts";
+import { PubSub } from "./pubsub/pubsub.ts";
 import { Saves, type SaveTarget } from "./saves.ts";
 import type { SessionServices } from "./session.ts";
 import { SlowLog } from "./slow-log.ts";
@@ -71,6 +72,7 @@ export class ClientServer implements Service {
   readonly statistics: Statistics;
   readonly clients: ClientList;
   readonly config: Config;
+  readonly pubsub: PubSub;
   readonly #listener: Listener;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
@@ -82,6 +84,7 @@ export class ClientServer implements Service {
     this.statistics = new Statistics(clock, slowLog);
     const dispatcher = new Dispatcher({ registry, calls, pause, statistics: this.statistics, clock, log });
     this.clients = new ClientList(clock, pause, log);
+    this.pubsub = new PubSub(calls);
     const settings = settingsOf(options, this.statistics, slowLog);
     const { clientBytes, limitBytes } = options.memory ?? NO_MEMORY_LIMIT;
     const memory = new ClientMemory(clientBytes, turn.atEnd);
@@ -100,7 +103,7 @@ export class ClientServer implements Service {
       log,
       statistics,
       memory,
-      outputLimits: () => settings.outputLimits,
+      outputLimits: (isSubscribed: boolean) => settings.outputLimits[isSubscribed ? "pubsub" : "normal"],
     };
     this.#listener = new Listener(options, {
       clock,
@@ -132,6 +135,7 @@ export class ClientServer implements Service {
       nodeId: calls.routes.self,
       clients: this.clients,
       statistics,
+      pubsub: () => this.pubsub.describe(),
       saves,
       plans,
       port: portOf,
@@ -144,6 +148,7 @@ export class ClientServer implements Service {
       newLane: () => calls.newLane(),
       config: this.config,
       commands: { list: () => registry.all, named: (name) => registry.named(name.toLowerCase()) },
+      subscriberOf: (session) => this.pubsub.subscriberOf(session),
       clientsOf: (session) => this.clients.viewOf(session),
       slowLogOf: (session) => slowLog.viewOf(() => session.access.table.id),
       clusterOf: (session) => createClusterView(calls, () => session.access.table),
@@ -174,7 +179,8 @@ function settingsOf(options: ClientServerOptions, statistics: Statistics, slowLo
     keepAliveMs: KEEP_ALIVE_MS,
     isProtected: options.isProtected ?? false,
   };
-  const settings = { listener, outputLimits: options.outputLimits ?? DEFAULT_OUTPUT_LIMITS, statistics, slowLog };
+  const outputLimits = { normal: options.outputLimits ?? DEFAULT_OUTPUT_LIMITS, pubsub: DEFAULT_PUBSUB_LIMITS };
+  const settings = { listener, outputLimits, statistics, slowLog };
   statistics.slowMs = options.slowLogMicros < 0 ? Number.POSITIVE_INFINITY : options.slowLogMicros / 1000;
   return settings;
 }

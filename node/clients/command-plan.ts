@@ -13,6 +13,10 @@ export class CommandPlan {
   /** Undefined for a command of the connection. */
   readonly shape: CommandShape | undefined;
   readonly isWrite: boolean;
+  /** Held by CLIENT PAUSE WRITE. */
+  readonly isPausedAsWrite: boolean;
+  /** Allowed while a connection of RESP2 has subscriptions. */
+  readonly isForSubscribers: boolean;
   readonly isNoAuth: boolean;
   readonly isNoMulti: boolean;
   readonly isAdmin: boolean;
@@ -34,12 +38,14 @@ export class CommandPlan {
     this.command = command;
     this.shape = command.scope === "data" ? new CommandShape(command) : undefined;
     this.isWrite = has("write");
+    this.isPausedAsWrite = this.isWrite || PUBLISHING.has(command.name);
+    this.isForSubscribers = FOR_SUBSCRIBERS.test(command.name);
     this.isNoAuth = has("noauth");
     this.isNoMulti = has("nomulti");
     this.isAdmin = has("admin");
     this.isExec = command.name === "exec";
     this.isSlowLogged = !this.isNoAuth && !this.isExec;
-    this.isWaiting = has("blocking") || WAITING.has(command.name);
+    this.isWaiting = has("blocking") || WAITING.has(command.name) || command.name.endsWith("subscribe");
     this.isTransactionControl = TRANSACTION_CONTROL.has(command.name);
   }
 
@@ -52,5 +58,7 @@ export class CommandPlan {
   }
 }
 
+const PUBLISHING = new Set(["publish", "spublish"]);
+const FOR_SUBSCRIBERS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 const WAITING = new Set(["wait", "debug|sleep"]);
 const TRANSACTION_CONTROL = new Set(["exec", "discard", "multi", "watch", "quit", "reset"]);

@@ -28,6 +28,8 @@ import type { ClientPause } from "./pause.ts";
 import type { PendingReply } from "./reply-queue.ts";
 import type { AwaitedCommand, Statistics } from "./statistics.ts";
 
+const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+
 export interface DispatcherDeps {
   readonly registry: CommandRegistry<Session>;
   readonly calls: Calls;
@@ -83,6 +85,9 @@ export class Dispatcher {
       const error = refusalByLevel(found, argv, session.access.table.featureLevel);
       if (error !== undefined) return this.#refuse(client, error);
     }
+    if (session.isSubscribed && session.protocol === 2 && !plan.isForSubscribers) {
+      return this.#refuse(client, `ERR Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
+    }
     if (session.transaction.isOpen && !plan.isTransactionControl) {
       const error = session.transaction.queue(plan, argv);
       if (error !== undefined) return this.#refuse(client, error);
@@ -92,7 +97,7 @@ export class Dispatcher {
     }
     // Whoever pauses clients must not keep others from saying who they are.
     if (this.#pause.isActive && !plan.isNoAuth) {
-      const isWrite = plan.isWrite || (plan.isExec && session.transaction.hasWrites);
+      const isWrite = plan.isPausedAsWrite || (plan.isExec && session.transaction.hasWrites);
       if (this.isPaused(client, isWrite)) return "retry";
     }
     const { shape } = plan;

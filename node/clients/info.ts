@@ -21,6 +21,7 @@ export interface InfoSources {
   readonly nodeId: NodeId;
   readonly clients: ClientList;
   readonly statistics: Statistics;
+  readonly pubsub: () => InfoLines;
   readonly saves: Saves;
   readonly plans: () => Iterable<CommandPlan>;
   readonly port: () => number;
@@ -190,6 +191,7 @@ export class InfoText {
       total_reads_processed: statistics.readCount,
       total_writes_processed: statistics.writeCount,
       protocol_errors: statistics.protocolErrors,
+      ...this.#sources.pubsub(),
     };
   }
 

@@ -18,6 +18,13 @@ export const DEFAULT_OUTPUT_LIMITS: OutputLimits = {
   softSeconds: 60,
 };
 
+/** Of connections with subscriptions, as in Redis: those who publish are not slowed down for them. */
+export const DEFAULT_PUBSUB_LIMITS: OutputLimits = {
+  hardBytes: 32 * 1024 * 1024,
+  softBytes: 8 * 1024 * 1024,
+  softSeconds: 60,
+};
+
 /** With more unsent output than this a connection's commands wait: a slow reader slows itself down only. */
 export const HIGH_WATER_BYTES = 1024 * 1024;
 

@@ -13,10 +13,13 @@ import type { OutputLimits } from "./output-limits.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { Statistics } from "./statistics.ts";
 
+/** The classes of `client-output-buffer-limit` that have clients here. */
+type ClassLimits = Readonly<Record<"normal" | "pubsub", OutputLimits>>;
+
 /** What live parameters change. */
 export interface ServerSettings {
   readonly listener: ListenerSettings;
-  outputLimits: OutputLimits;
+  outputLimits: ClassLimits;
   readonly statistics: Statistics;
   readonly slowLog: SlowLog;
 }
@@ -94,7 +97,8 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
     },
     {
       name: "client-output-buffer-limit",
-      value: showOutputLimits(settings.outputLimits),
+      value: "",
+      read: () => showOutputLimits(settings.outputLimits),
       kind: "text",
       check: (value) => (readOutputLimits(value, settings.outputLimits) ? undefined : "Wrong number of arguments"),
       apply: (value) =>
@@ -144,8 +148,8 @@ function limitClients(wanted: number, { openFiles, log }: ServerFacts): number {
   return maxClients;
 }
 
-/** The class `normal` of `client-output-buffer-limit`, which may name several classes; undefined where it is malformed. */
-function readOutputLimits(value: string, current: OutputLimits): OutputLimits | undefined {
+/** The limits after a value of `client-output-buffer-limit`, which may name several classes; undefined where it is malformed. */
+function readOutputLimits(value: string, current: ClassLimits): ClassLimits | undefined {
   const words = value.trim().split(/\s+/);
   if (words.length === 0 || words.length % 4 !== 0) return undefined;
   let limits = current;
@@ -155,13 +159,15 @@ function readOutputLimits(value: string, current: OutputLimits): OutputLimits | 
     const softBytes = parseMemory(soft);
     if (!/^(normal|slave|replica|pubsub)$/i.test(name) || !/^\d{1,9}$/.test(seconds)) return undefined;
     if (hardBytes === undefined || softBytes === undefined) return undefined;
-    if (name.toLowerCase() === "normal") limits = { hardBytes, softBytes, softSeconds: Number(seconds) };
+    if (/^(slave|replica)$/i.test(name)) continue;
+    limits = { ...limits, [name.toLowerCase()]: { hardBytes, softBytes, softSeconds: Number(seconds) } };
   }
   return limits;
 }
 
-function showOutputLimits({ hardBytes, softBytes, softSeconds }: OutputLimits): string {
-  return `normal ${hardBytes} ${softBytes} ${softSeconds} slave 0 0 0 pubsub 33554432 8388608 60`;
+function showOutputLimits({ normal, pubsub }: ClassLimits): string {
+  const show = ({ hardBytes, softBytes, softSeconds }: OutputLimits) => `${hardBytes} ${softBytes} ${softSeconds}`;
+  return `normal ${show(normal)} slave 0 0 0 pubsub ${show(pubsub)}`;
 }
 
 /** What was chosen at the start: it can be set to what it is. */

@@ -21,6 +21,7 @@ import type {
   Session,
   SlowLogView,
 } from "./commands/session.ts";
+import type { Subscriber } from "./pubsub/subscriber.ts";
 import { Transaction } from "./transactions.ts";
 import { WrittenSlots } from "./written-slots.ts";
 
@@ -33,6 +34,7 @@ export interface SessionServices {
   readonly newLane: () => Lane;
   readonly config: ConfigParameters;
   readonly commands: CommandCatalog;
+  readonly subscriberOf: (session: ClientSession) => Subscriber;
   readonly clientsOf: (session: ClientSession) => ClientDirectory;
   readonly slowLogOf: (session: ClientSession) => SlowLogView;
   readonly clusterOf: (session: ClientSession) => ClusterView;
@@ -66,8 +68,10 @@ export class ClientSession implements Session {
   isReadOnly = false;
   /** How often its present read has missed on a follower. */
   missCount = 0;
+  isSubscribed = false;
   isNoEvict = false;
   readonly #services: SessionServices;
+  #subscriber: Subscriber | undefined;
   #clients: ClientDirectory | undefined;
   #slowLog: SlowLogView | undefined;
   #cluster: ClusterView | undefined;
@@ -89,6 +93,11 @@ export class ClientSession implements Session {
 
   get commands(): CommandCatalog {
     return this.#services.commands;
+  }
+
+  get pubsub(): Subscriber {
+    this.#subscriber ??= this.#services.subscriberOf(this);
+    return this.#subscriber;
   }
 
   get clients(): ClientDirectory {
@@ -135,7 +144,9 @@ export class ClientSession implements Session {
   }
 
   login(command: LoginCommand, user: string | undefined, password: Buffer): string | undefined {
+    const { userName } = this.access;
     const error = this.access.authenticate(user, password);
+    if (this.access.userName !== userName && !this.access.isAdmin) this.#subscriber?.revoke();
     if (error === undefined || !isRefusal(error)) return error;
     const { tables } = this.#services;
     const name = user ?? DEFAULT_TABLE;
@@ -172,6 +183,7 @@ export class ClientSession implements Session {
 
   reset(): void {
     this.transaction.discard();
+    this.#subscriber?.reset();
     this.access.reset();
     this.identity.name = "";
     this.protocol = 2;
@@ -186,5 +198,6 @@ export class ClientSession implements Session {
     this.transaction.discard();
     this.endWaits();
     this.lane.cancel();
+    this.pubsub.release();
   }
 }

@@ -68,9 +68,9 @@ export class Transaction implements SessionTransaction {
     return this.#queuedBytes;
   }
 
-  /** Whether a queued command writes. */
+  /** Whether a queued command writes or publishes. */
   get hasWrites(): boolean {
-    return this.#commands.some(({ plan }) => plan.isWrite);
+    return this.#commands.some(({ plan }) => plan.isPausedAsWrite);
   }
 
   get isWatching(): boolean {

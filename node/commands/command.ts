@@ -24,6 +24,7 @@ export type CommandFlag =
   | "random"
   | "blocking"
   | "fast"
+  | "pubsub"
   | "loading"
   | "stale"
   | "movablekeys"
@@ -157,6 +158,7 @@ interface CommandBase {
     | "connection"
     | "server"
     | "transactions"
+    | "pubsub"
     | "cluster";
   /** The cluster's feature level from which clients may send it. */
   readonly level: number;

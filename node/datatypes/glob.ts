@@ -22,8 +22,14 @@ export interface ByteRange {
   readonly end: number;
 }
 
-/** Whether `text` matches `pattern`. */
-export function matchesGlob(pattern: ByteRange, text: ByteRange): boolean {
+/** A budget of steps, each about one byte that is compared. Below 0 it is used up. */
+export interface GlobWork {
+  leftSteps: number;
+}
+
+/** Whether `text` matches `pattern`. With `work`, it gives up and answers false when that is used up. */
+export function matchesGlob(pattern: ByteRange, text: ByteRange, work?: GlobWork): boolean {
+  if (work !== undefined) work.leftSteps -= pattern.end - pattern.start;
   const bytes = pattern.buf;
   const patternEnd = pattern.end;
   let at = pattern.start;
@@ -43,6 +49,10 @@ export function matchesGlob(pattern: ByteRange, text: ByteRange): boolean {
       at = next;
       textAt++;
     } else if (afterStar >= 0) {
+      if (work !== undefined) {
+        work.leftSteps -= (bytes[at] === OPEN ? patternEnd : at + 1) - afterStar;
+        if (work.leftSteps < 0) return false;
+      }
       at = afterStar;
       textAt = ++starText;
     } else return false;

@@ -14,6 +14,7 @@ import type { TableId } from "../meta/ids.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
+import type { Announcer } from "./announcer.ts";
 
 /**
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.
@@ -109,6 +110,7 @@ export interface Executors {
   readonly lease: { readonly isHeld: boolean };
   /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */
   onServing(listener: () => void): () => void;
+  useAnnouncer?(announcer: Announcer): void;
   /** The replica of a slot on this node, if there is one. */
   find(table: TableId, slot: number): SlotExecutor | undefined;
   /** Runs a read on the replica of a slot if that follows, however old its data are. */

@@ -15,6 +15,7 @@ import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import type { TableId } from "../meta/ids.ts";
 import { ReplyWriter } from "../resp/reply.ts";
+import type { Announcer } from "./announcer.ts";
 import { CommandTraitsTable } from "./command-traits.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
@@ -63,6 +64,8 @@ export class ShardNode {
   readonly lease: Lease;
   /** See `Executors.onServing`. */
   readonly servingListeners = new Set<() => void>();
+  /** Undefined until the node has a client server. */
+  announcer: Announcer | undefined;
   readonly traits = new CommandTraitsTable();
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   /** `tx` is set before each use. */

@@ -6,6 +6,7 @@
 import { messageOf, OperatingError } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { TableId } from "../meta/ids.ts";
+import type { Announcer } from "./announcer.ts";
 import type { Executors } from "./executor.ts";
 import { type FollowerOutcome, type FollowerRead, readOnFollower } from "./follower-read.ts";
 import type { ShardNode } from "./shard-node.ts";
@@ -42,6 +43,10 @@ export class Shards implements Executors {
   onServing(listener: () => void): () => void {
     this.#node.servingListeners.add(listener);
     return () => this.#node.servingListeners.delete(listener);
+  }
+
+  useAnnouncer(announcer: Announcer): void {
+    this.#node.announcer = announcer;
   }
 
   resetKeyspace(): void {

@@ -45,6 +45,7 @@ const OF_GROUP: Readonly<Record<Command["group"], Category | undefined>> = {
   stream: "stream",
   connection: "connection",
   transactions: "transaction",
+  pubsub: undefined,
   server: undefined,
   cluster: undefined,
 };
@@ -104,6 +105,7 @@ export function categoriesOf({ name, group, flags }: Pick<Command, "name" | "gro
     write: flags.includes("write"),
     admin: isAdmin,
     dangerous: isAdmin,
+    pubsub: flags.includes("pubsub"),
     blocking: flags.includes("blocking"),
     fast: flags.includes("fast"),
     slow: !flags.includes("fast"),

@@ -154,7 +154,7 @@ function keysOf(command: Command<Session> | undefined, argv: Argv): readonly num
   if (arity >= 0 ? argv.count !== arity : argv.count < -arity) {
     return "ERR Invalid number of arguments specified for command";
   }
-  if (keys.kind === "none") return "ERR The command has no key arguments";
+  if (keys.kind === "none" || command.group === "pubsub") return "ERR The command has no key arguments";
   if (keys.kind === "find") return keys.find(argv) ?? "ERR Invalid arguments specified for command";
   const last = keys.last < 0 ? argv.count + keys.last : keys.last;
   const positions: number[] = [];

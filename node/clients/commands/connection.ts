@@ -13,9 +13,14 @@ import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 /** The version that clients are told, by which they choose what to send: that of the Redis whose commands these are. */
 export const REDIS_VERSION = "7.0.15";
 
-function ping(_session: Session, argv: Argv, reply: ReplyWriter): void {
+function ping(session: Session, argv: Argv, reply: ReplyWriter): void {
   if (argv.count > 2) reply.error(wrongArityText("ping"));
-  else if (argv.count === 2) reply.bulk(argv.buf, argv.start(1), argv.end(1));
+  else if (session.isSubscribed && session.protocol === 2) {
+    reply.array(2);
+    reply.bulkText("pong");
+    if (argv.count === 2) reply.bulk(argv.view(1));
+    else reply.bulkText("");
+  } else if (argv.count === 2) reply.bulk(argv.buf, argv.start(1), argv.end(1));
   else reply.simple("PONG");
 }
 

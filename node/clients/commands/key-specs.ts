@@ -74,6 +74,8 @@ const USES: Readonly<Record<string, string>> = {
   "OW+update@2 RO+access@3..-1": "bitop",
   "RW+access+insert@1 RO+access@2..-1": "pfmerge",
   "RO+access@1..1": "lcs",
+  "not_key@1": "spublish",
+  "not_key@1..-1": "ssubscribe sunsubscribe",
   "RW+access@1..-1": "pfcount",
 };
 

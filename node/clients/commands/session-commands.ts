@@ -12,6 +12,7 @@ import { latencyCommands } from "./latency.ts";
 import { memoryCommands } from "./memory-report.ts";
 import { moduleCommands } from "./modules.ts";
 import { objectHelpCommands } from "./object-help.ts";
+import { pubsubCommands } from "./pubsub.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
 import { streamHelpCommands } from "./stream-help.ts";
@@ -22,6 +23,7 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...clientCommands,
   ...aclCommands,
   ...transactionCommands,
+  ...pubsubCommands,
   ...serverCommands,
   ...debugCommands,
   ...habitCommands,

@@ -22,10 +22,10 @@ type SessionRow = readonly [
 /** The flags of a command that Redis also allows while it is loading, and on a stale replica. */
 export const ANY_TIME: readonly CommandFlag[] = ["loading", "stale"];
 
-/** The records of session commands that belong to one group. */
-export function defineSessionCommands(group: SessionCommand["group"], rows: readonly SessionRow[]): SessionCommands {
+/** The records of session commands that belong to one group, and came with one feature level. */
+export function defineSessionCommands(group: SessionCommand["group"], rows: readonly SessionRow[], level = 1): SessionCommands {
   return rows.map(([name, arity, flags, execute, keys = NO_KEYS]) =>
-    createRecord([name, arity, flags, keys, execute], { scope: "session", group, docs: SESSION_COMMAND_DOCS[name] }),
+    createRecord([name, arity, flags, keys, execute], { scope: "session", group, level, docs: SESSION_COMMAND_DOCS[name] }),
   );
 }
 

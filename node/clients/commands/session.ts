@@ -10,6 +10,7 @@ import type { Command, LaterReply } from "../../commands/command.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { SessionPubSub } from "./pubsub-port.ts";
 
 /** What a connection said about itself. */
 export interface ClientIdentity {
@@ -208,6 +209,9 @@ export interface Session {
   readonly identity: ClientIdentity;
   readonly access: SessionAccess;
   readonly transaction: SessionTransaction;
+  readonly pubsub: SessionPubSub;
+  /** Whether it listens to any channel or pattern. */
+  readonly isSubscribed: boolean;
   readonly clients: ClientDirectory;
   readonly config: ConfigParameters;
   readonly slowLog: SlowLogView;

@@ -4,8 +4,8 @@ import { startBesideRedis } from "../../support/beside-redis.ts";
 import { hasRedis } from "../../support/redis-side-by-side.ts";
 import type { Decoded } from "../../support/reply-decoder.ts";
 
-/** Containers that are not here, or not wholly: publish and subscribe, scripts; ACL has a test of its own. */
-const ABSENT = new Set(["acl", "function", "pubsub", "script"]);
+/** Containers that are not here, or not wholly: scripts; ACL has a test of its own. */
+const ABSENT = new Set(["acl", "function", "script"]);
 /** They need a cluster there, or do something to the connection or the server. */
 const NOT_CALLED = new Set(["cluster", "debug"]);
 /** Refused here by words of our own, as the things are not there; and documents, which have no list of arguments here. */

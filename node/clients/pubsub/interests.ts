@@ -1,0 +1,130 @@
+/**
+ * Who listens to what in the whole cluster. Each node tells all others how many listeners it has of each name: the
+ * changes of a turn together, and everything in a greeting.
+ * Invariant: an audience is here exactly while it has a listener at some node.
+ */
+
+import type { Bus, Topic } from "../../calls/bus.ts";
+import type { Turn } from "../../calls/turn.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
+import { type Interest, interestsCodec, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/pubsub.ts";
+import type { Audience, Hearer } from "./audience.ts";
+import { TableChannels } from "./table-channels.ts";
+
+/** What a subscription is counted as beside its name: its entries in the tables of its node. */
+export const SUBSCRIPTION_BYTES = 400;
+/** Of one message on the bus. */
+const MESSAGE_INTERESTS = 4096;
+
+export class Interests {
+  /** Channels and patterns that have a listener at this node. */
+  readonly localCounts: Record<SubscriptionKind, number> = { channel: 0, shard: 0, pattern: 0 };
+  readonly #tables = new Map<TableId, TableChannels>();
+  readonly #bus: Bus;
+  readonly #turn: Turn;
+  readonly #topic: Topic<readonly Interest[]>;
+  /** Those whose local count the peers have not been told yet. */
+  #changed = new Set<Audience>();
+  #told: Promise<unknown> | undefined;
+
+  constructor(deps: { readonly bus: Bus; readonly turn: Turn }) {
+    this.#bus = deps.bus;
+    this.#turn = deps.turn;
+    this.#topic = deps.bus.open("interest", interestsCodec, {
+      take: (from, interests) => {
+        for (const { table, kind, name, count } of interests) {
+          this.#setRemote(this.#obtain(table as TableId, kind, name), from, count);
+        }
+      },
+      greet: (peer) => {
+        const own = [...this.#all()].filter(({ localCount }) => localCount > 0);
+        for (const interests of describe(own)) this.#topic.tell(peer, interests);
+      },
+      forget: (peer) => {
+        for (const audience of this.#all()) if (audience.remote?.has(peer)) this.#setRemote(audience, peer, 0);
+      },
+    });
+  }
+
+  /** Undefined where nobody listens to anything of the table. */
+  of(table: TableId): TableChannels | undefined {
+    return this.#tables.get(table);
+  }
+
+  /** The hearer must not be in the audience yet. */
+  join(hearer: Hearer, { table, kind, name }: Pick<Audience, "table" | "kind" | "name">): Audience {
+    const audience = this.#obtain(table, kind, name);
+    audience.local ??= new Set();
+    audience.local.add(hearer);
+    this.#noteLocal(audience, 1);
+    return audience;
+  }
+
+  leave(hearer: Hearer, audience: Audience): void {
+    audience.local?.delete(hearer);
+    this.#noteLocal(audience, -1);
+    this.#dropIfUnheard(audience);
+  }
+
+  /** Resolves when every living node knows of all changes so far. Undefined: it is so now. */
+  told(): Promise<unknown> | undefined {
+    return this.#told;
+  }
+
+  #noteLocal(audience: Audience, change: 1 | -1): void {
+    const channels = this.#tables.get(audience.table) as TableChannels;
+    channels.subscribedBytes += change * (audience.name.length + SUBSCRIPTION_BYTES);
+    if (audience.localCount === (change === 1 ? 1 : 0)) this.localCounts[audience.kind] += change;
+    if (!this.#bus.hasPeers) return;
+    if (this.#changed.size === 0) this.#tellAtTurnEnd();
+    this.#changed.add(audience);
+  }
+
+  #tellAtTurnEnd(): void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#told = promise;
+    this.#turn.atEnd(() => {
+      const changed = [...this.#changed];
+      this.#changed = new Set();
+      void Promise.all(describe(changed).map((interests) => this.#topic.askAll(interests))).then(() => {
+        if (this.#told === promise) this.#told = undefined;
+        resolve();
+      });
+      this.#bus.flush();
+    });
+  }
+
+  #setRemote(audience: Audience, node: NodeId, count: number): void {
+    audience.setRemote(node, count);
+    this.#dropIfUnheard(audience);
+  }
+
+  #obtain(table: TableId, kind: SubscriptionKind, name: string): Audience {
+    const channels = this.#tables.get(table) ?? new TableChannels(table);
+    this.#tables.set(table, channels);
+    return channels.obtain(kind, name);
+  }
+
+  #dropIfUnheard(audience: Audience): void {
+    if (audience.count > 0) return;
+    const channels = this.#tables.get(audience.table) as TableChannels;
+    channels.remove(audience);
+    if (channels.isEmpty) this.#tables.delete(audience.table);
+  }
+
+  *#all(): Iterable<Audience> {
+    for (const { audiences } of this.#tables.values()) {
+      for (const kind of SUBSCRIPTION_KINDS) yield* audiences[kind].values();
+    }
+  }
+}
+
+/** The messages that tell the local counts of these audiences. */
+function describe(audiences: readonly Audience[]): Interest[][] {
+  const messages: Interest[][] = [];
+  for (let at = 0; at < audiences.length; at += MESSAGE_INTERESTS) {
+    const part = audiences.slice(at, at + MESSAGE_INTERESTS);
+    messages.push(part.map(({ table, kind, name, localCount }) => ({ table, kind, name, count: localCount })));
+  }
+  return messages;
+}

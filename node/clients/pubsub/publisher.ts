@@ -1,0 +1,154 @@
+/**
+ * Publishing at one node. The node at which a message is published matches it against the interests of all nodes, so the
+ * others only look up names.
+ *
+ * Invariants
+ * 1. What one table publishes at this node reaches each listener in that order, at most once.
+ * 2. A PUBLISH is not answered while a living node that it went to is behind.
+ */
+
+import type { Backlog } from "../../calls/backlog.ts";
+import type { Bus } from "../../calls/bus.ts";
+import type { Turn } from "../../calls/turn.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { Publication } from "../../shard/announcer.ts";
+import { MAX_NAME_BYTES, type SentPublication } from "../../wire/pubsub.ts";
+import type { Audience } from "./audience.ts";
+import type { Interests } from "./interests.ts";
+import { LocalDelivery } from "./local-delivery.ts";
+import { Outbox } from "./outbox.ts";
+import { RemoteDelivery } from "./remote-delivery.ts";
+
+/** Bytes that the patterns of one message may compare: some tens of milliseconds. */
+export const MAX_MATCH_STEPS = 4_000_000;
+/** What giving a message to one listener is counted as. */
+const DELIVERY_STEPS = 2;
+export const TOO_DEAR = "ERR matching takes too many steps: use shorter channel names, or fewer and simpler patterns";
+
+export interface PublisherDeps {
+  readonly bus: Bus;
+  readonly turn: Turn;
+  readonly backlog: Backlog;
+}
+
+/** The number of listeners, or the error. */
+export type Published = number | string;
+
+export class Publisher {
+  /** Messages that were sent from this node to at least one listener. */
+  publishedCount = 0;
+  readonly #interests: Interests;
+  readonly #deps: PublisherDeps;
+  readonly #local = new LocalDelivery();
+  readonly #remote: RemoteDelivery;
+  readonly #outboxes = new Map<TableId, Outbox>();
+  readonly #work = { leftSteps: 0 };
+  #droppedCount = 0;
+
+  constructor(interests: Interests, deps: PublisherDeps) {
+    this.#interests = interests;
+    this.#deps = deps;
+    this.#remote = new RemoteDelivery(deps, (sent) => this.#take(sent));
+  }
+
+  get deliveredCount(): number {
+    return this.#local.deliveredCount;
+  }
+
+  /** Messages that a limit kept from some of their listeners without a client being told. */
+  get droppedCount(): number {
+    return this.#droppedCount + this.#remote.droppedCount;
+  }
+
+  publish(table: TableId, publication: Publication): Published | Promise<Published> {
+    if (this.#interests.of(table) === undefined) return 0;
+    const outbox = this.#outboxOf(table);
+    if (outbox.isClear) return this.#publishNow(table, publication);
+    return new Promise((resolve) => outbox.add(() => resolve(this.#publishNow(table, publication))));
+  }
+
+  countListeners(table: TableId, publication: Publication): Published {
+    const audiences = this.#match(table, publication);
+    return audiences === undefined ? TOO_DEAR : countOf(audiences);
+  }
+
+  announce(table: TableId, publication: Publication): void {
+    if (this.#interests.of(table) !== undefined) this.#outboxOf(table).add(publication);
+  }
+
+  /** Lets go of what is kept for tables that are gone. */
+  keepTables(exists: (table: TableId) => boolean): void {
+    for (const table of this.#outboxes.keys()) if (!exists(table)) this.#outboxes.delete(table);
+  }
+
+  #publishNow(table: TableId, publication: Publication): Published | Promise<Published> {
+    const audiences = this.#send(table, publication);
+    this.#local.flush();
+    if (audiences === undefined) return TOO_DEAR;
+    const count = countOf(audiences);
+    if (!this.#remote.isBehind(audiences)) return count;
+    return new Promise((resolve) => {
+      const look = () => (this.#remote.isBehind(audiences) ? this.#deps.bus.whenRoom(look) : resolve(count));
+      look();
+    });
+  }
+
+  /** Undefined where matching was given up; then nobody gets the message. */
+  #send(table: TableId, publication: Publication): readonly Audience[] | undefined {
+    const audiences = this.#match(table, publication);
+    this.#outboxOf(table).spend(MAX_MATCH_STEPS - this.#work.leftSteps + DELIVERY_STEPS * countOf(audiences ?? []));
+    if (audiences === undefined || audiences.length === 0) return audiences;
+    this.publishedCount++;
+    for (const audience of audiences) this.#local.add(audience, publication);
+    this.#remote.send(audiences, publication);
+    return audiences;
+  }
+
+  #match(table: TableId, { channel, isSharded }: Publication): readonly Audience[] | undefined {
+    const work = this.#work;
+    work.leftSteps = MAX_MATCH_STEPS;
+    const audiences = this.#interests.of(table)?.match(channel, isSharded, work) ?? [];
+    return work.leftSteps < 0 ? undefined : audiences;
+  }
+
+  /** Takes what another node has published. */
+  #take(publications: readonly SentPublication[]): void {
+    for (const sent of publications) {
+      const audiences = this.#interests.of(sent.table as TableId)?.audiences;
+      if (audiences === undefined) continue;
+      const name = sent.channel.toString("latin1", 0, MAX_NAME_BYTES + 1);
+      const own = audiences[sent.isSharded ? "shard" : "channel"].get(name);
+      if (own !== undefined) this.#local.add(own, sent);
+      for (const pattern of sent.patterns) {
+        const audience = audiences.pattern.get(pattern);
+        if (audience !== undefined) this.#local.add(audience, sent);
+      }
+    }
+    this.#local.flush();
+  }
+
+  #outboxOf(table: TableId): Outbox {
+    let outbox = this.#outboxes.get(table);
+    if (outbox !== undefined) return outbox;
+    outbox = new Outbox({
+      turn: this.#deps.turn,
+      backlog: this.#deps.backlog,
+      send: (publication) => {
+        if (this.#send(table, publication) === undefined) this.#droppedCount++;
+      },
+      onSent: () => {
+        this.#local.flush();
+        this.#remote.flush();
+      },
+      onDropped: () => this.#droppedCount++,
+    });
+    this.#outboxes.set(table, outbox);
+    return outbox;
+  }
+}
+
+function countOf(audiences: readonly Audience[]): number {
+  let count = 0;
+  for (const audience of audiences) count += audience.count;
+  return count;
+}

@@ -1,0 +1,220 @@
+/**
+ * One connection's subscriptions, and the port SessionPubSub over them.
+ * Invariants: they are all in one table; a change is confirmed once every living node knows of it, and no message comes
+ * before the confirmation of its subscription or after that of its end.
+ */
+
+import { nextTurn } from "../../base/clock.ts";
+import { noTableText } from "../../calls/refusals.ts";
+import { render } from "../../calls/replies.ts";
+import type { TableView } from "../../calls/tables.ts";
+import type { LaterReply } from "../../commands/command.ts";
+import { matchesGlob } from "../../datatypes/glob.ts";
+import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { Publication } from "../../shard/announcer.ts";
+import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/pubsub.ts";
+import type { SessionPubSub } from "../commands/pubsub-port.ts";
+import type { Audience, Hearer } from "./audience.ts";
+import { type Interests, SUBSCRIPTION_BYTES } from "./interests.ts";
+import { MAX_MATCH_STEPS, type Published, type Publisher, TOO_DEAR } from "./publisher.ts";
+import { rangeOf } from "./table-channels.ts";
+
+/** What the subscriptions of one table may take at one node: about 160,000 with short names. */
+const MAX_SUBSCRIBED_BYTES = 64 * 1024 * 1024;
+/** Steps of PUBSUB CHANNELS in one turn, and what looking at a name is counted as. */
+const LIST_SLICE_STEPS = 1_000_000;
+const NAME_STEPS = 100;
+
+const LONG_NAME = `ERR a channel or pattern to subscribe to has at most ${MAX_NAME_BYTES} bytes`;
+const TOO_MANY = "ERR this table has too many subscriptions at this node";
+const OTHER_TABLE = "ERR this connection has subscriptions in another table: end them first";
+const PREFIXES = { channel: "", shard: "s", pattern: "p" } as const;
+
+/** The connection, as its subscriptions see it. */
+export interface SubscriberSession {
+  readonly protocol: Protocol;
+  readonly replyMode: string;
+  readonly access: { readonly table: TableView };
+  readonly receiver: { push(bytes: Buffer): void; close(why?: string): void } | undefined;
+  isSubscribed: boolean;
+}
+
+export interface SubscriberDeps {
+  readonly interests: Interests;
+  readonly publisher: Publisher;
+  /** Those that have subscriptions. */
+  readonly active: Set<Subscriber>;
+}
+
+/** The name, or none, and how many subscriptions the connection has after it. */
+type Confirmation = readonly [name: string | undefined, count: number];
+
+export class Subscriber implements SessionPubSub, Hearer {
+  readonly #session: SubscriberSession;
+  readonly #deps: SubscriberDeps;
+  readonly #held: Partial<Record<SubscriptionKind, Map<string, Audience>>> = {};
+  /** Of its subscriptions. */
+  #table: TableView | undefined;
+  #isReleased = false;
+
+  constructor(session: SubscriberSession, deps: SubscriberDeps) {
+    this.#session = session;
+    this.#deps = deps;
+  }
+
+  get protocol(): Protocol {
+    return this.#session.protocol;
+  }
+
+  push(bytes: Buffer): void {
+    this.#session.receiver?.push(bytes);
+  }
+
+  count(kind: SubscriptionKind): number {
+    return this.#held[kind]?.size ?? 0;
+  }
+
+  subscribe(kind: SubscriptionKind, names: readonly Buffer[], reply: ReplyWriter): void | Promise<LaterReply> {
+    const { table } = this.#session.access;
+    const error = this.#refusal(table, names);
+    if (error !== undefined) return reply.error(error);
+    const held = this.#held[kind] ?? new Map<string, Audience>();
+    this.#held[kind] = held;
+    const confirmations = names.map((bytes): Confirmation => {
+      const name = bytes.toString("latin1");
+      if (!held.has(name)) held.set(name, this.#deps.interests.join(this, { table: table.id, kind, name }));
+      return [name, this.#countBeside(kind)];
+    });
+    this.#table = table;
+    this.#noteChange();
+    return this.#confirm(`${PREFIXES[kind]}subscribe`, confirmations, reply);
+  }
+
+  unsubscribe(kind: SubscriptionKind, names: readonly Buffer[], reply: ReplyWriter): void | Promise<LaterReply> {
+    const given = names.length > 0 ? names.map((name) => name.toString("latin1")) : undefined;
+    const confirmations = this.#leave(kind, given);
+    if (confirmations.length === 0) confirmations.push([undefined, this.#countBeside(kind)]);
+    return this.#confirm(`${PREFIXES[kind]}unsubscribe`, confirmations, reply);
+  }
+
+  /** Ends all subscriptions without a word. */
+  reset(): void {
+    for (const kind of SUBSCRIPTION_KINDS) this.#leave(kind);
+  }
+
+  /** Ends all subscriptions and says so: the connection has logged in as somebody who may not hear them. */
+  revoke(): void {
+    for (const kind of SUBSCRIPTION_KINDS) {
+      const confirmations = this.#leave(kind);
+      if (confirmations.length > 0) this.#pushConfirmations(`${PREFIXES[kind]}unsubscribe`, confirmations);
+    }
+  }
+
+  /** The connection is closed. The rest of an EXEC may still run, and must not subscribe. */
+  release(): void {
+    this.#isReleased = true;
+    this.reset();
+  }
+
+  /** A subscriber of a deleted table would wait for ever. Closed, its client connects again and learns what is there. */
+  closeIfTableIsGone(): void {
+    if (this.#table?.exists === false) this.#session.receiver?.close("the table of its subscriptions was deleted");
+  }
+
+  publish(publication: Publication): Published | Promise<Published> {
+    const { table } = this.#session.access;
+    return table.exists ? this.#deps.publisher.publish(table.id, publication) : noTableText(table.name);
+  }
+
+  countListeners(kind: SubscriptionKind, name: Buffer): number {
+    return this.#audiences(kind)?.get(name.toString("latin1", 0, MAX_NAME_BYTES + 1))?.count ?? 0;
+  }
+
+  countNames(kind: SubscriptionKind): number {
+    return this.#audiences(kind)?.size ?? 0;
+  }
+
+  async listNames(kind: SubscriptionKind, pattern: Buffer | undefined): Promise<readonly string[] | string> {
+    const names = [...(this.#audiences(kind)?.keys() ?? [])];
+    if (pattern === undefined) return names;
+    const glob = { buf: pattern, start: 0, end: pattern.length };
+    const found: string[] = [];
+    let spentSteps = 0;
+    for (const name of names) {
+      const work = { leftSteps: MAX_MATCH_STEPS };
+      if (matchesGlob(glob, rangeOf(name), work)) found.push(name);
+      if (work.leftSteps < 0) return TOO_DEAR;
+      spentSteps += NAME_STEPS + name.length + MAX_MATCH_STEPS - work.leftSteps;
+      if (spentSteps < LIST_SLICE_STEPS) continue;
+      spentSteps = 0;
+      await nextTurn();
+      if (this.#isReleased) break;
+    }
+    return found;
+  }
+
+  #audiences(kind: SubscriptionKind): ReadonlyMap<string, Audience> | undefined {
+    return this.#deps.interests.of(this.#session.access.table.id)?.audiences[kind];
+  }
+
+  #refusal(table: TableView, names: readonly Buffer[]): string | undefined {
+    if (!table.exists || this.#isReleased) return noTableText(table.name);
+    if (this.#table !== undefined && this.#table !== table) return OTHER_TABLE;
+    let sizeBytes = this.#deps.interests.of(table.id)?.subscribedBytes ?? 0;
+    for (const { length } of names) {
+      if (length > MAX_NAME_BYTES) return LONG_NAME;
+      sizeBytes += length + SUBSCRIPTION_BYTES;
+    }
+    return sizeBytes > MAX_SUBSCRIBED_BYTES ? TOO_MANY : undefined;
+  }
+
+  #leave(kind: SubscriptionKind, names = [...(this.#held[kind]?.keys() ?? [])]): Confirmation[] {
+    const held = this.#held[kind];
+    const confirmations = names.map((name): Confirmation => {
+      const audience = held?.get(name);
+      if (audience !== undefined) this.#deps.interests.leave(this, audience);
+      held?.delete(name);
+      return [name, this.#countBeside(kind)];
+    });
+    this.#noteChange();
+    return confirmations;
+  }
+
+  /** Channels and patterns are counted together, and shard channels by themselves. */
+  #countBeside(kind: SubscriptionKind): number {
+    return kind === "shard" ? this.count("shard") : this.count("channel") + this.count("pattern");
+  }
+
+  #noteChange(): void {
+    const isSubscribed = SUBSCRIPTION_KINDS.some((kind) => this.count(kind) > 0);
+    this.#session.isSubscribed = isSubscribed;
+    if (isSubscribed) this.#deps.active.add(this);
+    else {
+      this.#deps.active.delete(this);
+      this.#table = undefined;
+    }
+  }
+
+  #confirm(word: string, confirmations: readonly Confirmation[], reply: ReplyWriter): void | Promise<LaterReply> {
+    // CLIENT REPLY does not silence confirmations. As pushes they wait behind the place of the reply, which stays empty.
+    const isMuted = this.#session.replyMode !== "on";
+    if (isMuted) this.#pushConfirmations(word, confirmations);
+    const write: LaterReply = (out) => writeConfirmations(out, word, isMuted ? [] : confirmations);
+    const told = this.#deps.interests.told();
+    return told === undefined ? write(reply) : told.then(() => write);
+  }
+
+  #pushConfirmations(word: string, confirmations: readonly Confirmation[]): void {
+    this.push(render(this.protocol, (out) => writeConfirmations(out, word, confirmations)));
+  }
+}
+
+function writeConfirmations(out: ReplyWriter, word: string, confirmations: readonly Confirmation[]): void {
+  for (const [name, count] of confirmations) {
+    out.push(3);
+    out.bulkText(word);
+    if (name === undefined) out.nil();
+    else out.bulk(Buffer.from(name, "latin1"));
+    out.integer(count);
+  }
+}
