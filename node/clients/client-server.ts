@@ -18,7 +18,7 @@ import { type InfoLines, InfoText } from "./info.ts";
 import { Uploads } from "./input.ts";
 import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
 import { createNodeControl } from "./node-control.ts";
-import { DEFAULT_OUTPUT_LIMITS, DEFAULT_PUBSUB_LIMITS, type OutputLimits } from "./output-limits.ts";
+import { DEFAULT_OUTPUT_LIMITS, DEFAULT_PUBSUB_LIMITS, limitSubscribers, type OutputLimits } from "./output-limits.ts";
 import { listParameters, type OpenFileRoom, type ServerSettings } from "./parameters.ts";
 import { ClientPause } from "./pause.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
@@ -103,7 +103,8 @@ export class ClientServer implements Service {
       log,
       statistics,
       memory,
-      outputLimits: (isSubscribed: boolean) => settings.outputLimits[isSubscribed ? "pubsub" : "normal"],
+      outputLimits: (isSubscribed: boolean) =>
+        isSubscribed ? limitSubscribers(settings.outputLimits.pubsub, memory) : settings.outputLimits.normal,
     };
     this.#listener = new Listener(options, {
       clock,

@@ -86,7 +86,8 @@ export class Dispatcher {
       if (error !== undefined) return this.#refuse(client, error);
     }
     if (session.isSubscribed && session.protocol === 2 && !plan.isForSubscribers) {
-      return this.#refuse(client, `ERR Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
+      const code = plan.isExec ? "EXECABORT Transaction discarded because of:" : "ERR";
+      return this.#refuse(client, `${code} Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
     }
     if (session.transaction.isOpen && !plan.isTransactionControl) {
       const error = session.transaction.queue(plan, argv);

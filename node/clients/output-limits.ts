@@ -3,6 +3,8 @@
  * being read (HIGH_WATER_BYTES), so only single replies can go further, and these limits end what never drains.
  */
 
+import { replyLimit } from "../resp/limits.ts";
+
 export interface OutputLimits {
   /** More than this closes the client at once; 0 for no limit. */
   readonly hardBytes: number;
@@ -24,6 +26,16 @@ export const DEFAULT_PUBSUB_LIMITS: OutputLimits = {
   softBytes: 8 * 1024 * 1024,
   softSeconds: 60,
 };
+
+/** Nothing slows publishers down, so subscribers that do not read could together take more than the node has. */
+const SHORT_PUBSUB_LIMITS: OutputLimits = { hardBytes: 64 * 1024, softBytes: 0, softSeconds: 0 };
+/** What the node must have free for subscribers to keep their limits. */
+const PUBSUB_ROOM_BYTES = 8 * 1024 * 1024;
+
+/** The limits of subscribers now. A message is counted for each of them and lies in memory once, so the room is measured too. */
+export function limitSubscribers(limits: OutputLimits, clients: { readonly isFull: boolean }): OutputLimits {
+  return clients.isFull && !replyLimit.hasRoom(PUBSUB_ROOM_BYTES) ? SHORT_PUBSUB_LIMITS : limits;
+}
 
 /** With more unsent output than this a connection's commands wait: a slow reader slows itself down only. */
 export const HIGH_WATER_BYTES = 1024 * 1024;

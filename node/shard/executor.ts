@@ -13,8 +13,8 @@ import type { DatabaseKey } from "../meta/databases.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
 import type { Announcer } from "./announcer.ts";
+import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
 
 /**
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.

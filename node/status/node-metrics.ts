@@ -23,11 +23,11 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   );
   observe("clients", "connected clients", () => clients.count);
   observe("clients_blocked", "clients that wait in a blocking command", () => clients.blockedCount);
-  const { active, publisher } = server.pubsub;
-  observe("clients_subscribed", "clients that listen to a channel or a pattern", () => active.size);
-  observe("pubsub_published_total", "messages published here that had a listener", () => publisher.publishedCount);
-  observe("pubsub_delivered_total", "messages given to subscribers of this node", () => publisher.deliveredCount);
-  observe("pubsub_dropped_total", "messages that a limit kept from their listeners", () => publisher.droppedCount);
+  const publisher = () => server.pubsub.publisher;
+  observe("clients_subscribed", "clients that listen to a channel or a pattern", () => server.pubsub.active.size);
+  observe("pubsub_published_total", "messages published here that had a listener", () => publisher().publishedCount);
+  observe("pubsub_delivered_total", "messages given to subscribers of this node", () => publisher().deliveredCount);
+  observe("pubsub_dropped_total", "messages that a limit kept from their listeners", () => publisher().droppedCount);
   observe("connections_total", "connections accepted or rejected", () => statistics.connectionCount);
   observe("connections_rejected_total", "connections beyond maxClients", () => statistics.rejectedConnections);
   observe("logins_refused_total", "AUTH and HELLO with a wrong password or user", () => clients.refusedLoginCount);

@@ -100,7 +100,7 @@ export class PeerNode implements PeerLinkEvents {
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
     this.calls = options.calls ?? createCalls();
     this.#version = options.version;
-    const { asker, answerer } = this.calls;
+    const { asker, answerer, bus } = this.calls;
     this.server = new PeerServer(
       { identity, host: "127.0.0.1", port: options.port ?? 0, limits },
       {
@@ -110,8 +110,8 @@ export class PeerNode implements PeerLinkEvents {
         tls,
         isRetired: options.isRetired ?? (() => false),
         atTurnEnd: queueMicrotask,
-        handlers: { ...IGNORED_BY_ACCEPTOR, ...answerer.handlers, ...options.handlers },
-        listeners: [answerer, this],
+        handlers: { ...IGNORED_BY_ACCEPTOR, ...answerer.handlers, ...bus.accepted.handlers, ...options.handlers },
+        listeners: [answerer, bus.accepted, this],
       },
     );
     this.pool = new PeerPool(
@@ -123,8 +123,8 @@ export class PeerNode implements PeerLinkEvents {
         tls,
         random: () => 0.5,
         atTurnEnd: setImmediate,
-        handlers: { ...IGNORED_BY_DIALER, ...asker.handlers },
-        listeners: [this, asker],
+        handlers: { ...IGNORED_BY_DIALER, ...asker.handlers, ...bus.dialled.handlers },
+        listeners: [this, asker, bus.dialled],
       },
     );
   }

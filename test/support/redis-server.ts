@@ -76,6 +76,11 @@ export class RedisServer {
     throw new Error("redis-server does not answer on its socket");
   }
 
+  /** Where further connections are made. */
+  get socketPath(): string {
+    return join(this.#folder, "redis.sock");
+  }
+
   /** See ReplySocket. */
   pipeline(commands: readonly (readonly string[])[]): Promise<Buffer[]> {
     return this.#socket.pipeline(commands);

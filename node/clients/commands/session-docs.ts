@@ -145,8 +145,10 @@ export const SESSION_COMMAND_DOCS = {
   unsubscribe: "2.0.0 | O(N) for N channels | Stops listening to channels, or to all of them.",
   punsubscribe: "2.0.0 | O(N) for N patterns | Stops listening to patterns, or to all of them.",
   sunsubscribe: "7.0.0 | O(N) for N channels | Stops listening to shard channels, or to all of them.",
-  publish: "2.0.0 | O(N+M) for N listeners and M patterns | Sends a message to a channel's listeners at all nodes, and counts them.",
-  spublish: "7.0.0 | O(N) for N listeners | Sends a message to a shard channel's listeners at all nodes, and counts them.",
+  publish:
+    "2.0.0 | O(N+M) for N listeners and M patterns | Sends a message to a channel's listeners at all nodes, and counts them.",
+  spublish:
+    "7.0.0 | O(N) for N listeners | Sends a message to a shard channel's listeners at all nodes, and counts them.",
   "pubsub|channels": "2.8.0 | O(N) for N channels | Lists the channels that have listeners at any node.",
   "pubsub|numpat": "2.8.0 | O(1) | Counts the patterns that have listeners at any node.",
   "pubsub|numsub": "2.8.0 | O(N) for N channels | Counts the listeners of channels at all nodes.",

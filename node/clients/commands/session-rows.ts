@@ -23,9 +23,18 @@ type SessionRow = readonly [
 export const ANY_TIME: readonly CommandFlag[] = ["loading", "stale"];
 
 /** The records of session commands that belong to one group, and came with one feature level. */
-export function defineSessionCommands(group: SessionCommand["group"], rows: readonly SessionRow[], level = 1): SessionCommands {
+export function defineSessionCommands(
+  group: SessionCommand["group"],
+  rows: readonly SessionRow[],
+  level = 1,
+): SessionCommands {
   return rows.map(([name, arity, flags, execute, keys = NO_KEYS]) =>
-    createRecord([name, arity, flags, keys, execute], { scope: "session", group, level, docs: SESSION_COMMAND_DOCS[name] }),
+    createRecord([name, arity, flags, keys, execute], {
+      scope: "session",
+      group,
+      level,
+      docs: SESSION_COMMAND_DOCS[name],
+    }),
   );
 }
 

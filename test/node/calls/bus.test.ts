@@ -1,0 +1,90 @@
+import { expect, it } from "vitest";
+import { Bus } from "../../../node/calls/bus.ts";
+import type { BusLink } from "../../../node/calls/told-peer.ts";
+import { type BusMessage, rawCodec } from "../../../node/wire/bus.ts";
+import { APPLICATIONS_VERSION } from "../../../node/wire/protocol-version.ts";
+import { nodeIdOf } from "../../support/topology-arbitrary.ts";
+
+const [A, B] = [nodeIdOf(1), nodeIdOf(2)];
+const MIB = Buffer.alloc(1024 * 1024);
+
+/** A tells B over a link whose frames arrive when the test says so. */
+function link(version = APPLICATIONS_VERSION) {
+  const [a, b] = [new Bus(), new Bus()];
+  const heard: string[] = [];
+  const frames: (() => void)[] = [];
+  const topic = a.open("scripts", rawCodec, { take() {}, greet: (peer) => topic.tell(peer, Buffer.from("state")) });
+  b.open("scripts", rawCodec, {
+    take: (_from, message) => {
+      heard.push(message.length < 100 ? String(message) : "large");
+      return Buffer.from("seen");
+    },
+    forget: () => heard.push("forget"),
+  });
+  const end = (peer: BusLink["peer"], arrive: (id: number, message: unknown) => void): BusLink => ({
+    peer,
+    version,
+    flush() {},
+    send: (_name, id, message) => void frames.push(() => arrive(id, message)),
+  });
+  const dialled: BusLink = end(B, (id, message) => b.accepted.handlers.busMessage(accepted, id, message as BusMessage));
+  const accepted: BusLink = end(A, (id, answer) => a.dialled.handlers.busAnswer(dialled, id, answer as Buffer));
+  a.dialled.onOpen(dialled);
+  const deliver = () => {
+    while (frames.length > 0) frames.shift()?.();
+  };
+  return { a, b, topic, heard, frames, deliver, dialled, accepted };
+}
+
+it("greets, then tells in order, and gives the answers", async () => {
+  const { topic, heard, deliver, b, accepted } = link();
+  topic.tellAll(Buffer.from("one"));
+  const answers = topic.askAll(Buffer.from("two"));
+  deliver();
+  expect(await answers).toEqual(new Map([[B, Buffer.from("seen")]]));
+  b.accepted.onClose(accepted);
+  expect(heard).toEqual(["state", "one", "two", "forget"]);
+});
+
+it("sends nothing to a peer of an older protocol, and does not wait for it", async () => {
+  const { topic, frames } = link(APPLICATIONS_VERSION - 1);
+  expect(await topic.askAll(Buffer.from("one"))).toEqual(new Map());
+  expect(frames).toEqual([]);
+});
+
+it("settles questions when the link ends", async () => {
+  const { a, topic, dialled } = link();
+  const answer = topic.ask(B, Buffer.from("one"));
+  a.dialled.onClose(dialled);
+  expect(await answer).toBeUndefined();
+});
+
+it("waits for a peer that answers heartbeats, and for a silent one until it is missed", async () => {
+  const { a, topic, heard, deliver, dialled } = link();
+  let isSettled = false;
+  const first = topic.ask(B, Buffer.from("one")).finally(() => (isSettled = true));
+  for (let round = 0; round < 10; round++) {
+    a.noteRound(100, 200);
+    a.noteHeard(dialled);
+  }
+  a.noteRound(100, 200);
+  await new Promise(setImmediate);
+  expect(isSettled).toBe(false);
+  a.noteRound(100, 200);
+  expect([await first, await topic.ask(B, Buffer.from("two"))]).toEqual([undefined, undefined]);
+  deliver();
+  const third = topic.ask(B, Buffer.from("three"));
+  deliver();
+  expect(String(await third)).toBe("seen");
+  expect(heard).toEqual(["state", "one", "two", "three"]);
+});
+
+it("holds a bounded amount for a peer that does not read, and greets it anew after the gap", () => {
+  const { a, topic, heard, deliver } = link();
+  const sentCount = Array.from({ length: 50 }, () => topic.tell(B, MIB)).filter(Boolean).length;
+  expect([sentCount, a.hasRoom(B), topic.tell(B, Buffer.from("lost"))]).toEqual([32, false, false]);
+  a.whenRoom(() => heard.push("room"));
+  deliver();
+  expect(heard.slice(-4)).toEqual(["large", "room", "forget", "state"]);
+  expect(topic.tell(B, MIB)).toBe(true);
+});

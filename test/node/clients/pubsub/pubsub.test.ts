@@ -1,0 +1,264 @@
+import { afterEach, describe, expect, it } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { budget, hangLimitMs } from "../../../support/random-budget.ts";
+import { command, Harness, type HarnessOptions, type RawClient } from "../../../support/server-harness.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let harness: Harness;
+afterEach(() => harness.stop());
+
+async function start(options: HarnessOptions = {}): Promise<void> {
+  harness = await new Harness({ nodeCount: 3, ...options }).start();
+}
+
+const nodeAt = (index: number) => harness.nodes[index] as Harness["nodes"][number];
+const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
+const confirmed = (word: string, name: string, count = 1) => `*3\r\n${bulk(word)}${bulk(name)}:${count}\r\n`;
+const asPush = (array: string) => `>${array.slice(1)}`;
+
+async function listen(node: number, word: string, name: string): Promise<RawClient> {
+  const client = await harness.raw(node);
+  await client.send(command(word, name)).expect(confirmed(word, name));
+  return client;
+}
+
+/** The reply to a command, as text. */
+async function ask(client: RawClient, ...parts: string[]): Promise<string> {
+  const end = bulk("the end");
+  client.send(command(...parts) + command("echo", "the end"));
+  await client.until(
+    () => client.received.endsWith(end),
+    10_000,
+    () => client.received.slice(0, 200),
+  );
+  const reply = client.received.slice(0, -end.length);
+  client.received = "";
+  return reply;
+}
+
+/** What a subscriber has got so far is all that it gets. */
+const expectNoMore = (client: RawClient) => client.send(command("ping")).expect(command("pong", ""));
+
+describe("in a cluster", () => {
+  it("a message reaches channels, patterns and shard channels at all nodes, and is counted over all", async () => {
+    await start();
+    const near = await listen(0, "subscribe", "news");
+    const far = await listen(1, "subscribe", "news");
+    const pattern = await listen(2, "psubscribe", "n*s");
+    const shard = await listen(2, "ssubscribe", "news");
+    const publisher = await harness.raw(0);
+    await publisher.send(command("publish", "news", "a") + command("spublish", "news", "b")).expect(":3\r\n:1\r\n");
+    for (const client of [near, far]) await client.expect(command("message", "news", "a"));
+    await pattern.expect(command("pmessage", "n*s", "news", "a"));
+    await shard.expect(command("smessage", "news", "b"));
+    for (const client of [near, far, pattern, shard]) await expectNoMore(client);
+    expect(await ask(publisher, "pubsub", "numsub", "news")).toBe(`*2\r\n${bulk("news")}:2\r\n`);
+    expect(await ask(publisher, "pubsub", "shardnumsub", "news")).toBe(`*2\r\n${bulk("news")}:1\r\n`);
+    expect(await ask(publisher, "pubsub", "numpat")).toBe(":1\r\n");
+    expect(await ask(publisher, "pubsub", "shardchannels", "n*")).toBe(command("news"));
+    await shard.send(command("sunsubscribe")).expect(confirmed("sunsubscribe", "news", 0));
+    expect(await ask(publisher, "spublish", "news", "c")).toBe(":0\r\n");
+    far.socket.destroy();
+    await waitFor(async () => (await ask(publisher, "publish", "news", "d")) === ":2\r\n", { what: "the lower count" });
+  });
+
+  // TEST_BUDGET=100 makes it 100,000 times.
+  it("what is published right after SUBSCRIBE is answered arrives", { timeout: hangLimitMs() }, async () => {
+    await start();
+    const pairs = Array.from({ length: 10 }, async (_, pair) => {
+      const [subscriber, publisher] = [await harness.raw(pair % 3), await harness.raw((pair + 1 + (pair % 2)) % 3)];
+      for (let round = 0; round < budget(100); round++) {
+        const name = `${pair}-${round}`;
+        await subscriber.send(command("subscribe", name)).expect(confirmed("subscribe", name));
+        await publisher.send(command("publish", name, "m")).expect(":1\r\n");
+        await subscriber.expect(command("message", name, "m"));
+        await subscriber.send(command("unsubscribe")).expect(confirmed("unsubscribe", name, 0));
+      }
+    });
+    await Promise.all(pairs);
+    expect(harness.nodes.map(({ server }) => server.pubsub.interests.of(tableId(1)))).toEqual(Array(3).fill(undefined));
+  });
+
+  it("SUBSCRIBE waits for a hung node until it is missed, and no message passes its confirmation", async () => {
+    await start();
+    const release = harness.links.hold("requests");
+    const [subscriber, publisher] = [await harness.raw(0), await harness.raw(0)];
+    subscriber.send(command("subscribe", "c"));
+    await waitFor(async () => (await ask(publisher, "publish", "c", "m")) === ":1\r\n", { what: "the subscription" });
+    await ask(publisher, "ping");
+    expect(subscriber.received).toBe("");
+    nodeAt(0).calls.bus.noteRound(2000, 2000);
+    await subscriber.expect(confirmed("subscribe", "c") + command("message", "c", "m"));
+    release();
+  });
+
+  it("a pipeline keeps its order, and goes in few frames to the nodes that listen and to no other", async () => {
+    await start();
+    const subscriber = await listen(1, "subscribe", "a");
+    await subscriber.send(command("psubscribe", "b*")).expect(confirmed("psubscribe", "b*", 2));
+    const sentTo: unknown[] = [];
+    for (const link of harness.links.peers[0]?.links ?? []) {
+      const send = link.send.bind(link);
+      link.send = (name, id, message) => {
+        sentTo.push(link.peer);
+        send(name, id, message);
+      };
+    }
+    const sent = Array.from({ length: 300 }, (_, i) => [i % 3 === 0 ? "b" : "a", String(i)] as const);
+    (await harness.raw(0)).send(sent.map((one) => command("publish", ...one)).join(""));
+    const heard = sent.map((one) => (one[0] === "a" ? command("message", ...one) : command("pmessage", "b*", ...one)));
+    await subscriber.expect(heard.join(""));
+    expect(new Set(sentTo)).toEqual(new Set([harness.links.peers[1]?.id]));
+    expect(sentTo.length).toBeLessThan(10);
+  });
+
+  it("a node that gets its links back learns all interest, and forgets what has ended", async () => {
+    await start();
+    const leaving = await listen(1, "subscribe", "old");
+    const staying = await listen(1, "subscribe", "kept");
+    harness.links.disconnect();
+    await leaving.send(command("unsubscribe")).expect(confirmed("unsubscribe", "old", 0));
+    await listen(2, "psubscribe", "k*");
+    await harness.links.connect();
+    const { bus } = nodeAt(0).calls;
+    await waitFor(() => harness.links.peers.every(({ id }) => !bus.awaitsGreeting(id)), { what: "the greetings" });
+    const publisher = await harness.raw(0);
+    expect(await ask(publisher, "pubsub", "channels")).toBe(command("kept"));
+    expect(await ask(publisher, "publish", "kept", "m")).toBe(":2\r\n");
+    await staying.expect(command("message", "kept", "m"));
+  });
+
+  it("a publisher waits for a node that is behind, and loses nothing", async () => {
+    await start({ nodeCount: 2 });
+    const subscriber = await listen(1, "subscribe", "c");
+    const release = harness.links.hold("requests");
+    const message = "m".repeat(800_000);
+    const publisher = (await harness.raw(0)).send(command("publish", "c", message).repeat(6));
+    await waitFor(() => nodeAt(0).server.pubsub.publisher.publishedCount === 3, { what: "the window to fill" });
+    await publisher.expect(":1\r\n:1\r\n");
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
+    expect([publisher.received, nodeAt(0).server.pubsub.publisher.publishedCount]).toEqual(["", 3]);
+    release();
+    await publisher.expect(":1\r\n".repeat(4));
+    await subscriber.expect(command("message", "c", message).repeat(6));
+  });
+
+  it("a message in MULTI arrives when the writes before it can be read", async () => {
+    await start();
+    const subscriber = await listen(0, "subscribe", "c");
+    const publisher = await harness.raw(0);
+    const keys = ["a", "b", "c", "d"];
+    for (const key of keys) {
+      publisher.send(command("multi") + command("set", key, "1") + command("publish", "c", key) + command("exec"));
+      await subscriber.expect(command("message", "c", key));
+      expect(await ask(await harness.raw(1), "get", key)).toBe(bulk("1"));
+    }
+  });
+});
+
+describe("tables", () => {
+  const tables = [
+    { name: "default", slots: 1 },
+    { name: "shop", slots: 1, password: "secret" },
+  ];
+
+  it("hear nothing of each other", async () => {
+    await start({ tables });
+    const subscriber = await listen(1, "psubscribe", "*");
+    const shop = await harness.raw(0);
+    await ask(shop, "auth", "shop", "secret");
+    expect([await ask(shop, "publish", "c", "m"), await ask(shop, "pubsub", "numpat")]).toEqual([":0\r\n", ":0\r\n"]);
+    await expectNoMore(subscriber);
+  });
+
+  it("end the subscriptions of a connection that logs in to another one", async () => {
+    await start({ tables, nodeCount: 1 });
+    const client = await harness.raw();
+    await ask(client, "hello", "3", "auth", "shop", "secret");
+    await ask(client, "subscribe", "c");
+    await ask(client, "select", "default");
+    expect(await ask(client, "subscribe", "d")).toMatch(/^-ERR this connection has subscriptions in another table/);
+    expect(await ask(client, "auth", "default", "any")).toBe(`+OK\r\n${asPush(confirmed("unsubscribe", "c", 0))}`);
+    expect(nodeAt(0).server.pubsub.active.size).toBe(0);
+  });
+
+  it("close their subscribers when they are deleted", async () => {
+    await start({ tables });
+    const subscriber = await listen(1, "subscribe", "c");
+    harness.topology.replace({ tables: new Map([...harness.topology.value.tables].slice(1)) });
+    await subscriber.closed();
+    await waitFor(() => nodeAt(0).server.pubsub.interests.of(tableId(1)) === undefined, { what: "the interest to go" });
+  });
+});
+
+describe("a subscriber", () => {
+  it("of RESP3 gets pushes behind its replies, and while it is blocked", async () => {
+    await start({ nodeCount: 1 });
+    const client = await harness.raw();
+    await ask(client, "hello", "3");
+    await ask(client, "subscribe", "c");
+    const message = asPush(command("message", "c", "m"));
+    expect(await ask(client, "publish", "c", "m")).toBe(`:1\r\n${message}`);
+    client.send(command("blpop", "list", 0));
+    await waitFor(() => nodeAt(0).server.clients.blockedCount === 1, { what: "the pop to block" });
+    await ask(await harness.raw(), "publish", "c", "m");
+    await client.expect(message);
+  });
+
+  it("is listed and counted as one, and is not closed as idle", async () => {
+    const clock = new VirtualClock();
+    await start({ nodeCount: 1, clock, server: { idleSeconds: 5 } });
+    const subscriber = await listen(0, "psubscribe", "p*");
+    const other = await harness.raw();
+    expect(await ask(other, "client", "list", "type", "pubsub")).toMatch(
+      /^\$\d+\r\n[^\n]* flags=P .* psub=1 .*\n\r\n$/,
+    );
+    expect(await ask(other, "info", "stats")).toContain("pubsub_patterns:1");
+    await clock.advanceAsync(10_000);
+    await other.closed();
+    await expectNoMore(subscriber);
+    subscriber.socket.destroy();
+    await waitFor(() => nodeAt(0).server.clients.count === 0, { what: "the subscriber to go" });
+  });
+
+  it("that never reads is cut off at the limit of its class, and the others hear all", async () => {
+    await start({ nodeCount: 1 });
+    const publisher = await harness.raw();
+    await ask(publisher, "config", "set", "client-output-buffer-limit", "pubsub 1mb 0 0");
+    const [deaf, reading] = [await listen(0, "subscribe", "c"), await listen(0, "subscribe", "c")];
+    deaf.socket.pause();
+    const message = "m".repeat(256 * 1024);
+    let count = "";
+    for (let round = 0; round < 100 && count !== ":1\r\n"; round++) {
+      count = await ask(publisher, "publish", "c", message);
+      await reading.expect(command("message", "c", message));
+    }
+    expect(count).toBe(":1\r\n");
+  });
+});
+
+describe("limits", () => {
+  it("refuse a message whose patterns are too dear, and let others run between dear ones", async () => {
+    await start({ nodeCount: 1 });
+    const pattern = `*${"a".repeat(1000)}b`;
+    await listen(0, "psubscribe", pattern);
+    const publisher = await harness.raw();
+    expect(await ask(publisher, "publish", "a".repeat(100_000), "m")).toMatch(/^-ERR matching takes too many steps/);
+    expect(await ask(publisher, "pubsub", "numpat")).toBe(":1\r\n");
+    const { publisher: counts } = nodeAt(0).server.pubsub;
+    publisher.send(command("publish", `${"a".repeat(2500)}b`, "m").repeat(5));
+    const seen = new Set<number>();
+    while (counts.publishedCount < 5) seen.add(await nextTurn().then(() => counts.publishedCount));
+    expect([...seen]).toEqual(expect.arrayContaining([1, 2, 3, 4]));
+  });
+
+  it("refuse names that are too long, and more subscriptions than a table may have", async () => {
+    await start({ nodeCount: 1 });
+    const client = await harness.raw();
+    expect(await ask(client, "subscribe", "c".repeat(16_384))).toMatch(/^-ERR .* at most 16383 bytes/);
+    const many = `*200001\r\n${bulk("subscribe")}${bulk("c").repeat(200_000)}`;
+    await client.send(many).expect("-ERR this table has too many subscriptions at this node\r\n");
+  });
+});
