@@ -270,7 +270,7 @@ export class OpenCall implements AskedCall {
       this.#awaitTakeover(why, this.#lane.world.clock.monotonicMs());
     } else if (this.call.isWrite) {
       this.#mayHaveRun = true;
-      this.fail(outcomeUnknownText(why));
+      this.#failInDoubt(why);
     } else if (this.#isOverdue()) this.fail(UNREACHABLE);
     else this.#comeBack();
   }
@@ -329,8 +329,18 @@ export class OpenCall implements AskedCall {
     const hasLived = routes.table?.peerOf(table.id, slot) !== sentTo || asker.find(sentTo) !== undefined;
     const isLate = released !== undefined && clock.monotonicMs() >= sinceMs + routes.waitMs;
     if (released === HANDED_BACK || routes.takeoverEpoch(table.id, slot) > this.epoch) this.onRefused();
-    else if (hasLived || isLate) this.fail(outcomeUnknownText(why));
+    else if (hasLived || isLate) this.#failInDoubt(why);
     else asker.lookAgain(() => this.#awaitTakeover(why, sinceMs));
+  }
+
+  /**
+   * An idle worker is always blocked, so each failover would give it this error, at which RQ's worker exits. A closed connection
+   * says the same, and is what workers recover from with Redis. Feature level 1 keeps the error that it was released with.
+   */
+  #failInDoubt(why: string): void {
+    this.recall = undefined;
+    if (this.#blocking !== undefined && this.#lane.world.routes.hasFailover) this.#taker?.hangUp?.(why);
+    if (this.state !== "done") this.fail(outcomeUnknownText(why));
   }
 
   #awaitFollowers(): void {

@@ -16,6 +16,8 @@ export interface ReplyTaker {
   answerRange?(buf: Buffer, start: number, end: number): void;
   /** The call was executed here, and its reply is still to come. */
   onExecuted?(): void;
+  /** Closes the connection of a client, which then gets no reply. */
+  hangUp?(why: string): void;
 }
 
 /** What a peer gets for a reply that is settled. A read that may be stale is handed back, so the peer asks the new leader. */

@@ -19,6 +19,7 @@ export interface ReplyQueueOwner {
   onHeadReady(): void;
   /** Takes the head's reply `buf[start, end)` in this call; false, with nothing done, where it cannot now. */
   takeHead(buf: Buffer, start: number, end: number): boolean;
+  close(why: string): void;
 }
 
 /** Told of the replies to commands when they are known. */
@@ -58,6 +59,10 @@ export class PendingReply implements ReplyTaker {
   answerRange(buf: Buffer, start: number, end: number): void {
     this.#tell(buf, start, end);
     if (!this.#queue.handOver(this, buf, start, end)) this.answer([Buffer.from(buf.subarray(start, end))]);
+  }
+
+  hangUp(why: string): void {
+    this.#queue.hangUp(why);
   }
 
   #tell(buf: Buffer, start: number, end: number): void {
@@ -153,6 +158,10 @@ export class ReplyQueue {
     this.#dropHead();
     if (this.isEmpty || this.#places[this.#first]?.reply !== undefined) this.#owner.onHeadReady();
     return true;
+  }
+
+  hangUp(why: string): void {
+    this.#owner.close(why);
   }
 
   onAnswered(place: PendingReply): void {

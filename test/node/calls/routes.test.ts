@@ -180,11 +180,12 @@ describe("a failover", () => {
     expect(client.received).toMatch(/^-ERR outcome unknown[^\r]*\r\n:0\r\n$/);
   });
 
-  test("that does not come leaves a blocked pop whose link broke in doubt", async () => {
+  test("that does not come closes the connection of a blocked pop whose link broke", async () => {
     const client = (await start(1)).send("BLPOP b 0\r\n");
     await arrived(1);
     cluster.harness.links.cut();
-    await client.expect("-ERR outcome unknown", 30_000);
+    await client.closed(30_000);
+    expect(client.received).toBe("");
   });
 
   test("that does not come gives no nil at the timeout of a pop whose link broke", async () => {
@@ -194,7 +195,8 @@ describe("a failover", () => {
     await cluster.clock.advanceAsync(1100);
     cluster.harness.links.cut();
     cluster.clock.advance(1);
-    await client.expect("-ERR outcome unknown", 30_000);
+    await client.closed(30_000);
+    expect(client.received).toBe("");
   });
 
   test.each(["BLMOVE b {b}1 LEFT LEFT 0", "BRPOPLPUSH b {b}1 0"])("does not make %s again", async (asked) => {
@@ -203,7 +205,8 @@ describe("a failover", () => {
     cluster.harness.topology.lag(0);
     cluster.bar(0);
     cluster.move(0, 2);
-    await client.expect("-ERR outcome unknown");
+    await client.closed();
+    expect(client.received).toBe("");
   });
 
   test("is awaited by writes for a peer that misses heartbeats, until it answers one", async () => {

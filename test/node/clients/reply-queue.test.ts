@@ -6,6 +6,7 @@ function makeQueue(options: { readonly isBusy?: boolean } = {}) {
   const sent: string[] = [];
   const owner = { isBusy: options.isBusy ?? false };
   const queue: ReplyQueue = new ReplyQueue({
+    close: () => undefined,
     onHeadReady: () => {
       for (let place = queue.takeReady(); place !== undefined; place = queue.takeReady()) sent.push(`${place.reply}`);
     },
