@@ -1,110 +1,104 @@
 #!/bin/bash
-# Runs files of Redis 7.0's own Tcl test suite from outside, first against the redis-server of this machine with the
-# commands of later families renamed away, then against a node of ours with one slot, and says what only the former
-# passes. The suite is no part of this repository: give the path of an unpacked Redis 7.0 source tree.
+# Runs Redis 7.0's own Tcl test suite from outside, against the redis-server of this machine and against a cluster of three
+# nodes whose table has 64 slots that lead together, and says what only the former passes. The suite is no part of this
+# repository: give the path of an unpacked Redis 7.0 source tree.
 #
 #   test/support/run-redis-suite.sh SOURCE_TREE [FILE …]      e.g. … ~/redis-7.0.15 unit/type/zset
 #
+# NODE=leader, follower or other (the default: a node that holds nothing of the table) is the node that is asked.
 # OUT=folder keeps the logs there (default: a new temporary folder); SERVERS="stock", "ours" or both.
-# Needs tclsh and redis-server. Each file gets a fresh server and at most RUN_SECONDS.
-# The runner's --durable lets a file go on after a test that raised an exception.
+# Needs tclsh and redis-server. Each file gets at most RUN_SECONDS, and a fresh server if the one before was cut short.
 set -u
 [ $# -ge 1 ] && [ -x "$1/runtest" ] || { echo "usage: $0 REDIS_SOURCE_TREE [FILE …]" >&2; exit 2; }
-tree=$(cd "$1" && pwd); shift
+# The suite writes into its own folder, and some of its files run the programs of an unbuilt src/.
+tree=$(mktemp -d)
+cp -r "$1/runtest" "$1/tests" "$tree"; shift
+mkdir "$tree/src"; ln -s "$(command -v redis-cli)" "$(command -v redis-benchmark)" "$tree/src"
 root=$(cd "$(dirname "$0")/../.." && pwd)
 OUT=${OUT:-$(mktemp -d)}
 SERVERS=${SERVERS:-stock ours}
+NODE=${NODE:-other}
 RUN_SECONDS=${RUN_SECONDS:-240}
-mkdir -p "$OUT"
+TAGS="-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -needs:pfdebug"
+FILES=${*:-$(sed -n '/^set ::all_tests {/,/^}/s/^ \+//p' "$tree/tests/test_helper.tcl")}
 
-FILES="unit/type/string unit/type/incr unit/type/list unit/type/list-2 unit/type/list-3 unit/type/hash unit/type/set
-unit/type/zset unit/keyspace unit/expire unit/scan unit/quit unit/protocol unit/multi unit/info unit/info-command
-unit/auth unit/introspection unit/introspection-2 unit/dump unit/other unit/querybuf unit/limits unit/slowlog
-unit/pause unit/lazyfree unit/obuf-limits unit/networking unit/type/stream unit/type/stream-cgroups unit/bitops
-unit/bitfield unit/hyperloglog unit/geo unit/sort"
-[ $# -gt 0 ] && FILES="$*"
-
-# Families that come later: stock is measured without them.
-LATER="EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE PUBLISH PUBSUB
-SSUBSCRIBE SUNSUBSCRIBE SPUBLISH PFDEBUG PFSELFTEST"
-
-# Tests left out of both runs, because here or there they wait for ever, or leave a MULTI or a pause behind that spoils
-# the tests after them: a stream of MONITOR; commands of later families within MULTI or while clients are paused; the
-# refusal of a write by `maxmemory` (which has no effect here). What is left out for ours alone is a reason by name in
-# docs/reference/redis-compatibility.md.
-SKIP=(
-  "/MONITOR"
-  "/(command|errors) stats for (MULTI|scripts)"
-  "/OOM"
-  "/use-memory command"
-  "/[Ss]cripts? .*(pause|mutli-execs)|special commands are paused|rejected in RO scripts"
-  "/script timeout"
-)
-
-# Three neighbouring ports that are free now.
-free_port() {
-  local port
+# A port behind which fifty are free now.
+free_ports() {
+  local base offset
   while :; do
-    port=$((20000 + RANDOM % 10000))
-    (exec 3<>/dev/tcp/127.0.0.1/$port) 2> /dev/null || { echo $port; return; }
+    base=$((20000 + RANDOM % 200 * 50))
+    for offset in $(seq 0 49); do (exec 3<> /dev/tcp/127.0.0.1/$((base + offset))) 2> /dev/null && continue 2; done
+    echo $base; return
   done
 }
 
-server_pid=
-start_server() { # KIND PORT DIRECTORY
-  mkdir -p "$3"
+# The client port of NODE. CLUSTER SLOTS names the leader first and then its follower.
+port_of_node() { # BASE
+  local ports="$(($1 + 21)) $(($1 + 31)) $(($1 + 41))" holders
+  holders=$(redis-cli -p $(($1 + 21)) cluster slots | grep -xE "${ports// /|}" | head -2)
+  case $NODE in
+    leader) echo "$holders" | head -1 ;;
+    follower) echo "$holders" | tail -1 ;;
+    *) printf '%s\n' $ports | grep -vxF "$holders" ;;
+  esac
+}
+
+server_pid= directory= port=
+start_server() { # KIND
+  local base attempt log=$OUT/$1/server.log
+  base=$(free_ports); directory=$(mktemp -d); port=$base
   if [ "$1" = stock ]; then
-    local renamed=() name
-    for name in $LATER; do renamed+=(--rename-command "$name" ""); done
-    redis-server --port "$2" --dir "$3" --save "" --enable-debug-command yes "${renamed[@]}" > "$3/server.log" 2>&1 &
+    redis-server --port "$base" --bind 127.0.0.1 --dir "$directory" --save "" --enable-debug-command yes > "$log" 2>&1 &
   else
-    "$root/bin/pika" node --host 127.0.0.1 --port "$2" --peer-port $(($2 + 1)) --http-port $(($2 + 2)) \
-      --data-dir "$3/data" --standalone-slots 1 > "$3/server.log" 2>&1 &
+    "$root/bin/pika" up -f "$root/examples/quickstart.yaml" --data-dir "$directory" --port-base "$base" > "$log" 2>&1 &
   fi
   server_pid=$!
-  local attempt
-  for attempt in $(seq 100); do
-    [ "$(redis-cli -h 127.0.0.1 -p "$2" ping 2> /dev/null)" = PONG ] && return 0
+  for attempt in $(seq 600); do
+    if grep -qE '^ready|Ready to accept' "$log"; then
+      [ "$1" = stock ] || port=$(port_of_node "$base")
+      return 0
+    fi
     sleep 0.1
   done
-  echo "the $1 server does not answer: see $3/server.log" >&2
-  return 1
+  echo "the $1 server does not start: see $log" >&2
+  exit 1
 }
 
 stop_server() {
-  [ -n "$server_pid" ] && { kill "$server_pid"; wait "$server_pid"; } 2> /dev/null
+  [ -n "$server_pid" ] && { kill "$server_pid"; wait "$server_pid"; rm -rf "$directory"; } 2> /dev/null
   server_pid=
 }
-trap stop_server EXIT
-
-run_file() { # KIND FILE: leaves OUT/KIND/<file>.log and the names of what passed and failed beside it
-  local log=$OUT/$1/${2//\//_} port directory name skips=()
-  mkdir -p "$OUT/$1"
-  rm -f "$log".*; touch "$log.log"
-  port=$(free_port); directory=$(mktemp -d)
-  for name in ${SKIP[@]+"${SKIP[@]}"}; do skips+=(--skiptest "$name"); done
-  if start_server "$1" "$port" "$directory"; then
-    (cd "$tree" && timeout "$RUN_SECONDS" ./runtest --host 127.0.0.1 --port "$port" --singledb --ignore-encoding \
-      --ignore-digest --durable ${skips[@]+"${skips[@]}"} --single "$2") 2>&1 < /dev/null | sed -u 's/\x1b\[[0-9;]*m//g' > "$log.log"
-  fi
-  stop_server
-  cp "$directory/server.log" "$log.server"; rm -rf "$directory"
-  sed -nE 's/^\[ok\]: (.*) \([0-9]+ ms\)$/\1/p' "$log.log" | LC_ALL=C sort > "$log.ok"
-  sed -nE 's/^\[err\]: (.*) in tests\/unit.*$/\1/p' "$log.log" | LC_ALL=C sort > "$log.err"
-}
+trap 'stop_server; rm -rf "$tree"' EXIT
 
 # Whether the runner came to the end of the file.
-ended() { grep -q "The End" "$1.log"; }
+ended() { grep -q "The End" "$1.log" 2> /dev/null; }
 
-printf '%-24s %6s %6s %6s\n' file stock ours lost
+run_file() { # KIND FILE: leaves OUT/KIND/<file>.log and the names of what passed beside it
+  local log=$OUT/$1/${2//\//_}
+  [ -n "$server_pid" ] || start_server "$1"
+  (cd "$tree" && timeout "$RUN_SECONDS" ./runtest --host 127.0.0.1 --port "$port" --singledb --ignore-encoding \
+    --ignore-digest --durable --tags "$TAGS" --single "$2") 2>&1 < /dev/null | sed -u 's/\x1b\[[0-9;]*m//g' > "$log.log"
+  sed -nE 's/^\[ok\]: (.*) \([0-9]+ ms\)$/\1/p' "$log.log" | LC_ALL=C sort > "$log.ok"
+  ended "$log" && [ "$(timeout 5 redis-cli -p "$port" ping 2> /dev/null)" = PONG ] || stop_server
+}
+
+for kind in $SERVERS; do
+  mkdir -p "$OUT/$kind"
+  for file in $FILES; do run_file "$kind" "$file"; done
+  stop_server
+done
+
+count() { cat "$@" 2> /dev/null | grep -c .; }
+all_stock=0 all_lost=0
+printf '%-32s %6s %6s %6s\n' file stock ours lost
 for file in $FILES; do
-  for kind in $SERVERS; do run_file "$kind" "$file"; done
   name=${file//\//_}
   stock=$OUT/stock/$name ours=$OUT/ours/$name
-  lost=$(LC_ALL=C comm -23 "$stock.ok" "$ours.ok" 2> /dev/null)
-  printf '%-24s %6s %6s %6s\n' "$file" "$(grep -c . "$stock.ok" 2> /dev/null)" "$(grep -c . "$ours.ok" 2> /dev/null)" \
-    "$(printf %s "$lost" | grep -c .)"
+  lost=$(LC_ALL=C comm -23 <(cat "$stock.ok" 2> /dev/null) <(cat "$ours.ok" 2> /dev/null))
+  passed=$(count "$stock.ok") missing=$(printf %s "$lost" | count)
+  all_stock=$((all_stock + passed)) all_lost=$((all_lost + missing))
+  [ "$passed" -gt 0 ] && printf '%-32s %6s %6s %6s\n' "$file" "$passed" "$(count "$ours.ok")" "$missing"
   for kind in $SERVERS; do ended "$OUT/$kind/$name" || echo "    cut short: $kind, see $OUT/$kind/$name.log"; done
   [ -n "$lost" ] && printf '%s\n' "$lost" | sed 's/^/    only stock: /'
 done
-echo "logs: $OUT"
+echo "of the $all_stock cases that stock passes, ours passes $((all_stock - all_lost)); logs: $OUT"
