@@ -81,9 +81,13 @@ export class KeyWatchers {
     };
   }
 
-  /** The key of that `nameOf` is being changed: its hooks fall due. */
-  touch(name: string): void {
-    this.#versions.delete(name);
+  /**
+   * The key of that `nameOf` is being changed: its hooks fall due. Removing a record that had expired changes nothing.
+   * @param isAbsent is asked once the change is committed.
+   */
+  touch(name: string, isAbsent?: (key: DatabaseKey) => boolean): void {
+    if (isAbsent !== undefined && this.#versions.get(name)?.hasExpired) this.#keepIfAbsent(name, isAbsent);
+    else this.#versions.delete(name);
     const hooks = this.#hooks.get(name);
     if (hooks === undefined) return;
     this.#hooks.delete(name);
@@ -101,20 +105,23 @@ export class KeyWatchers {
    * @param isAbsent is asked once the change is committed.
    */
   replace({ flushed, swapped }: ReplacedDatabases, isAbsent: (key: DatabaseKey) => boolean): void {
-    for (const [name, { wasAbsent }] of this.#versions) {
+    for (const [name, { wasAbsent, hasExpired }] of this.#versions) {
       const database = name.charCodeAt(0);
-      if (!wasAbsent && (flushed | swapped) & (1 << database)) this.#versions.delete(name);
-      else if (swapped & (1 << database)) {
-        this.#due.push(() => {
-          if (!isAbsent({ database, key: Buffer.from(name.slice(1), "latin1") })) this.#versions.delete(name);
-        });
-      }
+      if (!wasAbsent && !hasExpired && (flushed | swapped) & (1 << database)) this.#versions.delete(name);
+      else if (swapped & (1 << database)) this.#keepIfAbsent(name, isAbsent);
     }
     for (const [name, hooks] of this.#hooks) {
       if (((flushed | swapped) & (1 << name.charCodeAt(0))) === 0) continue;
       this.#hooks.delete(name);
       this.#due.push(...hooks);
     }
+  }
+
+  #keepIfAbsent(name: string, isAbsent: (key: DatabaseKey) => boolean): void {
+    const key = { database: name.charCodeAt(0), key: Buffer.from(name.slice(1), "latin1") };
+    this.#due.push(() => {
+      if (!isAbsent(key)) this.#versions.delete(name);
+    });
   }
 
   /** Calls the hooks that fell due, once the change is committed. */

@@ -426,7 +426,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   #touchWatched(watchers: KeyWatchers): void {
     watchers.sweep(this.#node.stamp.nowMs);
     const areListed = this.data.visitTouched((buf, start, end, database) =>
-      watchers.touch(nameOfKey(database, buf, start, end)),
+      watchers.touch(nameOfKey(database, buf, start, end), (key) => isAbsent(this, key)),
     );
     if (!areListed) watchers.replace(this.data.replaced, (key) => isAbsent(this, key));
   }

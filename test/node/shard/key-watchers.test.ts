@@ -92,3 +92,16 @@ test("a swap changes the keys of its two databases that are there before or afte
     [1, 2, 2],
   ]);
 });
+
+test("a key that had expired when it was watched does not change by being removed", () => {
+  const watchers = new KeyWatchers();
+  watchers.versionOf(KEY, 0, () => 10);
+  const expired = watchers.versionOf(KEY, 20, never);
+  watchers.replace({ flushed: 1, swapped: 0 }, () => true);
+  watchers.touch(nameOf(KEY), () => true);
+  watchers.notify();
+  expect(watchers.versionOf(KEY, 20, never)).toBe(expired);
+  watchers.touch(nameOf(KEY), () => false);
+  watchers.notify();
+  expect(watchers.versionOf(KEY, 20, never)).not.toBe(expired);
+});
