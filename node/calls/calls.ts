@@ -115,8 +115,8 @@ export class Calls implements Service {
   }
 
   /** A blocking pop or a read of streams over slots that may have different leaders. */
-  newSpreadWait(what: TableCommand, onWritten: SpreadWaitDeps["onWritten"]): SpreadWait {
-    return new SpreadWait(what, { world: this.#world, lookouts: this.#lookouts, onWritten });
+  newSpreadWait(what: TableCommand, client: Pick<SpreadWaitDeps, "onWritten" | "hangUp">): SpreadWait {
+    return new SpreadWait(what, { world: this.#world, lookouts: this.#lookouts, ...client });
   }
 
   /** The reply to a call that the node makes for itself. */

@@ -14,6 +14,7 @@ import { MAX_IN_FLIGHT } from "./asked-peer.ts";
 import { CommandShape } from "./command-shape.ts";
 import { Lane } from "./lane.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
+import { joined } from "./replies.ts";
 import type { CommandCall } from "./slot-call.ts";
 
 export const READY = new CommandShape(readyCommand);
@@ -34,9 +35,13 @@ export interface KeyWaiter {
 }
 
 /** Makes a call in a lane of its own. It begins in a microtask, so never inside another command. */
-export function beginAlone(world: CallWorld, call: CommandCall): { open: OpenCall; reply: Promise<Buffer> } {
+export function beginAlone(
+  world: CallWorld,
+  call: CommandCall,
+  hangUp: (why: string) => void = () => {},
+): { open: OpenCall; reply: Promise<Buffer> } {
   const open = new Lane(world, "part").enqueue(call);
-  return { open, reply: open.whole() };
+  return { open, reply: new Promise((resolve) => open.begin({ answer: (reply) => resolve(joined(reply)), hangUp })) };
 }
 
 /** Whether a call was not executed for want of a leader. One that is blocked already waits on then. */

@@ -50,6 +50,8 @@ export interface SpreadWaitDeps {
   readonly lookouts: Lookouts;
   /** Something was taken from a slot by the topology of this epoch or a later one. For WAIT. */
   readonly onWritten: (slot: number, epoch: number) => void;
+  /** Closes the client's connection, as after any blocked pop whose outcome is unknown. */
+  readonly hangUp: (why: string) => void;
 }
 
 export class SpreadWait {
@@ -201,9 +203,9 @@ export class SpreadWait {
 
   /** Nil where the key had nothing, or the client has left. */
   async #take(split: KeyByKey, key: SlotKey): Promise<Buffer> {
-    const { world, onWritten } = this.#deps;
+    const { world, onWritten, hangUp } = this.#deps;
     const isWoken = this.#state === "woken";
-    const taking = beginAlone(world, this.#callOf(key, split.take(key, isWoken)));
+    const taking = beginAlone(world, this.#callOf(key, split.take(key, isWoken)), hangUp);
     this.#taking = taking.open;
     const reply = await taking.reply;
     this.#taking = undefined;

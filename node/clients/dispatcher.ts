@@ -166,10 +166,12 @@ export class Dispatcher {
     if (!client.queue.isEmpty) return "whenEmpty";
     const { access, written, protocol, lane } = client.session;
     const { table } = access;
-    const wait = this.#deps.calls.newSpreadWait({ table, protocol, shape, argv: argv.own() }, (slot, epoch) => {
+    const onWritten = (slot: number, epoch: number) => {
       written.note(table.id, slot);
       lane.noteWrite(epoch);
-    });
+    };
+    const what = { table, protocol, shape, argv: argv.own() };
+    const wait = this.#deps.calls.newSpreadWait(what, { onWritten, hangUp: (why) => client.close(why) });
     client.blocking = wait;
     return this.#call(client, wait.call);
   }

@@ -181,6 +181,16 @@ describe("a pop that waits", () => {
     expect(await run(writer, read)).toEqual(whole);
   });
 
+  it("has its connection closed where nobody knows whether it has popped", async () => {
+    const writer = await start();
+    const waiter = await wait("blpop b c 0");
+    await holdPop(writer, "rpush c x");
+    slots.harness.links.disconnect();
+    await slots.harness.links.connect();
+    await waiter.closed(30_000);
+    expect(waiter.received).toBe("");
+  });
+
   it("is answered when followers have it, and counts for WAIT", async () => {
     const writer = await start(1);
     const waiter = await wait("blpop b c 0");
