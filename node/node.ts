@@ -169,7 +169,8 @@ class PikaNode implements RunningNode {
   }
 
   async #serveAlone(directory: DataDirectory, plane: DataPlane, topology: TopologySource): Promise<void> {
-    const { passwordFile, protectedMode } = this.#options;
+    const { passwordFile, protectedMode, tlsDir, tlsMode } = this.#options;
+    if (tlsDir !== "" && tlsMode === "disabled") this.#log.warn({}, "--tls-dir is not used until --tls-mode is set");
     const hasPassword = passwordFile !== "";
     const isProtected = startsProtected(directory, { hasPassword }, this.#log) && protectedMode;
     let source = topology;
@@ -300,6 +301,7 @@ class PikaNode implements RunningNode {
         port,
         maxClients,
         isProtected: what.isProtected ?? false,
+        tls: this.#options,
         openFiles,
         idleSeconds,
         slowLogMicros: slowlogMicros,

@@ -14,6 +14,7 @@ import type { Service } from "./lifecycle.ts";
 import type { Logger } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
 import { createTlsCredentials, type TlsCredentials, type TlsMaterial, type TlsSource } from "./tls-credentials.ts";
+import { findValidityFault } from "./validity.ts";
 
 export interface InnerTlsDeps {
   readonly clock: Clock;
@@ -124,11 +125,8 @@ export class InnerTls implements Service, TlsSource {
   }
 
   #validityFault({ validity }: TlsCredentials): string | undefined {
-    if (validity === undefined) return undefined;
-    const nowMs = this.#deps.clock.wallMs();
-    if (validity.untilMs <= nowMs) return `${this.#names.cert} has expired at ${timeText(validity.untilMs)}`;
-    if (validity.fromMs > nowMs) return `${this.#names.cert} is not good before ${timeText(validity.fromMs)}`;
-    return undefined;
+    const fault = validity && findValidityFault(validity, this.#deps.clock.wallMs());
+    return fault && `${this.#names.cert} ${fault}`;
   }
 
   async #read(): Promise<Required<TlsMaterial>> {

@@ -1,7 +1,7 @@
 /**
  * The TLS side of a port: takes accepted connections, and gives them on once their handshake is done, with what is wrong
  * with the caller's certificate. Who listens decides whether to talk to such a caller, so that it can be told why not.
- * Limits: a handshake takes 5 s at most; how many are under way is told, so that who listens can turn others away.
+ * Limits: a handshake takes as long as the settings allow; how many are under way is told, so that who listens can turn others away.
  */
 
 import type { Socket } from "node:net";
@@ -12,7 +12,7 @@ import { explainFailure, type Refusal, refusalOf } from "./tls-failures.ts";
 export interface TlsAcceptorEvents {
   onSecure(socket: TLSSocket, refusal: Refusal | undefined): void;
   /** There was no handshake, and the connection is closed. `from` is its address and port. */
-  onFailed(from: string, reason: string): void;
+  onFailed(from: string, reason: string, error?: unknown): void;
 }
 
 export class TlsAcceptor {
@@ -22,18 +22,19 @@ export class TlsAcceptor {
   /** Connections whose handshake is under way, by their address and port. */
   readonly #pending = new Map<string, Socket>();
 
-  constructor(tls: TlsSource, events: TlsAcceptorEvents) {
+  /** @param settingsOf by default those of links within the cluster. */
+  constructor(tls: TlsSource, events: TlsAcceptorEvents, settingsOf = listenerSettings) {
     this.#events = events;
-    const server = createServer(listenerSettings(tls.current));
+    const server = createServer(settingsOf(tls.current));
     this.#server = server;
-    this.#forget = tls.onRenewed(() => server.setSecureContext(listenerSettings(tls.current)));
+    this.#forget = tls.onRenewed(() => server.setSecureContext(settingsOf(tls.current)));
     server.on("secureConnection", (socket) => {
       this.#pending.delete(addressOf(socket));
       events.onSecure(socket, refusalOf(socket));
     });
     // Where the connection was closed its address is gone: then its own event tells it.
     server.on("tlsClientError", (error, socket) => {
-      this.#failed(addressOf(socket), explainFailure(error));
+      this.#failed(addressOf(socket), explainFailure(error), error);
       socket.destroy();
     });
   }
@@ -56,8 +57,8 @@ export class TlsAcceptor {
     for (const raw of [...this.#pending.values()]) raw.destroy();
   }
 
-  #failed(from: string, reason: string): void {
-    if (this.#pending.delete(from)) this.#events.onFailed(from, reason);
+  #failed(from: string, reason: string, error?: unknown): void {
+    if (this.#pending.delete(from)) this.#events.onFailed(from, reason, error);
   }
 }
 

@@ -7,6 +7,7 @@
 import { constants, createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
 import { messageOf, OperatingError } from "./errors.ts";
+import type { ValidityPeriod } from "./validity.ts";
 
 /** PEM texts. */
 export interface TlsMaterial {
@@ -30,7 +31,7 @@ export interface TlsCredentials {
   /** For sockets that dial; those that listen take `listenerSettings`. */
   readonly context: SecureContext;
   /** What is shown: from when and until when it is good, wall clock; undefined where nothing is. */
-  readonly validity: { readonly fromMs: number; readonly untilMs: number } | undefined;
+  readonly validity: ValidityPeriod | undefined;
 }
 
 /** What is used for new connections now; it changes when the files do. */
@@ -92,6 +93,31 @@ export function listenerSettings({ material }: TlsCredentials): TlsOptions {
     secureOptions: constants.SSL_OP_NO_TICKET,
     handshakeTimeout: HANDSHAKE_MS,
   };
+}
+
+/**
+ * What a server shows to clients that are not ours. It may be of any authority; where `ca` is given, it must be of one of those,
+ * or be one of them. @throws OperatingError `BadCertificate` that names the text.
+ */
+export function createServerCredentials(
+  { cert, key, ca = "" }: { readonly cert: string; readonly key: string; readonly ca?: string | undefined },
+  names: TlsMaterialNames = DEFAULT_NAMES,
+): TlsCredentials & { readonly leaf: X509Certificate; readonly validity: ValidityPeriod } {
+  const [leaf, ...intermediates] = parseCertificates(cert, names.cert) as [X509Certificate, ...X509Certificate[]];
+  checkKey(leaf, key, names);
+  const authorities = ca === "" ? [leaf] : parseCertificates(ca, names.ca);
+  if (!authorities.some(({ raw }) => raw.equals(leaf.raw))) checkChain({ leaf, intermediates, authorities }, names);
+  const validity = { fromMs: leaf.validFromDate.getTime(), untilMs: leaf.validToDate.getTime() };
+  try {
+    return { material: { ca, cert, key }, context: createSecureContext({ cert, key }), validity, leaf };
+  } catch (cause) {
+    throw bad(names.cert, `cannot be used: ${messageOf(cause)}`, cause);
+  }
+}
+
+/** What a port for such clients takes. Many of them have no TLS 1.3; none may make the thread repeat a handshake. */
+export function serverSettings({ material: { cert, key } }: TlsCredentials, handshakeTimeout: number): TlsOptions {
+  return { cert, key, minVersion: "TLSv1.2", secureOptions: constants.SSL_OP_NO_RENEGOTIATION, handshakeTimeout };
 }
 
 /** One set of credentials that never changes. @throws OperatingError `BadCertificate`. */

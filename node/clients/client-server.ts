@@ -9,6 +9,7 @@ import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import { ClientList } from "./client-list.ts";
 import { ClientMemory } from "./client-memory.ts";
+import { ClientTls, type ClientTlsOptions } from "./client-tls.ts";
 import { createClusterView } from "./cluster-view.ts";
 import type { Session } from "./commands/session.ts";
 import { sessionCommands } from "./commands/session-commands.ts";
@@ -42,6 +43,8 @@ export interface ClientServerOptions {
   readonly outputLimits?: OutputLimits;
   /** Redis's protected mode; default: off. */
   readonly isProtected?: boolean;
+  /** Default: none. */
+  readonly tls?: ClientTlsOptions;
   /** What all clients together may hold before they are slowed, and all that this node may take; default: no limit. */
   readonly memory?: { readonly clientBytes: number; readonly limitBytes: number };
 }
@@ -73,6 +76,7 @@ export class ClientServer implements Service {
   readonly clients: ClientList;
   readonly config: Config;
   readonly pubsub: PubSub;
+  readonly tls: ClientTls;
   readonly #listener: Listener;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
@@ -91,7 +95,12 @@ export class ClientServer implements Service {
     // The replies of a turn lie in memory twice for a moment.
     turn.limitTo(memory.limitBytes / 8);
     const facts = { ...options, portOf: () => this.port, memory, limitBytes, log };
-    this.config = new Config([...listParameters(settings, facts), ...deps.node.parameters]);
+    this.tls = new ClientTls(options.tls ?? { tlsMode: "disabled", tlsDir: "" }, { clock, log });
+    this.config = new Config([
+      ...listParameters(settings, facts),
+      ...this.tls.listParameters(),
+      ...deps.node.parameters,
+    ]);
     const services = this.#createServices({ options, deps, registry, dispatcher, settings });
     const { clients, statistics } = this;
     const connection = {
@@ -113,6 +122,7 @@ export class ClientServer implements Service {
       statistics,
       services,
       settings: settings.listener,
+      tls: this.tls,
       connection,
     });
   }
@@ -162,12 +172,17 @@ export class ClientServer implements Service {
     return this.#listener.port;
   }
 
-  start(): Promise<void> {
-    return this.#listener.start();
+  get tlsCounts(): Listener["tlsCounts"] {
+    return this.#listener.tlsCounts;
   }
 
-  stop(): Promise<void> {
-    return this.#listener.stop();
+  async start(): Promise<void> {
+    await this.tls.start();
+    await this.#listener.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#listener.stop(), this.tls.stop()]);
   }
 }
 

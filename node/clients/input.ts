@@ -5,6 +5,8 @@ import type { Turn } from "../calls/turn.ts";
 
 /** A read of this size says that the client has sent more. */
 const FULL_READ_BYTES = 32 * 1024;
+/** The same over TLS, which gives a record of at most 16 KiB at a time. */
+const FULL_TLS_READ_BYTES = 8 * 1024;
 /** What such reads of all clients may bring in a turn. The event loop would read 2 MiB from each socket. */
 const TURN_UPLOAD_BYTES = 256 * 1024;
 /** Clients that are read on in one turn after they had to wait. Each gets at least two reads of 64 KiB. */
@@ -50,12 +52,14 @@ export class Input {
   readonly #socket: Socket;
   readonly #uploads: Uploads;
   readonly #isFull: () => boolean;
+  readonly #fullReadBytes: number;
   #isWaiting = false;
 
   constructor(socket: Socket, uploads: Uploads, isFull: () => boolean) {
     this.#socket = socket;
     this.#uploads = uploads;
     this.#isFull = isFull;
+    this.#fullReadBytes = "encrypted" in socket ? FULL_TLS_READ_BYTES : FULL_READ_BYTES;
   }
 
   /** Reads on, or stops reading, as there is room. */
@@ -65,7 +69,7 @@ export class Input {
   }
 
   noteRead(sizeBytes: number): void {
-    if (sizeBytes < FULL_READ_BYTES || this.#uploads.admits(sizeBytes) || this.#isWaiting) return;
+    if (sizeBytes < this.#fullReadBytes || this.#uploads.admits(sizeBytes) || this.#isWaiting) return;
     this.#isWaiting = true;
     this.#socket.pause();
     this.#uploads.wait(() => {

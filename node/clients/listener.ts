@@ -1,6 +1,7 @@
 /**
  * The client port: accepts connections up to the highest number, beyond it those of administrators, and once a second
  * closes those that are idle or do not read. Stopping lets what is on its way be answered, for a bounded time.
+ * While TLS is on, connections pass its gate first, so that even a refusal is said in the way that the client speaks.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -11,10 +12,12 @@ import type { Logger } from "../base/log.ts";
 import { errorReply } from "../calls/refusals.ts";
 import { ADMIN_CONNECTIONS, AdminDoor } from "./admin-door.ts";
 import type { ClientList } from "./client-list.ts";
+import type { ClientTls } from "./client-tls.ts";
 import { Connection, type ConnectionDeps } from "./connection.ts";
 import { isLoopback, PROTECTED_TEXT } from "./protected-mode.ts";
 import { ClientSession, type SessionServices } from "./session.ts";
 import type { Statistics } from "./statistics.ts";
+import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
 
 /** How long connections may finish what they wait for when the node stops. */
 const DRAIN_MS = 2_000;
@@ -29,6 +32,8 @@ const MAX_REFUSED = 16;
 const BACKLOG = 511;
 /** Redis's tcp-keepalive: a half-open connection is noticed after it. */
 export const KEEP_ALIVE_MS = 300_000;
+
+const TLS_REQUIRED_TEXT = "ERR this port requires TLS: connect with rediss://, or with redis-cli --tls";
 
 /** What can be changed while it runs. */
 export interface ListenerSettings {
@@ -49,6 +54,7 @@ export interface ListenerDeps {
   readonly services: SessionServices;
   readonly connection: Omit<ConnectionDeps, "onClosed">;
   readonly settings: ListenerSettings;
+  readonly tls: ClientTls;
 }
 
 export class Listener implements Service {
@@ -56,7 +62,10 @@ export class Listener implements Service {
   readonly #deps: ListenerDeps;
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
+  /** Those of them that use TLS. */
+  readonly #secure = new Set<Connection>();
   readonly #adminDoor: AdminDoor;
+  readonly #gate: TlsGate;
   #timer: Timer | undefined;
   #onEmpty: (() => void) | undefined;
   #refusedCount = 0;
@@ -64,9 +73,11 @@ export class Listener implements Service {
   constructor(address: { readonly host: string; readonly port: number }, deps: ListenerDeps) {
     this.#address = address;
     this.#deps = deps;
-    const { clock, clients, services } = deps;
+    const { clock, clients, services, tls, log } = deps;
     const onWrongPassword = (address: string) => clients.noteWrongAdmin(address);
     this.#adminDoor = new AdminDoor({ clock, tables: services.tables, onWrongPassword });
+    this.#gate = new TlsGate(tls, { clock, log, onPassed: (socket, hasPlace) => this.#admit(socket, hasPlace) });
+    tls.onRequired = () => this.#drainPlain();
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
   }
 
@@ -74,6 +85,10 @@ export class Listener implements Service {
   get port(): number {
     const address = this.#server.address();
     return typeof address === "object" && address !== null ? address.port : this.#address.port;
+  }
+
+  get tlsCounts(): { readonly plainClients: number; readonly failedHandshakes: number } {
+    return { plainClients: this.#connections.size - this.#secure.size, failedHandshakes: this.#gate.failureCount };
   }
 
   /** @throws OperatingError `ListenFailed` when the port cannot be taken. */
@@ -98,6 +113,7 @@ export class Listener implements Service {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#server.close();
+    this.#gate.close();
     this.#adminDoor.close();
     if (this.#connections.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -114,19 +130,58 @@ export class Listener implements Service {
   }
 
   #accept(socket: Socket): void {
-    const { clients, statistics, settings, services } = this.#deps;
+    const { statistics, settings, tls } = this.#deps;
     statistics.connectionCount++;
+    const hasPlace = this.#takenCount < settings.maxClients;
+    if (tls.mode === "disabled") this.#admit(socket, hasPlace);
+    else this.#gate.enter(socket, hasPlace);
+  }
+
+  get #takenCount(): number {
+    return this.#deps.clients.count + this.#gate.placeCount;
+  }
+
+  /** @param hasPlace whether it was within `maxclients` when it came. */
+  #admit(socket: Socket, hasPlace: boolean): void {
+    const { settings, services } = this.#deps;
     if (settings.isProtected && services.tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
       this.#refuse(socket, PROTECTED_TEXT);
       return;
     }
-    const hasRoom = () => clients.count < settings.maxClients + ADMIN_CONNECTIONS;
-    if (clients.count < settings.maxClients) this.#open(socket);
+    const hasRoom = () => this.#takenCount < settings.maxClients + ADMIN_CONNECTIONS;
+    if (this.#lacksTls(socket)) this.#refuse(socket, TLS_REQUIRED_TEXT);
+    else if (hasPlace || this.#takenCount < settings.maxClients) this.#open(socket);
     else if (!hasRoom()) this.#refuse(socket);
     else {
-      const admit = () => (hasRoom() ? this.#open(socket) : this.#refuse(socket));
+      const admit = () => (hasRoom() && !this.#lacksTls(socket) ? this.#open(socket) : this.#refuse(socket));
       this.#adminDoor.ask(socket, { admit, refuse: () => this.#refuse(socket) });
     }
+  }
+
+  #lacksTls(socket: Socket): boolean {
+    return this.#deps.tls.mode === "required" && !("encrypted" in socket);
+  }
+
+  /** TLS has become required. Plain connections are answered what they have asked, and then closed. */
+  #drainPlain(): void {
+    const { clock } = this.#deps;
+    const plain = [...this.#connections].filter((connection) => !this.#secure.has(connection));
+    const each = (act: (connection: Connection) => void) => () => {
+      for (const connection of plain) if (this.#connections.has(connection)) act(connection);
+    };
+    // Not in this turn, since one of them may be running the CONFIG SET.
+    clock.after(
+      0,
+      each((connection) => connection.drain(false)),
+    );
+    clock.after(
+      DRAIN_READ_MS,
+      each((connection) => connection.drain(true)),
+    );
+    clock.after(
+      DRAIN_MS,
+      each((connection) => connection.close()),
+    );
   }
 
   #open(socket: Socket): void {
@@ -135,6 +190,7 @@ export class Listener implements Service {
     const session = new ClientSession(clients.nextId(), services);
     const connection = new Connection(socket, session, { ...this.#deps.connection, onClosed: this.#forget });
     this.#connections.add(connection);
+    if ("encrypted" in socket) this.#secure.add(connection);
     clients.add(connection);
     connection.open();
   }
@@ -143,7 +199,8 @@ export class Listener implements Service {
   #refuse(socket: Socket, text = "ERR max number of clients reached"): void {
     this.#deps.statistics.rejectedConnections++;
     socket.on("error", () => socket.destroy());
-    if (this.#refusedCount >= MAX_REFUSED) {
+    // Those that wait at the gate without a place share these open files.
+    if (this.#refusedCount >= MAX_REFUSED - (this.#deps.tls.mode === "disabled" ? 0 : MAX_SURPLUS)) {
       socket.destroy();
       return;
     }
@@ -159,6 +216,7 @@ export class Listener implements Service {
 
   readonly #forget = (connection: Connection): void => {
     this.#connections.delete(connection);
+    this.#secure.delete(connection);
     this.#deps.clients.remove(connection);
     if (this.#connections.size === 0) this.#onEmpty?.();
   };

@@ -54,13 +54,13 @@ interface PlaneSettings {
   useFsync(policy: NodeOptions["fsync"]): void;
 }
 
-/** The live options that the client server acts on. Every other one must have its effect in `listPlaneParameters`. */
+/** The live options that the client server acts on. Every other one has its effect in `listPlaneParameters`, or in client-tls.ts. */
 type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
 
 /** The parameters that act on the data plane, and on the settings that the node's logger reads. */
 export function listPlaneParameters(plane: PlaneSettings, options: NodeOptions, log: LogSettings): Parameter[] {
   const { keeper, room } = plane;
-  return listOptionParameters<Exclude<LiveOption, ServerOption>>(options, {
+  return listOptionParameters<Exclude<LiveOption, ServerOption | "tlsMode">>(options, {
     fsync: (policy) => plane.useFsync(policy),
     logLevel: (level) => (log.level = level),
     followerLogBytes: (followerBytes) => (keeper.limits = { ...keeper.limits, followerBytes }),

@@ -72,6 +72,18 @@ export const nodeOptions = {
     default: "",
     help: "directory with ca.crt, tls.crt and tls.key: links to peers and managers use TLS; none: plain TCP and HTTP",
   },
+  tlsMode: {
+    kind: "choice",
+    default: "disabled",
+    choices: ["disabled", "preferred", "required"],
+    help: "whether clients may (preferred) or must (required) use TLS at their port; both need --tls-dir",
+    ...live("tls-mode"),
+  },
+  tlsDir: {
+    kind: "text",
+    default: "",
+    help: "directory with tls.crt and tls.key for --tls-mode; a renewal is taken over while it runs",
+  },
   standaloneSlots: { kind: "count", default: 64, min: 1, max: 16_384, help: "slots of `default` without managers" },
   cacheBytes: {
     kind: "bytes",

@@ -29,7 +29,15 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("pubsub_delivered_total", "messages given to subscribers of this node", () => publisher().deliveredCount);
   observe("pubsub_dropped_total", "messages that a limit kept from their listeners", () => publisher().droppedCount);
   observe("connections_total", "connections accepted or rejected", () => statistics.connectionCount);
-  observe("connections_rejected_total", "connections beyond maxClients", () => statistics.rejectedConnections);
+  observe(
+    "connections_rejected_total",
+    "connections beyond maxClients, or without the TLS that is required",
+    () => statistics.rejectedConnections,
+  );
+  observe("clients_plain", "connected clients that use no TLS", () => server.tlsCounts.plainClients);
+  observe("tls_failures_total", "clients' handshakes that failed", () => server.tlsCounts.failedHandshakes);
+  observe("tls_refusals_total", "changed files of --tls-dir that were not taken", () => server.tls.refusalCount);
+  observe("tls_expiry_timestamp_seconds", "end of the certificate for clients, or 0", () => server.tls.untilMs / 1000);
   observe("logins_refused_total", "AUTH and HELLO with a wrong password or user", () => clients.refusedLoginCount);
   observe("commands_total", "commands answered to clients", () => statistics.commandCount);
   observe("command_errors_total", "error replies to clients", () => statistics.errorCount);

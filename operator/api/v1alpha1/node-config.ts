@@ -24,6 +24,8 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "managers",
   "secretFile",
   "innerTlsDir",
+  "tlsDir",
+  "tlsMode",
   "standaloneSlots",
   "passwordFile",
   "protectedMode",

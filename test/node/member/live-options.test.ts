@@ -48,6 +48,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     idleSeconds: "60",
     slowlogMicros: "-1",
     logLevel: "warn",
+    tlsMode: "required",
   });
   const live = Object.values(nodeOptions).filter((option) => "isLive" in option && option.isLive);
   const all = taken();
@@ -62,6 +63,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     "segment-bytes 8388608",
     "slowlog-log-slower-than -1",
     "timeout 60",
+    "tls-mode required",
   ]);
   declare({ maxClients: "5", fsync: "always" });
   expect(taken().toSorted()).toEqual([
@@ -72,6 +74,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     "segment-bytes 67108864",
     "slowlog-log-slower-than 77",
     "timeout 0",
+    "tls-mode disabled",
   ]);
 });
 
