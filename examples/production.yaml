@@ -115,3 +115,5 @@ spec:
   passwordSecretRef:
     name: orders-password
     key: password
+  # A Secret that the operator keeps for the application: host, port, username, password and uri.
+  connectionSecret: orders-connection

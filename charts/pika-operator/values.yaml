@@ -40,7 +40,8 @@ rbac:
   # Which Secrets of the watched namespaces the operator may use. `watch`: all, and it hears at once when one changes.
   # `get`: each that a cluster has or names, but it may not list them; a change is seen within 15 s. `named`: those of
   # secretNames alone: of a cluster c that is c-admin, c-secret, c-ca, c-tls-etcd, c-tls-manager, c-tls-node, c-tls-operator,
-  # and what its spec names; where one is missing, the cluster's reason is Forbidden, with its name.
+  # c-tls-clients where it has TLS for clients, and what its spec and its tables name, connectionSecret too;
+  # where one is missing, the cluster's reason is Forbidden, with its name.
   secrets: watch
   secretNames: []
   # With watchNamespaces: one right beyond them, to patch PikaTables (a ClusterRole). When a watched namespace is deleted,

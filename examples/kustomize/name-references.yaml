@@ -9,6 +9,7 @@ nameReference:
     fieldSpecs:
       - {group: pika.io, kind: PikaTable, path: spec/passwordSecretRef/name}
       - {group: pika.io, kind: PikaCluster, path: spec/auth/adminSecretRef/name}
+      - {group: pika.io, kind: PikaCluster, path: spec/tls/secretRef/name}
       - {group: pika.io, kind: PikaCluster, path: spec/etcd/external/tlsSecretRef/name}
       - {group: pika.io, kind: PikaCluster, path: spec/etcd/external/authSecretRef/name}
       - {group: pika.io, kind: PikaCluster, path: spec/nodes/podTemplate/imagePullSecrets/name}

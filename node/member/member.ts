@@ -213,6 +213,7 @@ export class Member {
           featureLevel: () => agent.current()?.featureLevel ?? 1,
           isReady: () => this.#node.wait.isDone,
           diskBytes: this.#node.diskBytes,
+          busyMs: () => performance.eventLoopUtilization().active,
         }),
         onJoined: async (cluster) => {
           directory.join(cluster);

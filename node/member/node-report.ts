@@ -21,6 +21,7 @@ import type { FollowingStatus } from "../replication/follower.ts";
 import type { NodeReport } from "./manager-agent.ts";
 import type { Peering } from "./peering.ts";
 import { SlotLoads } from "./slot-loads.ts";
+import { ThreadLoad } from "./thread-load.ts";
 
 /** A learner is not in sync while it has more entries than this to execute: a hand-over would have to wait for them. */
 const LEARNER_LAG_ENTRIES = 20_000;
@@ -41,6 +42,8 @@ export interface ReportSources {
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
   readonly diskBytes: () => number;
+  /** For how long the thread has worked since its start; absent where nobody measures that. */
+  readonly busyMs?: () => number;
 }
 
 export class NodeReporter implements NodeReport {
@@ -48,6 +51,7 @@ export class NodeReporter implements NodeReport {
   /** Since when each peer has no link. */
   readonly #silentSince = new Map<NodeId, number>();
   readonly #loads = new SlotLoads();
+  readonly #thread = new ThreadLoad();
   #lostSeen = { entries: 0, sinceMs: 0 };
   #lostTold: NodeLoad["lostWrites"];
 
@@ -108,16 +112,18 @@ export class NodeReporter implements NodeReport {
   }
 
   load(): NodeLoad {
-    const { plane, server } = this.#sources;
+    const { plane, server, busyMs, clock } = this.#sources;
+    const rates = new Map<TableId, number>();
     const tables = new Map<TableId, { keys: number; bytes: number }>();
     const data = plane();
     if (data !== undefined) {
-      for (const { table, role, shard } of data.replicas.all()) {
+      for (const { table, role, shard, replica } of data.replicas.all()) {
         if (role !== "leader") continue;
         const known = tables.get(table) ?? { keys: 0, bytes: 0 };
         known.keys += shard.recordCount;
         known.bytes += Math.max(0, shard.data.sizeBytes);
         tables.set(table, known);
+        rates.set(table, (rates.get(table) ?? 0) + this.#loads.rateOf(replica));
       }
     }
     return {
@@ -127,6 +133,7 @@ export class NodeReporter implements NodeReport {
       diskBytes: this.#sources.diskBytes(),
       roomBytes: data?.room.roomBytes,
       tables: [...tables].map(([table, { keys, bytes }]) => [table, keys, bytes]),
+      thread: busyMs && this.#thread.report({ nowMs: clock.monotonicMs(), busyMs: busyMs() }, rates),
       lostWrites: this.#lostWrites(data?.lostEntryCount ?? 0),
     };
   }

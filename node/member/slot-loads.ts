@@ -24,6 +24,10 @@ export class SlotLoads {
       .filter(([, sizeBytes, rate]) => sizeBytes > 0 || rate > 0);
   }
 
+  rateOf(replica: ReplicaId): number {
+    return this.#rates.get(replica) ?? 0;
+  }
+
   #measure(replicas: readonly SlotReplica[], nowMs: number): void {
     const seconds = (nowMs - this.#measuredMs) / 1000;
     this.#measuredMs = nowMs;

@@ -97,6 +97,8 @@ const nodeLoadSchema = z.object({
   roomBytes: countSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
+  /** How busy its one thread was in the last minute, and the table that has more than half of its commands now. */
+  thread: z.object({ busyPercent: countSchema, mainTable: tableIdSchema.optional() }).optional(),
   /** Log entries that it has set aside since its start, and when it last did, ms since 1970. */
   lostWrites: z.object({ entries: countSchema, atMs: countSchema.max(LAST_DATE_MS) }).optional(),
 });

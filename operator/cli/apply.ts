@@ -54,7 +54,7 @@ export async function runApply(
   await untilApplied(state, { generation: record.generation, deadlineMs, waits: options.waits }, deps);
   const plan = planManifest(manifest, { portBase: record.portBase, hasEtcd: true, nodeOptions });
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
-  for (const line of describeReady(plan)) deps.output.line(line);
+  for (const line of describeReady(plan, state)) deps.output.line(line);
 }
 
 function refuseUnbuilt(plan: LocalPlan, record: ClusterRecord): void {

@@ -62,7 +62,7 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
     if (record?.supervisor.pid === pid && record.phase === "ready") {
       deps.output.status("");
       for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
-      for (const line of describeReady(plan)) deps.output.line(line);
+      for (const line of describeReady(plan, state)) deps.output.line(line);
       deps.output.line(
         `runs in the background (process ${pid}, log ${logFile}); stop it with ${state.commandFor("down")}`,
       );

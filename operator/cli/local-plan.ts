@@ -17,6 +17,7 @@ import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.ts";
 import { findPasswordFault, secretValue } from "../api/v1alpha1/secret.ts";
 import { findUnbuiltOfCluster, findUnbuiltOfTable, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
+import { type LocalTls, planLocalTls } from "./local-tls.ts";
 
 export interface LocalNode {
   readonly index: number;
@@ -36,6 +37,7 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf> {
   readonly clientRouting: "Forward" | "Redirect";
   /** "" for none. */
   readonly password: string;
+  readonly connectionSecret?: string;
 }
 
 export interface LocalPlan {
@@ -52,6 +54,8 @@ export interface LocalPlan {
   readonly heldLevel: ReturnType<typeof heldLevelOf>;
   readonly failover: ReturnType<typeof failoverOf>;
   readonly placement: ReturnType<typeof clusterPlacementOf>;
+  /** Absent where clients have no TLS. */
+  readonly tls?: LocalTls;
   readonly tables: readonly LocalTable[];
   /** "" for none: as in a Redis without a password, the default table's connections are administrators. */
   readonly adminPassword: string;
@@ -95,10 +99,13 @@ export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions):
     else problems.push(...table.problems);
   }
   const admin = adminPassword(cluster, manifest);
-  if (admin.problem) problems.push(admin.problem);
+  const { tls, notice, problem } = planLocalTls(cluster, manifest);
+  problems.push(...[admin.problem, problem].filter((found) => found !== undefined));
   if (problems.length > 0) return { ok: false, problems };
   const plan = assemble(cluster.object, tables, { ...options, adminPassword: admin.password });
-  return { ok: true, plan: { ...plan, notices: [...plan.notices, ...doubtsOf(manifest, cluster.object)] } };
+  const notices = [...plan.notices, ...doubtsOf(manifest, cluster.object), ...(notice ? [notice] : [])];
+  const secure = tls && { tls, liveConfig: { ...plan.liveConfig, tlsMode: tls.mode } };
+  return { ok: true, plan: { ...plan, ...secure, notices } };
 }
 
 /** Passwords that are taken as they are, and may not be what their writer meant. */
@@ -261,8 +268,11 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
     if (fault !== undefined) report(["passwordSecretRef"], fault);
     else password = found ?? "";
   }
+  const { slots, clientRouting, connectionSecret } = spec;
+  const first = manifest.tables.find(({ object }) => object.spec.connectionSecret === connectionSecret);
+  if (connectionSecret && first !== located)
+    report(["connectionSecret"], "is that of another table; take another name");
   if (problems.length > 0) return { ok: false, problems };
-  const { slots, clientRouting } = spec;
   return {
     ok: true,
     table: {
@@ -271,6 +281,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       replicas,
       clientRouting,
       password,
+      ...(connectionSecret ? { connectionSecret } : {}),
       ...minInSyncOf(spec),
       ...placed,
     },

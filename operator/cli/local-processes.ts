@@ -38,6 +38,8 @@ export function specifyProcesses(
     ];
     const identity = ["--name", node.name, "--zone", node.zone, "--secret-file", state.secretFile];
     const place = ["--host", "127.0.0.1", "--announce-host", "127.0.0.1", "--data-dir", state.dataOf(name)];
+    // It is read only once TLS is turned on, which then needs no restart.
+    place.push("--tls-dir", state.tlsDirectory);
     const config = Object.entries(plan.startFlags).flatMap(([flag, value]) => [`--${flag}`, value]);
     return {
       name,

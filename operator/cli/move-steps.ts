@@ -1,11 +1,12 @@
 /** `pika rebalance`, `pika cancel` and `pika move`. The managers do the work, so it goes on if a command is interrupted. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatBytes } from "../../node/base/format-bytes.ts";
 import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 import { awaitMoves, isAtRest } from "./move-wait.ts";
-import { formatBytes, formatCount, type Output } from "./output.ts";
+import { formatCount, type Output } from "./output.ts";
 
 export type MoveStepSource = Pick<
   ManagerClient,

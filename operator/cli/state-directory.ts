@@ -3,6 +3,7 @@
  *   cluster.json  which ports, who supervises it and which processes run (written anew on every change)
  *   secret        the cluster's secret, 64 hex digits, readable by the owner only
  *   manifest.yaml the manifests that `up` or `apply` took last, joined
+ *   tls/, tls-trial/, bindings/<name>/  the certificate for clients, the one that `up` made, and connection Secrets
  *   logs/         one file a process
  *   node-<i>/, manager-<i>/  data of the processes
  * Refuses to serve two supervisors at once.
@@ -80,6 +81,14 @@ export class StateDirectory {
     return join(this.path, "manifest.yaml");
   }
 
+  get tlsDirectory(): string {
+    return join(this.path, "tls");
+  }
+
+  get bindingsDirectory(): string {
+    return join(this.path, "bindings");
+  }
+
   logFile(process: string): string {
     return join(this.path, "logs", `${process}.log`);
   }
@@ -106,7 +115,7 @@ export class StateDirectory {
   }
 
   writeRecord(record: ClusterRecord): void {
-    this.#replace(join(this.path, "cluster.json"), `${JSON.stringify(record, null, 2)}\n`);
+    this.replace(join(this.path, "cluster.json"), `${JSON.stringify(record, null, 2)}\n`);
   }
 
   removeRecord(): void {
@@ -115,10 +124,11 @@ export class StateDirectory {
 
   /** Keeps manifests for the supervisor; whole or not at all. Each ends with "...", so that the next may begin as any file. */
   writeManifest(files: readonly { readonly text: string }[]): void {
-    this.#replace(this.manifestFile, files.map(({ text }) => text).join("\n...\n"));
+    this.replace(this.manifestFile, files.map(({ text }) => text).join("\n...\n"));
   }
 
-  #replace(file: string, text: string): void {
+  /** Writes a file whole or not at all, for the owner only. */
+  replace(file: string, text: string): void {
     const temporary = `${file}.${process.pid}.tmp`;
     writeFileSync(temporary, text, { mode: 0o600 });
     renameSync(temporary, file);
@@ -132,6 +142,6 @@ export function listClusters(dataDir: string): string[] {
 }
 
 /** A word as a shell takes it. */
-function quote(word: string): string {
+export function quote(word: string): string {
   return /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

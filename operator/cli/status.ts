@@ -1,10 +1,12 @@
 /** `pika status`: nodes, tables and slots of a cluster, as its manager sees them; text for people, or JSON. */
 
+import { formatBytes } from "../../node/base/format-bytes.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
+import { findCrowding } from "../api/v1alpha1/crowding.ts";
 import { findFragility } from "../api/v1alpha1/failover.ts";
 import { describeMoves } from "./move-wait.ts";
-import { formatBytes, type Output } from "./output.ts";
+import type { Output } from "./output.ts";
 
 export interface StatusSource {
   status(): Promise<StatusReply>;
@@ -54,6 +56,10 @@ export async function runStatus(
   for (const note of [...notes, ...(options.localNotes ?? [])]) output.line(`note: ${note}`);
   for (const [cost, its] of Map.groupBy(tables, (table) => findFragility(table)?.message)) {
     if (cost !== undefined) output.line(`risk: ${its.map(({ name }) => name).join(", ")}: ${cost}`);
+  }
+  for (const table of tables) {
+    const crowding = findCrowding(table, nodes);
+    if (crowding) output.line(`risk: ${table.name}: ${crowding.message}`);
   }
   for (const { text } of status.incidents ?? []) output.line(`event: ${text}`);
 }

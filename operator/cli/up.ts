@@ -4,6 +4,7 @@
  * Refuses a bad manifest before anything starts, a second supervisor of the same cluster, and ports in use.
  */
 
+import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
@@ -15,9 +16,10 @@ import { countLocalMembers } from "./local-members.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./local-plan.ts";
 import { refuseBusyPorts } from "./local-ports.ts";
 import { specifyProcesses } from "./local-processes.ts";
+import { writeBindings, writeCertificate } from "./local-secrets.ts";
 import { readFiles } from "./manifest-files.ts";
 import type { Output } from "./output.ts";
-import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
+import { type ClusterRecord, quote, StateDirectory } from "./state-directory.ts";
 import { type Launch, Supervisor } from "./supervisor.ts";
 
 export interface UpOptions {
@@ -206,13 +208,16 @@ class UpRun {
       this.#setPhase("ready", notes.join("\n"), generation);
     };
     try {
+      await writeCertificate(plan, this.#state, this.#deps.clock.wallMs());
+      signal.throwIfAborted();
       const status = await this.#cluster.apply({
         ...wish,
         onProgress: ({ text, fault }) => this.#showProgress(text, fault, generation),
       });
+      writeBindings(plan, this.#state);
       output.status("");
       for (const note of status.notes) output.line(`note: ${note}`);
-      for (const line of describeReady(plan)) output.line(line);
+      for (const line of describeReady(plan, this.#state)) output.line(line);
       noteMoves({ text: "applying" });
       noteMoves(undefined, (await this.#cluster.settle(plan, noteMoves, signal)).notes);
     } catch (error) {
@@ -318,14 +323,17 @@ export function describeWaiting(fault: string): string {
 }
 
 /** What to tell a person once the cluster serves. */
-export function describeReady(plan: LocalPlan): string[] {
+export function describeReady(plan: LocalPlan, state: StateDirectory): string[] {
   const addresses = plan.nodes.map(({ clientPort }) => `127.0.0.1:${clientPort}`);
   const first = plan.nodes[0]?.clientPort ?? 0;
   const lines = [`ready: cluster ${plan.cluster} at ${addresses.join(", ")} (any node answers for all)`];
+  const ca = plan.tls?.certificate?.ca === "" ? "" : ` --cacert ${quote(join(state.tlsDirectory, "ca.crt"))}`;
+  const client = `redis-cli -p ${first}${plan.tls ? ` --tls${ca}` : ""}`;
+  if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);
   for (const table of plan.tables) {
-    lines.push(
-      `  table ${table.name}: ${table.slots} slots × ${table.replicas}   redis-cli -p ${first}${describeLogin(table)}`,
-    );
+    const { name, slots, replicas, connectionSecret } = table;
+    lines.push(`  table ${name}: ${slots} slots × ${replicas}   ${client}${describeLogin(table)}`);
+    if (connectionSecret) lines.push(`    its connection Secret: ${join(state.bindingsDirectory, connectionSecret)}/`);
   }
   return lines;
 }

@@ -73,8 +73,9 @@ const CLUSTER_SECRETS = [
   "spec.auth.adminSecretRef",
   "spec.etcd.external.tlsSecretRef",
   "spec.etcd.external.authSecretRef",
+  "spec.tls.secretRef",
 ];
-const TABLE_SECRETS = ["spec.passwordSecretRef"];
+const TABLE_SECRETS = ["spec.passwordSecretRef", "status.binding"];
 const TABLE_CLUSTER = ["spec.clusterRef"];
 
 function makeCaches(runtime: OperatorRuntime, namespace: string | undefined): NamespaceCaches {

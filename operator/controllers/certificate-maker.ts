@@ -5,6 +5,7 @@
  * make one authority.
  */
 
+import { type Issued, issueAuthority, issueCertificate } from "../../node/base/certificate-issuer.ts";
 import type { ChildWriter, Owner } from "../kube/child-writer.ts";
 import type { KubeObject } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
@@ -19,7 +20,6 @@ import {
 } from "../resources/certificates.ts";
 import { secretNames } from "../resources/child-names.ts";
 import type { PlannedChild } from "../resources/cluster-blueprint.ts";
-import { type Issued, issueAuthority, issueCertificate } from "./certificate-issuer.ts";
 import { splitPem, textsOf } from "./certificate-reader.ts";
 import type { AuthorityFacts, CertificateObservation, KnownCertificate, RoleFacts } from "./core/certificate-facts.ts";
 import {

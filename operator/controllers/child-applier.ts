@@ -23,7 +23,7 @@ export interface Applied {
   readonly trouble: Unfinished | undefined;
 }
 
-const CONFLICT_RETRY_MS = 10_000;
+export const CONFLICT_RETRY_MS = 10_000;
 /** That it is gone comes as an event. */
 export const OWNER_GONE: Unfinished = retry(
   "Terminating",
@@ -32,9 +32,9 @@ export const OWNER_GONE: Unfinished = retry(
 /** What pods are started with. */
 const GIVEN_TO_PODS: readonly Resource[] = [SECRETS, CONFIG_MAPS];
 
-export function ownerOf(cluster: KubeObject): Owner {
-  const { name = "", uid = "" } = cluster.metadata;
-  return { apiVersion: apiVersionOf(PIKA_CLUSTERS), kind: PIKA_CLUSTERS.kind, name, uid };
+export function ownerOf(object: KubeObject, resource = PIKA_CLUSTERS): Owner {
+  const { name = "", uid = "" } = object.metadata;
+  return { apiVersion: apiVersionOf(resource), kind: resource.kind, name, uid };
 }
 
 export async function applyChildren(
@@ -119,7 +119,7 @@ export async function removeStrays(
   return trouble;
 }
 
-function refusalOf(error: unknown): Unfinished | undefined {
+export function refusalOf(error: unknown): Unfinished | undefined {
   const status = statusOf(error);
   if (status === 400 || status === 422) return fail("InvalidSpec", messageOf(error));
   // Rights, quotas and policies.

@@ -14,6 +14,7 @@ import { ADMIN_KEY, CLUSTER_SECRET_KEY } from "../resources/configuration.ts";
 import { CONFIG_MAPS, STATEFUL_SETS } from "../resources/kinds.ts";
 import { BY_CLUSTER, type Caches } from "./caches.ts";
 import { CertificateReader, textsOf } from "./certificate-reader.ts";
+import { ClientCertificateReader } from "./client-certificate-reader.ts";
 import type {
   ClusterObservation,
   ClusterSpec,
@@ -43,6 +44,7 @@ type Still = Omit<ClusterObservation, "manager">;
 export class ClusterObserver {
   readonly #deps: ClusterObserverDeps;
   readonly #certificates = new CertificateReader();
+  readonly #clientCertificates = new ClientCertificateReader();
 
   constructor(deps: ClusterObserverDeps) {
     this.#deps = deps;
@@ -123,6 +125,7 @@ export class ClusterObserver {
       ),
       ...certificates,
       userSecrets,
+      clientTls: await this.#observeClientTls(live, spec, signal),
       nowMs: this.#deps.clock.wallMs(),
     };
   }
@@ -169,6 +172,17 @@ export class ClusterObserver {
       ),
     };
     return { certificates, certificateSecrets: secrets };
+  }
+
+  /** Nothing is asked for a cluster without TLS: an operator with rights to named Secrets would be refused. */
+  async #observeClientTls(live: LiveCluster, { tls }: ClusterSpec, signal: AbortSignal): Promise<Still["clientTls"]> {
+    if (tls.secretRef === undefined && live.status?.tls?.clients === undefined) return undefined;
+    const { namespace = "", name = "" } = live.metadata;
+    const { caches, clusterDomain } = this.#deps;
+    const read = (secret: Secret) => this.#clientCertificates.read(secret, { namespace, name, clusterDomain });
+    const given = tls.secretRef && (await caches.of(namespace).secrets.read(namespace, tls.secretRef.name, { signal }));
+    const secret = await this.#ownSecret(live, secretNames.clients(name), signal);
+    return { given: given && read(given), kept: secret && { secret, certificate: read(secret) } };
   }
 
   /** A value that is there must never be replaced by a new one: where the cache has none, the API server is asked. */

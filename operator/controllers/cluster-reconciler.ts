@@ -26,6 +26,7 @@ import { removeClaims } from "./claim-remover.ts";
 import type { ClusterMetrics } from "./cluster-metrics.ts";
 import { type ClusterObserver, clusterAsker } from "./cluster-observer.ts";
 import { readNow } from "./cluster-presence.ts";
+import { findUnusedCopy } from "./core/client-tls.ts";
 import type { ClusterObservation, ClusterSpec, ClusterStatus, LiveCluster } from "./core/cluster-observation.ts";
 import { clusterStatusOf, progressOf } from "./core/cluster-status.ts";
 import { deadlineLeftMs, isPassing, progressConditions } from "./core/conditions.ts";
@@ -186,6 +187,7 @@ export class ClusterReconciler implements Reconciler {
     const refused = await changeClaims(plan.claims, { runtime, caches: call.caches, signal });
     // A deposed operator must not tell managers what an older spec wanted; by (owner, generation) they refuse it anyway.
     if (!runtime.isLeading) return trouble ?? refused;
+    if (plan.blueprint && !applied.trouble) await this.#removeUnusedCopy(observation, signal);
     if (plan.removals.length > 0) await removeClaims(plan.removals, { runtime, cluster: live, signal });
     const next = plan.update?.next ?? plan.remade;
     const steps = plan.spread?.steps ?? [];
@@ -198,6 +200,14 @@ export class ClusterReconciler implements Reconciler {
       port && epoch !== undefined ? await stepNodes(steps, { runtime, port, cluster: live, epoch }) : undefined;
     const held = next && (await renewPod(next, this.#renewCall(observation, signal)));
     return trouble ?? refused ?? stuck ?? held;
+  }
+
+  async #removeUnusedCopy(observation: ClusterObservation, signal: AbortSignal): Promise<void> {
+    const { live } = observation;
+    const store = this.#deps.caches.of(live.metadata.namespace ?? "").children.get(SECRETS.plural);
+    const copy = findUnusedCopy(observation);
+    if (!copy || !store) return;
+    await this.#deps.runtime.children.remove(copy, { owner: ownerOf(live), resource: SECRETS, store, signal });
   }
 
   #renewCall({ live, spec, clusterSecret }: ClusterObservation, signal: AbortSignal): RenewCall {

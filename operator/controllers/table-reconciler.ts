@@ -13,6 +13,7 @@ import type { ObjectStore } from "../kube/object-store.ts";
 import { PIKA_TABLES } from "../resources/kinds.ts";
 import type { ReconcileResult, Reconciler } from "../runtime/controller.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
+import { keepBinding } from "./binding-keeper.ts";
 import { BY_CLUSTER, type Caches } from "./caches.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import type { LiveCluster } from "./core/cluster-observation.ts";
@@ -83,7 +84,8 @@ export class TableReconciler implements Reconciler {
     const forbidden = findForbiddenClusters(this.#deps.caches.of(live.metadata.namespace ?? ""));
     if (forbidden) return this.#refuse(live, forbidden, signal);
     const observation = await this.#observe(live, spec, signal);
-    const plan = planTable(observation, sha256);
+    const call = { runtime: this.#deps.runtime, caches: this.#deps.caches.of(live.metadata.namespace ?? ""), signal };
+    const plan = await keepBinding(observation, planTable(observation, sha256), call);
     await this.#holdFinalizer(observation, plan, signal);
     const { unfinished, tooSoonMs } = await this.#sayAndTell(observation, plan, signal);
     const due = [tooSoonMs, deadlineLeftMs(tableProgressOf(observation, { ...plan, unfinished }))];

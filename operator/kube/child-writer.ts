@@ -44,6 +44,8 @@ export interface ChildCall extends CallOptions {
   readonly store: ObjectStore<KubeObject>;
   /** Only if nobody changed it since this version. */
   readonly resourceVersion?: string | undefined;
+  /** Whether an owner that is deleted in the foreground waits for it; default: it does. */
+  readonly blocksOwner?: boolean;
 }
 
 export interface ChildWriterOptions {
@@ -72,7 +74,7 @@ export class ChildWriter {
   async apply(intent: KubeObject, call: ChildCall): Promise<ApplyResult> {
     assert(!("stringData" in intent), "Secrets are written by `data`: what the server turns round cannot be compared");
     const { owner, resource, store } = call;
-    const wanted = this.#prepare(intent, owner, resource);
+    const wanted = this.#prepare(intent, call);
     const live = await this.#find(intent, call);
     // Apply with a version would make what is gone: a deleted Secret would be back with what it had.
     if (!live && call.resourceVersion !== undefined) return { kind: "Outdated" };
@@ -95,9 +97,9 @@ export class ChildWriter {
    * to the version that this gives. Takes nothing away from one that is there already: these fields are another manager's.
    */
   async reserve(intent: KubeObject, call: ChildCall): Promise<void> {
-    const { owner, resource, store } = call;
+    const { resource, store } = call;
     requireFresh(this.#fence, `create ${resource.kind} ${keyOf(intent)}`);
-    const { metadata, ...object } = this.#prepare(intent, owner, resource);
+    const { metadata, ...object } = this.#prepare(intent, call);
     const { annotations: _, ...named } = metadata;
     const fieldManager = `${this.#options.fieldManager}-reserve`;
     try {
@@ -120,8 +122,8 @@ export class ChildWriter {
     return this.#client.delete(resource, scope, { ...options, ...optionsOf(call) });
   }
 
-  #prepare(intent: KubeObject, owner: Owner, resource: Resource): KubeObject {
-    const reference = { ...owner, controller: true, blockOwnerDeletion: true };
+  #prepare(intent: KubeObject, { owner, resource, blocksOwner = true }: ChildCall): KubeObject {
+    const reference = { ...owner, controller: true, blockOwnerDeletion: blocksOwner };
     const object = {
       ...intent,
       apiVersion: apiVersionOf(resource),

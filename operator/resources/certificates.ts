@@ -1,8 +1,9 @@
 /**
  * The Secrets of the inner certificates (docs/operator.md, "Inner certificates"): whose names a role's certificate has,
- * and which objects hold it. Pure.
+ * and which objects hold it. Also the Secrets that are for clients. Pure.
  */
 
+import { BINDING_TYPE } from "../api/v1alpha1/binding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import {
   AUTHORITIES_SINCE,
@@ -83,6 +84,23 @@ export function certificateSecret(
   const annotations = { [AUTHORITIES_SINCE]: timeText(authoritiesSinceMs) };
   const object = { metadata: { ...metadata, annotations }, type: "kubernetes.io/tls", data: encoded(texts) };
   return { resource: SECRETS, object };
+}
+
+/** The names by which clients reach the cluster's Service, the longest first. */
+export function clientHosts({ namespace, name, clusterDomain }: ClusterPlace): readonly string[] {
+  return [`${name}.${namespace}.svc.${clusterDomain}`, `${name}.${namespace}.svc`, `${name}.${namespace}`, name];
+}
+
+/** `<c>-tls-clients`. */
+export function clientCertificateSecret(place: Place, texts: SecretTexts): PlannedChild {
+  const metadata = childMetadata(place, secretNames.clients(place.name), labelsOf(place.name, "node"));
+  return { resource: SECRETS, object: { metadata, type: "kubernetes.io/tls", data: encoded(texts) } };
+}
+
+/** The `connectionSecret` of one of the cluster's tables. */
+export function bindingSecret(place: Place, name: string, texts: SecretTexts): PlannedChild {
+  const metadata = childMetadata(place, name, labelsOf(place.name));
+  return { resource: SECRETS, object: { metadata, type: `servicebinding.io/${BINDING_TYPE}`, data: encoded(texts) } };
 }
 
 function timeText(ms: number): string {

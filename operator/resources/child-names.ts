@@ -45,6 +45,8 @@ export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
  * nothing for it, and no pod is restarted because a newer one came.
  */
 export const RESTARTS_SINCE = "pika.io/restarts-since";
+/** On pods of nodes that mount the certificate for clients. */
+export const CLIENT_TLS = "pika.io/client-tls";
 /** In etcd's pods: what runs before etcd. */
 export const MEMBER_CONTAINER = "member";
 /** On Secrets with a certificate: since when its `ca.crt` has the authorities that it has. */
@@ -105,4 +107,16 @@ export const secretNames = {
   authority: (cluster: string) => `${cluster}-ca`,
   /** A role's inner certificate. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,
+  /** The last good certificate of `spec.tls.secretRef`. */
+  clients: (cluster: string) => `${cluster}-tls-clients`,
 } as const;
+
+/** All names of Secrets that a cluster may need. */
+export function listOwnSecrets(cluster: string): string[] {
+  const { certificate, ...others } = secretNames;
+  const roles = ["etcd", "manager", "node", "operator"] as const;
+  return [
+    ...Object.values(others).map((nameFor) => nameFor(cluster)),
+    ...roles.map((role) => certificate(cluster, role)),
+  ];
+}

@@ -29,7 +29,14 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
   const quotaSize = quotaSizeOf(blueprint);
   switch (role) {
     case "node":
-      return { version, image, podTemplate: dropEmpty(spec.nodes.podTemplate), config: blueprint.nodeFlags };
+      return {
+        version,
+        image,
+        podTemplate: dropEmpty(spec.nodes.podTemplate),
+        config: blueprint.nodeFlags,
+        // Which certificate it is, and the mode, change while they run.
+        clientTls: spec.tls.secretRef && true,
+      };
     case "manager":
       return { version, image, podTemplate: dropEmpty(spec.manager.podTemplate), ...externalInputs(blueprint) };
     case "etcd":

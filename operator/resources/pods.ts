@@ -6,7 +6,7 @@
 import { dropAbsent } from "../../node/base/plain-data.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { affinityOf } from "./affinity.ts";
-import { INPUT_HASH, labelsOf, nameOf, type Role, secretNames } from "./child-names.ts";
+import { CLIENT_TLS, INPUT_HASH, labelsOf, nameOf, type Role, secretNames } from "./child-names.ts";
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 import { withMemory } from "./node-memory.ts";
 import { inputHash } from "./pod-inputs.ts";
@@ -22,6 +22,7 @@ export interface PodParts {
   readonly role: Role;
   readonly template: UserTemplate;
   readonly labels?: Readonly<Record<string, string>>;
+  readonly annotations?: Readonly<Record<string, string>>;
   readonly image: string;
   /** Instead of the image's own program. */
   readonly command?: readonly string[];
@@ -72,7 +73,7 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts): Field
   return {
     metadata: {
       labels: { ...template?.labels, ...labelsOf(name, role), ...parts.labels },
-      annotations: { ...template?.annotations, [INPUT_HASH]: inputHash(blueprint, role) },
+      annotations: { ...template?.annotations, ...parts.annotations, [INPUT_HASH]: inputHash(blueprint, role) },
     },
     spec: {
       ...user,
@@ -164,6 +165,23 @@ export function tlsMount({ name }: ClusterBlueprint, role: Role) {
   return {
     mounts: [{ name: "tls", mountPath: TLS_FOLDER, readOnly: true }],
     volumes: [secretVolume("tls", secretNames.certificate(name, role))],
+  };
+}
+
+type ClientTlsParts = Required<Pick<PodParts, "annotations" | "mounts" | "volumes">> & {
+  readonly flags: Readonly<Record<string, string>>;
+};
+
+const CLIENT_TLS_FOLDER = "/etc/pika/client-tls";
+
+/** What nodes get for TLS to clients. The mode is declared while they run; one that is told none serves both kinds. */
+export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts {
+  if (spec.tls.secretRef === undefined) return { flags: {}, annotations: {}, mounts: [], volumes: [] };
+  return {
+    flags: { "tls-dir": CLIENT_TLS_FOLDER, "tls-mode": "preferred" },
+    annotations: { [CLIENT_TLS]: "true" },
+    mounts: [{ name: "client-tls", mountPath: CLIENT_TLS_FOLDER, readOnly: true }],
+    volumes: [secretVolume("client-tls", secretNames.clients(name))],
   };
 }
 

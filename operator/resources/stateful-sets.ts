@@ -29,7 +29,16 @@ import {
 import { type ChildIntent, type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
 import { STATEFUL_SETS } from "./kinds.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
-import { httpProbe, httpsProbe, podTemplate, secretVolume, TLS_FOLDER, tlsFiles, tlsMount } from "./pods.ts";
+import {
+  clientTlsParts,
+  httpProbe,
+  httpsProbe,
+  podTemplate,
+  secretVolume,
+  TLS_FOLDER,
+  tlsFiles,
+  tlsMount,
+} from "./pods.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -61,6 +70,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
   const { name, spec } = blueprint;
   const service = nameOf(name, "node");
   const tls = tlsMount(blueprint, "node");
+  const forClients = clientTlsParts(blueprint);
   const zoneLabel = zone === "" ? {} : { [ZONE_LABEL]: zone };
   const ports = { port: PORTS.client, "peer-port": PORTS.peer, "http-port": PORTS.nodeHttp };
   const flags = {
@@ -72,12 +82,14 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     "inner-tls-dir": TLS_FOLDER,
     managers: managerUrls(blueprint).join(","),
     ...(zone === "" ? {} : { zone }),
+    ...forClients.flags,
     ...blueprint.nodeFlags,
   };
   const template = podTemplate(blueprint, {
     role: "node",
     template: spec.nodes.podTemplate,
     labels: zoneLabel,
+    annotations: forClients.annotations,
     image: blueprint.image,
     args: ["node", ...asArguments(flags)],
     ports: [
@@ -93,8 +105,9 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
       { name: DATA_CLAIM, mountPath: DATA },
       { name: "secret", mountPath: SECRET_FILES, readOnly: true },
       ...tls.mounts,
+      ...forClients.mounts,
     ],
-    volumes: [secretVolume("secret", secretNames.cluster(name)), ...tls.volumes],
+    volumes: [secretVolume("secret", secretNames.cluster(name)), ...tls.volumes, ...forClients.volumes],
     graceSeconds: 60,
     isServing: true,
     memoryBytes: blueprint.nodeMemoryBytes,

@@ -12,6 +12,7 @@ import { IMAGES, PROGRAM_LAYOUT } from "../kube/image-layout.ts";
 import type { Pod } from "../kube/network-policies.ts";
 import { type OwnStage, Stage } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
+import { TestAuthority } from "../support/certificates.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 
@@ -40,6 +41,12 @@ const ping = () => new Promise((resolve) => {
   console.log(said);
 })();`;
 
+/** Pings the node of the pod that it runs in. */
+const PING_BY_TLS = `
+const ca = require("node:fs").readFileSync("/etc/pika/client-tls/ca.crt");
+const socket = require("node:tls").connect({ host: "127.0.0.1", port: 6379, ca }, () => socket.write("PING\\r\\n"));
+socket.once("data", (data) => { console.log(data.toString()); socket.destroy(); });`;
+
 /** Tries the managers' port for metrics until it is open, then their API's for three seconds, and says what came. */
 const REACH = (host: string): string => `
 const { connect } = require("node:net");
@@ -58,12 +65,13 @@ const reach = (port) => new Promise((resolve) => {
 describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => {
   let stage: OwnStage;
   let cluster: Cluster;
-  const applySmaller = async (namespace: string, example: string): Promise<void> => {
+  const applySmaller = async (namespace: string, example: string, more: object = {}): Promise<void> => {
     for (const document of parseAllDocuments(readFileSync(join(EXAMPLES, example), "utf8"))) {
       const object = document.toJS() as { readonly kind: string; readonly spec: Record<string, unknown> };
       const shrink = (key: string, value: unknown): unknown => (key in SMALLER ? SMALLER[key] : value);
       if (object.kind === "PikaCluster") (object.spec.nodes as { replicas: number }).replicas = 3;
       else object.spec.slots = 16;
+      if (object.kind === "PikaCluster") Object.assign(object.spec, more);
       await stage.kubectl(["-n", namespace, "apply", "-f", "-"], JSON.stringify(object, shrink));
     }
   };
@@ -89,13 +97,26 @@ describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => 
   });
   afterAll(() => stage?.stop());
 
-  test("the example of three zones has a node in each, smaller", async () => {
+  test("the example of three zones has a node in each, smaller and with TLS for clients", async () => {
     await stage.createNamespace("zoned");
-    await applySmaller("zoned", "three-zones.yaml");
-    await new StageNamespace(stage, "zoned").ready("zoned", ["default"]);
+    const place = new StageNamespace(stage, "zoned");
+    const { ca, cert, key } = await (await TestAuthority.create("authority")).identity("zoned");
+    const stringData = { "ca.crt": ca, "tls.crt": cert, "tls.key": key };
+    await place.apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "certificate" }, stringData });
+    await applySmaller("zoned", "three-zones.yaml", { tls: { mode: "Required", secretRef: { name: "certificate" } } });
+    await place.ready("zoned", ["default"]);
     const pods = await cluster.api.list<Pod>("/api/v1/namespaces/zoned/pods");
     const nodes = pods.filter(({ metadata }) => metadata.labels?.["app.kubernetes.io/component"] === "node");
     expect(nodes.map(({ spec }) => spec.nodeName).toSorted()).toEqual(["n1", "n2", "n3"]);
+    const said = await place.kubectl([
+      "exec",
+      nodes[0]?.metadata.name ?? "",
+      "--",
+      PROGRAM_LAYOUT.node,
+      "-e",
+      PING_BY_TLS,
+    ]);
+    expect(said.trim()).toBe("+PONG");
     await cluster.kubectl("-n", "zoned", "delete", "pikacluster/zoned", "--wait=false");
   });
 

@@ -66,7 +66,19 @@ export const clusterStatus = z
     usageTime: usageTime.optional(),
     tls: z
       .strictObject({
-        notAfter: z.iso.datetime().meta({ format: "date-time" }).optional().describe("When the first of them ends."),
+        notAfter: z.iso
+          .datetime()
+          .meta({ format: "date-time" })
+          .optional()
+          .describe("When the first of the inner ones ends."),
+        clients: z
+          .strictObject({
+            mode: z.enum(["Disabled", "Preferred", "Required"]).optional().describe("The mode that all nodes have."),
+            notAfter: z.iso.datetime().meta({ format: "date-time" }).optional().describe("When the certificate ends."),
+            host: z.string().max(253).optional().describe("A name of the Service that the certificate is good for."),
+          })
+          .optional()
+          .describe("TLS for clients, where the nodes have a certificate for it."),
       })
       .optional()
       .describe("The cluster's certificates."),

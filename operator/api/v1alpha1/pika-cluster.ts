@@ -123,8 +123,14 @@ const tls = z
     mode: z
       .enum(["Disabled", "Preferred", "Required"])
       .default("Disabled")
-      .describe("Whether clients may or must use TLS. Links within the cluster always do."),
-    secretRef: nameRef.optional().describe("Secret with tls.crt, tls.key and ca.crt."),
+      .describe(
+        "Whether clients may or must use TLS; it changes without a restart. Links within the cluster always do.",
+      ),
+    secretRef: nameRef
+      .optional()
+      .describe(
+        "Secret with tls.crt, tls.key and, for connection Secrets, ca.crt. To add or remove it restarts the nodes one at a time.",
+      ),
     certManager: z
       .strictObject({
         issuerRef: z.strictObject({

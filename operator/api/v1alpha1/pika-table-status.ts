@@ -12,6 +12,10 @@ export const tableStatus = z
     bytes: z.int().min(0).meta({ format: "int64" }).optional().describe("Bytes stored, to two digits."),
     usageTime: usageTime.optional(),
     address: z.string().max(512).optional().describe("Where clients connect to."),
+    binding: z
+      .strictObject({ name: z.string().max(253).optional().describe("Name of the Secret.") })
+      .optional()
+      .describe("The connection Secret once it is there, where the Service Binding specification looks for it."),
     conditions: conditions.optional(),
   })
   .describe("What the operator saw last.");

@@ -58,6 +58,14 @@ export const tableSpec = z
       .describe("Whether a write is answered before or after a majority of replicas has it."),
     distribution: z.enum(["Hash"]).default("Hash").describe("How keys are spread over slots."),
     passwordSecretRef: secretKeyRef.optional().describe("Password of the table; absent: none is needed."),
+    connectionSecret: z
+      .string()
+      .max(253)
+      .regex(/^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$/, "must be the name of a Secret")
+      .optional()
+      .describe(
+        "Name of a Secret that the operator keeps for applications, with host, port, username, password, uri and ca.crt; absent or empty: none.",
+      ),
     clientRouting: z
       .enum(["Forward", "Redirect"])
       .default("Forward")

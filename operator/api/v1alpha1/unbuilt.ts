@@ -21,9 +21,7 @@ type Row = readonly [field: string, isAsked: boolean, reason: string];
 export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt[] {
   const { tls, featureLevel, service } = spec;
   return asked([
-    ["tls.mode", tls.mode !== "Disabled", "this release has no TLS for clients; use Disabled"],
-    ["tls.secretRef", tls.secretRef !== undefined, NO_TLS],
-    ["tls.certManager", tls.certManager !== undefined, NO_TLS],
+    ["tls.certManager", tls.certManager !== undefined, NO_CERTIFICATES],
     [
       "featureLevel",
       featureLevel !== "" && !isKnownLevel(featureLevel),
@@ -47,7 +45,7 @@ export function findUnbuiltOfTable(spec: z.infer<typeof tableSpec>): Unbuilt[] {
   ]);
 }
 
-const NO_TLS = "this release has no TLS for clients; leave it out";
+const NO_CERTIFICATES = "this release makes no Certificate; write one yourself, and name its Secret as secretRef";
 export const LEVEL_IS_HELD = `it needs feature level ${FAILOVER_LEVEL}, and spec.featureLevel holds the cluster at 1; leave one of them out`;
 
 function asked(rows: readonly Row[]): Unbuilt[] {

@@ -1,6 +1,6 @@
 /** The line that says how far a pass is, how fast it goes and how long it will take. */
 
-import { formatBytes } from "../output.ts";
+import { formatBytes } from "../../../node/base/format-bytes.ts";
 
 export interface ProgressSample {
   readonly atMs: number;

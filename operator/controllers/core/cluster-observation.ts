@@ -12,6 +12,7 @@ import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { CertificateObservation } from "./certificate-facts.ts";
+import type { ClientTlsObservation } from "./client-certificate-facts.ts";
 
 export type ClusterSpec = PikaCluster["spec"];
 /** Conditions without their times: the writer has them. */
@@ -116,6 +117,8 @@ export interface ClusterObservation {
   readonly certificateSecrets: ReadonlyMap<string, Secret>;
   /** The Secrets that the spec names, by name. */
   readonly userSecrets: ReadonlyMap<string, UserSecret>;
+  /** Absent where the cluster neither has nor wants a certificate for clients. */
+  readonly clientTls?: ClientTlsObservation | undefined;
   readonly manager: ManagerView;
   /** Why Kubernetes makes no pod of a StatefulSet that lacks one, by its name. */
   readonly refusals?: ReadonlyMap<string, string>;

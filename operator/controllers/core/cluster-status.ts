@@ -6,6 +6,7 @@ import { type Condition, isWritten } from "../../kube/core/status-change.ts";
 import { selectorOf } from "../../resources/child-names.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
+import { chooseClientCertificate, clientsStatusOf, judgeClientCertificate } from "./client-tls.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { failoverConditions, judgeAvailable } from "./failover-conditions.ts";
@@ -59,11 +60,12 @@ function describeCluster(input: StatusInput): ClusterStatus {
     nodes,
     ...about,
     ...usageOf(observation),
-    ...tlsPart(plan, previous),
+    ...tlsPart(input),
     conditions: progressConditions(progressOf(input), [
       ...aspects(input),
       ...failoverConditions(observation),
       ...doubtOfCluster(observation),
+      ...judgeClientCertificate(observation),
     ]),
   };
 }
@@ -122,11 +124,15 @@ function usageOf({ live, manager, nowMs }: ClusterObservation): Pick<ClusterStat
   return usage ? { ...usage.values, usageTime: usage.time } : {};
 }
 
-/** The first end of an inner certificate. */
-function tlsPart({ certificates }: ClusterPlan, previous: ClusterStatus): Pick<ClusterStatus, "tls"> {
-  const { notAfterMs } = certificates ?? {};
-  if (notAfterMs !== undefined) return { tls: { notAfter: new Date(notAfterMs).toISOString().replace(/\.\d+/, "") } };
-  return previous.tls === undefined ? {} : { tls: previous.tls };
+/** The first end of an inner certificate, and what clients are served. What this plan does not know stays as it was. */
+function tlsPart({ observation, plan }: StatusInput): Pick<ClusterStatus, "tls"> {
+  const before = observation.live.status?.tls;
+  const { notAfterMs } = plan.certificates ?? {};
+  const tls = dropAbsent({
+    notAfter: notAfterMs === undefined ? before?.notAfter : new Date(notAfterMs).toISOString().replace(/\.\d+/, ""),
+    clients: plan.blueprint ? clientsStatusOf(observation) : before?.clients,
+  });
+  return Object.keys(tls).length === 0 ? {} : { tls };
 }
 
 function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNullable<ClusterStatus["nodes"]> {
@@ -189,7 +195,8 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   const conditions: Condition[] = [];
   const add = (type: string, status: Condition["status"] | boolean, why: { reason: string; message: string }) =>
     conditions.push(makeCondition(type, status, why));
-  const { result: certified, notAfterMs } = plan.certificates ?? {};
+  const { result: inner, notAfterMs } = plan.certificates ?? {};
+  const certified = inner && inner.kind !== "Complete" ? inner : (chooseClientCertificate(observation).fault ?? inner);
   if (certified?.kind === "Complete" && notAfterMs !== undefined) {
     const message = `the inner certificates are good; the first ends at ${new Date(notAfterMs).toISOString()}`;
     add("CertificatesValid", true, { reason: "CertificatesValid", message });

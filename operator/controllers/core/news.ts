@@ -32,6 +32,8 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
   ProcessEnded: "Warning",
   PasswordDoubtful: "Warning",
   MemoryAtRisk: "Warning",
+  CertificateAtRisk: "Warning",
+  NodeNearlyFull: "Warning",
 };
 /** Those of which other words are another event: one more end, other slots that are lost. */
 const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded"]);

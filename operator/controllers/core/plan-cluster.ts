@@ -21,6 +21,7 @@ import { totalOf } from "../../resources/node-spread.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
 import { BLOCKED_RETRY_MS } from "./balance.ts";
 import { joinNames } from "./certificate-facts.ts";
+import { chooseClientCertificate, planClientCertificate, tlsConfigOf } from "./client-tls.ts";
 import { type Claim, type ClusterObservation, weakSlots } from "./cluster-observation.ts";
 import { diagnosePods } from "./diagnose-pods.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
@@ -126,13 +127,15 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const spread = planSpread(observation);
   const update = planUpdate(observation, blueprint, input.hold);
   const planned = planChildren(input, blueprint, { spread, update });
-  if (!isSound) return { ...nothing, certificates, children: planned.filter(isUpkeep) };
+  const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
+  if (!isSound) return { ...nothing, certificates, children: [...forClients, ...planned.filter(isUpkeep)] };
   outcomes.push({ task: "secrets", result: certificates.result });
   const desired = planDesired(input, clusterId);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
   // Pods start with certificates, and what etcd's are renewed for is told by what its Secret has.
-  const children = certificates.isInPlace ? planned : planned.filter(({ resource }) => resource !== STATEFUL_SETS);
+  const due = certificates.isInPlace ? planned : planned.filter(({ resource }) => resource !== STATEFUL_SETS);
+  const children = [...forClients, ...due];
   const claims = planClaims(observation, clusterId, spread);
   const stuck = stuckMember(observation);
   const remade: RenewStep | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
@@ -259,7 +262,7 @@ function planDesired(
   const wanted = {
     nodes: spec.nodes.replicas,
     adminPasswordHashes: [hashPassword(password)],
-    nodeConfig: liveConfigOf(spec.nodes.config, settings.nodeOptions),
+    nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
     ...level,
     ...newer,
   };
@@ -312,6 +315,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
     ["storage", judgeClaims(observation, blueprint.clusterId, judged.spread.spread)],
     ["scale in", judgeScaleIn(judged)],
     ["slots", judgeSlots(observation)],
+    ["client certificate", chooseClientCertificate(observation).fault ?? COMPLETE],
     ["feature level", judgeLevel(observation)],
   ];
   return results.map(([task, result]) => ({ task, result }));

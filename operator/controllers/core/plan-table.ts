@@ -26,6 +26,8 @@ export interface TablePlan {
   readonly known: TableReply | undefined;
   /** The manager has the spec as it is now. */
   readonly isSaid?: true;
+  /** Name of its connection Secret, where that is there. */
+  readonly binding?: string | undefined;
 }
 
 export function planTable(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {

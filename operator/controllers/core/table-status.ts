@@ -1,6 +1,7 @@
 /** The status of a PikaTable. Pure. */
 
 import type { TableReply } from "../../../node/meta/manager-api.ts";
+import { findCrowding, findSoleLeader } from "../../api/v1alpha1/crowding.ts";
 import { findFragility } from "../../api/v1alpha1/failover.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import { type Condition, isWritten } from "../../kube/core/status-change.ts";
@@ -48,11 +49,26 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
     ...(slots === undefined ? {} : { slots }),
     ...(usage ? { ...usage.values, usageTime: usage.time } : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
+    ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
     conditions: progressConditions(tableProgressOf(observation, plan), [
       ...aspects(plan, manager),
       ...doubtOfTable(observation),
+      ...judgeCrowding(observation, plan),
     ]),
   };
+}
+
+/**
+ * The condition `NodeNearlyFull`, present only while it holds. Its words stay while only their figures change, or every look
+ * would be a write; and while nobody can say that it is over, or every hand-over would be another event.
+ */
+function judgeCrowding({ live, spec, manager }: TableObservation, { known }: TablePlan): Condition[] {
+  if (spec.leaders !== "Together") return [];
+  const told = live.status?.conditions?.find(({ type }) => type === "NodeNearlyFull");
+  if (manager.kind === "Away" || !known || !findSoleLeader(known, manager.nodes)) return told ? [told] : [];
+  const crowding = findCrowding(known, manager.nodes, told?.reason);
+  if (crowding === undefined) return [];
+  return [told?.message.startsWith(crowding.head) ? told : makeCondition("NodeNearlyFull", true, crowding)];
 }
 
 function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } }: TableReply): TableStatus["slots"] {

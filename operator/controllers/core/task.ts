@@ -15,6 +15,7 @@ export type TaskName =
   | "update"
   | "scale in"
   | "slots"
+  | "client certificate"
   | "feature level";
 
 export type TaskResult =

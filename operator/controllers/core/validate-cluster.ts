@@ -9,6 +9,7 @@ import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
 import { findUnbuiltOfCluster } from "../../api/v1alpha1/unbuilt.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../resources/configuration.ts";
+import { chooseClientCertificate } from "./client-tls.ts";
 import type { ClusterObservation, ClusterSpec, UserSecret } from "./cluster-observation.ts";
 import { findPemFault } from "./pem-fault.ts";
 import { findVersionFault, hasSince, releaseOf } from "./release.ts";
@@ -17,13 +18,28 @@ import { COMPLETE, fail, type TaskResult, waitFor } from "./task.ts";
 
 export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): TaskResult {
   const { spec } = observation;
-  const refused = findUnsupported(spec);
+  const refused = findUnsupported(spec) ?? findTlsTooNew(observation, settings);
   if (refused) return fail("NotSupported", refused);
   const tooNew = findVersionFault(observation, settings);
   if (tooNew) return fail("UnsupportedVersion", tooNew);
   const wrong = findWrongOption(observation, settings);
   if (wrong) return fail("InvalidSpec", wrong);
-  return checkSecrets(observation);
+  if (spec.tls.mode !== "Disabled" && spec.tls.secretRef === undefined) {
+    return fail("InvalidSpec", `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef`);
+  }
+  // A bad renewal stops nothing, since the nodes keep the certificate that they have.
+  const { certificate, fault } = chooseClientCertificate(observation);
+  return fault && !certificate ? fault : checkSecrets(observation);
+}
+
+const CLIENT_TLS_SINCE = "0.2.0";
+
+function findTlsTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+  const { mode, secretRef } = observation.spec.tls;
+  if ((mode === "Disabled" && !secretRef) || hasSince(observation, settings, CLIENT_TLS_SINCE)) return undefined;
+  const field = mode === "Disabled" ? "secretRef" : "mode";
+  const { version } = releaseOf(observation, settings);
+  return `spec.tls.${field}: TLS for clients came with version ${CLIENT_TLS_SINCE}, and nodes of ${version} have none: set spec.version, or leave it out`;
 }
 
 function findUnsupported(spec: ClusterSpec): string | undefined {

@@ -73,7 +73,7 @@ describe("planLocalCluster", () => {
     [cluster("{nodes: {config: {cashBytes: 1}}}"), "spec.nodes.config.cashBytes: is not an option"],
     [cluster("{nodes: {config: {port: 1}}}"), "spec.nodes.config.port: is set by what starts the nodes; leave it out"],
     [table("{clusterRef: {name: demo}}"), "there is no PikaCluster in these files"],
-    [cluster("{nodes: {}, tls: {mode: Required}}"), "spec.tls.mode: not supported: this release has no TLS"],
+    [cluster("{nodes: {}, tls: {certManager: {issuerRef: {name: i}}}}"), "spec.tls.certManager: not supported"],
     [cluster("{nodes: {}, featureLevel: '1', failover: {detectionSeconds: 9}}"), "spec.failover: not supported"],
     [cluster("{nodes: {}, suspend: true}"), "spec.suspend: not supported"],
     [cluster("{nodes: {}, version: 9.0.0}"), "spec.version: not supported"],

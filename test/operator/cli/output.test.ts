@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { formatBytes, Output } from "../../../operator/cli/output.ts";
+import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { Output } from "../../../operator/cli/output.ts";
 
 function setUp(isTty: boolean) {
   const written: string[] = [];

@@ -63,3 +63,11 @@ test("shows no load of a retired node", async () => {
   const lines = await print({}, { state: "retired", isRelieved: true, load }, {});
   expect(lines.find(([name]) => name === "n")?.join(" ")).toMatch(/ retired \d+ \d+ - - -$/);
 });
+
+test("tells of a table that fills its node, and not of a spread one", async () => {
+  const load = { opsPerSecond: 0, memoryBytes: 0, diskBytes: 9e9, roomBytes: 1e9, tables: [[1, 1, 1]] } as never;
+  const text = async (table: object) =>
+    (await print({}, { load }, { id: 1, bytes: 7e9, ...table } as never)).join("\n");
+  expect(await text({ isTogether: true })).toMatch(/risk: t: n leads all slots, and has used 90 % .*leaders: Spread/);
+  expect(await text({})).not.toContain("leads all slots");
+});

@@ -66,9 +66,10 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     status: new StatusWriter({ fieldManager: "s" }, { client, fence: { isFresh: true }, clock }),
     events: { record: ({ reason }: { reason: string }) => events.push(reason) },
   };
+  const children = new Map([["secrets", { byIndex: () => [] }]]);
   const deps = {
     runtime,
-    caches: { of: () => ({ tables, clusters, secrets: { read: async () => undefined } }) },
+    caches: { of: () => ({ tables, clusters, children, secrets: { read: async () => undefined } }) },
     observer: { reach: async () => port },
     looks: new ManagerLooks(clock),
     clock,

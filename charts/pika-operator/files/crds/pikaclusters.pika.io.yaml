@@ -738,7 +738,7 @@ spec:
                   properties:
                     mode:
                       type: string
-                      description: Whether clients may or must use TLS. Links within the cluster always do.
+                      description: Whether clients may or must use TLS; it changes without a restart. Links within the cluster always do.
                       enum:
                         - Disabled
                         - Preferred
@@ -746,7 +746,7 @@ spec:
                       default: Disabled
                     secretRef:
                       type: object
-                      description: Secret with tls.crt, tls.key and ca.crt.
+                      description: Secret with tls.crt, tls.key and, for connection Secrets, ca.crt. To add or remove it restarts the nodes one at a time.
                       required:
                         - name
                       properties:
@@ -1082,8 +1082,28 @@ spec:
                     notAfter:
                       type: string
                       format: date-time
-                      description: When the first of them ends.
+                      description: When the first of the inner ones ends.
                       pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                    clients:
+                      type: object
+                      description: TLS for clients, where the nodes have a certificate for it.
+                      properties:
+                        mode:
+                          type: string
+                          description: The mode that all nodes have.
+                          enum:
+                            - Disabled
+                            - Preferred
+                            - Required
+                        notAfter:
+                          type: string
+                          format: date-time
+                          description: When the certificate ends.
+                          pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                        host:
+                          type: string
+                          description: A name of the Service that the certificate is good for.
+                          maxLength: 253
                 conditions:
                   type: array
                   description: The state, aspect by aspect.

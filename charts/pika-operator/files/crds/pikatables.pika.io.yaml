@@ -178,6 +178,11 @@ spec:
                       description: Key within the Secret.
                       minLength: 1
                       maxLength: 253
+                connectionSecret:
+                  type: string
+                  description: "Name of a Secret that the operator keeps for applications, with host, port, username, password, uri and ca.crt; absent or empty: none."
+                  maxLength: 253
+                  pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
                 clientRouting:
                   type: string
                   description: Whether a node forwards what another one leads, or redirects the client as Redis Cluster does.
@@ -295,6 +300,14 @@ spec:
                   type: string
                   description: Where clients connect to.
                   maxLength: 512
+                binding:
+                  type: object
+                  description: The connection Secret once it is there, where the Service Binding specification looks for it.
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the Secret.
+                      maxLength: 253
                 conditions:
                   type: array
                   description: The state, aspect by aspect.

@@ -17,8 +17,6 @@ test("what is left out, or said as it is anyway, is no fault", () => {
 });
 
 test.each([
-  [{ tls: { mode: "Preferred" } }, "tls.mode"],
-  [{ tls: { secretRef: { name: "s" } } }, "tls.secretRef"],
   [{ tls: { certManager: { issuerRef: { name: "i" } } } }, "tls.certManager"],
   [{ featureLevel: "0.1" }, "featureLevel"],
   [{ featureLevel: "3" }, "featureLevel"],

@@ -174,7 +174,7 @@ const tlsSecret = (texts: Readonly<Record<string, string>>): ClusterObservation[
 
 describe("what is in the way", () => {
   test.each<[string, object, Partial<ClusterObservation>, string[]]>([
-    ["TLS for clients", { tls: { mode: "Preferred" } }, {}, ["Fail", "NotSupported"]],
+    ["TLS for clients of 0.1.0", { tls: { mode: "Preferred" } }, {}, ["Fail", "NotSupported"]],
     ["an unknown option", { nodes: { config: { cashBytes: 1 } } }, {}, ["Fail", "InvalidSpec"]],
     ["an option of the operator", { nodes: { config: { port: 1 } } }, {}, ["Fail", "InvalidSpec"]],
     ["a missing Secret", { auth: { adminSecretRef: { name: "s", key: "k" } } }, {}, ["Wait", "SecretNotFound"]],

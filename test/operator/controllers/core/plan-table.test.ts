@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
+import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
+import { findBindingFault } from "../../../../operator/controllers/core/plan-binding.ts";
 import { planTable, takesLevelTwo } from "../../../../operator/controllers/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../operator/controllers/core/table-observation.ts";
 import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
@@ -289,4 +291,49 @@ test("a new cluster at level 1 is told of a table that needs level 2, and an upg
     return plan(observeTable({ leaders: "Together" }, { manager: { kind: "Leads", ...view } })).desired !== undefined;
   };
   expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);
+});
+
+test("a table that fills its node is one event, and its words change only by steps", () => {
+  let observation = observeTable({ leaders: "Together" });
+  const events: string[] = [];
+  const look = (load: object | undefined, table: object = {}) => {
+    const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+    const known = { id: 1, name: "orders", spec: {}, replicas: 2, slots, isTogether: true, bytes: 6e9, ...table };
+    const nodes = [memberReply("n0", { load: load ? ({ tables: [[1, 1, 1]], ...load } as never) : null })];
+    const now = { ...observation, manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes } as never };
+    const status = tableStatusOf(now, plan(now));
+    for (const { type, reason } of newsOfTable(now.live.status, status)) if (type === "Warning") events.push(reason);
+    observation = { ...now, live: { ...now.live, status } };
+    return status.conditions?.find(({ type }) => type === "NodeNearlyFull")?.message;
+  };
+  const disk = (percent: number) => ({ diskBytes: percent * 1e8, roomBytes: (100 - percent) * 1e8 });
+  expect([look(disk(79)), look(disk(90), { bytes: 1e6 }), look({ diskBytes: 9e9 })]).toEqual([
+    undefined,
+    undefined,
+    undefined,
+  ]);
+  const told = look(disk(81));
+  expect(told).toMatch(
+    /^n0 .* 80 % of its disk: the table has 6.0 GB, .* after 1.9 GB more.*storage.size.*leaders: Spread$/,
+  );
+  expect([look(disk(84)), look(undefined)]).toEqual([told, told]);
+  expect([look(disk(91)), look(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual(["90 %", "75 %"]);
+  expect(look(disk(69))).toBeUndefined();
+  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 2 } })).toBeUndefined();
+  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 1 } })).toContain("busy 95 % of the time");
+  expect(events).toEqual(["DiskNearlyFull", "ThreadNearlyFull"]);
+});
+
+test.each([
+  ["demo-admin", "own", "InvalidSpec"],
+  ["demo-tls-clients", "own", "InvalidSpec"],
+  ["app", "demo-admin", "InvalidSpec"],
+  ["app", "demo-secret", "InvalidSpec"],
+  ["app", "root", "InvalidSpec"],
+  ["app", "own", undefined],
+  ["", "root", undefined],
+])("the connection Secret %j with a password from %s: %s", (connectionSecret, name, reason) => {
+  const cluster = observe({ nodes: {}, auth: { adminSecretRef: { name: "root", key: "k" } } }).live;
+  const observation = observeTable({ connectionSecret, passwordSecretRef: { name, key: "k" } }, { cluster });
+  expect(findBindingFault(observation)?.reason).toBe(reason);
 });

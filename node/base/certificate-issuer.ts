@@ -3,7 +3,7 @@
  * nothing. The library is loaded when something is issued: it takes 25 MB, and that is a few times a year.
  */
 
-import { randomHex } from "../../node/base/mac.ts";
+import { randomHex } from "./mac.ts";
 
 export interface Issued {
   /** PEM. */
@@ -31,13 +31,14 @@ async function loadLibrary() {
 }
 
 /** An authority that signs itself. Each has a name of its own: checks find issuers by name. @param name the cluster's. */
-export async function issueAuthority(name: string, { notBeforeMs, notAfterMs }: Validity): Promise<Issued> {
+export async function issueAuthority(name: string, validity: Validity, purpose = "inner"): Promise<Issued> {
+  const { notBeforeMs, notAfterMs } = validity;
   const x509 = await loadLibrary();
   const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
   const serialNumber = newSerial();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber,
-    name: `CN=${name} inner authority ${serialNumber.slice(0, 8)}`,
+    name: `CN=${name} ${purpose} authority ${serialNumber.slice(0, 8)}`,
     notBefore: new Date(notBeforeMs),
     notAfter: new Date(notAfterMs),
     signingAlgorithm: ALGORITHM,

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { connect, createServer } from "node:tls";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { type Issued, issueAuthority, issueCertificate } from "../../../operator/controllers/certificate-issuer.ts";
+import { type Issued, issueAuthority, issueCertificate } from "../../../node/base/certificate-issuer.ts";
 import { certificateNames, etcdClientName, etcdPeerName } from "../../../operator/resources/certificates.ts";
 import type { CertificateRole } from "../../../operator/resources/child-names.ts";
 import { canRun } from "../../support/not-run.ts";

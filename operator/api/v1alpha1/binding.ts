@@ -1,0 +1,38 @@
+/** What an application needs to reach a table, under the names of the Service Binding specification (servicebinding.io). Pure. */
+
+export const BINDING_TYPE = "redis";
+
+export interface BindingInput {
+  readonly host: string;
+  readonly port: number;
+  readonly table: string;
+  /** "" for none. */
+  readonly password: string;
+  /** Undefined where clients connect in plain text. `ca` is PEM, and "" where they have to know the authority themselves. */
+  readonly tls: { readonly ca: string } | undefined;
+}
+
+/** A table without a password takes any. Without one, clients would not log in, and would be in the table `default`. */
+const ANY_PASSWORD = "any";
+
+export function bindingEntries({ host, port, table, tls, ...input }: BindingInput): Readonly<Record<string, string>> {
+  const password = input.password === "" && table !== "default" ? ANY_PASSWORD : input.password;
+  const login = password === "" ? "" : `${table}:${escapeInUri(password)}@`;
+  return {
+    type: BINDING_TYPE,
+    provider: "pika",
+    host,
+    port: String(port),
+    username: table,
+    password,
+    ssl: String(tls !== undefined),
+    uri: `${tls ? "rediss" : "redis"}://${login}${host}:${port}`,
+    ...(tls?.ca ? { "ca.crt": tls.ca } : {}),
+  };
+}
+
+/** Leaves only the unreserved characters of RFC 3986, which no parser and no shell takes for something else. */
+function escapeInUri(text: string): string {
+  const escapeMark = (mark: string) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`;
+  return encodeURIComponent(text.toWellFormed()).replaceAll(/[!'()*]/g, escapeMark);
+}

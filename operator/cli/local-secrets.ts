@@ -1,0 +1,90 @@
+/**
+ * Writes what Kubernetes would have in Secrets as files of a local cluster: the certificate for clients, and a directory for
+ * each `connectionSecret`, as a pod would mount it.
+ */
+
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { issueAuthority, issueCertificate } from "../../node/base/certificate-issuer.ts";
+import { makeDirectory } from "../../node/base/directories.ts";
+import { createServerCredentials } from "../../node/base/tls-credentials.ts";
+import { bindingEntries } from "../api/v1alpha1/binding.ts";
+import type { LocalPlan } from "./local-plan.ts";
+import type { LocalCertificate } from "./local-tls.ts";
+import type { StateDirectory } from "./state-directory.ts";
+
+const DAY_MS = 86_400_000;
+const LIFE_MS = 365 * DAY_MS;
+/** With less left, the next `up` or `apply` makes authority and certificate anew. */
+const RENEWAL_MS = 30 * DAY_MS;
+
+/** Before the nodes are told to use it. Where TLS is off the files stay, since a node may still be reading them. */
+export async function writeCertificate(plan: LocalPlan, state: StateDirectory, nowMs: number): Promise<void> {
+  if (plan.tls === undefined) return;
+  const certificate = plan.tls.certificate ?? readTrial(state, nowMs) ?? (await issueTrial(plan.cluster, nowMs));
+  if (plan.tls.certificate === undefined) writeFiles(state, trialDirectory(state), filesOf(certificate));
+  writeFiles(state, state.tlsDirectory, filesOf(certificate));
+}
+
+/** Once the nodes have the passwords and the mode that these name. */
+export function writeBindings({ tables, nodes, tls }: LocalPlan, state: StateDirectory): void {
+  const caFile = join(state.tlsDirectory, "ca.crt");
+  const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
+  const place = { host: "127.0.0.1", port: nodes[0]?.clientPort ?? 0, tls: secure };
+  for (const { name, password, connectionSecret } of tables) {
+    if (connectionSecret === undefined) continue;
+    writeFiles(
+      state,
+      join(state.bindingsDirectory, connectionSecret),
+      bindingEntries({ ...place, table: name, password }),
+    );
+  }
+  removeOthers(
+    state.bindingsDirectory,
+    tables.map(({ connectionSecret }) => connectionSecret),
+  );
+}
+
+/** Apart from the one in use, so that clients can go on trusting it after a Secret was tried. */
+function trialDirectory(state: StateDirectory): string {
+  return join(state.path, "tls-trial");
+}
+
+function readTrial(state: StateDirectory, nowMs: number): LocalCertificate | undefined {
+  const read = (name: string) => readFileSync(join(trialDirectory(state), name), "utf8");
+  try {
+    const certificate = { cert: read("tls.crt"), key: read("tls.key"), ca: read("ca.crt") };
+    return createServerCredentials(certificate).validity.untilMs - nowMs > RENEWAL_MS ? certificate : undefined;
+  } catch {
+    // There is none yet, or it is damaged: another one is as good.
+    return undefined;
+  }
+}
+
+/** The authority's key is not kept, so whoever trusts it trusts this one certificate. */
+async function issueTrial(cluster: string, nowMs: number): Promise<LocalCertificate> {
+  const validity = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + LIFE_MS };
+  const authority = await issueAuthority(cluster, validity, "trial");
+  const leaf = await issueCertificate(authority, {
+    ...validity,
+    commonName: cluster,
+    names: ["localhost", "127.0.0.1"],
+  });
+  return { cert: leaf.certificate, key: leaf.key, ca: authority.certificate };
+}
+
+function filesOf({ cert, key, ca }: LocalCertificate): Record<string, string> {
+  return { "tls.crt": cert, "tls.key": key, ...(ca === "" ? {} : { "ca.crt": ca }) };
+}
+
+function writeFiles(state: StateDirectory, directory: string, files: Readonly<Record<string, string>>): void {
+  makeDirectory(directory);
+  for (const [name, text] of Object.entries(files)) state.replace(join(directory, name), text);
+  removeOthers(directory, Object.keys(files));
+}
+
+function removeOthers(directory: string, kept: readonly (string | undefined)[]): void {
+  for (const name of existsSync(directory) ? readdirSync(directory) : []) {
+    if (!kept.includes(name)) rmSync(join(directory, name), { recursive: true, force: true });
+  }
+}

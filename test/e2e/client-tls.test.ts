@@ -1,0 +1,64 @@
+/** A local cluster goes from no TLS to required TLS as a user takes it there, while clients write. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { afterAll, expect, test } from "vitest";
+import { LocalClusterProcess, PIKA, run } from "../support/local-cluster.ts";
+
+const manifest = (mode: string) => `apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata: {name: demo}
+spec: {nodes: {replicas: 2}, tls: {mode: ${mode}}}
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: orders}
+spec: {clusterRef: {name: demo}, slots: 4, leaders: Together, connectionSecret: orders}
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: default}
+spec: {clusterRef: {name: demo}, slots: 1}
+`;
+
+const cluster = await LocalClusterProcess.create("demo", 2);
+const open: Redis[] = [];
+afterAll(async () => {
+  for (const redis of open) redis.disconnect();
+  await cluster.remove();
+}, 60_000);
+
+const bound = (key: string) => join(cluster.dataDir, "demo/bindings/orders", key);
+
+/** As an application does it, and without a second try: a connection that breaks fails the test. */
+function connect(): Redis {
+  const uri = readFileSync(bound("uri"), "utf8");
+  const tls = uri.startsWith("rediss://") ? { tls: { ca: readFileSync(bound("ca.crt")) } } : {};
+  const redis = new Redis(uri, { ...tls, retryStrategy: null });
+  open.push(redis);
+  return redis;
+}
+
+async function applyWhileWriting(mode: string, redis: Redis): Promise<string> {
+  let isApplied = false;
+  const applied = cluster.apply(cluster.write("m.yaml", manifest(mode))).finally(() => (isApplied = true));
+  for (let count = 1; !isApplied; count++) expect(await redis.incr(mode)).toBe(count);
+  expect(await applied).toMatchObject({ code: 0, stderr: "" });
+  return (await applied).stdout;
+}
+
+test("Disabled, Preferred, Required: no write fails, and our tools go on working", async () => {
+  expect(await cluster.up(cluster.write("m.yaml", manifest("Disabled")))).toMatchObject({ code: 0 });
+  await applyWhileWriting("Preferred", connect());
+  const printed = await applyWhileWriting("Required", connect());
+  const [, flags = ""] = /table default: .* redis-cli (.*)/.exec(printed) ?? [];
+  expect((await run("redis-cli", [...flags.split(" "), "ping"])).stdout).toBe("PONG\n");
+  expect((await run("redis-cli", ["-p", `${cluster.clientPort(1)}`, "ping"])).stdout).toContain("requires TLS");
+  const { nodes } = JSON.parse((await cluster.status("-o", "json")).stdout) as { nodes: unknown[] };
+  expect(nodes[0]).toMatchObject({ isReady: true, load: { thread: { busyPercent: expect.any(Number) } } });
+  const [source, target] = [readFileSync(bound("uri"), "utf8"), `rediss://localhost:${cluster.clientPort(1)}`];
+  const authorities = ["source", "target"].flatMap((side) => [`--${side}-ca-file`, bound("ca.crt")]);
+  expect(await run(PIKA, ["import", source, target, ...authorities], cluster.dataDir)).toMatchObject({ code: 0 });
+  expect((await run("redis-cli", [...flags.split(" "), "dbsize"])).stdout).toBe("2\n");
+}, 120_000);
