@@ -14,7 +14,6 @@ import {
 import { DatabaseMap, NO_DATABASE } from "./database-map.ts";
 import { saltOf } from "./keyspace-salt.ts";
 import type { Overlay } from "./overlay.ts";
-import type { OverlayEntry } from "./overlay-entry.ts";
 import type { SlotSpace } from "./slot-space.ts";
 
 const NO_COUNTS = { keyCount: 0, expiringCount: 0 };
@@ -58,9 +57,9 @@ export class DatabaseOverlay implements ReplacedDatabases {
     this.salt = saltOf(keyspace);
   }
 
-  noteWritten(entry: OverlayEntry, space: SlotSpace): void {
-    entry.database = this.database;
-    if (this.database !== 0 && this.map === undefined) this.#mapToChange(space);
+  /** A record is written in another database than 0. */
+  requireMap(space: SlotSpace): void {
+    if (this.map === undefined) this.#mapToChange(space);
   }
 
   /** Gives the database a new key space. False, with nothing done, in a slot without a map. */

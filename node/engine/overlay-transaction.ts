@@ -218,7 +218,8 @@ export class OverlayTransaction implements Transaction {
   ): void {
     const entry = this.#recordToChange(key.buf, key.start, key.end);
     if (!entry.isPresent) this.#countDelta++;
-    this.#databases.noteWritten(entry, this.#activeSpace());
+    entry.database = this.#databases.database;
+    if (entry.database !== 0) this.#databases.requireMap(this.#activeSpace());
     entry.state = OVERLAY_WRITTEN;
     entry.setValue(head, body, bodyStart, bodyEnd);
     this.#hasWrites = true;

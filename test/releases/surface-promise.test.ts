@@ -21,8 +21,12 @@ test.each(releasesWith("surface.txt"))("nothing has left that %s had", (release)
 
 test("a data command has feature level 1 exactly if the first release had it", () => {
   const released = readFileSync(releasePath("a8365fb", "surface.txt"), "utf8");
-  for (const { name, level } of dataCommands)
-    expect(level === 1, name).toBe(released.includes(`\ncommand ${name.replace("|", " ")} arity `));
+  // That release knew these by name, and refused them.
+  const refused = ["move", "swapdb"];
+  for (const { name, level } of dataCommands) {
+    const wasListed = released.includes(`\ncommand ${name.replace("|", " ")} arity `);
+    expect(level === 1, name).toBe(wasListed && !refused.includes(name));
+  }
 });
 
 test("what was corrected is a line that a release had otherwise", () => {

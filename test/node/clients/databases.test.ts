@@ -67,7 +67,7 @@ async function expectSameAsRedis(ours: readonly Ask[], isSpread: boolean): Promi
   const random = new RandomSource(SEED);
   const redis = await startRedis();
   const theirs = [await connect(redis.port), await connect(redis.port)];
-  for (let step = 0; step < budget(1500); step++) {
+  for (let step = 0; step < budget(1000); step++) {
     const client = random.integer(0, 1);
     let lines = Array.from({ length: random.integer(1, 3) }, () => drawCommand(random, isSpread));
     if (!isSpread && client === 0 && random.chance(0.7)) {

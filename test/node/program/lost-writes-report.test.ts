@@ -45,6 +45,14 @@ function report(files: MemoryFileSystem, paths: readonly string[], isJson = fals
   return { lines, error };
 }
 
+test("a SELECT stands before the commands of another database", () => {
+  const body = entry(3, ["DEL", "a"], ["DEL", "b"]);
+  // The database is in the top bits of the first command's count.
+  body[ENTRY_HEADER_BYTES] = 0xf0;
+  const { files, path } = write(body);
+  expect(report(files, [path]).lines[0]).toMatch(/Z "SELECT" "15" ; "DEL" "a" ; "SELECT" "0" ; "DEL" "b"$/);
+});
+
 test("an entry is a line: whose it is, when, and its commands, quoted and cut", () => {
   const { files, path } = write(
     entry(3, ["SET", 'k"\n', Buffer.from([0, 0xff, 0x41])]),

@@ -59,6 +59,20 @@ test.each([
   expect((await successorOf(leader)).shard(0).areUnchanged([watched])).toBe(isUnchanged);
 });
 
+test.each([
+  ["SET k 2", true],
+  ["MOVE k 3", false],
+  ["COPY other k DB 3", false],
+  ["SWAPDB 0 3", false],
+])("after %s in database 0 a key of database 3 is unchanged: %s", async (line, isUnchanged) => {
+  const leader = await lead("MSET k 1 other 1");
+  const keys = [{ database: 3, key: Buffer.from("k") }];
+  const mark = leader.shard(0).markWatch(keys) as WatchMark;
+  // With this every line makes an entry, whatever the feature level lets it do.
+  write(leader, `SET more 1; ${line}`);
+  expect((await successorOf(leader)).shard(0).areUnchanged([{ keys, mark }])).toBe(isUnchanged);
+});
+
 test("the keys of each WATCH count from its own mark on", async () => {
   const leader = await lead();
   const first = watch(leader, "a");

@@ -39,7 +39,7 @@ test("the exit code tells whether keys were left out", async () => {
     ["SET", "k", "old"],
   ]);
   const environment = { PIKA_TARGET_PASSWORD: "secret" };
-  expect([(await run([source.url, target.url], environment)).exitCode, await target.ask("GET", "k")]).toEqual([
+  expect([(await run([source.url, `${target.url}/0`], environment)).exitCode, await target.ask("GET", "k")]).toEqual([
     3,
     "old",
   ]);
