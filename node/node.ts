@@ -17,6 +17,7 @@ import { Prng } from "./base/prng.ts";
 import { NodeFileSystem } from "./binlog/file-system.ts";
 import { Calls } from "./calls/calls.ts";
 import type { WaitQuestion } from "./calls/replica-waits.ts";
+import { drawFirstClientId } from "./clients/client-list.ts";
 import { ClientServer } from "./clients/client-server.ts";
 import { listPlaneParameters } from "./clients/parameters.ts";
 import { CommandRegistry, dataCommands } from "./commands/registry.ts";
@@ -300,6 +301,7 @@ class PikaNode implements RunningNode {
         host,
         port,
         maxClients,
+        idsFrom: this.#member === undefined ? 0 : drawFirstClientId(),
         isProtected: what.isProtected ?? false,
         tls: this.#options,
         openFiles,

@@ -17,10 +17,16 @@ import { APPLICATIONS_VERSION } from "../wire/protocol-version.ts";
 import { type BusLink, ToldPeer } from "./told-peer.ts";
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
+/** What is told back is never dropped, so a link on which more waits is closed. It is twice what a link queues. */
+const MAX_BACK_QUEUED_BYTES = 128 * 1024 * 1024;
 
 export interface TopicHandler<M> {
   /** A message has come, whose buffers are views of the link's chunk. What is returned is the answer, if one is wanted. */
   take(from: NodeId, message: M): Buffer | undefined | void;
+  /** As `take`, for what the peer has told back. */
+  takeBack?(from: NodeId, message: M): void;
+  /** The link on which the peer was told things has ended. */
+  part?(peer: NodeId): void;
   /** The peer knows nothing of this node: `tell` it the state now. */
   greet?(peer: NodeId): void;
   /** What the peer has told is void, and some of its messages may be lost. If it lives, its greeting follows. */
@@ -32,6 +38,8 @@ export interface Topic<M> {
   /** False where the message was dropped: the peer has no link, or is far behind. */
   tell(peer: NodeId, message: M): boolean;
   tellAll(message: M): void;
+  /** Sends on the link that the peer tells on, in order with the replies to its forwards. It is lost only with that link. */
+  tellBack(peer: NodeId, message: M): void;
   /** The answer; undefined where the peer is not waited for. It never rejects. */
   ask(peer: NodeId, message: M): Promise<Buffer | undefined>;
   /** Resolves when every living peer has taken the message, with their answers. It never rejects. */
@@ -49,7 +57,11 @@ export class Bus {
 
   /** What the links that this node dials report. */
   readonly dialled = {
-    handlers: { busAnswer: (link: BusLink, id: number, answer: Buffer) => this.#onAnswer(link, id, answer) },
+    handlers: {
+      busAnswer: (link: BusLink, id: number, answer: Buffer) => this.#onAnswer(link, id, answer),
+      busBack: (link: BusLink, _id: number, { topic, payload }: BusMessage) =>
+        this.#topics.get(topic)?.takeBack?.(link.peer as NodeId, payload),
+    },
     onOpen: (link: BusLink): void => {
       if (link.version < APPLICATIONS_VERSION) return;
       const peer = new ToldPeer(link);
@@ -61,6 +73,7 @@ export class Bus {
       if (peer === undefined) return;
       this.#told.delete(link.peer as NodeId);
       peer.giveUp();
+      for (const handler of this.#topics.values()) handler.part?.(link.peer as NodeId);
       this.#wake();
     },
     onDrain(): void {},
@@ -86,6 +99,8 @@ export class Bus {
     const topic = TOPICS[name];
     this.#topics.set(topic, {
       take: (from, payload) => handler.take(from, decode(codec, payload)),
+      takeBack: (from, payload) => handler.takeBack?.(from, decode(codec, payload)),
+      part: (peer) => handler.part?.(peer),
       greet: (peer) => handler.greet?.(peer),
       forget: (peer) => handler.forget?.(peer),
     });
@@ -95,6 +110,11 @@ export class Bus {
         if (!this.hasPeers) return;
         const payload = encode(codec, message);
         for (const peer of this.#told.values()) this.#tell(peer, topic, payload);
+      },
+      tellBack: (peer, message) => {
+        const link = this.#heard.get(peer)?.link;
+        if (link !== undefined && link.queuedBytes > MAX_BACK_QUEUED_BYTES) link.close("the peer takes nothing");
+        link?.send("busBack", 0, { topic, payload: encode(codec, message) });
       },
       ask: async (peer, message) => (await this.#ask([peer], topic, encode(codec, message))).get(peer),
       askAll: (message) => this.#ask([...this.#told.keys()], topic, encode(codec, message)),

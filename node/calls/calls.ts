@@ -12,6 +12,7 @@ import type { NodeId, TableId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { Announcer } from "../shard/announcer.ts";
 import type { Executors } from "../shard/executor.ts";
+import type { KeyChanges } from "../shard/key-changes.ts";
 import { Answerer } from "./answerer.ts";
 import { Asker } from "./asker.ts";
 import { Backlog } from "./backlog.ts";
@@ -55,6 +56,9 @@ export class Calls implements Service {
   readonly tables = new Tables();
   readonly bus = new Bus();
   readonly routes: Routes;
+  readonly local: LocalSlots;
+  readonly lease: Executors["lease"];
+  readonly changes: KeyChanges;
   readonly turn: Turn;
   readonly backlog: Backlog;
   readonly split: SplitCalls;
@@ -84,6 +88,9 @@ export class Calls implements Service {
     this.#world = world;
     this.#lookouts = new Lookouts(world);
     this.routes = routes;
+    this.local = local;
+    this.lease = executors.lease;
+    this.changes = executors.changes;
     this.turn = turn;
     this.backlog = backlog;
     this.asker = asker;

@@ -12,6 +12,7 @@
  */
 
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { CallOrigin } from "./call-origin.ts";
 import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { RouteTable } from "./core/route.ts";
 import type { Pace } from "./local-slots.ts";
@@ -51,6 +52,7 @@ export class Lane implements CallLane, Pace {
   readonly isThrottled: boolean;
   caller = PATIENT_CALLER;
   wasDelayed = false;
+  origin: CallOrigin | undefined;
   /** Of the last call that was executed within `call`. */
   claim = NO_CLAIM;
   /** Of a peer's lane: the epoch by which its last call was sent. */
@@ -172,7 +174,9 @@ export class Lane implements CallLane, Pace {
   }
 
   wireNumber(): number {
-    if (this.window.count === 0) this.#wireNumber = this.world.asker.newLaneNumber();
+    const { origin } = this;
+    const numbers = origin === undefined || origin.peer !== undefined ? this.world.asker : origin;
+    if (this.window.count === 0) this.#wireNumber = numbers.newLaneNumber();
     return this.#wireNumber;
   }
 

@@ -11,6 +11,7 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import type { Backlog } from "./backlog.ts";
 import type { BlockedCalls } from "./blocked.ts";
+import type { CallOrigin } from "./call-origin.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import { execAbortText, failureText } from "./refusals.ts";
 import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
@@ -44,6 +45,7 @@ export interface Pace {
   readonly isThrottled: boolean;
   /** Its next write has been put off already. */
   wasDelayed: boolean;
+  readonly origin?: CallOrigin | undefined;
 }
 
 export interface LocalSlotsDeps {
@@ -60,6 +62,8 @@ export interface LocalSlotsDeps {
 }
 
 export class LocalSlots {
+  /** Of the call that is being executed. Blocked calls and the steps of long ones have none. */
+  origin: CallOrigin | undefined;
   readonly #deps: LocalSlotsDeps;
 
   constructor(deps: LocalSlotsDeps) {
@@ -71,11 +75,13 @@ export class LocalSlots {
     const executor = call.kind === "task" ? undefined : deps.executors.find(call.table.id, call.slot);
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
     if (needsFollowers(call) && !deps.held.hasFollowers(call)) return "fewFollowers";
-    if (!pace.takesTurns) return this.#run(call, executor, reply);
-    if (deps.turn.isFull) return "turnFull";
+    if (pace.takesTurns && deps.turn.isFull) return "turnFull";
     if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
     const isLight = call.kind === "command" && call.shape.isQuick && call.weightBytes <= LIGHT_BYTES;
-    const attempt = isLight ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
+    this.origin = pace.origin;
+    const attempt =
+      isLight || !pace.takesTurns ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
+    this.origin = undefined;
     if (pace.wasDelayed && attempt !== "backlog" && attempt !== "miss") pace.wasDelayed = false;
     return attempt;
   }
@@ -112,6 +118,7 @@ export class LocalSlots {
         : this.#runTransactional(call, executor, reply);
     if (outcome === "done") {
       const { blocked } = this.#deps;
+      this.origin = undefined;
       if (blocked.hasTouched) blocked.serve();
       return "done";
     }

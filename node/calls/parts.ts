@@ -5,6 +5,7 @@
 
 import { replyLimit } from "../resp/limits.ts";
 import { replyTooLong } from "../resp/reply.ts";
+import type { CallOrigin } from "./call-origin.ts";
 import { claimOf } from "./claims.ts";
 import { Lane } from "./lane.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
@@ -16,6 +17,8 @@ export class Parts {
   readonly #world: CallWorld;
   readonly #waitMs: number;
   readonly #open: OpenCall[] = [];
+  /** That of the command whose parts these are. */
+  readonly #origin: CallOrigin | undefined;
   #lane: Lane;
   /** When the parts give up waiting for leaders: counted from the first that finds none, and the same for all. */
   #deadlineMs = 0;
@@ -24,6 +27,7 @@ export class Parts {
   constructor(world: CallWorld, waitMs = world.routes.waitMs) {
     this.#world = world;
     this.#waitMs = waitMs;
+    this.#origin = world.local.origin;
     this.#lane = new Lane(world, "part");
   }
 
@@ -51,6 +55,7 @@ export class Parts {
 
   #call(call: SlotCall): Buffer | Promise<Buffer> {
     const lane = this.#lane;
+    lane.origin = this.#origin;
     let open: OpenCall | undefined;
     const bytes = render(call.protocol, (reply) => {
       open = lane.call(call, reply);

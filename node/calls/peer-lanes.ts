@@ -7,8 +7,10 @@
  * refused call, and a client that does not read fills nobody's memory. The peer sends them again under a new number.
  */
 
+import type { NodeId } from "../meta/ids.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import { FIRST_TRACKED_LANE } from "../wire/tracking.ts";
 import { Lane } from "./lane.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { REPLY_WINDOW_BYTES } from "./send-window.ts";
@@ -55,6 +57,7 @@ export class PeerLanes {
     const busy = this.#busy.size === 0 ? undefined : this.#busy.get(key);
     const lane = busy ?? (key >= 0 ? this.#spare : this.#spareShared);
     lane.askedEpoch = this.askedEpoch;
+    lane.origin = key < FIRST_TRACKED_LANE ? undefined : { peer: this.#link.peer as NodeId, lane: key };
     const open = this.#hasRoom(repliedBytes > 0) ? lane.call(call, reply) : lane.enqueue(call);
     if (open !== undefined && busy === undefined) this.#keep(key, lane);
     return open;

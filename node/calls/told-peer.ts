@@ -20,7 +20,7 @@ const MAX_UNCONFIRMED_BYTES = 32 * 1024 * 1024;
 const MESSAGE_BYTES = 64;
 const MAX_ID = 2 ** 30 - 1;
 
-export type BusLink = Pick<PeerLink, "peer" | "version" | "send" | "flush">;
+export type BusLink = Pick<PeerLink, "peer" | "version" | "queuedBytes" | "close" | "send" | "flush">;
 /** Gets the answer, or undefined where the peer is not waited for. */
 export type TakeAnswer = (answer: Buffer | undefined) => void;
 

@@ -93,6 +93,16 @@ export class Access implements SessionAccess {
     return owner === undefined ? !this.#tables.hasLoginBeside(this.#tables.default) : owner.isOpen;
   }
 
+  /** The tables that it has given the password of, or has entered while they wanted none. */
+  get entered(): readonly TableView[] {
+    return [...this.#entered];
+  }
+
+  /** Whether SELECT would let it into a table. */
+  couldEnter(table: TableView | undefined): boolean {
+    return this.isAdmin || (table !== undefined && this.#mayEnter(table));
+  }
+
   /** The tables that `governs` is true for. */
   governed(): readonly TableView[] {
     return this.#tables.all().filter((table) => this.governs(table));

@@ -1,9 +1,11 @@
 /**
  * All connected clients of this node: CLIENT LIST, KILL, UNBLOCK, PAUSE, and the logins that were refused.
- * A connection sees, closes and pauses the clients of its own table, the administrator all. Where no administrator's password
+ * A connection sees the clients of the tables that it could enter, and closes and pauses those of its own table. The
+ * administrator does so with all. Where no administrator's password
  * is set, users of `default` also govern the clients of the tables without a password.
  */
 
+import { randomInt } from "node:crypto";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { ADMIN_USER } from "../calls/tables.ts";
@@ -13,14 +15,24 @@ import type { ClientPause, PauseScope } from "./pause.ts";
 import { RefusedLogins } from "./refused-logins.ts";
 import type { ClientSession } from "./session.ts";
 
+/**
+ * Where the ids of a cluster's node begin. CLIENT TRACKING names another connection by its id, at whichever node, so the
+ * ids of no two processes may meet. With a million connections each, two do so once in a hundred million.
+ */
+export function drawFirstClientId(): number {
+  return randomInt(2 ** 32, 2 ** 48);
+}
+
 export class ClientList {
   readonly #clock: Clock;
   readonly #pause: ClientPause;
   readonly #clients = new Map<number, Client>();
   readonly #refusedLogins: RefusedLogins;
-  #lastId = 0;
+  #lastId: number;
 
-  constructor(clock: Clock, pause: ClientPause, log: Logger) {
+  /** @param deps `idsFrom` is where the ids of its clients begin. */
+  constructor(clock: Clock, pause: ClientPause, { log, idsFrom }: { readonly log: Logger; readonly idsFrom: number }) {
+    this.#lastId = idsFrom;
     this.#clock = clock;
     this.#pause = pause;
     this.#refusedLogins = new RefusedLogins(clock, log);
@@ -66,6 +78,10 @@ export class ClientList {
     this.#pause.forget(client);
   }
 
+  find(id: number): Client | undefined {
+    return this.#clients.get(id);
+  }
+
   all(): Iterable<Client> {
     return this.#clients.values();
   }
@@ -74,14 +90,15 @@ export class ClientList {
   viewOf(session: ClientSession): ClientDirectory {
     return {
       list: (filter) =>
-        this.#seen(session, filter)
+        this.#matching(session, filter)
+          .filter((client) => maySee(session, client))
           .map((client) => this.#line(client))
           .join(""),
       own: () => this.#line(this.#clients.get(session.id)),
       kill: (filter) => this.#kill(session, filter),
       unblock: (id, how) => {
         const client = this.#clients.get(id);
-        if (!client?.blocking?.isBlocked || !maySee(session, client)) return false;
+        if (!client?.blocking?.isBlocked || !mayGovern(session, client)) return false;
         client.blocking.unblock(how);
         return true;
       },
@@ -112,7 +129,7 @@ export class ClientList {
   }
 
   #kill(session: ClientSession, filter: ClientFilter): number {
-    const killed = this.#seen(session, filter);
+    const killed = this.#matching(session, filter).filter((client) => mayGovern(session, client));
     for (const client of killed) {
       if (client.session === session) session.closeAfterReply();
       else client.close();
@@ -120,11 +137,9 @@ export class ClientList {
     return killed.length;
   }
 
-  #seen(session: ClientSession, filter: ClientFilter): readonly Client[] {
+  #matching(session: ClientSession, filter: ClientFilter): readonly Client[] {
     const nowMs = this.#clock.monotonicMs();
-    return [...this.#clients.values()].filter(
-      (client) => maySee(session, client) && matches(client, filter, { session, nowMs }),
-    );
+    return [...this.#clients.values()].filter((client) => matches(client, filter, { session, nowMs }));
   }
 
   #line(client: Client | undefined): string {
@@ -159,7 +174,7 @@ export class ClientList {
       events: "r",
       cmd: client.lastCommand,
       user: session.access.userName,
-      redir: -1,
+      redir: session.tracking.state?.redirectId ?? -1,
       resp: session.protocol,
       "lib-name": session.identity.libraryName,
       "lib-ver": session.identity.libraryVersion,
@@ -171,10 +186,12 @@ export class ClientList {
 }
 
 function flagsOf(client: Client, isPaused: boolean): string {
-  let flags = "";
+  const { state } = client.session.tracking;
+  let flags = client.session.isMonitor ? "O" : "";
   if (client.session.isSubscribed) flags += "P";
   if (client.blocking?.isBlocked || isPaused) flags += "b";
   if (client.session.transaction.isOpen) flags += "x";
+  if (state !== undefined) flags += `t${state.isRedirectBroken ? "R" : ""}${state.isBroadcast ? "B" : ""}`;
   if (client.session.isReadOnly) flags += "r";
   if (client.session.isNoEvict) flags += "e";
   return flags === "" ? "N" : flags;
@@ -184,8 +201,12 @@ function pauseScopesOf({ access }: ClientSession): readonly PauseScope[] {
   return access.isAdmin ? ["every"] : access.governed().map(({ id }) => id);
 }
 
+function maySee(session: ClientSession, client: Client): boolean {
+  return mayGovern(session, client) || session.access.couldEnter(client.session.access.owner);
+}
+
 /** Administrators are seen by each other alone. */
-function maySee({ access }: ClientSession, client: Client): boolean {
+function mayGovern({ access }: ClientSession, client: Client): boolean {
   const other = client.session.access;
   return access.isAdmin || (!other.isAdmin && access.governs(other.owner));
 }

@@ -19,12 +19,13 @@ import { type InfoLines, InfoText } from "./info.ts";
 import { Uploads } from "./input.ts";
 import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
 import { createNodeControl } from "./node-control.ts";
+import { Observers } from "./observers.ts";
 import { DEFAULT_OUTPUT_LIMITS, DEFAULT_PUBSUB_LIMITS, limitSubscribers, type OutputLimits } from "./output-limits.ts";
 import { listParameters, type OpenFileRoom, type ServerSettings } from "./parameters.ts";
 import { ClientPause } from "./pause.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
 import { Saves, type SaveTarget } from "./saves.ts";
-import type { SessionServices } from "./session.ts";
+import type { ClientSession, SessionServices } from "./session.ts";
 import { SlowLog } from "./slow-log.ts";
 import { Statistics } from "./statistics.ts";
 
@@ -41,6 +42,8 @@ export interface ClientServerOptions {
   readonly slowLogMicros: number;
   readonly cacheBytes: number;
   readonly outputLimits?: OutputLimits;
+  /** Where the ids of clients begin; default: 0. */
+  readonly idsFrom?: number;
   /** Redis's protected mode; default: off. */
   readonly isProtected?: boolean;
   /** Default: none. */
@@ -75,6 +78,7 @@ export class ClientServer implements Service {
   readonly statistics: Statistics;
   readonly clients: ClientList;
   readonly config: Config;
+  readonly observers: Observers;
   readonly pubsub: PubSub;
   readonly tls: ClientTls;
   readonly #listener: Listener;
@@ -86,11 +90,14 @@ export class ClientServer implements Service {
     const pause = new ClientPause(clock);
     const slowLog = new SlowLog(clock);
     this.statistics = new Statistics(clock, slowLog);
-    const dispatcher = new Dispatcher({ registry, calls, pause, statistics: this.statistics, clock, log });
-    this.clients = new ClientList(clock, pause, log);
+    this.clients = new ClientList(clock, pause, { log, idsFrom: options.idsFrom ?? 0 });
+    const { clientBytes, limitBytes } = options.memory ?? NO_MEMORY_LIMIT;
+    const observers = new Observers({ clock, calls, clients: this.clients, clientBytes });
+    this.observers = observers;
+    this.statistics.onExec = (exec, hasRun) => observers.noteExec(exec, hasRun);
+    const dispatcher = new Dispatcher({ registry, calls, pause, observers, statistics: this.statistics, clock, log });
     this.pubsub = new PubSub(calls);
     const settings = settingsOf(options, this.statistics, slowLog);
-    const { clientBytes, limitBytes } = options.memory ?? NO_MEMORY_LIMIT;
     const memory = new ClientMemory(clientBytes, turn.atEnd);
     // The replies of a turn lie in memory twice for a moment.
     turn.limitTo(memory.limitBytes / 8);
@@ -99,6 +106,7 @@ export class ClientServer implements Service {
     this.config = new Config([
       ...listParameters(settings, facts),
       ...this.tls.listParameters(),
+      ...observers.parameters,
       ...deps.node.parameters,
     ]);
     const services = this.#createServices({ options, deps, registry, dispatcher, settings });
@@ -112,8 +120,11 @@ export class ClientServer implements Service {
       log,
       statistics,
       memory,
-      outputLimits: (isSubscribed: boolean) =>
-        isSubscribed ? limitSubscribers(settings.outputLimits.pubsub, memory) : settings.outputLimits.normal,
+      outputLimits: ({ isSubscribed, isMonitor, lane }: ClientSession) => {
+        const limits = settings.outputLimits[isSubscribed ? "pubsub" : "normal"];
+        // Nothing slows down those whose commands a monitor or a tracker is told of, either.
+        return isSubscribed || isMonitor || lane.origin !== undefined ? limitSubscribers(limits, memory) : limits;
+      },
     };
     this.#listener = new Listener(options, {
       clock,
@@ -152,7 +163,7 @@ export class ClientServer implements Service {
       port: portOf,
       maxClients: () => settings.listener.maxClients,
       cacheBytes: options.cacheBytes,
-      extra: node.infoLines,
+      extra: (section) => ({ ...this.observers.infoLines(section), ...node.infoLines(section) }),
     });
     return {
       tables: calls.tables,
@@ -161,7 +172,10 @@ export class ClientServer implements Service {
       commands: { list: () => registry.all, named: (name) => registry.named(name.toLowerCase()) },
       subscriberOf: (session) => this.pubsub.subscriberOf(session),
       clientsOf: (session) => this.clients.viewOf(session),
-      slowLogOf: (session) => slowLog.viewOf(() => session.access.table.id),
+      slowLogOf: (session) => slowLog.viewOf((table) => session.access.couldEnter(calls.tables.get(table))),
+      latencyEventsOf: (session) => statistics.latencyEvents.viewOf(() => session.access.table.id),
+      trackingOf: (session) => this.observers.trackers.viewOf(session),
+      monitorOf: (session) => this.observers.monitors.viewOf(session),
       clusterOf: (session) => createClusterView(calls, () => session.access.table),
       nodeOf: (session) => createNodeControl(session, { clock, info, saves, node, calls, statistics, plans }),
     };
@@ -197,6 +211,9 @@ function settingsOf(options: ClientServerOptions, statistics: Statistics, slowLo
   };
   const outputLimits = { normal: options.outputLimits ?? DEFAULT_OUTPUT_LIMITS, pubsub: DEFAULT_PUBSUB_LIMITS };
   const settings = { listener, outputLimits, statistics, slowLog };
-  statistics.slowMs = options.slowLogMicros < 0 ? Number.POSITIVE_INFINITY : options.slowLogMicros / 1000;
+  statistics.setThreshold(
+    "slowLog",
+    options.slowLogMicros < 0 ? Number.POSITIVE_INFINITY : options.slowLogMicros / 1000,
+  );
   return settings;
 }

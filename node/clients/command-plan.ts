@@ -5,6 +5,7 @@
 
 import { CommandShape } from "../calls/command-shape.ts";
 import type { Command, CommandFlag } from "../commands/command.ts";
+import { categoriesOf } from "./commands/acl-categories.ts";
 import type { Session } from "./commands/session.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
 
@@ -25,6 +26,8 @@ export class CommandPlan {
   readonly isWaiting: boolean;
   /** Not what has passwords in it; and an EXEC is noted by who knows what it ran. */
   readonly isSlowLogged: boolean;
+  /** As in Redis, MONITOR leaves out what is administrative. */
+  readonly isMonitored: boolean;
   /** Runs even in an open transaction instead of being queued. */
   readonly isTransactionControl: boolean;
   readonly latency = new LatencyHistogram();
@@ -45,6 +48,7 @@ export class CommandPlan {
     this.isAdmin = has("admin");
     this.isExec = command.name === "exec";
     this.isSlowLogged = !this.isNoAuth && !this.isExec;
+    this.isMonitored = !categoriesOf(command).includes("admin") || ["lastsave", "role"].includes(command.name);
     this.isWaiting = has("blocking") || WAITING.has(command.name) || command.name.endsWith("subscribe");
     this.isTransactionControl = TRANSACTION_CONTROL.has(command.name);
   }

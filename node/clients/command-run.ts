@@ -60,7 +60,7 @@ export class CommandRun {
     if (plan === undefined) return;
     statistics.count(plan, elapsedMs, error);
     if (elapsedMs >= statistics.slowMs && plan.isSlowLogged) {
-      statistics.noteSlow(this.#client, { argv: this.#decoder.argv }, elapsedMs);
+      statistics.noteSlow(this.#client, { plan, argv: this.#decoder.argv }, elapsedMs);
     }
   }
 

@@ -58,7 +58,6 @@ const REDIS_TUNING: readonly Parameter[] = [
   { name: "lfu-decay-time", value: "1", kind: "number" },
   { name: "lua-time-limit", value: "5000", kind: "number", alias: "busy-reply-threshold" },
   { name: "notify-keyspace-events", value: "", kind: "text" },
-  { name: "latency-monitor-threshold", value: "0", kind: "number" },
   { name: "latency-tracking", value: "yes", kind: "yesno" },
   { name: "close-on-replica-write", value: "yes", kind: "yesno" },
   { name: "min-replicas-to-write", value: "0", kind: "number", alias: "min-slaves-to-write" },
@@ -83,7 +82,6 @@ const REDIS_TUNING: readonly Parameter[] = [
   { name: "proto-max-bulk-len", value: "536870912", kind: "memory" },
   { name: "client-query-buffer-limit", value: "1073741824", kind: "memory" },
   { name: "replica-serve-stale-data", value: "yes", kind: "yesno", alias: "slave-serve-stale-data" },
-  { name: "tracking-table-max-keys", value: "1000000", kind: "number" },
 ];
 
 const MEMORY = /^(\d+)(k|kb|m|mb|g|gb|b)?$/i;

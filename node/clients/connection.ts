@@ -49,7 +49,7 @@ export interface ConnectionDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly statistics: Statistics;
-  readonly outputLimits: (isSubscribed: boolean) => OutputLimits;
+  readonly outputLimits: (session: ClientSession) => OutputLimits;
   readonly memory: ClientMemory;
   readonly onClosed: (connection: Connection) => void;
 }
@@ -159,7 +159,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
 
   /** Closes what is idle or over its limits. To be called about once a second. */
   sweep(nowMs: number, idleMs: number): void {
-    const isWaiting = this.blocking?.isBlocked || this.session.isSubscribed;
+    const isWaiting = this.blocking?.isBlocked || this.session.isSubscribed || this.session.isMonitor;
     const isIdle = idleMs > 0 && !isWaiting && nowMs - this.lastActiveMs > idleMs;
     if (isIdle) this.close("idle for longer than the parameter timeout allows");
     else this.#checkOutput(nowMs);
@@ -425,7 +425,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   /** False where the client had to be closed. */
   #checkOutput(nowMs: number): boolean {
     const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
-    const why = this.#guard.check(outputBytes, this.#deps.outputLimits(this.session.isSubscribed), nowMs);
+    const why = this.#guard.check(outputBytes, this.#deps.outputLimits(this.session), nowMs);
     if (why !== undefined) this.close(why);
     return why === undefined;
   }

@@ -24,6 +24,7 @@ import { ERRORS } from "../resp/error-texts.ts";
 import type { Client, Verdict } from "./client.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { Session } from "./commands/session.ts";
+import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import type { PendingReply } from "./reply-queue.ts";
 import type { AwaitedCommand, Statistics } from "./statistics.ts";
@@ -34,6 +35,7 @@ export interface DispatcherDeps {
   readonly registry: CommandRegistry<Session>;
   readonly calls: Calls;
   readonly pause: ClientPause;
+  readonly observers: Observers;
   readonly statistics: Statistics;
   readonly clock: Clock;
   readonly log: Logger;
@@ -46,6 +48,7 @@ export class Dispatcher {
   readonly #registry: CommandRegistry<Session>;
   readonly #turn: Turn;
   readonly #pause: ClientPause;
+  readonly #observers: Observers;
   readonly #deps: DispatcherDeps;
 
   constructor(deps: DispatcherDeps) {
@@ -53,11 +56,17 @@ export class Dispatcher {
     this.#registry = deps.registry;
     this.#turn = deps.calls.turn;
     this.#pause = deps.pause;
+    this.#observers = deps.observers;
     this.plans = new Map(deps.registry.all.map((command) => [command, new CommandPlan(command)]));
   }
 
   /** Runs one command of a client. `argv` is read before this returns, unless the verdict is to dispatch it again. */
   dispatch(client: Client, argv: Argv): Verdict {
+    return this.#observers.isActive ? this.#observers.dispatch(client, argv, this) : this.run(client, argv);
+  }
+
+  /** As `dispatch`, unobserved. */
+  run(client: Client, argv: Argv): Verdict {
     const { session } = client;
     const { reply } = this.#turn;
     argv.database = session.access.database;
@@ -114,7 +123,16 @@ export class Dispatcher {
 
   /** Whether the command only reads data. */
   isRead(argv: Argv): boolean {
-    return this.plans.get(this.#registry.resolve(argv))?.shape?.isWrite === false;
+    return this.planOf(argv)?.shape?.isWrite === false;
+  }
+
+  planOf(argv: Argv): CommandPlan | undefined {
+    return this.plans.get(this.#registry.resolve(argv));
+  }
+
+  refuse(client: Client, text: string, plan: CommandPlan): Verdict {
+    this.plan = plan;
+    return this.#refuse(client, text);
   }
 
   #runData(client: Client, shape: CommandShape, argv: Argv): Verdict {
@@ -143,7 +161,8 @@ export class Dispatcher {
     const call = isAcross
       ? acrossCall({ table, slot, protocol }, shape, argv)
       : commandCall({ table, slot, protocol }, shape, argv);
-    if (session.isReadOnly && queue.isEmpty) {
+    // A follower may still have a value whose invalidation the leader has sent already.
+    if (session.isReadOnly && queue.isEmpty && lane.origin === undefined) {
       const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
       if (verdict !== undefined) return verdict;
     }

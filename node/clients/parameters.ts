@@ -79,13 +79,14 @@ export function listParameters(settings: ServerSettings, server: ServerFacts): r
   const ofOptions = listOptionParameters<ServerOption>(started, {
     maxClients: { apply: setMaxClients, read: () => String(listener.maxClients) },
     idleSeconds: (seconds) => (listener.idleMs = 1000 * seconds),
-    slowlogMicros: (micros) => (statistics.slowMs = micros < 0 ? Number.POSITIVE_INFINITY : micros / 1000),
+    slowlogMicros: (micros) =>
+      statistics.setThreshold("slowLog", micros < 0 ? Number.POSITIVE_INFINITY : micros / 1000),
   });
   return [...ofOptions, ...listOtherParameters(settings, server)];
 }
 
 function listOtherParameters(settings: ServerSettings, server: ServerFacts): readonly Parameter[] {
-  const { listener, slowLog } = settings;
+  const { listener, slowLog, statistics } = settings;
   const port = () => String(server.portOf());
   return [
     {
@@ -94,6 +95,12 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
       kind: "number",
       check: between(0, 100_000),
       apply: (value) => (slowLog.maxLength = Number(value)),
+    },
+    {
+      name: "latency-monitor-threshold",
+      value: "0",
+      kind: "number",
+      apply: (value) => statistics.setThreshold("latencyEvents", Number(value) > 0 ? Number(value) : Infinity),
     },
     {
       name: "client-output-buffer-limit",

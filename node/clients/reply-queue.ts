@@ -77,6 +77,9 @@ export class PendingReply implements ReplyTaker {
 }
 
 export class ReplyQueue {
+  /** How many places have left so far. */
+  leftCount = 0;
+  onLeft: (() => void) | undefined;
   readonly #owner: ReplyQueueOwner;
   #places: (PendingReply | undefined)[] = [];
   #first = 0;
@@ -135,6 +138,7 @@ export class ReplyQueue {
     this.#unlogged = [...unlogged, ...this.#unlogged];
     this.#places = [...unlogged.map(({ place }) => place), ...this.#places.slice(this.#first)];
     this.#first = 0;
+    this.leftCount -= unlogged.length;
   }
 
   /** The turn is in the log, or was undone with this error. */
@@ -181,6 +185,8 @@ export class ReplyQueue {
   #dropHead(): void {
     // A client that always has a command on its way never empties the queue, which must not keep what was sent.
     this.#places[this.#first++] = undefined;
+    this.leftCount++;
+    this.onLeft?.();
     if (this.isEmpty || this.#first >= COMPACT_AT) {
       this.#places = this.isEmpty ? [] : this.#places.slice(this.#first);
       this.#first = 0;

@@ -15,12 +15,14 @@ import type {
   ClusterView,
   CommandCatalog,
   ConfigParameters,
+  LatencyEventsView,
   LoginCommand,
   NodeControl,
   ReplyMode,
   Session,
   SlowLogView,
 } from "./commands/session.ts";
+import type { SessionMonitor, SessionTracking } from "./commands/tracking-port.ts";
 import type { Subscriber } from "./pubsub/subscriber.ts";
 import { Transaction } from "./transactions.ts";
 import { WrittenSlots } from "./written-slots.ts";
@@ -37,6 +39,9 @@ export interface SessionServices {
   readonly subscriberOf: (session: ClientSession) => Subscriber;
   readonly clientsOf: (session: ClientSession) => ClientDirectory;
   readonly slowLogOf: (session: ClientSession) => SlowLogView;
+  readonly latencyEventsOf: (session: ClientSession) => LatencyEventsView;
+  readonly trackingOf: (session: ClientSession) => SessionTracking;
+  readonly monitorOf: (session: ClientSession) => SessionMonitor;
   readonly clusterOf: (session: ClientSession) => ClusterView;
   readonly nodeOf: (session: ClientSession) => NodeControl;
 }
@@ -74,6 +79,8 @@ export class ClientSession implements Session {
   #subscriber: Subscriber | undefined;
   #clients: ClientDirectory | undefined;
   #slowLog: SlowLogView | undefined;
+  #tracking: SessionTracking | undefined;
+  #monitor: SessionMonitor | undefined;
   #cluster: ClusterView | undefined;
   #node: NodeControl | undefined;
   #leaving: AbortController | undefined;
@@ -108,6 +115,24 @@ export class ClientSession implements Session {
   get slowLog(): SlowLogView {
     this.#slowLog ??= this.#services.slowLogOf(this);
     return this.#slowLog;
+  }
+
+  get latencyEvents(): LatencyEventsView {
+    return this.#services.latencyEventsOf(this);
+  }
+
+  get tracking(): SessionTracking {
+    this.#tracking ??= this.#services.trackingOf(this);
+    return this.#tracking;
+  }
+
+  get monitor(): SessionMonitor {
+    this.#monitor ??= this.#services.monitorOf(this);
+    return this.#monitor;
+  }
+
+  get isMonitor(): boolean {
+    return this.#monitor?.isOn === true;
   }
 
   get cluster(): ClusterView {
@@ -184,6 +209,8 @@ export class ClientSession implements Session {
   reset(): void {
     this.transaction.discard();
     this.#subscriber?.reset();
+    this.#tracking?.disable();
+    this.#monitor?.end();
     this.access.reset();
     this.identity.name = "";
     this.protocol = 2;
@@ -198,6 +225,8 @@ export class ClientSession implements Session {
     this.transaction.discard();
     this.endWaits();
     this.lane.cancel();
+    this.#tracking?.disable();
+    this.#monitor?.end();
     this.pubsub.release();
   }
 }

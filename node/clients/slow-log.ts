@@ -33,6 +33,8 @@ interface TableLog {
 export class SlowLog {
   /** Entries kept of each table. */
   maxLength = 128;
+  /** Commands that take at least so long are noted. */
+  thresholdMs = 10;
   readonly #clock: Clock;
   readonly #tables = new Map<TableId, TableLog>();
   #sizeBytes = 0;
@@ -60,17 +62,23 @@ export class SlowLog {
     while (this.#sizeBytes > MAX_BYTES) this.#dropOldest(this.#largest());
   }
 
-  /** What the connections of one table may see. */
-  viewOf(tableOf: () => TableId): SlowLogView {
-    const own = () => this.#tables.get(tableOf())?.entries ?? [];
+  /** The logs of the tables that a connection may see, as one. */
+  viewOf(isSeen: (table: TableId) => boolean): SlowLogView {
+    const seen = () => [...this.#tables].filter(([table]) => isSeen(table));
     return {
-      list: (limit) => own().toReversed().slice(0, limit),
+      list: (limit) =>
+        seen()
+          .flatMap(([, { entries }]) => entries.slice(Math.max(0, entries.length - limit)))
+          .sort((a, b) => b.id - a.id)
+          .slice(0, limit),
       get length() {
-        return own().length;
+        return seen().reduce((sum, [, { entries }]) => sum + entries.length, 0);
       },
       reset: () => {
-        this.#sizeBytes -= this.#tables.get(tableOf())?.sizeBytes ?? 0;
-        this.#tables.delete(tableOf());
+        for (const [table, log] of seen()) {
+          this.#sizeBytes -= log.sizeBytes;
+          this.#tables.delete(table);
+        }
       },
     };
   }

@@ -11,6 +11,7 @@ import { headerNumber, lineEnd, replyEnd } from "../resp/reply-scan.ts";
 import type { Client } from "./client.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import type { QueuedCommand } from "./exec-reply.ts";
+import { LatencyEvents } from "./latency-events.ts";
 import { MemoryPeak } from "./memory-peak.ts";
 import type { ReplyWatcher } from "./reply-queue.ts";
 import type { SlowCommand, SlowLog } from "./slow-log.ts";
@@ -60,8 +61,11 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   commandsPerSecond = 0;
   inputBytesPerSecond = 0;
   outputBytesPerSecond = 0;
-  /** Commands that take at least so long are noted. */
+  /** Commands that take at least so long are noted, in the slow log or as events of latency. */
   slowMs = 10;
+  readonly latencyEvents: LatencyEvents;
+  /** Is told of each EXEC with queued commands when it has its reply. */
+  onExec: (exec: AwaitedCommand, hasRun: boolean) => void = () => {};
   readonly #clock: Clock;
   readonly #slowLog: SlowLog;
   #batchMs: number | undefined;
@@ -74,6 +78,13 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   constructor(clock: Clock, slowLog: SlowLog) {
     this.#clock = clock;
     this.#slowLog = slowLog;
+    this.latencyEvents = new LatencyEvents(clock);
+  }
+
+  /** Infinity turns either off. */
+  setThreshold(of: "slowLog" | "latencyEvents", thresholdMs: number): void {
+    (of === "slowLog" ? this.#slowLog : this.latencyEvents).thresholdMs = thresholdMs;
+    this.slowMs = Math.min(this.#slowLog.thresholdMs, this.latencyEvents.thresholdMs);
   }
 
   /** Counts a command that has its reply. @param error the first word of that, if it is one. */
@@ -103,10 +114,14 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
    * Counts the commands that an EXEC ran, by its reply: nothing where that is an error or nil. Each gets its
    * share of the time, as they run as one; they are in the slow log as one, too.
    */
-  countQueued({ client, argv, queued = [] }: AwaitedCommand, reply: Buffer, elapsedMs: number): void {
-    if (queued.length === 0 || reply[0] !== ARRAY || headerNumber(reply, 0) !== queued.length) return;
+  countQueued(exec: AwaitedCommand, reply: Buffer, elapsedMs: number): void {
+    const { client, argv, queued = [] } = exec;
+    if (queued.length === 0) return;
+    const hasRun = reply[0] === ARRAY && headerNumber(reply, 0) === queued.length;
+    this.onExec(exec, hasRun);
+    if (!hasRun) return;
     if (elapsedMs >= this.slowMs) {
-      this.noteSlow(client, { argv, queued: queued.map((command) => command.argv) }, elapsedMs);
+      this.noteSlow(client, { plan: exec.plan, argv, queued: queued.map((command) => command.argv) }, elapsedMs);
     }
     const mayHaveErrors = reply.includes(ERROR_BEHIND_LINE);
     let at = mayHaveErrors ? lineEnd(reply, 0) : 0;
@@ -128,7 +143,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     const elapsedMs = plan.isWaiting ? 0 : this.#replyMs() - begunMs;
     this.count(plan, elapsedMs, buf[start] === MINUS ? this.countError(buf, start, end) : undefined);
     if (plan.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
-    else if (elapsedMs >= this.slowMs && plan.isSlowLogged) this.noteSlow(client, { argv }, elapsedMs);
+    else if (elapsedMs >= this.slowMs && plan.isSlowLogged) this.noteSlow(client, { plan, argv }, elapsedMs);
   }
 
   /** Replies of peers come many at once: the clock is read once for them. */
@@ -140,8 +155,10 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     return this.#batchMs;
   }
 
-  noteSlow(client: Client, command: SlowCommand, elapsedMs: number): void {
-    this.#slowLog.add(client, command, elapsedMs);
+  noteSlow(client: Client, command: SlowCommand & { readonly plan: CommandPlan }, elapsedMs: number): void {
+    const event = command.plan.command.flags.includes("fast") ? "fast-command" : "command";
+    this.latencyEvents.add(client.session.access.table.id, event, elapsedMs);
+    if (elapsedMs >= this.#slowLog.thresholdMs) this.#slowLog.add(client, command, elapsedMs);
   }
 
   /** To be called once a second. */

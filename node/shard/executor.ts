@@ -15,6 +15,7 @@ import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./announcer.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
+import type { KeyChanges } from "./key-changes.ts";
 
 /**
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.
@@ -108,6 +109,7 @@ export interface SlotExecutor {
 export interface Executors {
   /** Commands run if it was held when their turn began. Their replies may leave only while it is held. */
   readonly lease: { readonly isHeld: boolean };
+  readonly changes: KeyChanges;
   /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */
   onServing(listener: () => void): () => void;
   useAnnouncer?(announcer: Announcer): void;

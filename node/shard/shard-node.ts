@@ -17,6 +17,7 @@ import type { TableId } from "../meta/ids.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./announcer.ts";
 import { CommandTraitsTable } from "./command-traits.ts";
+import { KeyChanges } from "./key-changes.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
 import type { RunSlot } from "./run-slot.ts";
@@ -62,6 +63,7 @@ export class ShardNode {
   /** Between the steps of a large entry that a follower replays. */
   readonly rests: Rests;
   readonly lease: Lease;
+  readonly changes = new KeyChanges();
   /** See `Executors.onServing`. */
   readonly servingListeners = new Set<() => void>();
   /** Undefined until the node has a client server. */

@@ -40,6 +40,10 @@ export class Shards implements Executors {
     return this.#node.lease;
   }
 
+  get changes(): ShardNode["changes"] {
+    return this.#node.changes;
+  }
+
   onServing(listener: () => void): () => void {
     this.#node.servingListeners.add(listener);
     return () => this.#node.servingListeners.delete(listener);
@@ -143,6 +147,7 @@ export class Shards implements Executors {
       if (thrown.code === "BinlogFull") this.onLogFull();
       const undone = [...log.writer.touched];
       for (const { table, slot } of undone) this.find(table, slot)?.undoTurn();
+      for (const { table } of undone) this.changes.listener?.onLost(table);
       log.writer.forgetTurn();
       if (this.#listenerCount > 0) this.#notify(undone);
       return `MISCONF Errors writing to the log: ${messageOf(thrown.cause ?? thrown)}`;

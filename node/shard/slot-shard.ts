@@ -202,6 +202,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   keepChanges(): void {
     const { state, log } = this;
     if (this.#watchers?.isActive) this.#touchWatched(this.#watchers);
+    this.#node.changes.noteCommit(log.table, this.data);
     state.index = log.index;
     state.term = log.term;
     state.crc = log.crc;
@@ -259,6 +260,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.interruptionCount++;
     // Under another leader the data may change, or be taken back, without a command here.
     this.touchAll();
+    if (this.#role === "leader") this.#node.changes.listener?.onLost(this.table);
     this.#role = role;
     this.#isReady = false;
   }

@@ -83,6 +83,7 @@ export const MESSAGES = {
   snapshotWants: { type: 0x51, sentBy: "dialer", codec: snapshotWantsCodec },
   busMessage: { type: 0x70, sentBy: "dialer", codec: busMessageCodec },
   busAnswer: { type: 0x71, sentBy: "acceptor", codec: rawCodec },
+  busBack: { type: 0x78, sentBy: "acceptor", codec: busMessageCodec },
 } as const;
 
 type Table = typeof MESSAGES;

@@ -123,6 +123,10 @@ export class MapExecutors implements Executors {
     return this.#shards.lease;
   }
 
+  get changes(): Shards["changes"] {
+    return this.#shards.changes;
+  }
+
   onServing(listener: () => void): () => void {
     return this.#shards.onServing(listener);
   }

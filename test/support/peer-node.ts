@@ -28,6 +28,7 @@ export const IGNORED_BY_DIALER = {
   positionsAnswer: ignore,
   applied: ignore,
   busAnswer: ignore,
+  busBack: ignore,
   goodbye: ignore,
   binlogSync: ignore,
   binlogSyncRefused: ignore,

@@ -176,6 +176,7 @@ export class Harness {
         idleSeconds: 0,
         slowLogMicros: 10_000,
         cacheBytes: 0,
+        idsFrom: 1_000_000 * index,
         ...this.#options.server,
       },
       {

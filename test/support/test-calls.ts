@@ -9,6 +9,7 @@ import { shapeNamed } from "../../node/calls/command-shape.ts";
 import { type CallTarget, commandCall } from "../../node/calls/slot-call.ts";
 import { TableView } from "../../node/calls/tables.ts";
 import { tableId } from "../../node/meta/ids.ts";
+import { KeyChanges } from "../../node/shard/key-changes.ts";
 import { nodeIdOf } from "./topology-arbitrary.ts";
 
 /** Without `deps` it has no slots and knows no topology, so it refuses all that peers ask. */
@@ -22,6 +23,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
       leading: () => [],
       endTurn: () => undefined,
       lease: { isHeld: true },
+      changes: new KeyChanges(),
       onServing: () => () => {},
     },
     topology: { isConfirmed: false, current: () => undefined, onChange: () => () => {} },

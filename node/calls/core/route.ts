@@ -73,6 +73,12 @@ export class RouteTable {
     return `${assignment?.replicas[assignment.leader]?.node}/${assignment?.term}`;
   }
 
+  /** Whether a table is there in both topologies, and each of its slots has the same leader and term in both. */
+  hasSameLeaders(table: TableId, other: RouteTable | undefined): boolean {
+    const isSame = (_: Route, slot: number) => this.leadershipOf(table, slot) === other?.leadershipOf(table, slot);
+    return this.#routes.get(table)?.every(isSame) ?? false;
+  }
+
   /** The nodes that lead slots of a table, this one included, each once; for the commands that visit all leaders. */
   leaders(table: TableId): readonly NodeId[] {
     return this.#leaders.get(table) ?? [];

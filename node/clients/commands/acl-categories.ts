@@ -88,6 +88,7 @@ const LISTED: Readonly<Partial<Record<Category, readonly string[]>>> = {
     "cluster|count-failure-reports",
     "config|get",
     "module|list",
+    "monitor",
     "lastsave",
     "role",
   ],

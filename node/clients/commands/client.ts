@@ -1,6 +1,6 @@
 /**
- * CLIENT and its subcommands. What a connection sees of others is its table's.
- * Client-side caching (TRACKING, CACHING) is refused. Source: redis.io/docs/latest/commands/client.
+ * CLIENT and its subcommands, but for those of tracking.ts. Whom a connection sees is decided in client-list.ts.
+ * Source: redis.io/docs/latest/commands/client.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -9,7 +9,8 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { INVALID_NAME, isClientName } from "./connection.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
 import type { ClientFilter, Session } from "./session.ts";
-import { ANY_TIME, defineSessionCommands, refuse } from "./session-rows.ts";
+import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
+import { trackingCommands } from "./tracking.ts";
 
 const CLIENT_TYPES = ["normal", "master", "replica", "slave", "pubsub"];
 
@@ -177,19 +178,6 @@ function noTouch(_session: Session, argv: Argv, reply: ReplyWriter): void {
   else reply.error(ERRORS.syntax);
 }
 
-function trackingInfo(_session: Session, _argv: Argv, reply: ReplyWriter): void {
-  reply.map(3);
-  reply.bulkText("flags");
-  reply.set(1);
-  reply.bulkText("off");
-  reply.bulkText("redirect");
-  reply.integer(-1);
-  reply.bulkText("prefixes");
-  reply.array(0);
-}
-
-const NO_TRACKING = "ERR client-side caching is not supported: CLIENT TRACKING and CLIENT CACHING are refused";
-
 function getName(session: Session, _argv: Argv, reply: ReplyWriter): void {
   if (session.identity.name === "") reply.nil();
   else reply.bulkText(session.identity.name);
@@ -200,13 +188,7 @@ function unpause(session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.ok();
 }
 
-function tracking(_session: Session, argv: Argv, reply: ReplyWriter): void {
-  if (argv.text(2).toLowerCase() === "off") reply.ok();
-  else reply.error(NO_TRACKING);
-}
-
-/** The subcommands that HELP lists. */
-const subcommands = defineSessionCommands("connection", [
+const ownSubcommands = defineSessionCommands("connection", [
   ["client|id", 2, ANY_TIME, (session, _argv, reply) => reply.integer(session.id)],
   ["client|info", 2, ANY_TIME, (session, _argv, reply) => reply.verbatim("txt", session.clients.own())],
   ["client|list", -2, ANY_TIME, list],
@@ -220,11 +202,10 @@ const subcommands = defineSessionCommands("connection", [
   ["client|reply", 3, ANY_TIME, replyMode],
   ["client|no-evict", 3, ANY_TIME, noEvict],
   ["client|no-touch", 3, ANY_TIME, noTouch],
-  ["client|getredir", 2, ANY_TIME, (_session, _argv, reply) => reply.integer(-1)],
-  ["client|trackinginfo", 2, ANY_TIME, trackingInfo],
-  ["client|tracking", -3, ANY_TIME, tracking],
-  ["client|caching", 3, ANY_TIME, refuse(NO_TRACKING)],
 ]);
+
+/** The subcommands that HELP lists. */
+const subcommands = [...ownSubcommands, ...trackingCommands];
 
 export const clientCommands = [
   ...subcommands,

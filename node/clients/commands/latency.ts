@@ -1,15 +1,15 @@
 /**
- * LATENCY. How long calls took is always counted (HISTOGRAM, as in INFO latencystats). There is no monitor of single events:
- * its subcommands answer what Redis does while nothing was over the threshold.
+ * LATENCY. How long calls took is always counted (HISTOGRAM, as in INFO latencystats). Single events are kept from
+ * `latency-monitor-threshold` on (latency-events.ts).
  * Source: redis.io/docs/latest/commands/latency-histogram and its neighbours.
  */
 
 import type { Argv } from "../../base/argv.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { readNames } from "./argument-texts.ts";
+import { readNames, readTexts } from "./argument-texts.ts";
 import { answerHelp } from "./help-reply.ts";
-import type { Session } from "./session.ts";
-import { ANY_TIME, answerEmpty, defineSessionCommands } from "./session-rows.ts";
+import type { LatencySample, Session } from "./session.ts";
+import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 
 /** LATENCY HISTOGRAM [command …]; a container stands for all its subcommands. */
 function histogram(session: Session, argv: Argv, reply: ReplyWriter): void {
@@ -31,29 +31,95 @@ function histogram(session: Session, argv: Argv, reply: ReplyWriter): void {
   }
 }
 
-const DOCTOR =
-  "There is no monitor of single latency events. LATENCY HISTOGRAM and INFO latencystats tell how long commands took, " +
-  "SLOWLOG which ones were slow, /metrics of the node how long its turns are.\n";
+const GRAPH_COLUMNS = 80;
+const GRAPH_ROWS = 4;
+const ELSEWHERE =
+  "LATENCY HISTOGRAM and INFO latencystats tell how long commands took, SLOWLOG which ones were slow, " +
+  "/metrics of the node how long its turns are.\n";
 
-function graph(_session: Session, argv: Argv, reply: ReplyWriter): void {
-  reply.error(`ERR No samples available for event '${argv.text(2)}'`);
+function latest(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const events = session.latencyEvents.list();
+  reply.array(events.size);
+  for (const [event, { samples, worstMs }] of events) {
+    const { timeSeconds, durationMs } = samples.at(-1) as LatencySample;
+    reply.array(4);
+    reply.bulkText(event);
+    for (const number of [timeSeconds, durationMs, worstMs]) reply.integer(number);
+  }
+}
+
+function history(session: Session, argv: Argv, reply: ReplyWriter): void {
+  const samples = session.latencyEvents.list().get(argv.text(2))?.samples ?? [];
+  reply.array(samples.length);
+  for (const { timeSeconds, durationMs } of samples) {
+    reply.array(2);
+    reply.integer(timeSeconds);
+    reply.integer(durationMs);
+  }
+}
+
+function reset({ latencyEvents }: Session, argv: Argv, reply: ReplyWriter): void {
+  const events = argv.count > 2 ? readTexts(argv, 2) : [...latencyEvents.list().keys()];
+  reply.integer(events.filter((event) => latencyEvents.reset(event)).length);
+}
+
+/** One column a sample, with its age written downwards below it. */
+function graph(session: Session, argv: Argv, reply: ReplyWriter): void {
+  const event = argv.text(2);
+  const series = session.latencyEvents.list().get(event);
+  if (series === undefined) {
+    reply.error(`ERR No samples available for event '${event}'`);
+    return;
+  }
+  const samples = series.samples.slice(-GRAPH_COLUMNS);
+  const durations = samples.map(({ durationMs }) => durationMs);
+  const [low, high] = [Math.min(...durations), Math.max(...durations)];
+  const heights = durations.map((ms) => 1 + Math.round(((GRAPH_ROWS - 1) * (ms - low)) / (high - low || 1)));
+  const ages = samples.map(({ timeSeconds }) => showAge(Math.floor(session.node.now().ms / 1000) - timeSeconds));
+  const lines = [
+    `${event} - high ${high} ms, low ${low} ms (all time high ${series.worstMs} ms)`,
+    "-".repeat(GRAPH_COLUMNS),
+  ];
+  for (let row = GRAPH_ROWS; row > 0; row--) {
+    lines.push(heights.map((height) => (height > row ? "|" : height === row ? "#" : " ")).join(""));
+  }
+  lines.push("");
+  for (let at = 0; ages.some((age) => at < age.length); at++) lines.push(ages.map((age) => age[at] ?? " ").join(""));
+  reply.verbatim("txt", `${lines.join("\n")}\n`);
+}
+
+function showAge(seconds: number): string {
+  const units = { d: 86_400, h: 3600, m: 60 };
+  const [unit, size] = Object.entries(units).find(([, size]) => seconds >= size) ?? ["s", 1];
+  return `${Math.floor(seconds / size)}${unit}`;
+}
+
+function doctor({ latencyEvents }: Session, _argv: Argv, reply: ReplyWriter): void {
+  const lines = [...latencyEvents.list()].map(([event, { samples, worstMs }]) => {
+    const meanMs = Math.round(samples.reduce((sum, { durationMs }) => sum + durationMs, 0) / samples.length);
+    return `${event}: ${samples.length} latency spikes of ${meanMs} ms on average. The worst of all took ${worstMs} ms.\n`;
+  });
+  const none = latencyEvents.isOn()
+    ? "No command of this table has reached latency-monitor-threshold at this node.\n"
+    : "The monitor is off. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n";
+  reply.verbatim("txt", `${lines.join("") || none}${ELSEWHERE}`);
 }
 
 const latencyHelp = answerHelp("LATENCY", [
-  ["DOCTOR", "Says where to look for what is slow."],
-  ["GRAPH <event>", "Refused: no events are kept."],
-  ["HISTORY <event>", "Always empty: no events are kept."],
-  ["LATEST", "Always empty: no events are kept."],
-  ["RESET [<event> ...]", "Always 0: no events are kept."],
+  ["DOCTOR", "Sums up the events, and says where else to look."],
+  ["GRAPH <event>", "Draws the samples of an event."],
+  ["HISTORY <event>", "The time and the milliseconds of each sample of an event."],
+  ["LATEST", "The newest sample of each event, and its worst."],
+  ["RESET [<event> ...]", "Forgets the samples of these events, or of all."],
   ["HISTOGRAM [<command> ...]", "How many calls of each command took at most so many microseconds."],
 ]);
 
 export const latencyCommands = defineSessionCommands("server", [
-  ["latency|latest", 2, ANY_TIME, answerEmpty],
-  ["latency|history", 3, ANY_TIME, answerEmpty],
+  ["latency|latest", 2, ANY_TIME, latest],
+  ["latency|history", 3, ANY_TIME, history],
   ["latency|graph", 3, ANY_TIME, graph],
   ["latency|histogram", -2, ANY_TIME, histogram],
-  ["latency|reset", -2, ANY_TIME, (_session, _argv, reply) => reply.integer(0)],
-  ["latency|doctor", 2, ANY_TIME, (_session, _argv, reply) => reply.verbatim("txt", DOCTOR)],
+  ["latency|reset", -2, ANY_TIME, reset],
+  ["latency|doctor", 2, ANY_TIME, doctor],
   ["latency|help", 2, ANY_TIME, latencyHelp],
 ]);

@@ -16,6 +16,7 @@ import { pubsubCommands } from "./pubsub.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
 import { streamHelpCommands } from "./stream-help.ts";
+import { monitorCommands } from "./tracking.ts";
 import { transactionCommands } from "./transactions.ts";
 
 export const sessionCommands: readonly SessionCommand<Session>[] = [
@@ -32,6 +33,7 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...objectHelpCommands,
   ...streamHelpCommands,
   ...latencyCommands,
+  ...monitorCommands,
   ...memoryCommands,
   ...moduleCommands,
 ];

@@ -11,6 +11,7 @@ import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { SessionPubSub } from "./pubsub-port.ts";
+import type { SessionMonitor, SessionTracking } from "./tracking-port.ts";
 
 /** What a connection said about itself. */
 export interface ClientIdentity {
@@ -137,11 +138,26 @@ export interface SlowEntry {
   readonly clientName: string;
 }
 
-/** The slow commands of the connection's table, newest first. */
+/** The slow commands of the tables that the connection could enter, newest first. */
 export interface SlowLogView {
   list(limit: number): readonly SlowEntry[];
   readonly length: number;
   reset(): void;
+}
+
+export interface LatencySample {
+  /** Seconds since 1970. */
+  readonly timeSeconds: number;
+  readonly durationMs: number;
+}
+
+/** The events of latency in the connection's table. */
+export interface LatencyEventsView {
+  isOn(): boolean;
+  /** By the name of the event. The oldest sample comes first, and there is at least one. */
+  list(): ReadonlyMap<string, { readonly samples: readonly LatencySample[]; readonly worstMs: number }>;
+  /** Whether there was such an event. */
+  reset(event: string): boolean;
 }
 
 /** COMMAND: all commands that the node knows. */
@@ -215,6 +231,9 @@ export interface Session {
   readonly clients: ClientDirectory;
   readonly config: ConfigParameters;
   readonly slowLog: SlowLogView;
+  readonly latencyEvents: LatencyEventsView;
+  readonly tracking: SessionTracking;
+  readonly monitor: SessionMonitor;
   readonly commands: CommandCatalog;
   readonly cluster: ClusterView;
   /** After READONLY: a follower may answer its reads. */

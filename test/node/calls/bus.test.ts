@@ -24,6 +24,8 @@ function link(version = APPLICATIONS_VERSION) {
   const end = (peer: BusLink["peer"], arrive: (id: number, message: unknown) => void): BusLink => ({
     peer,
     version,
+    queuedBytes: 0,
+    close() {},
     flush() {},
     send: (_name, id, message) => void frames.push(() => arrive(id, message)),
   });

@@ -21,7 +21,7 @@ afterEach(async () => {
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 
-it("a table's connection sees its own keys, clients and slow commands only", async () => {
+it("a table's connection sees its own keys, and the clients and slow commands of the tables that it could enter", async () => {
   const own = await start({ adminPassword: "root" });
   const plain = await own.raw();
   const orders = await own.raw();
@@ -36,7 +36,7 @@ it("a table's connection sees its own keys, clients and slow commands only", asy
     3000,
     () => orders.received,
   );
-  expect(orders.received.match(/id=/g)).toHaveLength(1);
+  expect(orders.received.match(/table=\w+/g)).toEqual(["table=default", "table=orders"]);
   orders.received = "";
   await orders.send(command("CLIENT", "KILL", "ID", 1)).expect(":0\r\n");
   const admin = await own.raw();
@@ -47,14 +47,15 @@ it("a table's connection sees its own keys, clients and slow commands only", asy
   await orders.send(command("SLOWLOG", "RESET")).expect("+OK\r\n");
   await logFrom(0);
   await plain.send(command("GET", "a")).expect("$1\r\n1\r\n");
+  await orders.send(command("GET", "secret")).expect("$-1\r\n");
   await logFrom(-1);
-  await orders.send(command("SLOWLOG", "LEN")).expect(":0\r\n");
   plain.send(command("SLOWLOG", "GET"));
   await plain.until(
     () => plain.received.includes("$3\r\nGET\r\n$1\r\na\r\n"),
     3000,
     () => plain.received,
   );
+  expect(plain.received).not.toContain("secret");
 });
 
 it("wrong passwords and unknown users get the same error", async () => {

@@ -61,11 +61,11 @@ it("from its first command on, a connection belongs to the default table; the ad
   await second.send(NAMING + command("GET", "a")).expect("+OK\r\n+OK\r\n$-1\r\n");
   await sessions.send(command("AUTH", "sessions", "any")).expect("+OK\r\n");
   await admin.send(command("AUTH", "admin", "root")).expect("+OK\r\n");
-  expect(await seenBy(first)).toEqual(["1", "2"]);
-  expect(await seenBy(sessions)).toEqual(["4"]);
+  expect(await seenBy(first)).toEqual(["1", "2", "4"]);
+  expect(await seenBy(sessions)).toEqual(["1", "2", "4"]);
   expect(await seenBy(admin)).toEqual(["1", "2", "3", "4", "5"]);
   await second.send(command("RESET")).expect("+RESET\r\n");
-  expect(await seenBy(first)).toEqual(["1"]);
+  expect(await seenBy(first)).toEqual(["1", "4"]);
 });
 
 it("without an administrator's password the default table's users govern what wants no password, and nothing else", async () => {

@@ -71,8 +71,8 @@ it("takes a bounded memory, however many tables there are: the largest gives way
   log.add(clientOf(1), { argv: Argv.of("GET", "small") }, 1);
   const large = { argv: Argv.of(...Array.from({ length: 40 }, () => "x".repeat(1000))) };
   for (let i = 0; i < 10_000; i++) log.add(clientOf(2), large, 1);
-  expect(log.viewOf(() => tableId(1)).length).toBe(1);
-  const kept = log.viewOf(() => tableId(2)).list(100_000);
+  expect(log.viewOf((table) => table === tableId(1)).length).toBe(1);
+  const kept = log.viewOf((table) => table === tableId(2)).list(100_000);
   expect(kept.length).toBeGreaterThan(1000);
   const sizeBytes = kept.reduce((sum, { args }) => sum + args.reduce((all, arg) => all + arg.length, 0), 0);
   expect(sizeBytes).toBeLessThan(16 * 1024 * 1024);

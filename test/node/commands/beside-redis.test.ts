@@ -10,7 +10,7 @@ const ABSENT = new Set(["acl", "function", "script"]);
 const NOT_CALLED = new Set(["cluster", "debug"]);
 /** Refused here by words of our own, as the things are not there; and documents, which have no list of arguments here. */
 const OWN_WORDS = new Set([
-  ...["client|caching", "client|tracking", "config|rewrite", "module|load", "module|loadex", "module|unload"],
+  ...["config|rewrite", "module|load", "module|loadex", "module|unload"],
   "command|docs",
 ]);
 

@@ -139,7 +139,6 @@ it("what is asked out of habit is answered, what cannot be is refused with a rea
   expect(Number(seconds)).toBeGreaterThan(1.7e9);
   expect(Number(micros)).toBeLessThan(1e6);
   await expect(call("REPLICAOF", "a", 1)).rejects.toThrow(/replicas/);
-  await expect(call("CLIENT", "TRACKING", "ON")).rejects.toThrow(/not supported/);
   await expect(call("CLIENT", "SETNAME", "a b")).rejects.toThrow(/cannot contain spaces/);
   expect(await call("CLIENT", "HELP")).toEqual(expect.arrayContaining(["HELP"]));
 });
@@ -157,7 +156,6 @@ it("what is kept for clients that set it is taken, and told again where it can b
   await expect(call("CLIENT", "NO-EVICT", "perhaps")).rejects.toThrow("ERR syntax error");
   expect(await call("CLIENT", "GETREDIR")).toBe(-1);
   expect(await call("CLIENT", "TRACKINGINFO")).toEqual(["flags", ["off"], "redirect", -1, "prefixes", []]);
-  await expect(call("CLIENT", "CACHING", "YES")).rejects.toThrow(/not supported/);
   expect(await call("ACL", "WHOAMI")).toBe("default");
   expect(await call("READWRITE")).toBe("OK");
   expect(await call("ASKING")).toBe("OK");

@@ -1,0 +1,46 @@
+/**
+ * Gathers what there is to tell while commands run, and tells it as soon as they have stopped. That is before their
+ * replies leave, and when each reply has its place. What follows each other and is alike is told as one.
+ */
+
+import type { TrackingKind } from "../../wire/tracking.ts";
+
+/** A notice takes no more names once it has so many bytes of them. */
+const NOTICE_BYTES = 64 * 1024;
+
+export interface Notice<By> {
+  readonly kind: TrackingKind;
+  /** Whose command it is about. */
+  readonly by: By;
+  readonly names: string[];
+  sizeBytes: number;
+}
+
+export class Notices<To, By> {
+  readonly #tell: (to: To, notice: Notice<By>) => void;
+  #waiting = new Map<To, Notice<By>[]>();
+
+  constructor(tell: (to: To, notice: Notice<By>) => void) {
+    this.#tell = tell;
+  }
+
+  add(to: To, { kind, by }: Pick<Notice<By>, "kind" | "by">, name?: string): void {
+    if (this.#waiting.size === 0) queueMicrotask(this.#tellAll);
+    const notices = this.#waiting.get(to) ?? [];
+    let last = notices.at(-1);
+    if (last?.kind !== kind || last.by !== by || last.sizeBytes >= NOTICE_BYTES) {
+      last = { kind, by, names: [], sizeBytes: 0 };
+      notices.push(last);
+      this.#waiting.set(to, notices);
+    }
+    if (name === undefined) return;
+    last.names.push(name);
+    last.sizeBytes += name.length + 1;
+  }
+
+  readonly #tellAll = (): void => {
+    const waiting = this.#waiting;
+    this.#waiting = new Map();
+    for (const [to, notices] of waiting) for (const notice of notices) this.#tell(to, notice);
+  };
+}

@@ -1,0 +1,122 @@
+/**
+ * What the clients of this node may have cached of one table: who has read each key, and who listens to each prefix.
+ * As in Redis, a key is known by its name alone, in whichever database it is.
+ */
+
+import type { RouteTable } from "../../calls/core/route.ts";
+import type { TableView } from "../../calls/tables.ts";
+import { KEY_BYTES } from "./invalidation.ts";
+import { PrefixIndex } from "./prefix-index.ts";
+import type { Tracker } from "./tracker.ts";
+
+/** A second reader of a key takes a set, and each further one a place in it. */
+const READER_BYTES = 96;
+
+/** Most keys have one reader. Trackers that have ended stay until the key leaves. */
+type Readers = Tracker | Set<Tracker>;
+
+export class TrackedTable {
+  readonly view: TableView;
+  readonly trackers = new Set<Tracker>();
+  readonly prefixes = new PrefixIndex<Set<Tracker>>();
+  /** The routes by which the leaders were told of the keys. */
+  routes: RouteTable | undefined;
+  /** Resolves when the peers know the prefixes. */
+  announced: Promise<unknown> = Promise.resolve();
+  readerCount = 0;
+  sizeBytes = 0;
+  prefixBytes = 0;
+  /** The key that was first read longest ago comes first. */
+  readonly #keys = new Map<string, Readers>();
+
+  constructor(view: TableView, routes: RouteTable | undefined) {
+    this.view = view;
+    this.routes = routes;
+  }
+
+  get keyCount(): number {
+    return this.#keys.size;
+  }
+
+  wants(name: string): boolean {
+    return this.#keys.has(name) || this.prefixes.covers(name);
+  }
+
+  /** True where nobody had the key, so that its leader has to be told. */
+  add(name: string, tracker: Tracker): boolean {
+    const readers = this.#keys.get(name);
+    if (readers === tracker || (readers instanceof Set && readers.has(tracker))) return false;
+    this.readerCount++;
+    this.sizeBytes += readers === undefined ? name.length + KEY_BYTES : READER_BYTES;
+    if (readers instanceof Set) readers.add(tracker);
+    else this.#keys.set(name, readers === undefined ? tracker : new Set([readers, tracker]));
+    return readers === undefined;
+  }
+
+  /** True where the prefix is new to the table. */
+  listen(prefix: string, tracker: Tracker): boolean {
+    const listeners = this.prefixes.get(prefix);
+    this.prefixes.set(prefix, (listeners ?? new Set<Tracker>()).add(tracker));
+    if (listeners === undefined) this.prefixBytes += prefix.length + KEY_BYTES;
+    return listeners === undefined;
+  }
+
+  /** True where a prefix has lost its last listener. */
+  remove(tracker: Tracker): boolean {
+    const countBefore = this.prefixes.size;
+    this.trackers.delete(tracker);
+    for (const prefix of tracker.prefixes) {
+      const listeners = this.prefixes.get(prefix);
+      if (!listeners?.delete(tracker) || listeners.size > 0) continue;
+      this.prefixes.delete(prefix);
+      this.prefixBytes -= prefix.length + KEY_BYTES;
+    }
+    return this.prefixes.size < countBefore;
+  }
+
+  /** Tells readers and listeners of keys that have changed. @param writer made the change, where that is known. */
+  noteChanged(names: readonly string[], writer: Tracker | undefined): void {
+    const spared = writer?.isNoLoop ? writer : undefined;
+    for (const name of names) this.invalidate(name, spared);
+    if (this.prefixes.size === 0) return;
+    const byPrefix = new Map<Set<Tracker>, string[]>();
+    for (const name of [...new Set(names)].sort()) {
+      for (const listeners of this.prefixes.matching(name)) {
+        const keys = byPrefix.get(listeners);
+        if (keys === undefined) byPrefix.set(listeners, [name]);
+        else keys.push(name);
+      }
+    }
+    for (const [listeners, keys] of byPrefix) for (const one of listeners) if (one !== spared) one.invalidate(keys);
+  }
+
+  /** Tells the readers of a key to forget it. @param spared keeps the key: it may have read it again behind its write. */
+  invalidate(name: string, spared?: Tracker): void {
+    const found = this.#keys.get(name);
+    if (found === undefined) return;
+    const readers = found instanceof Set ? [...found] : [found];
+    this.#keys.delete(name);
+    this.readerCount -= readers.length;
+    this.sizeBytes -= name.length + KEY_BYTES + (readers.length - 1) * READER_BYTES;
+    for (const reader of readers) {
+      if (reader === spared) this.add(name, reader);
+      else reader.invalidate([name]);
+    }
+  }
+
+  invalidateOldest(count: number): void {
+    for (const name of this.#keys.keys().take(count).toArray()) this.invalidate(name);
+  }
+
+  /** Tells all who may have cached something to forget it. As in Redis, a flush is told to the others, too. */
+  invalidateAll(why: "flushed" | "lost"): void {
+    this.#keys.clear();
+    this.readerCount = 0;
+    this.sizeBytes = 0;
+    for (const tracker of this.trackers) {
+      // A flush comes from each slot, and one word of it is enough for a client that has read nothing in between.
+      if (tracker.isBroadcast || tracker.mayCache || (why === "flushed" && tracker.hasSpoken))
+        tracker.invalidate("all");
+    }
+  }
+}

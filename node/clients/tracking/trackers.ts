@@ -1,0 +1,156 @@
+/** The connections that have tracking on: how they turn it on and off, and which of their commands are tracked reads. */
+
+import type { Argv } from "../../base/argv.ts";
+import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import type { Client } from "../client.ts";
+import type { ClientList } from "../client-list.ts";
+import type { CommandPlan } from "../command-plan.ts";
+import {
+  NO_TARGET,
+  type RedirectTarget,
+  type SessionTracking,
+  type Switched,
+  type TrackingOptions,
+} from "../commands/tracking-port.ts";
+import type { ClientSession } from "../session.ts";
+import { KEY_BYTES } from "./invalidation.ts";
+import { Tracker } from "./tracker.ts";
+import type { Tracking } from "./tracking.ts";
+
+/** Of all prefixes that the clients of one table listen to at one node. */
+export const MAX_PREFIX_BYTES = 1024 * 1024;
+const TOO_MANY_PREFIXES = "ERR the clients of this table track too many prefixes at this node";
+/** Which keys these read is known only where they run. */
+const SCRIPTS: ReadonlySet<string> = new Set(["eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"]);
+
+export class Trackers {
+  readonly #tracking: Tracking;
+  readonly #clients: ClientList;
+  readonly #onChange: () => void;
+  readonly #bySession = new Map<ClientSession, Tracker>();
+
+  /** @param onChange is called when `count` has changed. */
+  constructor(tracking: Tracking, clients: ClientList, onChange: () => void) {
+    this.#tracking = tracking;
+    this.#clients = clients;
+    this.#onChange = onChange;
+  }
+
+  get count(): number {
+    return this.#bySession.size;
+  }
+
+  of(session: ClientSession): Tracker | undefined {
+    return this.#bySession.get(session);
+  }
+
+  viewOf(session: ClientSession): SessionTracking {
+    const bySession = this.#bySession;
+    return {
+      get state() {
+        return bySession.get(session);
+      },
+      findTarget: (id) => this.#tracking.redirects.find(session.access.table.id, id),
+      enable: (options, target) => this.#enable(session, options, target),
+      disable: () => this.#disable(session),
+    };
+  }
+
+  /** To be called before a command of a tracking connection is dispatched, and again if it is dispatched again. */
+  noteCommand(tracker: Tracker, plan: CommandPlan, argv: Argv): void {
+    const { session, queue } = tracker.client as Client;
+    if (queue.isEmpty) tracker.noteIdle();
+    tracker.hasSpoken = true;
+    if (plan.shape?.isBlocking) {
+      const keys = new Set(plan.shape.keyPositions(argv)?.map((at) => argv.text(at)));
+      tracker.blockedOn = { keys, isWrite: plan.isWrite };
+    }
+    if (tracker.isBroadcast) return;
+    const { transaction } = session;
+    if (!transaction.isOpen) this.#noteReads(tracker, plan, argv);
+    else if (plan.isExec) {
+      for (const queued of transaction.queued) {
+        // The commands of the connection run behind those over data, too late for this one.
+        const word = queued.plan.command.name === "client|caching" ? queued.argv.text(2).toLowerCase() : "";
+        if (word === (tracker.isOptIn ? "yes" : "no") && (tracker.isOptIn || tracker.isOptOut))
+          tracker.isCachingSaid = true;
+        this.#noteReads(tracker, queued.plan, queued.argv);
+      }
+    }
+  }
+
+  /** The connection may have entered another table, in which the same names are other keys. */
+  followTable(session: ClientSession): void {
+    const former = this.#bySession.get(session);
+    if (former === undefined || former.table === session.access.table) return;
+    const { target, prefixes } = former;
+    former.invalidate("all");
+    this.#disable(session);
+    const tracker = session.access.isAuthenticated ? this.#begin(session, former) : undefined;
+    if (tracker === undefined) return;
+    tracker.setOptions(former);
+    // The target is in the former table, so the next invalidation finds the redirection broken.
+    tracker.target = target && { id: target.id, peer: undefined };
+    void this.#tracking.add(tracker, this.#hasRoomFor(session, prefixes) ? prefixes : [""]);
+  }
+
+  #noteReads(tracker: Tracker, { command, shape }: CommandPlan, argv: Argv): void {
+    if (tracker.isCachingSaid ? tracker.isOptOut : tracker.isOptIn) return;
+    if (SCRIPTS.has(command.name)) {
+      tracker.awaitsScript = true;
+      tracker.mayCache = true;
+    } else if (command.flags.includes("readonly")) {
+      const keys = (shape?.keyPositions(argv) ?? []).map((at) => argv.view(at));
+      if (keys.length > 0 && keys.every((key) => key.length <= MAX_USER_KEY_BYTES))
+        this.#tracking.noteReads(tracker, keys);
+    }
+  }
+
+  #enable(session: ClientSession, options: TrackingOptions, target: RedirectTarget | undefined): Switched {
+    const { table } = session.access;
+    if (table.featureLevel < NEW_COMMANDS_LEVEL) return levelTooLowText("client|tracking", NEW_COMMANDS_LEVEL);
+    const prefixes = options.isBroadcast && options.prefixes.length === 0 ? [""] : options.prefixes;
+    if (!this.#hasRoomFor(session, prefixes)) return TOO_MANY_PREFIXES;
+    const isNew = !this.#bySession.has(session);
+    const tracker = this.#bySession.get(session) ?? this.#begin(session, options);
+    if (tracker === undefined) return undefined;
+    const { redirects } = this.#tracking;
+    redirects.detach(table.id, tracker.target);
+    tracker.setOptions(options);
+    tracker.target = target;
+    const announced = this.#tracking.add(tracker, prefixes);
+    // The reads of its transaction have run before it, also those that were queued behind it.
+    if (session.transaction.isExecuting && isNew) queueMicrotask(() => tracker.invalidate("all"));
+    if (target?.peer === undefined) return options.isBroadcast ? announced.then(() => undefined) : undefined;
+    return Promise.all([redirects.attach(table.id, target.peer, target.id), announced]).then(([isAttached]) => {
+      if (!isAttached) this.#disable(session);
+      return isAttached ? undefined : NO_TARGET;
+    });
+  }
+
+  #hasRoomFor(session: ClientSession, prefixes: readonly string[]): boolean {
+    const usedBytes = prefixes.length === 0 ? 0 : this.#tracking.prefixBytesOf(session.access.table);
+    return prefixes.reduce((sum, prefix) => sum + prefix.length + KEY_BYTES, usedBytes) <= MAX_PREFIX_BYTES;
+  }
+
+  /** Undefined where the connection has ended while its command waited. */
+  #begin(session: ClientSession, { isBroadcast }: TrackingOptions): Tracker | undefined {
+    const client = this.#clients.find(session.id);
+    if (client === undefined) return undefined;
+    const tracker = new Tracker(client, isBroadcast, this.#tracking.trackerDeps);
+    this.#bySession.set(session, tracker);
+    this.#onChange();
+    return tracker;
+  }
+
+  #disable(session: ClientSession): void {
+    const tracker = this.#bySession.get(session);
+    if (tracker === undefined) return;
+    this.#bySession.delete(session);
+    tracker.end();
+    this.#tracking.redirects.detach(tracker.table.id, tracker.target);
+    this.#tracking.remove(tracker);
+    this.#onChange();
+  }
+}

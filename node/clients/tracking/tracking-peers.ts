@@ -1,0 +1,143 @@
+/**
+ * A leader's half of tracking: which keys and prefixes each peer wants to hear of. It knows nodes, and none of their clients.
+ * A peer tells of a key ahead of the read on the same link, and hears of its next change ahead of that write's reply.
+ *
+ * Invariant: whatever a peer has told is kept until the peer is told that it has changed or is forgotten, or its link ends.
+ */
+
+import type { CallOrigin } from "../../calls/call-origin.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
+import type { TrackingKind, TrackingMessage } from "../../wire/tracking.ts";
+import { KEY_BYTES } from "./invalidation.ts";
+import type { Notices } from "./notices.ts";
+import { PrefixIndex } from "./prefix-index.ts";
+
+/** Of the keys of the peer and table that has the most, this share goes when there are too many. */
+const DROPPED_SHARE = 1 / 64;
+
+export interface PeerTable {
+  readonly peer: NodeId;
+  readonly table: TableId;
+}
+
+interface Interest extends PeerTable {
+  /** The oldest first. */
+  readonly keys: Set<string>;
+  prefixes: PrefixIndex<true>;
+  sizeBytes: number;
+}
+
+export class TrackingPeers {
+  readonly #notices: Notices<PeerTable, number>;
+  readonly #limitBytes: number;
+  readonly #tables = new Map<TableId, Map<NodeId, Interest>>();
+  #sizeBytes = 0;
+
+  constructor(notices: Notices<PeerTable, number>, limitBytes: number) {
+    this.#notices = notices;
+    this.#limitBytes = limitBytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#tables.size === 0;
+  }
+
+  has(table: TableId): boolean {
+    return this.#tables.has(table);
+  }
+
+  take(peer: NodeId, { kind, table, names }: TrackingMessage): void {
+    if (kind === "end") this.#remove(peer, table);
+    else if (kind === "read") this.#add(this.#interestOf(peer, table), names);
+    else {
+      const prefixes = new PrefixIndex<true>();
+      for (const name of names) prefixes.set(name, true);
+      this.#interestOf(peer, table).prefixes = prefixes;
+    }
+  }
+
+  /** The peer's link has ended, which the peer takes for the loss of all. */
+  forget(peer: NodeId): void {
+    for (const table of [...this.#tables.keys()]) this.#remove(peer, table);
+  }
+
+  noteChanged(table: TableId, name: string, origin: CallOrigin | undefined): void {
+    for (const interest of this.#tables.get(table)?.values() ?? []) {
+      const isRead = interest.keys.has(name);
+      if (!isRead && !interest.prefixes.covers(name)) continue;
+      const lane = origin?.peer === interest.peer ? origin.lane : 0;
+      // The writer may have asked for NOLOOP, and then its node goes on tracking the key without telling again.
+      if (isRead && lane === 0) this.#delete(interest, name);
+      this.#notices.add(interest, { kind: "changed", by: lane }, name);
+    }
+  }
+
+  /** A script has read keys that the node of its client cannot know of. */
+  noteScriptRead(table: TableId, name: string, { peer, lane }: { peer: NodeId; lane: number }): void {
+    const interest = this.#tables.get(table)?.get(peer);
+    if (interest === undefined) return;
+    this.#notices.add(interest, { kind: "scriptRead", by: lane }, name);
+    this.#add(interest, [name]);
+  }
+
+  /** All keys of the table, or of all tables, may have changed. */
+  noteAll(kind: TrackingKind, table?: TableId): void {
+    for (const interest of this.#all()) {
+      if (table !== undefined && interest.table !== table) continue;
+      this.#clear(interest);
+      this.#notices.add(interest, { kind, by: 0 });
+    }
+  }
+
+  *#all(): Iterable<Interest> {
+    for (const interests of this.#tables.values()) yield* interests.values();
+  }
+
+  #interestOf(peer: NodeId, table: TableId): Interest {
+    const interests = this.#tables.get(table) ?? new Map<NodeId, Interest>();
+    this.#tables.set(table, interests);
+    const interest = interests.get(peer) ?? { peer, table, keys: new Set(), prefixes: new PrefixIndex(), sizeBytes: 0 };
+    interests.set(peer, interest);
+    return interest;
+  }
+
+  #add(interest: Interest, names: readonly string[]): void {
+    for (const name of names) {
+      // A key that is told again becomes the newest.
+      this.#delete(interest, name);
+      interest.keys.add(name);
+      this.#grow(interest, name.length + KEY_BYTES);
+    }
+    while (this.#sizeBytes > this.#limitBytes) {
+      const largest = [...this.#all()].reduce((a, b) => (b.sizeBytes > a.sizeBytes ? b : a));
+      const oldest = largest.keys.values().take(Math.ceil(largest.keys.size * DROPPED_SHARE));
+      for (const name of oldest.toArray()) {
+        this.#delete(largest, name);
+        this.#notices.add(largest, { kind: "dropped", by: 0 }, name);
+      }
+    }
+  }
+
+  #delete(interest: Interest, name: string): void {
+    if (interest.keys.delete(name)) this.#grow(interest, -name.length - KEY_BYTES);
+  }
+
+  #clear(interest: Interest): void {
+    interest.keys.clear();
+    this.#grow(interest, -interest.sizeBytes);
+  }
+
+  #grow(interest: Interest, byBytes: number): void {
+    interest.sizeBytes += byBytes;
+    this.#sizeBytes += byBytes;
+  }
+
+  #remove(peer: NodeId, table: TableId): void {
+    const interests = this.#tables.get(table);
+    const interest = interests?.get(peer);
+    if (interests === undefined || interest === undefined) return;
+    this.#clear(interest);
+    interests.delete(peer);
+    if (interests.size === 0) this.#tables.delete(table);
+  }
+}

@@ -1,0 +1,69 @@
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { ListeningClient } from "../../../support/listening-client.ts";
+import { ListeningCluster } from "../../../support/listening-cluster.ts";
+import { seeds } from "../../../support/random-budget.ts";
+import { RandomSource } from "../../../support/random-commands/family.ts";
+import { RedisServer } from "../../../support/redis-server.ts";
+import { hasRedis } from "../../../support/redis-side-by-side.ts";
+
+const OPTIONS = ["bcast", "BCAST", "optin", "optout", "noloop", "prefix a", "prefix ab", "prefix c", "redirect 0"];
+const KEYS = ["a", "ab", "b", "c", "d"];
+
+function anyOptions(random: RandomSource): string {
+  const options = [...random.picks(OPTIONS, 0, 3), ...random.picks(["", "", "", "", "prefix", "redirect x"], 1, 1)];
+  // Redis 7.0 sends an error and OK where the second of three prefixes overlaps the third.
+  const isSafe = options.filter((one) => one.startsWith("prefix ")).length < 3;
+  return random.pick([
+    `client tracking ${random.pick(["on", "on", "ON", "off", "maybe"])} ${isSafe ? options.join(" ") : ""}`.trim(),
+    `client caching ${random.pick(["yes", "no", "maybe"])}`,
+    random.pick(["client trackinginfo", "client getredir", "ping", "nosuch"]),
+  ]);
+}
+
+describe.skipIf(!hasRedis)("beside redis-server", () => {
+  let redis: RedisServer;
+  let cluster: ListeningCluster;
+  beforeAll(async () => {
+    [redis, cluster] = await Promise.all([RedisServer.start(), new ListeningCluster().start()]);
+  });
+  afterAll(() => Promise.all([redis.stop(), cluster.stop()]));
+
+  /** What a connection gets for the lines. Those that begin with `!` are sent by another one. */
+  async function transcribe(at: number | string, lines: readonly string[]): Promise<unknown[]> {
+    const [reader, writer] = [new ListeningClient(at), new ListeningClient(at)];
+    await writer.call("flushall");
+    await reader.call("hello 3");
+    const transcript: unknown[] = [];
+    for (const line of lines) {
+      const reply = await (line.startsWith("!") ? writer.call(line.slice(1)) : reader.call(line));
+      // This leaves a CLIENT CACHING in force.
+      await reader.call("client getname");
+      transcript.push([line, reply, (await reader.take(0)).map((push) => JSON.stringify(push)).sort()]);
+    }
+    for (const { socket } of [reader, writer]) socket.destroy();
+    return transcript;
+  }
+
+  async function compare(lines: readonly string[]): Promise<void> {
+    expect(await transcribe(cluster.node(0).port, lines)).toEqual(await transcribe(redis.socketPath, lines));
+  }
+
+  it.each(seeds({ first: 1, count: 2 }))("options are taken and refused alike (seed %i)", async (seed) => {
+    const random = new RandomSource(seed);
+    await compare(Array.from({ length: 200 }, () => anyOptions(random)));
+  });
+
+  it.each(seeds({ first: 1, count: 4 }))("the same commands invalidate the same keys (seed %i)", async (seed) => {
+    const random = new RandomSource(seed);
+    const mode = ["", " optin", " optout", " bcast prefix a prefix c"][seed % 4];
+    const lines = Array.from({ length: 150 }, () => {
+      const [key, other, who] = [random.pick(KEYS), random.pick(KEYS), random.pick(["!", "!", ""])];
+      return random.pick([
+        random.pick([`get ${key}`, `mget ${key} ${other}`, `exists ${key}`, `type ${key}`, `llen ${key}`]),
+        who + random.pick([`set ${key} 1`, `setnx ${key} 2`, `del ${key}`, `incr ${key}`, `rpush ${key} x`]),
+        `client caching ${random.pick(["yes", "no"])}`,
+      ]);
+    });
+    await compare([`client tracking on${mode}`, ...lines]);
+  });
+});

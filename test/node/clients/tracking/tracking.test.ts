@@ -1,0 +1,239 @@
+import { afterEach, describe, expect, it } from "vitest";
+import { MAX_PREFIX_BYTES } from "../../../../node/clients/tracking/trackers.ts";
+import { DEFAULT_MAX_KEYS } from "../../../../node/clients/tracking/tracking.ts";
+import type { ListeningClient } from "../../../support/listening-client.ts";
+import { ListeningCluster } from "../../../support/listening-cluster.ts";
+import type { HarnessOptions } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const ALL = ["invalidate", null];
+const invalidate = (...keys: string[]) => ["invalidate", keys];
+
+let cluster: ListeningCluster;
+let writer: ListeningClient;
+afterEach(() => cluster.stop());
+
+/** A client of node 0 that tracks with these options. The writer is a client of the same node. */
+async function start(options = "", harness: HarnessOptions = {}): Promise<ListeningClient> {
+  cluster = await new ListeningCluster(harness).start();
+  writer = await cluster.client(0, "AUTH admin root");
+  return await cluster.client(0, "HELLO 3", `CLIENT TRACKING on ${options}`.trim());
+}
+
+/** All that the writer's commands so far have pushed to a client of its node. */
+async function pushed(client: ListeningClient): Promise<unknown> {
+  await client.call("PING");
+  return client.take(0);
+}
+
+describe.each([
+  ["this node", "b"],
+  ["a peer", "c"],
+])("of a key that %s leads", (_, key) => {
+  it("a reader is told once, of a change at any node", async () => {
+    const reader = await start();
+    await reader.call(`GET ${key}`);
+    await cluster.client(2, `SET ${key} 1`, `SET ${key} 2`);
+    expect(await reader.take(1)).toEqual([invalidate(key)]);
+    await writer.call(`SET ${key} 3`);
+    expect(await pushed(reader)).toEqual([]);
+  });
+
+  it("the invalidation follows the reply of the transaction that read and changed it", async () => {
+    const reader = await start();
+    await reader.pipeline("MULTI", `GET ${key}`, `SET ${key} 1`, "EXEC");
+    await reader.take(1);
+    expect(reader.all.slice(-2)).toEqual([[null, "OK"], invalidate(key)]);
+  });
+
+  it.each(["NOLOOP", "BCAST NOLOOP"])("%s spares the writer's own changes alone", async (options) => {
+    const reader = await start(options);
+    await reader.pipeline(`GET ${key}`, `SET ${key} 1`, `MSET ${key} 2 d 2`);
+    expect(await pushed(reader)).toEqual([]);
+    await writer.call(`SET ${key} 3`);
+    expect(await pushed(reader)).toEqual([invalidate(key)]);
+  });
+
+  it("a blocked client is told, and behind the reply of a read that names the key", async () => {
+    const reader = await start();
+    await reader.call("GET a");
+    const read = reader.call(`XREAD BLOCK 0 STREAMS ${key} 0`);
+    await waitFor(() => cluster.node(0).server.clients.blockedCount === 1);
+    await writer.call("SET a 1");
+    expect(await reader.take(1)).toEqual([invalidate("a")]);
+    await writer.call(`XADD ${key} 1 f v`);
+    await read;
+    await pushed(reader);
+    expect(reader.all.slice(-2)).toEqual([invalidate(key), "PONG"]);
+  });
+
+  it("a blocked move does not keep back the invalidation of its destination", async () => {
+    const reader = await start();
+    await reader.call(`LLEN {${key}}to`);
+    void reader.call(`BLMOVE ${key} {${key}}to LEFT LEFT 0`);
+    await waitFor(() => cluster.node(0).server.clients.blockedCount === 1);
+    await writer.call(`RPUSH {${key}}to x`);
+    expect(await reader.take(1)).toEqual([invalidate(`{${key}}to`)]);
+  });
+
+  it("all is forgotten when its leader loses the lease, although no node has heard of a successor", async () => {
+    const reader = await start();
+    await reader.call(`GET ${key}`);
+    cluster.node(key === "b" ? 0 : 1).executors.lease.set(Number.NEGATIVE_INFINITY);
+    expect(await reader.take(1)).toEqual([ALL]);
+  });
+
+  it("all is forgotten when its leader steps down, although the reader's node has not heard of that", async () => {
+    const reader = await start();
+    await reader.call(`GET ${key}`);
+    cluster.harness.topology.lag(0);
+    cluster.move(key === "b" ? 0 : 1, 2);
+    expect(await reader.take(1)).toEqual([ALL]);
+  });
+
+  it("all is forgotten when a leader that hangs is replaced", async () => {
+    const reader = await start();
+    await reader.call(`GET ${key}`);
+    cluster.move(key === "b" ? 0 : 1, 2, "hangs");
+    expect(await reader.take(1)).toEqual([ALL]);
+  });
+});
+
+it("BCAST tells of the keys under each prefix, from all leaders and of its own table alone", async () => {
+  const listener = await start("BCAST PREFIX {c} PREFIX d");
+  await cluster.client(0, "AUTH orders pw", "SET d 1");
+  await writer.pipeline("MSET {c}2 1 {c}1 1", "SET a 1");
+  await writer.call("SET d 1");
+  expect(await pushed(listener)).toEqual([invalidate("{c}1", "{c}2"), invalidate("d")]);
+  cluster.harness.links.cut();
+  expect((await listener.take(1))[0]).toEqual(ALL);
+});
+
+it.each([
+  ["OPTIN", "yes", "c"],
+  ["OPTOUT", "no", "d"],
+])("%s tracks by CLIENT CACHING %s, which counts for one command or transaction", async (mode, word, tracked) => {
+  const reader = await start(mode);
+  for (const lines of [
+    [`CLIENT CACHING ${word}`, "GET c", "GET d"],
+    [`CLIENT CACHING ${word}`, "MULTI", "TTL c", "GET c", "EXEC", "GET d"],
+    ["MULTI", `CLIENT CACHING ${word}`, "GET c", "EXEC", "GET d"],
+  ]) {
+    await reader.pipeline(...lines);
+    await writer.call("MSET c 1 d 1");
+    expect(await pushed(reader)).toEqual([invalidate(tracked)]);
+  }
+});
+
+it("a flush is told once, and so is a change of table", async () => {
+  const reader = await start();
+  await writer.call("MSET a 1 b 1 c 1 d 1");
+  await reader.call("GET c");
+  await writer.call("FLUSHDB");
+  expect(await pushed(reader)).toEqual([ALL]);
+  await reader.pipeline("GET c", "SELECT open", "GET d");
+  expect(await pushed(reader)).toEqual([ALL]);
+  await writer.pipeline("MSET c 1 d 1", "SELECT open", "MSET c 1 d 1");
+  expect(await pushed(reader)).toEqual([invalidate("d")]);
+});
+
+it("keys beyond tracking-table-max-keys are invalidated, the oldest first, and INFO counts the rest", async () => {
+  const reader = await start();
+  expect(await writer.call("CONFIG GET tracking-table-max-keys")).toContain(String(DEFAULT_MAX_KEYS));
+  await reader.call("MGET a b c");
+  await cluster.client(0, "CLIENT TRACKING on", "GET c");
+  await writer.call("CONFIG SET tracking-table-max-keys 1");
+  expect(await pushed(reader)).toEqual([invalidate("a"), invalidate("b")]);
+  const info = (await writer.call("INFO clients stats")) as string;
+  expect(info.match(/tracking_\w+:\d+/g)).toEqual([
+    "tracking_clients:2",
+    "tracking_total_keys:1",
+    "tracking_total_items:2",
+    "tracking_total_prefixes:0",
+  ]);
+});
+
+it("a leader that has no memory for the keys of its peers has the oldest invalidated", async () => {
+  const memory = { clientBytes: 8 * 1024 * 1024, limitBytes: Number.POSITIVE_INFINITY };
+  const first = await start("", { server: { memory } });
+  const second = await cluster.client(2, "HELLO 3", "CLIENT TRACKING on");
+  const keys = Array.from({ length: 12 }, (_, i) => `{c}${i}`.padEnd(60_000, "."));
+  await first.call(["MGET", ...keys]);
+  expect(await pushed(first)).toEqual([]);
+  await second.call(["MGET", ...keys.slice(0, 6)]);
+  expect(await first.take(1)).toEqual([invalidate(keys[0] as string)]);
+});
+
+it("no slot is listened to once the last tracker has gone", async () => {
+  const reader = await start("BCAST");
+  const listening = () => cluster.harness.nodes.filter(({ calls }) => calls.changes.listener !== undefined).length;
+  expect(listening()).toBe(3);
+  await reader.call("RESET");
+  await waitFor(() => listening() === 0);
+  expect(await reader.call("CLIENT GETREDIR")).toBe(-1);
+});
+
+it("refuses prefixes beyond its limit, and tracking while a node may not know it", async () => {
+  const reader = await start("BCAST PREFIX a");
+  const refused = await reader.call(`CLIENT TRACKING on BCAST PREFIX ${"b".repeat(MAX_PREFIX_BYTES)}`);
+  expect(refused).toEqual({ error: expect.stringContaining("too many prefixes") });
+  cluster.harness.topology.replace({ featureLevel: 1 });
+  expect(await writer.pipeline("CLIENT TRACKING on", "CLIENT TRACKING off")).toEqual([
+    { error: expect.stringContaining("wait until all nodes run") },
+    "OK",
+  ]);
+});
+
+describe.each([
+  ["the same node", 0],
+  ["another node", 2],
+])("REDIRECT to %s", (_, node) => {
+  async function redirect(): Promise<{ reader: ListeningClient; target: ListeningClient; id: unknown }> {
+    const reader = await start();
+    const target = await cluster.client(node);
+    const [id] = await target.pipeline("CLIENT ID", "SUBSCRIBE __redis__:invalidate");
+    expect(await reader.call(`CLIENT TRACKING on REDIRECT ${id}`)).toBe("OK");
+    return { reader, target, id };
+  }
+
+  it("reaches a subscriber in RESP2, and tells the reader when that is gone", async () => {
+    const { reader, target, id } = await redirect();
+    await reader.call("MGET c d");
+    await writer.call("SET c 1");
+    expect(await target.take(1)).toEqual([["message", "__redis__:invalidate", ["c"]]]);
+    target.socket.destroy();
+    await waitFor(() => cluster.node(node).server.clients.find(id as number) === undefined);
+    await writer.call("SET d 1");
+    expect(await reader.take(1)).toEqual([["tracking-redir-broken", id]]);
+  });
+
+  it("waits for the reply of the read", async () => {
+    const { reader, target } = await redirect();
+    const release = cluster.harness.links.hold("answers");
+    const reads = reader.pipeline("GET c", "GET b");
+    await waitFor(() => cluster.harness.links.arrived.includes("GET"));
+    await writer.call("SET b 1");
+    await cluster.client(1, "PING");
+    await target.call("PING");
+    expect(target.pushes).toEqual([]);
+    release();
+    expect(await reads).toEqual([null, null]);
+    expect(await target.take(1)).toEqual([["message", "__redis__:invalidate", ["b"]]]);
+  });
+
+  it("finds no connection of another table", async () => {
+    const { id } = await redirect();
+    const stranger = await cluster.client(0, "AUTH orders pw");
+    expect(await stranger.call(`CLIENT TRACKING on REDIRECT ${id}`)).toEqual({
+      error: "ERR The client ID you want redirect to does not exist",
+    });
+  });
+});
+
+it("closes the target of a REDIRECT when the link between its node and the reader's breaks", async () => {
+  const reader = await start();
+  const target = await cluster.client(2, "HELLO 3");
+  expect(await reader.call(`CLIENT TRACKING on REDIRECT ${await target.call("CLIENT ID")}`)).toBe("OK");
+  cluster.harness.links.cut();
+  await waitFor(() => target.socket.destroyed);
+});
