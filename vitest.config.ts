@@ -35,6 +35,9 @@ process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, "node_modules/.cach
 /** Well above the deadline of a wait, which says what it found where these would not. */
 const ON_WHOLE_KUBERNETES = { testTimeout: 480_000, hookTimeout: 480_000, fileParallelism: false };
 
+/** These workers hold operators and their clients, which parse the API server's JSON all the time. */
+const FEWER_COLLECTIONS = ["--max-semi-space-size=64"];
+
 function project(name: string, options: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration {
   // Node runs the sources itself, as it does in a checkout. Vite would transform each file and turn each use of an import into a call.
   const experimental = { viteModuleRunner: false, nodeLoader: false };
@@ -53,9 +56,9 @@ export default defineConfig({
         setupFiles: ["test/support/unit-setup.ts"],
         testTimeout: hangLimitMs(),
       }),
-      project("kube", { include: [CONTROL_PLANE] }),
+      project("kube", { include: [CONTROL_PLANE], execArgv: FEWER_COLLECTIONS }),
       project("e2e", { include: [E2E] }),
-      project("sweep", { include: [SWEEP], testTimeout: 120_000 }),
+      project("sweep", { include: [SWEEP], execArgv: FEWER_COLLECTIONS, testTimeout: 120_000 }),
       project("cluster", { include: [CLUSTER], exclude: [CLUSTER_MORE, CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
       project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),
       project("cluster-long", { include: [CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
