@@ -12,15 +12,24 @@ import { ScanJoin } from "../commands/scan-join.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { slotOf } from "../meta/slot.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
+import { isErrorReply, lineEnd } from "../resp/reply-scan.ts";
 import type { CommandShape } from "./command-shape.ts";
 import type { RouteTable } from "./core/route.ts";
 import { joinParts, splitByKeys } from "./fan-out.ts";
 import { KeyRangeWalk } from "./key-range-walk.ts";
 import type { CallWorld } from "./open-call.ts";
 import { Parts } from "./parts.ts";
-import { errorReply } from "./refusals.ts";
+import { errorReply, execAbortText } from "./refusals.ts";
 import { render } from "./replies.ts";
-import { commandCall, LED_SLOTS, type RunningTask, type Task, type TaskCall, taskCall } from "./slot-call.ts";
+import {
+  batchCall,
+  commandCall,
+  LED_SLOTS,
+  type RunningTask,
+  type Task,
+  type TaskCall,
+  taskCall,
+} from "./slot-call.ts";
 import type { TableView } from "./tables.ts";
 
 /** Slots that are visited without letting others run in between. */
@@ -49,6 +58,7 @@ export class SplitCalls {
     return taskOf(what, this.#world.routes.self, (reply) => {
       if (over === "keys") return this.#runByKeys(what, reply);
       if (what.shape.isWalk) return this.#walkTable(what, reply);
+      if (what.shape.isWrite && what.table.isTogether) return { reply: this.#runAsOne(what) };
       return { reply: over === "cursor" ? this.#scan(what) : this.#runOnLeaders(what) };
     });
   }
@@ -98,6 +108,14 @@ export class SplitCalls {
       return { reply: replies.then((all) => render(protocol, (into) => join(all, into))) };
     join(replies, reply);
     return undefined;
+  }
+
+  /** As an EXEC of this one command, since a SWAPDB that ended halfway could not be repeated. */
+  async #runAsOne({ table, protocol, shape: { command }, argv }: TableCommand): Promise<Buffer> {
+    const call = batchCall({ table, slot: 0, protocol }, [{ command, argv }], undefined);
+    const [reply] = (await new Parts(this.#world).ask([call])) as [Buffer];
+    if (!isErrorReply(reply)) return reply.subarray(lineEnd(reply, 0));
+    return Buffer.from(reply.toString().replace(execAbortText(""), ""));
   }
 
   async #runOnLeaders(what: TableCommand): Promise<Buffer> {

@@ -84,6 +84,20 @@ describe.each([
     await client.expect("*2\r\n:1\r\n:1\r\n");
   });
 
+  it("a SWAPDB waits for all slots, too", async () => {
+    await start();
+    const [client, other] = [await harness.raw(node), await harness.raw(0)];
+    await client.send(command("SET", "a", 1)).expect("+OK\r\n");
+    const late = harness.executors.find(TABLE, slotOfName("b"));
+    if (late) late.isServing = false;
+    await client.send(command("PING") + command("SWAPDB", 0, 1)).expect("+PONG\r\n");
+    for (let count = 0; count < 5; count++) await other.send(command("EXISTS", "a")).expect(":1\r\n");
+    if (late) late.isServing = true;
+    await client
+      .send(command("EXISTS", "a") + command("SWAPDB", 0, 99))
+      .expect("+OK\r\n:0\r\n-ERR DB index is out of range\r\n");
+  });
+
   it("what was queued before the table was spread is refused as a whole", async () => {
     await start();
     const client = await harness.raw(node);
