@@ -1,0 +1,53 @@
+/** Bytes that a host function collects for one Lua string. They count as memory of the script. */
+
+import { copyRange } from "../base/bytes.ts";
+import type { LuaMachine } from "./machine.ts";
+
+const INITIAL_BYTES = 512;
+
+export class Output {
+  buf = Buffer.allocUnsafe(INITIAL_BYTES);
+  length = 0;
+  readonly #lua: LuaMachine;
+
+  constructor(lua: LuaMachine) {
+    this.#lua = lua;
+  }
+
+  /** Makes room for so many more bytes, and gives where they begin. It may replace `buf`. */
+  take(sizeBytes: number): number {
+    const at = this.length;
+    if (at + sizeBytes > this.buf.length) this.#grow(at + sizeBytes);
+    this.length += sizeBytes;
+    return at;
+  }
+
+  byte(value: number): void {
+    const at = this.take(1);
+    this.buf[at] = value;
+  }
+
+  /** One byte for each character. */
+  text(text: string): void {
+    const at = this.take(text.length);
+    for (let i = 0; i < text.length; i++) this.buf[at + i] = text.charCodeAt(i);
+  }
+
+  bytes(from: Buffer, start = 0, end = from.length): void {
+    const at = this.take(end - start);
+    copyRange(from, start, end, this.buf, at);
+  }
+
+  /** Pushes the string. */
+  push(): void {
+    this.#lua.pushBytes(this.buf, 0, this.length);
+  }
+
+  #grow(neededBytes: number): void {
+    const sizeBytes = Math.max(neededBytes, 2 * this.buf.length);
+    this.#lua.supervisor.requireMemory(this.#lua.grownBytes + neededBytes, sizeBytes);
+    const old = this.buf;
+    this.buf = Buffer.allocUnsafe(sizeBytes);
+    old.copy(this.buf, 0, 0, this.length);
+  }
+}

@@ -1,0 +1,129 @@
+/** What a script returns, as a reply. No metamethod is called. Source: "Data type conversion" in Redis's Lua API reference. */
+
+import type { Protocol, ReplyWriter } from "../resp/reply.ts";
+import { toInt64, untilZero } from "./arguments.ts";
+import { TYPE } from "./lua-api.ts";
+import type { LuaMachine } from "./machine.ts";
+import { trimLineEnds } from "./reply-to-lua.ts";
+
+/** What lies deeper becomes an error, which also ends a table that contains itself. */
+export const MAX_REPLY_DEPTH = 1_000;
+/** The size of a reply is compared with the script's memory each time that it has grown by so much. */
+const MEASURE_BYTES = 1024 * 1024;
+
+export class ReplyFromLua {
+  readonly #lua: LuaMachine;
+  readonly #reply: ReplyWriter;
+  /** What the script chose with `redis.setresp`. */
+  readonly #protocol: Protocol;
+  readonly #start: number;
+  #grantedBytes = MEASURE_BYTES;
+
+  constructor(lua: LuaMachine, reply: ReplyWriter, protocol: Protocol) {
+    this.#lua = lua;
+    this.#reply = reply;
+    this.#protocol = protocol;
+    this.#start = reply.length;
+  }
+
+  /** Writes the value at an index from the bottom of the stack, and leaves the stack as it is. */
+  write(index: number, depth = 0): void {
+    const lua = this.#lua;
+    const reply = this.#reply;
+    const type = lua.type(index);
+    if (type === TYPE.string) {
+      const pointer = lua.pointerTo(index);
+      reply.bulk(lua.heap, pointer, pointer + lua.length);
+    } else if (type === TYPE.number) {
+      const value = lua.number(index);
+      reply.integer(Math.abs(value) < 2 ** 53 ? Math.trunc(value) : toInt64(value));
+    } else if (type === TYPE.boolean) {
+      const isTrue = lua.api.lua_toboolean(lua.state, index) !== 0;
+      if (this.#protocol === 3) reply.boolean(isTrue);
+      else if (isTrue) reply.integer(1);
+      else reply.nil();
+    } else if (type !== TYPE.table) reply.nil();
+    else if (depth >= MAX_REPLY_DEPTH || !lua.hasRoom(6)) reply.error("ERR reached lua stack limit");
+    else {
+      const { top } = lua;
+      if (!this.#writeMarked(index, depth + 1)) this.#writeArray(index, depth + 1);
+      lua.api.lua_settop(lua.state, top);
+    }
+    if (reply.length - this.#start > this.#grantedBytes) {
+      this.#grantedBytes = reply.length - this.#start + MEASURE_BYTES;
+      lua.supervisor.requireMemory(this.#grantedBytes, MEASURE_BYTES);
+      lua.askSoon();
+    }
+  }
+
+  /** Writes a table that has a field which names a type of reply. False for any other. */
+  #writeMarked(index: number, depth: number): boolean {
+    const lua = this.#lua;
+    const reply = this.#reply;
+    if (this.#has(index, "err", TYPE.string)) reply.error(trimLineEnds(untilZero(lua.text(-1))));
+    else if (this.#has(index, "ok", TYPE.string)) this.#writeLine("+", untilZero(lua.text(-1)));
+    else if (this.#has(index, "double", TYPE.number)) reply.double(lua.number(-1));
+    else if (this.#has(index, "big_number", TYPE.string)) {
+      if (reply.protocol === 3) this.#writeLine("(", lua.text(-1));
+      else reply.bulk(Buffer.from(oneLine(lua.text(-1)), "latin1"));
+    } else if (this.#has(index, "verbatim_string", TYPE.table) && this.#writeVerbatim(lua.top)) return true;
+    else if (this.#has(index, "map", TYPE.table)) this.#writeMembers(true, depth);
+    else if (this.#has(index, "set", TYPE.table)) this.#writeMembers(false, depth);
+    else return false;
+    return true;
+  }
+
+  /** Pushes the field if it has the type. */
+  #has(index: number, name: string, type: number): boolean {
+    if (this.#lua.getField(index, name) === type) return true;
+    this.#lua.pop();
+    return false;
+  }
+
+  #writeArray(index: number, depth: number): void {
+    const lua = this.#lua;
+    const { api, state } = lua;
+    const above = lua.top + 1;
+    let count = 0;
+    for (api.lua_rawgeti(state, index, 1); lua.type(-1) !== TYPE.nil; api.lua_rawgeti(state, index, ++count + 1))
+      lua.pop();
+    lua.pop();
+    this.#reply.array(count);
+    for (let i = 1; i <= count; i++, lua.pop()) {
+      api.lua_rawgeti(state, index, i);
+      this.write(above, depth);
+    }
+  }
+
+  /** Of the table on top of the stack. */
+  #writeMembers(isMap: boolean, depth: number): void {
+    const lua = this.#lua;
+    const table = lua.top;
+    let count = 0;
+    for (lua.pushNil(); lua.next(table); lua.pop()) count++;
+    if (isMap) this.#reply.map(count);
+    else this.#reply.set(count);
+    for (lua.pushNil(); lua.next(table); lua.pop()) {
+      this.write(table + 1, depth);
+      if (isMap) this.write(table + 2, depth);
+    }
+  }
+
+  #writeVerbatim(index: number): boolean {
+    const lua = this.#lua;
+    if (!this.#has(index, "format", TYPE.string) || !this.#has(index, "string", TYPE.string)) return false;
+    const text = `${untilZero(lua.text(-2)).slice(0, 3).padEnd(3)}:${lua.text(-1)}`;
+    if (this.#reply.protocol === 2) this.write(lua.top);
+    else this.#reply.raw(Buffer.from(`=${text.length}\r\n${text}\r\n`, "latin1"));
+    return true;
+  }
+
+  #writeLine(type: string, text: string): void {
+    if (type === "+" && text === "OK") this.#reply.ok();
+    else this.#reply.raw(Buffer.from(`${type}${oneLine(text)}\r\n`, "latin1"));
+  }
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/[\r\n]/g, " ");
+}

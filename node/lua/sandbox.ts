@@ -1,0 +1,329 @@
+/**
+ * A Lua machine with Redis's libraries, in which scripts or functions of one table run, one at a time. All globals are
+ * read-only, and reading one that does not exist is an error.
+ *
+ * Scripts run on a thread of their own. Where the world throws, that thread is dropped and the sandbox stays usable, which makes
+ * beginning again cheap. Where the machine is broken, so is the sandbox, and its owner makes a new one.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import { typeNameAt, untilZero } from "./arguments.ts";
+import { BIT_LIBRARY } from "./bit.ts";
+import { pushCjson } from "./cjson.ts";
+import { CMSGPACK_LIBRARY } from "./cmsgpack.ts";
+import { COUNT_KIB, DEBUG_RECORD, GLOBALS, REGISTRY, TYPE } from "./lua-api.ts";
+import { type HostFunction, LuaError, LuaMachine } from "./machine.ts";
+import { LuaRandom } from "./random.ts";
+import { EVAL_FIELDS, RedisLibrary, type ScriptWorld } from "./redis-library.ts";
+import { type RegisteredFunctions, registerFunction } from "./registration.ts";
+import { ReplyFromLua } from "./reply-from-lua.ts";
+import { trimLineEnds } from "./reply-to-lua.ts";
+import { intercept, openStandardLibraries, PRELUDE, spoilCompiledChunk } from "./standard-library.ts";
+import { STRUCT_LIBRARY } from "./struct.ts";
+
+export type ScriptKind = "eval" | "function";
+
+/** One run of a compiled script or of a registered function. */
+export interface Invocation {
+  readonly reference: number;
+  /** The SHA-1 or the function's name, for errors. */
+  readonly name: string;
+  /** EVAL or FCALL: the keys begin at argument 3, and the other arguments follow them. */
+  readonly argv: Argv;
+  readonly keyCount: number;
+  readonly seed: number;
+}
+
+const FIRST_KEY = 3;
+const PRELUDE_NAME = "=prelude";
+/** The worker's stack has the error handler at 1, and a function or its result here. */
+const RESULT = 2;
+/** On the main thread's stack: the worker, and for functions their globals, its metatable, and what it shows during a load. */
+const [WORKER, FUNCTION_GLOBALS, FUNCTION_METATABLE, LOAD_GLOBALS] = [1, 2, 3, 4];
+
+/** The world between two scripts, which keeps nothing of the last one alive. */
+const NO_WORLD: ScriptWorld = {
+  wantsPause: () => false,
+  pause: () => Promise.resolve(),
+  requireMemory: () => {},
+  call: (_, reply) => reply.error("ERR redis.call/pcall can only be called inside a script invocation"),
+  mayCall: () => false,
+  log: () => {},
+};
+
+export class Sandbox {
+  readonly #kind: ScriptKind;
+  readonly #lua = new LuaMachine(NO_WORLD);
+  readonly #main = this.#lua.state;
+  readonly #redis = new RedisLibrary(NO_WORLD);
+  readonly #random = new LuaRandom();
+  readonly #debugRecord = this.#lua.api.malloc(DEBUG_RECORD.sizeBytes);
+  readonly #debugRequest = this.#constant("Sl");
+  readonly #chunkName: number;
+  #worker = 0;
+  #loading: RegisteredFunctions | undefined;
+  /** Where the last error was raised, as `@chunk:line`. */
+  #errorPlace: string | undefined;
+
+  constructor(kind: ScriptKind) {
+    const lua = this.#lua;
+    this.#kind = kind;
+    this.#chunkName = this.#constant(kind === "eval" ? "@user_script" : "@user_function");
+    lua.pushNil();
+    this.#openLibraries();
+    if (kind === "function") this.#pushFunctionGlobals();
+    this.#startWorker();
+  }
+
+  get isBroken(): boolean {
+    return this.#lua.isBroken;
+  }
+
+  get grownBytes(): number {
+    return this.#lua.grownBytes;
+  }
+
+  /** What Lua's objects take, garbage included. */
+  get usedBytes(): number {
+    return 1024 * this.#lua.api.lua_gc(this.#main, COUNT_KIB, 0);
+  }
+
+  /** Gives the reference of a script, or the syntax error. */
+  compile(source: string, world: ScriptWorld): number | string {
+    const lua = this.#lua;
+    return this.#within(world, () => this.#pushChunk(source) ?? lua.api.luaL_ref(lua.state, REGISTRY));
+  }
+
+  /** Runs the code of a library. Gives the functions that it has registered, or the error. */
+  load(source: string, world: ScriptWorld): RegisteredFunctions | string {
+    const lua = this.#lua;
+    const functions: RegisteredFunctions = new Map();
+    const error = this.#within(world, () => {
+      const syntaxError = this.#pushChunk(source);
+      if (syntaxError !== undefined) return `Error compiling function: ${syntaxError}`;
+      lua.api.lua_pushvalue(this.#main, FUNCTION_GLOBALS);
+      lua.api.lua_xmove(this.#main, lua.state, 1);
+      lua.api.lua_setfenv(lua.state, RESULT);
+      this.#setLoading(functions);
+      const status = lua.call(0);
+      this.#setLoading(undefined);
+      return status === 0 ? undefined : `Error registering functions: ${this.#errorText()}`;
+    });
+    if (error !== undefined) this.release(functions);
+    return error ?? functions;
+  }
+
+  release(functions: RegisteredFunctions): void {
+    for (const { reference } of functions.values()) this.#lua.api.luaL_unref(this.#main, REGISTRY, reference);
+  }
+
+  /** Writes what the script returns, or its error. @throws what the world throws, and the machine's traps. */
+  run(invocation: Invocation, world: ScriptWorld, reply: ReplyWriter): void {
+    this.#within(world, () => this.#writeResult(this.#lua.call(this.#pushCall(invocation)), invocation.name, reply));
+  }
+
+  /** As `run`, for a script that the world may pause. Nothing else may use the sandbox until it has ended. */
+  async runPausable(invocation: Invocation, world: ScriptWorld, reply: ReplyWriter): Promise<void> {
+    const lua = this.#lua;
+    this.#enter(world);
+    try {
+      const status = await lua.callPausable(lua.asHost(() => this.#pushCall(invocation)));
+      lua.asHost(() => this.#writeResult(status, invocation.name, reply));
+    } catch (thrown) {
+      lua.isBroken = true;
+      throw thrown;
+    }
+    this.#leave();
+  }
+
+  #within<Result>(world: ScriptWorld, work: () => Result): Result {
+    this.#enter(world);
+    try {
+      return work();
+    } catch (thrown) {
+      this.#lua.recover(thrown);
+      if (this.#loading !== undefined) this.#lua.isBroken = true;
+      this.#enter(NO_WORLD);
+      if (!this.isBroken) this.#startWorker();
+      throw thrown;
+    } finally {
+      this.#leave();
+    }
+  }
+
+  #enter(world: ScriptWorld): void {
+    this.#lua.supervisor = world;
+    this.#redis.world = world;
+    this.#redis.protocol = 2;
+    this.#errorPlace = undefined;
+  }
+
+  #leave(): void {
+    this.#enter(NO_WORLD);
+    if (!this.isBroken) this.#lua.api.lua_settop(this.#worker, RESULT - 1);
+  }
+
+  /** Gives the syntax error where there is no function to push. */
+  #pushChunk(source: string, name = this.#chunkName): string | undefined {
+    const lua = this.#lua;
+    lua.pushText(source);
+    spoilCompiledChunk(lua, lua.top);
+    const status = lua.api.luaL_loadbuffer(lua.state, lua.pointerTo(-1), lua.length, name);
+    lua.api.lua_remove(lua.state, -2);
+    return status === 0 ? undefined : lua.text(-1);
+  }
+
+  /** Pushes the function and its arguments, and gives their count. */
+  #pushCall({ reference, argv, keyCount, seed }: Invocation): number {
+    const lua = this.#lua;
+    this.#random.reseed(seed);
+    lua.api.lua_rawgeti(lua.state, REGISTRY, reference);
+    this.#pushArguments(argv, FIRST_KEY, FIRST_KEY + keyCount);
+    this.#pushArguments(argv, FIRST_KEY + keyCount, argv.count);
+    if (this.#kind === "function") return 2;
+    // A script may have given its thread other globals with setfenv.
+    lua.api.lua_xmove(lua.state, this.#main, 2);
+    lua.state = this.#main;
+    lua.setReadOnly(GLOBALS, false);
+    lua.setField(GLOBALS, "ARGV");
+    lua.setField(GLOBALS, "KEYS");
+    lua.setReadOnly(GLOBALS, true);
+    lua.state = this.#worker;
+    return 0;
+  }
+
+  #pushArguments(argv: Argv, first: number, end: number): void {
+    const lua = this.#lua;
+    lua.pushTable(end - first);
+    for (let index = first; index < end; index++) {
+      lua.pushBytes(argv.buf, argv.start(index), argv.end(index));
+      lua.api.lua_rawseti(lua.state, -2, index - first + 1);
+    }
+  }
+
+  #writeResult(status: number, name: string, reply: ReplyWriter): void {
+    if (status === 0) new ReplyFromLua(this.#lua, reply, this.#redis.protocol).write(RESULT);
+    else reply.error(this.#errorText() + (this.#errorPlace ? ` script: ${name}, on ${this.#errorPlace}.` : ""));
+  }
+
+  #errorText(): string {
+    const lua = this.#lua;
+    const type = lua.type(RESULT);
+    if (type === TYPE.table) {
+      lua.getField(RESULT, "err");
+      return lua.isText(-1) ? trimLineEnds(untilZero(lua.text(-1))) : "ERR unknown error";
+    }
+    if (type === TYPE.boolean) return `ERR ${lua.api.lua_toboolean(lua.state, RESULT) !== 0}`;
+    return `ERR ${lua.isText(RESULT) ? untilZero(lua.text(RESULT)) : typeNameAt(lua, RESULT)}`;
+  }
+
+  /** The handler of errors that no `pcall` catches. It notes the innermost place in the user's code. */
+  readonly #noteErrorPlace: HostFunction = (lua) => {
+    const record = this.#debugRecord;
+    for (let level = 1; this.#errorPlace === undefined && lua.api.lua_getstack(lua.state, level, record); level++) {
+      lua.api.lua_getinfo(lua.state, this.#debugRequest, record);
+      const start = lua.heap.readUInt32LE(record + DEBUG_RECORD.source);
+      const source = lua.heap.toString("latin1", start, lua.heap.indexOf(0, start));
+      const line = lua.heap.readInt32LE(record + DEBUG_RECORD.line);
+      if (line >= 0 && source !== PRELUDE_NAME) this.#errorPlace = `${source}:${line}`;
+    }
+    return 1;
+  };
+
+  #startWorker(): void {
+    const lua = this.#lua;
+    this.#worker = lua.api.lua_newthread(this.#main);
+    lua.api.lua_replace(this.#main, WORKER);
+    lua.state = this.#worker;
+    lua.pushFunction(this.#noteErrorPlace);
+  }
+
+  #openLibraries(): void {
+    const lua = this.#lua;
+    openStandardLibraries(lua);
+    intercept(lua, ["coroutine", "running"], () => {
+      if (lua.state !== this.#worker) return undefined;
+      lua.pushNil();
+      return 1;
+    });
+    const redis = { ...this.#redis.fields(), ...(this.#kind === "eval" ? EVAL_FIELDS : {}) };
+    const libraries = { redis, bit: BIT_LIBRARY, struct: STRUCT_LIBRARY, cmsgpack: CMSGPACK_LIBRARY };
+    for (const [name, fields] of Object.entries(libraries)) {
+      lua.pushTable();
+      lua.setFields(fields);
+      lua.setField(GLOBALS, name);
+    }
+    pushCjson(lua);
+    lua.setField(GLOBALS, "cjson");
+    lua.getField(GLOBALS, "math");
+    lua.setFields(this.#random.library);
+    this.#pushChunk(PRELUDE, this.#constant(PRELUDE_NAME));
+    lua.api.lua_pcall(lua.state, 0, 0, 0);
+    lua.api.lua_pushvalue(lua.state, GLOBALS);
+    refuseMissingFields(lua);
+    freeze(lua);
+    lua.pushText("");
+    lua.api.lua_getmetatable(lua.state, -1);
+    freeze(lua);
+    lua.api.lua_settop(lua.state, WORKER);
+  }
+
+  /** Functions keep the globals that their library was loaded with. So those are empty, and show one table or another. */
+  #pushFunctionGlobals(): void {
+    const lua = this.#lua;
+    lua.pushTable();
+    lua.pushTable();
+    lua.api.lua_pushvalue(lua.state, FUNCTION_METATABLE);
+    lua.api.lua_setmetatable(lua.state, FUNCTION_GLOBALS);
+    lua.setReadOnly(FUNCTION_GLOBALS, true);
+    lua.pushTable();
+    lua.pushTable();
+    lua.setFields({ ...this.#redis.commonFields(), register_function: () => registerFunction(lua, this.#loading) });
+    refuseMissingFields(lua);
+    lua.setField(LOAD_GLOBALS, "redis");
+    refuseMissingFields(lua);
+    freeze(lua);
+  }
+
+  #setLoading(functions: RegisteredFunctions | undefined): void {
+    const lua = this.#lua;
+    this.#loading = functions;
+    lua.state = this.#main;
+    lua.setReadOnly(FUNCTION_METATABLE, false);
+    lua.api.lua_pushvalue(lua.state, functions === undefined ? GLOBALS : LOAD_GLOBALS);
+    lua.setField(FUNCTION_METATABLE, "__index");
+    lua.setReadOnly(FUNCTION_METATABLE, true);
+    lua.state = this.#worker;
+  }
+
+  /** A string for C that is never freed. */
+  #constant(text: string): number {
+    const pointer = this.#lua.api.malloc(text.length + 1);
+    this.#lua.heap.write(`${text}\0`, pointer, "latin1");
+    return pointer;
+  }
+}
+
+function refuseMissingField(lua: LuaMachine): number {
+  if (!lua.isText(2)) throw new LuaError("Second argument to luaProtectedTableError must be a string or number");
+  throw new LuaError(`Script attempted to access nonexistent global variable '${untilZero(lua.text(2))}'`);
+}
+
+/** Of the table on top of the stack. */
+function refuseMissingFields(lua: LuaMachine): void {
+  lua.pushTable();
+  lua.setFields({ __index: refuseMissingField });
+  lua.api.lua_setmetatable(lua.state, -2);
+}
+
+/** Makes the table on top of the stack read-only, with all tables that can be reached from it. */
+function freeze(lua: LuaMachine): void {
+  if (lua.type(-1) !== TYPE.table || lua.isReadOnly(-1)) return;
+  lua.setReadOnly(-1, true);
+  lua.hasRoom(3);
+  for (lua.pushNil(); lua.next(-2); lua.pop()) freeze(lua);
+  if (lua.api.lua_getmetatable(lua.state, -1) === 0) return;
+  freeze(lua);
+  lua.pop();
+}

@@ -1,0 +1,99 @@
+/**
+ * Instructions of WebAssembly: those that interpreter-module.ts writes, and a walk over a function's body that changes
+ * its calls and adds to its loops. The walk knows the instructions of WebAssembly 1.0 with sign extension, and refuses others.
+ */
+
+import { assert } from "../base/assert.ts";
+import { type Bytes, signed, unsigned, WasmReader } from "./wasm-binary.ts";
+
+export const I32 = 0x7f;
+const NO_RESULT = 0x40;
+const LOOP = 0x03;
+const END = 0x0b;
+const BRANCH_TABLE = 0x0e;
+const CALL = 0x10;
+
+export const op = {
+  constant: (value: number): Bytes => [0x41, ...signed(value)],
+  local: (index: number): Bytes => [0x20, index],
+  setLocal: (index: number): Bytes => [0x21, index],
+  global: (index: number): Bytes => [0x23, index],
+  setGlobal: (index: number): Bytes => [0x24, index],
+  call: (index: number): Bytes => [CALL, ...unsigned(index)],
+  callIndirect: (type: number): Bytes => [0x11, ...unsigned(type), 0],
+  loadByte: (offset: number): Bytes => [0x2d, 0, offset],
+  when: (...body: Bytes[]): Bytes => [0x04, NO_RESULT, ...body.flat(), END],
+  /** Runs `body`, and goes on behind it if that throws the tag. */
+  catching: (tag: number, ...body: Bytes[]): Bytes => [
+    ...[0x02, NO_RESULT, 0x1f, NO_RESULT, 1, 0, tag, 0],
+    ...body.flat(),
+    ...[END, END],
+  ],
+  throw: (tag: number): Bytes => [0x08, tag],
+  return: [0x0f],
+  drop: [0x1a],
+  isLess: [0x48],
+  isAtLeast: [0x4e],
+  subtract: [0x6b],
+  and: [0x71],
+  shiftRight: [0x76],
+  truncateSaturating: [0xfc, 2],
+  copyMemory: [0xfc, 10, 0, 0],
+} as const;
+
+/** The body of a function that has one local number beside its parameters. */
+export function functionBody(...code: Bytes[]): Buffer {
+  return Buffer.from([1, 1, I32, ...code.flat(), END]);
+}
+
+export interface BodyChanges {
+  /** Runs before the function's own code. */
+  readonly prologue: Bytes;
+  /** Runs each time that a loop begins a round. */
+  readonly inLoops: Bytes;
+  readonly callee: (index: number) => number;
+}
+
+export function changeBody(body: Buffer, { prologue, inLoops, callee }: BodyChanges): Buffer {
+  const reader = new WasmReader(body);
+  reader.vector(() => [reader.number(), reader.byte()]);
+  const changed = [...body.subarray(0, reader.at), ...prologue];
+  while (!reader.isAtEnd) {
+    const start = reader.at;
+    const opcode = reader.byte();
+    if (opcode === CALL) changed.push(...op.call(callee(reader.number())));
+    else {
+      skipOperands(reader, opcode);
+      for (let at = start; at < reader.at; at++) changed.push(body[at] as number);
+      if (opcode === LOOP) changed.push(...inLoops);
+    }
+  }
+  return Buffer.from(changed);
+}
+
+/** The functions that a body calls, in the order of its code. */
+export function calleesOf(body: Buffer): number[] {
+  const callees: number[] = [];
+  const callee = (index: number) => callees.push(index);
+  changeBody(body, { prologue: [], inLoops: [], callee });
+  return callees;
+}
+
+function skipOperands(reader: WasmReader, opcode: number): void {
+  if (opcode === 0x43) reader.at += 4;
+  else if (opcode === 0x44) reader.at += 8;
+  else {
+    const count = opcode === BRANCH_TABLE ? reader.number() + 1 : countNumbers(opcode);
+    for (let i = 0; i < count; i++) reader.number();
+  }
+}
+
+/** How many LEB128 numbers follow an opcode. */
+function countNumbers(opcode: number): number {
+  const isIn = (first: number, last: number) => opcode >= first && opcode <= last;
+  if (isIn(0x20, 0x24) || isIn(0x3f, 0x42) || isIn(0x02, 0x04) || isIn(0x0c, 0x0d)) return 1;
+  if (isIn(0x28, 0x3e) || opcode === 0x11) return 2;
+  const isPlain = isIn(0x45, 0xc4) || isIn(0x00, 0x01) || isIn(0x1a, 0x1b) || [0x05, END, 0x0f].includes(opcode);
+  assert(isPlain, "the interpreter uses only instructions that are known here");
+  return 0;
+}

@@ -1,0 +1,29 @@
+/** The types of what is used here of the global `WebAssembly`, which TypeScript has only among those of browsers. */
+
+export type WasmModule = object;
+
+export interface WasmMemory {
+  readonly buffer: ArrayBuffer;
+  grow(pageCount: number): number;
+}
+
+export interface WasmTable {
+  /** Gives the index of the first new element. */
+  grow(count: number, value: unknown): number;
+}
+
+interface WebAssemblyApi {
+  readonly Module: {
+    new (binary: Uint8Array): WasmModule;
+    imports(module: WasmModule): readonly { readonly module: string; readonly name: string }[];
+  };
+  readonly Instance: new (module: WasmModule, imports: object) => { readonly exports: unknown };
+  readonly RuntimeError: new (message: string) => Error;
+  /** An import that suspends its caller until its promise settles. */
+  readonly Suspending: new (
+    wait: () => Promise<void>,
+  ) => object;
+  promising<Arguments extends unknown[]>(run: (...all: Arguments) => number): (...all: Arguments) => Promise<number>;
+}
+
+export const webAssembly = Reflect.get(globalThis, "WebAssembly") as WebAssemblyApi;
