@@ -307,6 +307,7 @@ class PikaNode implements RunningNode {
         openFiles,
         idleSeconds,
         slowLogMicros: slowlogMicros,
+        scripts: this.#options,
         cacheBytes: memory.cacheBytes,
         memory: { clientBytes: memory.clientBytes, limitBytes: this.#limits.memoryLimit },
       },

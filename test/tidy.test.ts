@@ -13,6 +13,7 @@ import { exportedNames, listPaths, readSources, type SourceFile } from "./suppor
 
 const FORMATS = ["node/base", "node/resp", "node/meta", "node/wire"];
 const DATA = [...FORMATS, "node/engine", "node/binlog", "node/datatypes", "node/commands", "node/shard"];
+const SCRIPTS = ["node/lua", "node/scripts"];
 const PLANE = [...DATA, "node/data-plane.ts"];
 const SERVING = [...PLANE, "node/peers", "node/replication", "node/calls", "node/clients", "node/options"];
 
@@ -35,11 +36,13 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "node/datatypes",
     "node/commands",
   ],
+  "node/lua": ["node/base", "node/resp"],
+  "node/scripts": ["node/base", "node/resp", "node/meta", "node/datatypes", "node/commands", "node/lua"],
   "node/data-plane.ts": [...DATA, "node/options"],
   "node/peers": ["node/base", "node/meta", "node/wire"],
   "node/replication": [...FORMATS, "node/engine", "node/binlog", "node/shard", "node/peers"],
-  "node/calls": [...FORMATS, "node/engine", "node/commands", "node/shard", "node/peers"],
-  "node/clients": [...DATA, "node/calls", "node/options"],
+  "node/calls": [...FORMATS, ...SCRIPTS, "node/engine", "node/commands", "node/shard", "node/peers"],
+  "node/clients": [...DATA, ...SCRIPTS, "node/calls", "node/options"],
   "node/options": ["node/base"],
   "node/limits": [...PLANE, "node/options"],
   "node/standalone": [...DATA, "node/calls"],

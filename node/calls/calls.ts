@@ -29,6 +29,7 @@ import { Parts } from "./parts.ts";
 import { PeerRequests } from "./peer-requests.ts";
 import { ReplicaWaits, type WaitFollowers } from "./replica-waits.ts";
 import { Routes } from "./routes.ts";
+import { Scripting } from "./scripts/scripting.ts";
 import type { SlotCall } from "./slot-call.ts";
 import { SplitCalls, type TableCommand } from "./split.ts";
 import { SpreadWait, type SpreadWaitDeps } from "./spread-wait.ts";
@@ -67,6 +68,7 @@ export class Calls implements Service {
   readonly held: HeldReplies;
   readonly followerReads: FollowerReads;
   readonly answerer: Answerer;
+  readonly scripting: Scripting;
   readonly #world: CallWorld;
   readonly #lookouts: Lookouts;
   readonly #deps: CallsDeps;
@@ -80,13 +82,31 @@ export class Calls implements Service {
     const turn = new Turn(() => this.#append(), deps.fatal, held);
     const backlog = new Backlog(clock, turn);
     const blocked = new BlockedCalls(clock, executors);
-    const local = new LocalSlots({ self, clock, log, executors, turn, backlog, blocked, held, writeDelayMs });
+    const scripting = new Scripting({
+      ...{ clock, log, executors, backlog, routes, bus: this.bus, tables: this.tables },
+      attempt: (call, pace, reply) => local.attempt(call, pace, reply),
+      ask: (call) => this.ask(call),
+    });
+    const ofScripts = { holds: scripting.holds, scripts: scripting.runner };
+    const local: LocalSlots = new LocalSlots({
+      self,
+      clock,
+      log,
+      executors,
+      turn,
+      backlog,
+      blocked,
+      held,
+      writeDelayMs,
+      ...ofScripts,
+    });
     const longRuns = new LongRuns({ clock, backlog, blocked, rests: new Rests(clock, deps.coreWaitMs) });
     const asker = new Asker(clock);
-    const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, asker, held, writeDelayMs };
+    const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, scripting, asker, held, writeDelayMs };
     this.#deps = deps;
     this.#world = world;
     this.#lookouts = new Lookouts(world);
+    this.scripting = scripting;
     this.routes = routes;
     this.local = local;
     this.lease = executors.lease;

@@ -8,12 +8,15 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { ScriptNeed } from "../scripts/attendance.ts";
+import type { ScriptRunner } from "../scripts/script-runner.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import type { Backlog } from "./backlog.ts";
 import type { BlockedCalls } from "./blocked.ts";
 import type { CallOrigin } from "./call-origin.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import { execAbortText, failureText } from "./refusals.ts";
+import type { TableHolds } from "./scripts/table-holds.ts";
 import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
 import type { Turn } from "./turn.ts";
 
@@ -26,7 +29,8 @@ const HEAVY_BYTES = 64 * 1024;
  * `done`: the reply is written, and may leave once the turn is in the log. A running task gives its reply later.
  * In all other cases nothing has happened. `miss`, `block`, `long`: as the executor said. `elsewhere`: this node does not
  * serve the slot. `turnFull`, `backlog`: others have used up this turn. `delayed`: the database is behind.
- * `fewFollowers`: the slot has fewer than its table wants for a write.
+ * `fewFollowers`: the slot has fewer than its table wants for a write. `held`: a long script has the table.
+ * With a `need`, a script of the call has interrupted it.
  */
 export type Attempt =
   | Exclude<Outcome, "refused">
@@ -35,6 +39,8 @@ export type Attempt =
   | "backlog"
   | "delayed"
   | "fewFollowers"
+  | "held"
+  | { readonly need: ScriptNeed }
   | RunningTask;
 
 /** How the calls of one lane give way to others. */
@@ -57,6 +63,8 @@ export interface LocalSlotsDeps {
   readonly backlog: Backlog;
   readonly blocked: BlockedCalls;
   readonly held: HeldReplies;
+  readonly holds: Pick<TableHolds, "isAny" | "check">;
+  readonly scripts: Pick<ScriptRunner, "takeNeed">;
   /** By how much the next write is to be put off because the database is behind, ms. */
   readonly writeDelayMs: () => number;
 }
@@ -74,6 +82,8 @@ export class LocalSlots {
     const deps = this.#deps;
     const executor = call.kind === "task" ? undefined : deps.executors.find(call.table.id, call.slot);
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
+    const hold = deps.holds.isAny ? deps.holds.check(call) : undefined;
+    if (hold !== undefined) return hold === "held" ? hold : refuse(call, hold, reply);
     if (needsFollowers(call) && !deps.held.hasFollowers(call)) return "fewFollowers";
     if (pace.takesTurns && deps.turn.isFull) return "turnFull";
     if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
@@ -123,11 +133,10 @@ export class LocalSlots {
       return "done";
     }
     reply.rewind(mark);
-    if (outcome !== "refused") return outcome;
+    const need = outcome === "long" ? this.#deps.scripts.takeNeed() : undefined;
+    if (outcome !== "refused") return need === undefined ? outcome : { need };
     const { refusal } = executor;
-    if (refusal?.reason !== "limit") return "elsewhere";
-    reply.error(call.kind === "batch" ? execAbortText(refusal.error) : refusal.error);
-    return "done";
+    return refusal?.reason === "limit" ? refuse(call, refusal.error, reply) : "elsewhere";
   }
 
   #runTransactional(
@@ -162,4 +171,9 @@ export class LocalSlots {
       return "done";
     }
   }
+}
+
+function refuse(call: SlotCall, text: string, reply: ReplyWriter): "done" {
+  reply.error(call.kind === "batch" ? execAbortText(text) : text);
+  return "done";
 }

@@ -42,6 +42,7 @@ import {
 } from "./refusals.ts";
 import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, settledForPeer } from "./replies.ts";
 import type { Routes } from "./routes.ts";
+import type { Scripting } from "./scripts/scripting.ts";
 import type { SendWindow } from "./send-window.ts";
 import {
   type CommandCall,
@@ -66,6 +67,7 @@ export interface CallWorld {
   readonly local: LocalSlots;
   readonly blocked: BlockedCalls;
   readonly longRuns: LongRuns;
+  readonly scripting: Scripting;
   readonly asker: Asker;
   readonly held: HeldReplies;
   readonly writeDelayMs: () => number;
@@ -197,12 +199,13 @@ export class OpenCall implements AskedCall {
     this.#answer([errorReply(text)]);
   }
 
-  /** It was executed here in this turn. */
-  onExecuted(reply: Reply): void {
+  /** It was executed here in this turn. Its reply also waits for `announced`. */
+  onExecuted(reply: Reply, announced?: Promise<unknown>): void {
     const { call } = this;
     const lane = this.#lane;
     const { turn, routes, local, held } = lane.world;
-    const settle = settlerOf(this.#taker as ReplyTaker, reply, lane.mayForward);
+    const answer = settlerOf(this.#taker as ReplyTaker, reply, lane.mayForward);
+    const settle: Settle = announced === undefined ? answer : (error) => void announced.then(() => answer(error));
     if (call.isWrite) lane.noteWrite(routes.epoch);
     this.#noteServed();
     this.#become("done");
@@ -284,10 +287,14 @@ export class OpenCall implements AskedCall {
     else if (attempt === "long") this.#runLong(this.call as CommandCall);
     else if (attempt === "fewFollowers") this.#awaitFollowers();
     else if (attempt === "backlog") world.backlog.add(lane.suspend());
+    else if (attempt === "held") world.scripting.holds.wait(this.call.table.id, lane.suspend());
     else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
     else if (attempt === "delayed") {
       lane.wasDelayed = true;
       world.clock.after(world.writeDelayMs(), lane.suspend());
+    } else if (attempt !== "done" && "need" in attempt) {
+      this.#become("working");
+      this.recall = world.scripting.attend(this.call, this, attempt.need);
     } else if (attempt !== "done") this.#awaitTask(attempt);
   }
 

@@ -21,11 +21,19 @@ import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
 import { createNodeControl } from "./node-control.ts";
 import { Observers } from "./observers.ts";
 import { DEFAULT_OUTPUT_LIMITS, DEFAULT_PUBSUB_LIMITS, limitSubscribers, type OutputLimits } from "./output-limits.ts";
-import { listParameters, type OpenFileRoom, type ServerSettings } from "./parameters.ts";
+import {
+  listParameters,
+  listScriptParameters,
+  type OpenFileRoom,
+  type ScriptOptions,
+  type ServerSettings,
+} from "./parameters.ts";
 import { ClientPause } from "./pause.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
 import { Saves, type SaveTarget } from "./saves.ts";
-import type { ClientSession, SessionServices } from "./session.ts";
+import { createCommandDirectory } from "./scripts/node-commands.ts";
+import { createSessionScripts, describeScripts } from "./scripts/session-scripts.ts";
+import { ClientSession, type SessionServices } from "./session.ts";
 import { SlowLog } from "./slow-log.ts";
 import { Statistics } from "./statistics.ts";
 
@@ -41,6 +49,7 @@ export interface ClientServerOptions {
   /** Commands of at least so many microseconds are noted; negative: none. */
   readonly slowLogMicros: number;
   readonly cacheBytes: number;
+  readonly scripts?: ScriptOptions;
   readonly outputLimits?: OutputLimits;
   /** Where the ids of clients begin; default: 0. */
   readonly idsFrom?: number;
@@ -107,6 +116,7 @@ export class ClientServer implements Service {
       ...listParameters(settings, facts),
       ...this.tls.listParameters(),
       ...observers.parameters,
+      ...listScriptParameters(calls.scripting, options.scripts),
       ...deps.node.parameters,
     ]);
     const services = this.#createServices({ options, deps, registry, dispatcher, settings });
@@ -158,6 +168,7 @@ export class ClientServer implements Service {
       clients: this.clients,
       statistics,
       pubsub: () => this.pubsub.describe(),
+      scripts: () => describeScripts(calls.scripting),
       saves,
       plans,
       port: portOf,
@@ -165,7 +176,9 @@ export class ClientServer implements Service {
       cacheBytes: options.cacheBytes,
       extra: (section) => ({ ...this.observers.infoLines(section), ...node.infoLines(section) }),
     });
-    return {
+    const newSession = () => new ClientSession(0, services);
+    calls.scripting.runner.directory = createCommandDirectory({ registry, info, announcer: this.pubsub, newSession });
+    const services: SessionServices = {
       tables: calls.tables,
       newLane: () => calls.newLane(),
       config: this.config,
@@ -177,8 +190,10 @@ export class ClientServer implements Service {
       trackingOf: (session) => this.observers.trackers.viewOf(session),
       monitorOf: (session) => this.observers.monitors.viewOf(session),
       clusterOf: (session) => createClusterView(calls, () => session.access.table),
+      scriptsOf: (session) => createSessionScripts(calls.scripting, clock, () => session.access.table.id),
       nodeOf: (session) => createNodeControl(session, { clock, info, saves, node, calls, statistics, plans }),
     };
+    return services;
   }
 
   /** The client port in use, once started. */

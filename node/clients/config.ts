@@ -56,7 +56,6 @@ const REDIS_TUNING: readonly Parameter[] = [
   { name: "maxmemory-samples", value: "5", kind: "number" },
   { name: "lfu-log-factor", value: "10", kind: "number" },
   { name: "lfu-decay-time", value: "1", kind: "number" },
-  { name: "lua-time-limit", value: "5000", kind: "number", alias: "busy-reply-threshold" },
   { name: "notify-keyspace-events", value: "", kind: "text" },
   { name: "latency-tracking", value: "yes", kind: "yesno" },
   { name: "close-on-replica-write", value: "yes", kind: "yesno" },

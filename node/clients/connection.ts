@@ -188,7 +188,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   }
 
   isPaused(call: SlotCall): boolean {
-    return this.#deps.dispatcher.isPaused(this, call.isWrite);
+    return this.#deps.dispatcher.isCallPaused(this, call);
   }
 
   onProgress(): void {

@@ -10,9 +10,17 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { CommandShape } from "../calls/command-shape.ts";
-import { errorReply, failureText, movedText, noTableText } from "../calls/refusals.ts";
+import { errorReply, execAbortText, failureText, movedText, noTableText } from "../calls/refusals.ts";
 import { render } from "../calls/replies.ts";
-import { acrossCall, type CommandCall, commandCall, isBlocking, type TaskCall } from "../calls/slot-call.ts";
+import type { RunningScripts } from "../calls/scripts/running-scripts.ts";
+import {
+  acrossCall,
+  type CommandCall,
+  commandCall,
+  isBlocking,
+  type SlotCall,
+  type TaskCall,
+} from "../calls/slot-call.ts";
 import type { Turn } from "../calls/turn.ts";
 import type { Command, SessionCommand } from "../commands/command.ts";
 import { goesKeyByKey } from "../commands/key-by-key.ts";
@@ -27,6 +35,7 @@ import type { Session } from "./commands/session.ts";
 import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import type { PendingReply } from "./reply-queue.ts";
+import { FLUSH_OF_NOTHING, ScriptGate } from "./scripts/script-gate.ts";
 import type { AwaitedCommand, Statistics } from "./statistics.ts";
 
 const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
@@ -49,6 +58,8 @@ export class Dispatcher {
   readonly #turn: Turn;
   readonly #pause: ClientPause;
   readonly #observers: Observers;
+  readonly #running: RunningScripts;
+  readonly #scripts: ScriptGate;
   readonly #deps: DispatcherDeps;
 
   constructor(deps: DispatcherDeps) {
@@ -57,6 +68,8 @@ export class Dispatcher {
     this.#turn = deps.calls.turn;
     this.#pause = deps.pause;
     this.#observers = deps.observers;
+    this.#running = deps.calls.scripting.running;
+    this.#scripts = new ScriptGate(deps.calls.scripting);
     this.plans = new Map(deps.registry.all.map((command) => [command, new CommandPlan(command)]));
   }
 
@@ -73,14 +86,9 @@ export class Dispatcher {
     const found = this.#registry.resolve(argv);
     if (typeof found === "string") {
       this.plan = undefined;
-      const { transaction } = session;
-      if (transaction.isOpen && argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "exec") {
-        transaction.discard();
-        return this.#refuse(client, `EXECABORT Transaction discarded because of: ${found.replace(/^ERR /, "")}`);
-      }
-      return this.#refuse(client, found);
+      return this.#refuseAny(client, argv, found);
     }
-    const plan = this.plan?.command === found ? this.plan : (this.plans.get(found) as CommandPlan);
+    let plan = this.plan?.command === found ? this.plan : (this.plans.get(found) as CommandPlan);
     this.plan = plan;
     client.lastCommand = plan.command.name;
     if (!session.access.table.exists) session.findTable();
@@ -92,22 +100,30 @@ export class Dispatcher {
     if (plan.isAdmin && !session.access.mayAdminister) return this.#refuse(client, ERRORS.notAdmin);
     if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
       const error = refusalByLevel(found, argv, session.access.table.featureLevel);
-      if (error !== undefined) return this.#refuse(client, error);
+      if (error !== undefined && found.name !== FLUSH_OF_NOTHING.name) return this.#refuse(client, error);
+      if (error !== undefined) plan = new CommandPlan(FLUSH_OF_NOTHING);
     }
     if (session.isSubscribed && session.protocol === 2 && !plan.isForSubscribers) {
       const code = plan.isExec ? "EXECABORT Transaction discarded because of:" : "ERR";
       return this.#refuse(client, `${code} Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
     }
+    const busy = this.#running.isAny ? this.#scripts.refusalWhileBusy(session.access.table, found) : undefined;
+    // The script may be this client's own, and what it has sent behind that runs afterwards.
+    if (busy !== undefined) return client.queue.isEmpty ? this.#refuseAny(client, argv, busy) : "whenEmpty";
     if (session.transaction.isOpen && !plan.isTransactionControl) {
       const error = session.transaction.queue(plan, argv);
       if (error !== undefined) return this.#refuse(client, error);
+      this.#scripts.noteQueued(session.access.table, found.name, argv);
       this.plan = undefined;
       reply.simple("QUEUED");
       return "done";
     }
     // Whoever pauses clients must not keep others from saying who they are.
     if (this.#pause.isActive && !plan.isNoAuth) {
-      const isWrite = plan.isPausedAsWrite || (plan.isExec && session.transaction.hasWrites);
+      const commands = plan.isExec ? session.transaction.queued : [{ plan, argv }];
+      const isWrite = commands.some(
+        (one) => one.plan.isPausedAsWrite && !this.#scripts.declaresNoWrites(client, one.plan.command.name, one.argv),
+      );
       if (this.isPaused(client, isWrite)) return "retry";
     }
     const { shape } = plan;
@@ -119,6 +135,14 @@ export class Dispatcher {
     const isHeld = this.#pause.isActive && this.#pause.holds(client.session.access.owner?.id, isWrite);
     if (isHeld) this.#pause.wait(client);
     return isHeld;
+  }
+
+  /** As `isPaused`, for a call that has had to wait. */
+  isCallPaused(client: Client, call: SlotCall): boolean {
+    if (!this.#pause.isActive) return false;
+    const isHarmless =
+      call.kind === "command" && this.#scripts.declaresNoWrites(client, call.shape.command.name, call.argv);
+    return this.isPaused(client, call.isWrite && !isHarmless);
   }
 
   /** Whether the command only reads data. */
@@ -201,7 +225,9 @@ export class Dispatcher {
     const plan = this.plan as CommandPlan;
     open.begin(this.#takePlace({ client, plan, argv: call.argv, begunMs: client.lastActiveMs }));
     if (isBlocking(call)) client.blocking = open;
-    return call.kind === "task" || isBlocking(call) || client.session.lane.isHeldUp ? "stall" : "later";
+    // What follows a change of functions may go to another node, which must have heard of it.
+    if (call.kind === "task" || (call.isAcross && plan.command.keys.kind === "none")) return "stall";
+    return isBlocking(call) || client.session.lane.isHeldUp ? "stall" : "later";
   }
 
   /** The MOVED for a call whose slot a peer leads. */
@@ -209,6 +235,7 @@ export class Dispatcher {
     const route = this.#deps.calls.routes.table?.find(table.id, slot);
     if (route?.kind !== "redirect") return undefined;
     const position = shape.keyPositions(argv)?.[0] ?? 0;
+    if (position === 0 && shape.isProgram) return undefined;
     const redisSlot = redisSlotOf(argv.buf, argv.start(position), argv.end(position));
     return movedText(redisSlot, route.node.announceHost, route.node.announcePort);
   }
@@ -243,6 +270,14 @@ export class Dispatcher {
     const { buf, length } = this.#turn.reply;
     const elapsedMs = this.#deps.clock.monotonicMs() - exec.begunMs;
     this.#deps.statistics.countQueued(exec, buf.subarray(mark, length), elapsedMs);
+  }
+
+  /** An EXEC that is refused ends its transaction. */
+  #refuseAny(client: Client, argv: Argv, text: string): Verdict {
+    const { transaction } = client.session;
+    const isExec = transaction.isOpen && argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "exec";
+    if (isExec) transaction.discard();
+    return this.#refuse(client, isExec ? execAbortText(text.replace(/^ERR /, "")) : text);
   }
 
   #refuse(client: Client, text: string): Verdict {

@@ -22,6 +22,7 @@ export interface InfoSources {
   readonly clients: ClientList;
   readonly statistics: Statistics;
   readonly pubsub: () => InfoLines;
+  readonly scripts: () => Readonly<Record<string, number>>;
   readonly saves: Saves;
   readonly plans: () => Iterable<CommandPlan>;
   readonly port: () => number;
@@ -60,6 +61,12 @@ export interface KeyCounts {
   readonly expiring: number;
 }
 
+function sectionText(section: string, lines: InfoLines): string {
+  const title = TITLES[section] ?? `${section[0]?.toUpperCase()}${section.slice(1)}`;
+  const text = Object.entries(lines).map(([name, value]) => `${name}:${value}\r\n`);
+  return `# ${title}\r\n${text.join("")}`;
+}
+
 export class InfoText {
   readonly #sources: InfoSources;
   readonly #startedMs: number;
@@ -78,12 +85,14 @@ export class InfoText {
     const parts: string[] = [];
     for (const section of wantedSections(asked)) {
       const all = section === "keyspace" ? await keyspace(countKeys) : this.lines(section);
-      const text = Object.entries(section === "replication" ? { ...all, ...asReplica } : all).map(
-        ([name, value]) => `${name}:${value}\r\n`,
-      );
-      const title = TITLES[section] ?? `${section[0]?.toUpperCase()}${section.slice(1)}`;
-      parts.push(`# ${title}\r\n${text.join("")}`);
+      parts.push(sectionText(section, section === "replication" ? { ...all, ...asReplica } : all));
     }
+    return parts.join("\r\n");
+  }
+
+  /** For a script, which cannot wait for the count of keys: the keyspace is empty. */
+  writeAtOnce(asked: readonly string[]): string {
+    const parts = wantedSections(asked).map((section) => sectionText(section, this.lines(section)));
     return parts.join("\r\n");
   }
 
@@ -157,8 +166,12 @@ export class InfoText {
   #memory(): InfoLines {
     const { cacheBytes, clients, statistics } = this.#sources;
     const dataBytes = Number(this.#sources.extra("memory").cache_used_bytes ?? 0);
+    const scripts = this.#sources.scripts();
+    const readable = ["used_memory_lua", "used_memory_vm_total", "used_memory_scripts"];
     return {
       ...describeMemory(statistics, dataBytes),
+      ...scripts,
+      ...Object.fromEntries(readable.map((name) => [`${name}_human`, human(scripts[name] ?? 0)])),
       cache_bytes: cacheBytes,
       mem_clients_normal: bufferBytes(clients),
     };

@@ -4,6 +4,7 @@
  */
 
 import type { Logger, LogSettings } from "../base/log.ts";
+import type { Scripting } from "../calls/scripts/scripting.ts";
 import type { LiveOption, NodeOptions } from "../options/node-options.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import { between, type Parameter, parseMemory } from "./config.ts";
@@ -60,7 +61,7 @@ type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
 /** The parameters that act on the data plane, and on the settings that the node's logger reads. */
 export function listPlaneParameters(plane: PlaneSettings, options: NodeOptions, log: LogSettings): Parameter[] {
   const { keeper, room } = plane;
-  return listOptionParameters<Exclude<LiveOption, ServerOption | "tlsMode">>(options, {
+  return listOptionParameters<Exclude<LiveOption, ServerOption | "tlsMode" | keyof ScriptOptions>>(options, {
     fsync: (policy) => plane.useFsync(policy),
     logLevel: (level) => (log.level = level),
     followerLogBytes: (followerBytes) => (keeper.limits = { ...keeper.limits, followerBytes }),
@@ -83,6 +84,22 @@ export function listParameters(settings: ServerSettings, server: ServerFacts): r
       statistics.setThreshold("slowLog", micros < 0 ? Number.POSITIVE_INFINITY : micros / 1000),
   });
   return [...ofOptions, ...listOtherParameters(settings, server)];
+}
+
+export type ScriptOptions = Pick<NodeOptions, "busyReplyMs" | "scriptLimitMs">;
+
+/** The parameters of scripts. It also gives them the values that the node was started with. */
+export function listScriptParameters(scripting: Scripting, given: ScriptOptions | undefined): readonly Parameter[] {
+  const started = given ?? { busyReplyMs: scripting.running.thresholdMs, scriptLimitMs: scripting.limitMs };
+  const setThreshold = (thresholdMs: number) => (scripting.running.thresholdMs = thresholdMs);
+  const setLimit = (limitMs: number) => (scripting.limitMs = limitMs);
+  setThreshold(started.busyReplyMs);
+  setLimit(started.scriptLimitMs);
+  const threshold = listOptionParameters<"busyReplyMs">(started, { busyReplyMs: setThreshold });
+  return [
+    ...threshold.map((parameter) => ({ ...parameter, alias: "lua-time-limit" })),
+    ...listOptionParameters<"scriptLimitMs">(started, { scriptLimitMs: setLimit }),
+  ];
 }
 
 function listOtherParameters(settings: ServerSettings, server: ServerFacts): readonly Parameter[] {

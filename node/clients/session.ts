@@ -9,6 +9,7 @@ import { DEFAULT_TABLE, type Tables } from "../calls/tables.ts";
 import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../resp/limits.ts";
 import type { Protocol } from "../resp/reply.ts";
 import { Access, isRefusal } from "./access.ts";
+import type { SessionScripts } from "./commands/scripting-port.ts";
 import type {
   ClientDirectory,
   ClientIdentity,
@@ -43,6 +44,7 @@ export interface SessionServices {
   readonly trackingOf: (session: ClientSession) => SessionTracking;
   readonly monitorOf: (session: ClientSession) => SessionMonitor;
   readonly clusterOf: (session: ClientSession) => ClusterView;
+  readonly scriptsOf: (session: ClientSession) => SessionScripts;
   readonly nodeOf: (session: ClientSession) => NodeControl;
 }
 
@@ -138,6 +140,10 @@ export class ClientSession implements Session {
   get cluster(): ClusterView {
     this.#cluster ??= this.#services.clusterOf(this);
     return this.#cluster;
+  }
+
+  get scripts(): SessionScripts {
+    return this.#services.scriptsOf(this);
   }
 
   get node(): NodeControl {

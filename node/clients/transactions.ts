@@ -68,11 +68,6 @@ export class Transaction implements SessionTransaction {
     return this.#queuedBytes;
   }
 
-  /** Whether a queued command writes or publishes. */
-  get hasWrites(): boolean {
-    return this.#commands.some(({ plan }) => plan.isPausedAsWrite);
-  }
-
   get isWatching(): boolean {
     return this.#calls.watchedSlot >= 0;
   }

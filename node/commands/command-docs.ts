@@ -297,4 +297,16 @@ export const DATA_COMMAND_DOCS = {
     "5.0.0 | O(log(N)) for each group, where N is the number of pending entries | Lists the groups of a stream.",
   "xinfo|consumers":
     "5.0.0 | O(log(N)) for each consumer, where N is the number of pending entries | Lists the consumers of a group.",
+  eval: "2.6.0 | That of the script | Runs a Lua script as one transaction.",
+  evalsha: "2.6.0 | That of the script | Runs a script by its SHA-1.",
+  eval_ro: "7.0.0 | That of the script | Runs a Lua script that may not write.",
+  evalsha_ro: "7.0.0 | That of the script | Runs a script that may not write by its SHA-1.",
+  fcall: "7.0.0 | That of the function | Runs a function as one transaction.",
+  fcall_ro: "7.0.0 | That of the function | Runs a function that has the flag no-writes.",
+  "function|load": "7.0.0 | O(N) for N bytes of code | Stores a library and registers its functions.",
+  "function|delete": "7.0.0 | O(N) for N functions of the table | Removes a library with its functions.",
+  "function|flush": "7.0.0 | O(1) | Removes all libraries of the table.",
+  "function|restore": "7.0.0 | O(N) for N bytes of code | Stores the libraries of a payload of FUNCTION DUMP.",
+  "function|list": "7.0.0 | O(N) for N functions of the table | Describes the libraries of the table.",
+  "function|dump": "7.0.0 | O(N) for N bytes of code | Returns all libraries of the table in Redis's format.",
 } as const satisfies Record<string, CommandDocs>;

@@ -67,6 +67,15 @@ export interface DataContext {
   readonly stamp?: { readonly level: number };
 }
 
+/** The node's scripts and functions: the programs of the commands in scripts.ts, by their names. */
+export type ScriptHost = Readonly<
+  Record<
+    | `${"eval" | "evalsha" | "fcall"}${"" | "_ro"}`
+    | `function|${"load" | "delete" | "flush" | "restore" | "list" | "dump"}`,
+    (run: CommandRunner, argv: Argv, reply: ReplyWriter) => void
+  >
+>;
+
 /**
  * What a command that calls others runs them with: all of them are one transaction. Whatever `call` throws, MISS included,
  * must end the program and be thrown on. Nothing is kept then, and the program may be run again.
@@ -78,6 +87,8 @@ export interface CommandRunner {
   readonly nowMs: number;
   readonly seed: number;
   readonly hasWrites: boolean;
+  readonly reach: { readonly slots: number; readonly isTogether: boolean };
+  readonly scripts: ScriptHost;
   /**
    * Runs a data command and writes its reply. One that would block replies as at a time-out. `argv` must stay unchanged until
    * the transaction ends. False, without a reply, where its keys are of slots that this transaction cannot have.
@@ -158,6 +169,7 @@ interface CommandBase {
     | "connection"
     | "server"
     | "transactions"
+    | "scripting"
     | "pubsub"
     | "cluster";
   /** The cluster's feature level from which clients may send it. */

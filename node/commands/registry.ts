@@ -18,6 +18,7 @@ import { keyCommands } from "./keys.ts";
 import { lcsCommands } from "./lcs.ts";
 import { listCommands } from "./lists.ts";
 import { memoryUsageCommands } from "./memory.ts";
+import { scriptCommands } from "./scripts.ts";
 import { setCommands } from "./sets.ts";
 import { sortCommands } from "./sort.ts";
 import { sortedSetCommands } from "./sorted-sets.ts";
@@ -41,6 +42,7 @@ export const dataCommands: readonly DataCommand[] = [
   ...bitmapCommands,
   ...hyperLogLogCommands,
   ...lcsCommands,
+  ...scriptCommands,
 ];
 
 const PIPE = 124;

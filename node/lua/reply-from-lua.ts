@@ -7,7 +7,7 @@ import type { LuaMachine } from "./machine.ts";
 import { trimLineEnds } from "./reply-to-lua.ts";
 
 /** What lies deeper becomes an error, which also ends a table that contains itself. */
-export const MAX_REPLY_DEPTH = 1_000;
+const MAX_REPLY_DEPTH = 1_000;
 /** The size of a reply is compared with the script's memory each time that it has grown by so much. */
 const MEASURE_BYTES = 1024 * 1024;
 

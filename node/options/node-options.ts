@@ -163,6 +163,22 @@ export const nodeOptions = {
     help: "commands that take this long are kept in SLOWLOG; -1: none",
     ...live("slowlog-log-slower-than"),
   },
+  busyReplyMs: {
+    kind: "count",
+    default: 5_000,
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+    help: "once a script has run this long, other clients of its table are answered BUSY; 0: they wait",
+    ...live("busy-reply-threshold"),
+  },
+  scriptLimitMs: {
+    kind: "count",
+    default: 30_000,
+    min: 100,
+    max: 3_600_000,
+    help: "a script that runs this long is ended, and its writes are rolled back",
+    ...live("script-time-limit"),
+  },
   logLevel: { ...LOG_LEVEL, ...live("loglevel", REDIS_LEVELS) },
 } as const satisfies OptionTable;
 

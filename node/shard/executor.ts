@@ -16,6 +16,7 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./announcer.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
 import type { KeyChanges } from "./key-changes.ts";
+import type { ScriptRuns } from "./script-runs.ts";
 
 /**
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.
@@ -76,7 +77,7 @@ export interface SlotExecutor {
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome;
   /**
    * Runs the commands of an EXEC as one; replies are written one after the other (the caller opened the array). Commands that
-   * would block reply as at a time-out. Never answers `block` or `long`. Where the table's slots lead together, their keys may be
+   * would block reply as at a time-out. Never answers `block`, and `long` only for a script. Where the table's slots lead together, their keys may be
    * of any slots, and it is refused while one of those is not served here.
    */
   executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome;
@@ -107,6 +108,8 @@ export interface SlotExecutor {
 }
 
 export interface Executors {
+  /** Absent where no scripts run. */
+  readonly scriptRuns?: ScriptRuns;
   /** Commands run if it was held when their turn began. Their replies may leave only while it is held. */
   readonly lease: { readonly isHeld: boolean };
   readonly changes: KeyChanges;

@@ -9,7 +9,7 @@ import type { Prng } from "../base/prng.ts";
 import { Rests } from "../base/rests.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import { EntryHeader } from "../binlog/entry.ts";
-import type { Command, DataContext } from "../commands/command.ts";
+import type { Command, DataContext, ScriptHost } from "../commands/command.ts";
 import { ReplyPart, WHOLE_REPLY } from "../commands/reply-part.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
@@ -21,6 +21,7 @@ import { KeyChanges } from "./key-changes.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
 import type { RunSlot } from "./run-slot.ts";
+import type { PinnedStamp } from "./script-runs.ts";
 import { SteadyTime } from "./steady-time.ts";
 
 /** A DataContext that is filled anew for each command. */
@@ -88,6 +89,10 @@ export class ShardNode {
   };
   /** The replica of a slot on this node. Set by who keeps them. */
   findSlot: (table: TableId, slot: number) => RunSlot | undefined = () => undefined;
+  /** These three are set through ScriptRuns. */
+  scripts: ScriptHost | undefined;
+  readonly heldTables = new Set<TableId>();
+  pinned: PinnedStamp | undefined;
   /** Long writes wait here by their key, and the replays of long writes under one name. */
   readonly draftQueues = new NamedQueues();
   /** Of the replay: its header, arguments, and replies that nobody reads. */

@@ -9,10 +9,12 @@ import type { TableId } from "../meta/ids.ts";
 import type { Announcer } from "./announcer.ts";
 import type { Executors } from "./executor.ts";
 import { type FollowerOutcome, type FollowerRead, readOnFollower } from "./follower-read.ts";
+import { HeldTables } from "./held-tables.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotShard } from "./slot-shard.ts";
 
 export class Shards implements Executors {
+  readonly scriptRuns: HeldTables;
   readonly #node: ShardNode;
   /** By table, then by slot. */
   readonly #tables = new Map<TableId, (SlotShard | undefined)[]>();
@@ -28,6 +30,7 @@ export class Shards implements Executors {
 
   constructor(node: ShardNode) {
     this.#node = node;
+    this.scriptRuns = new HeldTables(node, (table) => this.leading(table));
     node.findSlot = (table, slot) => this.find(table, slot);
   }
 

@@ -223,7 +223,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** Moves the slot's time on by an entry without commands, within the current turn. False: not here, or not now. */
   advanceTime(): boolean {
     const node = this.#node;
-    if (!this.isServing || node.deps.refuseForRoom() !== undefined) return false;
+    if (!this.isServing || node.heldTables.has(this.table) || node.deps.refuseForRoom() !== undefined) return false;
     this.#begin(0);
     node.log.writer.appendNoop(this.log, node.stamp);
     this.#commit();
@@ -379,12 +379,13 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.#keptSeeds.keep(argvs, this.#node.stamp.seed, this.loaded());
   }
 
-  #begin(seed: number, leastMs = 0): void {
+  #begin(seed: number, leastMs = 0, pinned?: ShardNode["pinned"]): void {
     const { stamp, deps } = this.#node;
     stamp.nowMs = Math.max(this.nowMs(), leastMs);
     stamp.seed = seed;
     stamp.level = deps.level();
     stamp.mayMiss = this.#missCount < MAX_MISSES;
+    if (pinned !== undefined) Object.assign(stamp, pinned, { mayMiss: false });
     this.data.begin(stamp);
     lookups.found = 0;
     lookups.absent = 0;
@@ -397,7 +398,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     if (batch.some(({ command }) => node.traits.of(command).isLimited) && this.#isLimited()) return "refused";
     const mark = reply.begin();
     const isRandom = batch.some(({ command }) => node.traits.of(command).isRandom);
-    this.#begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, leastMs);
+    this.#begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, leastMs, node.pinned);
     const run = new TableRun(node, this, reach);
     let outcome: Outcome;
     try {
@@ -408,6 +409,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
       this.#runLoading = run.rollback();
       reply.rewind(mark);
       reply.end();
+      if (thrown === LONG) return "long";
       if (thrown === TOO_EARLY) return this.#runTogether(what, reply, run.laterMs);
       if (thrown !== MISS) return thrown === NOT_SERVED ? this.refuseForNow() : this.refuseFault(thrown);
       this.#missCount++;

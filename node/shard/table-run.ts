@@ -5,15 +5,15 @@
  * Invariants
  * 1. An entry names only keys of its slot, and holds exactly the writes that were executed there, in their order.
  * 2. All slots see one time, which is not before that of any of them.
- * 3. It ends by `commit` or by `rollback` within the call in which it began. After a throw only `rollback` is left.
+ * 3. It ends by `commit` or by `rollback` before anything else runs. After a throw only `rollback` is left.
  * 4. Entries of several slots are a group, which the log and the followers keep whole (binlog/group-link.ts).
  */
 
 import type { Argv } from "../base/argv.ts";
-import { assert } from "../base/assert.ts";
+import { assert, present } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
 import { appendGroup } from "../binlog/group-writer.ts";
-import { BLOCK, type CommandRunner, type DataCommand } from "../commands/command.ts";
+import { BLOCK, type CommandRunner, type DataCommand, type ScriptHost } from "../commands/command.ts";
 import {
   crossSlotText,
   findKeys,
@@ -64,6 +64,8 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   readonly reach: TableReach;
   /** See TOO_EARLY. */
   laterMs = 0;
+  /** Its table is held, and its time is that of the hold's beginning (script-runs.ts). */
+  isPinned: boolean;
   readonly #node: ShardNode;
   /** The share of the slot that the call was routed by. It is the first of all. */
   readonly #home: Share;
@@ -71,11 +73,13 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   #others: Map<number, Share> | undefined;
   /** The share that was read last. */
   #current: Share;
+  #readCount = 0;
   #afterCommit: (() => void)[] | undefined;
 
   /** The transaction of `home` has begun, with the node's stamp. */
   constructor(node: ShardNode, home: RunSlot, reach: TableReach) {
     this.reach = reach;
+    this.isPinned = node.pinned !== undefined;
     this.#node = node;
     this.#home = shareOf(home);
     this.#shares = [this.#home];
@@ -92,6 +96,10 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
 
   get seed(): number {
     return this.#node.stamp.seed;
+  }
+
+  get scripts(): ScriptHost {
+    return present(this.#node.scripts, "the node's scripts");
   }
 
   get hasWrites(): boolean {
@@ -161,10 +169,12 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     context.reply = reply;
     context.tx = share.slot.data.tx;
     context.tx.database = step.argv.database;
-    context.tx.random.reseed(seedInBatch(stamp.seed, share.commands.length));
+    const { isWrite } = traits.of(step.command);
+    // A write draws by its place in the entry, as its replay will. Two reads in a row must not draw the same.
+    context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -++this.#readCount));
     share.slot.commandCount++;
     const result = step.command.execute(context);
-    if (result !== BLOCK && traits.of(step.command).isWrite) share.commands.push(step);
+    if (result !== BLOCK && isWrite) share.commands.push(step);
     return result;
   }
 
@@ -213,7 +223,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     const slot = this.#node.findSlot(this.#home.log.table, number);
     if (!slot?.isServing) throw NOT_SERVED;
     this.laterMs = slot.nowMs();
-    if (this.laterMs > stamp.nowMs) throw TOO_EARLY;
+    if (this.laterMs > stamp.nowMs && !this.isPinned) throw TOO_EARLY;
     slot.data.begin(stamp, true);
     const share = shareOf(slot);
     this.#shares.push(share);

@@ -21,8 +21,8 @@ test.each(releasesWith("surface.txt"))("nothing has left that %s had", (release)
 
 test("a data command has feature level 1 exactly if the first release had it", () => {
   const released = readFileSync(releasePath("a8365fb", "surface.txt"), "utf8");
-  // That release knew these by name, and refused them.
-  const refused = ["move", "swapdb"];
+  // That release knew these by name, and refused them, or did nothing for them on the node that was asked.
+  const refused = ["move", "swapdb", "function|flush"];
   for (const { name, level } of dataCommands) {
     const wasListed = released.includes(`\ncommand ${name.replace("|", " ")} arity `);
     expect(level === 1, name).toBe(wasListed && !refused.includes(name));

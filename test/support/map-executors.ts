@@ -119,6 +119,10 @@ export class MapExecutors implements Executors {
     void this.#engine.open();
   }
 
+  get scriptRuns(): Shards["scriptRuns"] {
+    return this.#shards.scriptRuns;
+  }
+
   get lease(): Shards["lease"] {
     return this.#shards.lease;
   }

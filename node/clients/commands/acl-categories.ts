@@ -45,6 +45,7 @@ const OF_GROUP: Readonly<Record<Command["group"], Category | undefined>> = {
   stream: "stream",
   connection: "connection",
   transactions: "transaction",
+  scripting: "scripting",
   pubsub: undefined,
   server: undefined,
   cluster: undefined,
@@ -56,7 +57,6 @@ const SORTS = ["sort", "sort_ro"];
 /** What does not follow from group and flags. Here some commands of Redis's administrators are open to a table's users. */
 const LISTED: Readonly<Partial<Record<Category, readonly string[]>>> = {
   keyspace: ["dbsize", "flushdb", "flushall", "swapdb"],
-  write: ["function|flush"],
   dangerous: [
     "flushdb",
     "flushall",
@@ -73,7 +73,6 @@ const LISTED: Readonly<Partial<Record<Category, readonly string[]>>> = {
   set: SORTS,
   sortedset: SORTS,
   connection: ["wait", "command", "readonly", "readwrite", "asking"],
-  scripting: ["function|flush", "script|flush"],
   admin: [
     ...["list", "kill", "unblock", "pause", "unpause", "no-evict"].map((name) => `client|${name}`),
     ...["get", "len", "reset"].map((name) => `slowlog|${name}`),
@@ -102,8 +101,9 @@ export function categoriesOf({ name, group, flags }: Pick<Command, "name" | "gro
     ) ?? false;
   const isAdmin = flags.includes("admin") || isListed("admin");
   const has: Partial<Record<Category, boolean>> = {
-    read: flags.includes("readonly"),
-    write: flags.includes("write"),
+    // What a script reads or writes is up to the commands that it calls.
+    read: flags.includes("readonly") && group !== "scripting",
+    write: flags.includes("write") && !(group === "scripting" && flags.includes("movablekeys")),
     admin: isAdmin,
     dangerous: isAdmin,
     pubsub: flags.includes("pubsub"),

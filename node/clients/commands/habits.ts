@@ -1,5 +1,5 @@
 /**
- * What clients ask any Redis for out of habit: saving, replication and scripts. It is answered truly, or refused with a
+ * What clients ask any Redis for out of habit: saving and replication. It is answered truly, or refused with a
  * reason. Source: redis.io/docs/latest/commands, group server.
  */
 
@@ -9,7 +9,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { replyTexts } from "./argument-texts.ts";
 import { replyReplicaRole } from "./cluster-role.ts";
 import type { Session } from "./session.ts";
-import { ANY_TIME, answerOk, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
+import { ANY_TIME, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
 
 function wait(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
   if (!/^-?\d{1,9}$/.test(argv.text(1)) || !/^-?\d{1,15}$/.test(argv.text(2))) {
@@ -67,8 +67,6 @@ export const habitCommands = defineSessionCommands("server", [
   ["save", 1, ["admin", "nomulti"], save],
   ["bgsave", -1, ["admin"], saveInBackground],
   ["bgrewriteaof", 1, ["admin"], rewriteLog],
-  ["function|flush", -2, ANY_TIME, answerOk],
-  ["script|flush", -2, ANY_TIME, answerOk],
   ["wait", 3, ANY_TIME, wait],
   ["role", 1, ["fast", ...ANY_TIME], role],
   ["replicaof", 3, ["admin", "stale"], refuse(NO_REPLICAOF)],

@@ -38,6 +38,8 @@ const USES: Readonly<Record<string, string>> = {
   "RO+access@4..-1:STREAMS": "xreadgroup",
   "RO+access@1..-1": "mget sinter sunion sdiff",
   "RO+access@#1": "sintercard zunion zinter zdiff zintercard",
+  "RO+access@#2": "eval_ro evalsha_ro fcall_ro",
+  "RW+access+update@#2": "eval evalsha fcall",
   "RO@1": "strlen type llen hlen hexists hstrlen sismember scard zcard xlen",
   "RO@1..-1": "exists touch",
   "RO@2": "object|encoding object|refcount object|idletime object|freq memory|usage debug|object",

@@ -13,6 +13,7 @@ import { memoryCommands } from "./memory-report.ts";
 import { moduleCommands } from "./modules.ts";
 import { objectHelpCommands } from "./object-help.ts";
 import { pubsubCommands } from "./pubsub.ts";
+import { scriptingCommands } from "./scripting.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
 import { streamHelpCommands } from "./stream-help.ts";
@@ -36,4 +37,5 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...monitorCommands,
   ...memoryCommands,
   ...moduleCommands,
+  ...scriptingCommands,
 ];

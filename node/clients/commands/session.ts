@@ -11,6 +11,7 @@ import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { SessionPubSub } from "./pubsub-port.ts";
+import type { SessionScripts } from "./scripting-port.ts";
 import type { SessionMonitor, SessionTracking } from "./tracking-port.ts";
 
 /** What a connection said about itself. */
@@ -239,6 +240,7 @@ export interface Session {
   /** After READONLY: a follower may answer its reads. */
   isReadOnly: boolean;
   readonly node: NodeControl;
+  readonly scripts: SessionScripts;
   /**
    * AUTH: undefined when the password is right, else the error. `user` is a table's name or `admin`; undefined: the table
    * `default`.

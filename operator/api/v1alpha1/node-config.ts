@@ -32,7 +32,11 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
 ]);
 
 /** With which version an option came that not all have. Nodes of earlier ones, which clusters keep, do not start with its flag. */
-const ADDED_IN: Readonly<Record<string, string>> = { memoryBytes: "0.2.0" };
+const ADDED_IN: Readonly<Record<string, string>> = {
+  memoryBytes: "0.2.0",
+  busyReplyMs: "0.2.0",
+  scriptLimitMs: "0.2.0",
+};
 
 /** The options in `config` that not all versions have, each with its first one. */
 export function addedOptions(config: NodeConfig): { readonly option: string; readonly since: string }[] {

@@ -47,6 +47,8 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     maxClients: "5",
     idleSeconds: "60",
     slowlogMicros: "-1",
+    busyReplyMs: "100",
+    scriptLimitMs: "200",
     logLevel: "warn",
     tlsMode: "required",
   });
@@ -55,11 +57,13 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
   expect(all).toHaveLength(live.length);
   expect(all.toSorted()).toEqual([
     "appendfsync always",
+    "busy-reply-threshold 100",
     "copy-log-bytes 4294967296",
     "disk-watermark-bytes 1000",
     "follower-log-bytes 1073741824",
     "loglevel warning",
     "maxclients 5",
+    "script-time-limit 200",
     "segment-bytes 8388608",
     "slowlog-log-slower-than -1",
     "timeout 60",
@@ -67,10 +71,12 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
   ]);
   declare({ maxClients: "5", fsync: "always" });
   expect(taken().toSorted()).toEqual([
+    "busy-reply-threshold 5000",
     "copy-log-bytes 8589934592",
     "disk-watermark-bytes 0",
     "follower-log-bytes 2147483648",
     "loglevel notice",
+    "script-time-limit 30000",
     "segment-bytes 67108864",
     "slowlog-log-slower-than 77",
     "timeout 0",

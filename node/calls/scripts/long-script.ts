@@ -1,0 +1,111 @@
+/**
+ * A script that takes longer than a turn, run in slices while its call holds the table.
+ *
+ * The engine has no transaction that outlasts a turn. So each slice opens one, repeats what the call has written so far, lets
+ * the script go on, and takes everything back. What remains is the script's journal, which the call's last try commits.
+ *
+ * Invariant: a slice begins in a callback of its own, and ends before any other callback. Only its own promises settle in
+ * between, so nothing else meets its open transaction.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { PreparedScript } from "../../scripts/attendance.ts";
+import { Journal } from "../../scripts/journal.ts";
+import type { Pacer, ScriptContext } from "../../scripts/script-context.ts";
+import type { ScriptRunner } from "../../scripts/script-runner.ts";
+import type { TrialRun } from "../../shard/script-runs.ts";
+import { errorReply } from "../refusals.ts";
+import { busyText } from "./running-scripts.ts";
+
+const SLICE_MS = 5;
+const KILLED: unique symbol = Symbol("killed");
+const UNKILLABLE =
+  "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.";
+
+export interface LongScriptDeps {
+  readonly clock: Clock;
+  readonly runner: ScriptRunner;
+  readonly protocol: Protocol;
+  /** Resolves when the next slice may begin. */
+  readonly nextSlice: () => Promise<void>;
+  /** Opens a transaction in which all that precedes the script in its call has run. It throws where the script must end. */
+  readonly open: () => TrialRun;
+  /** Throws once the call has run for as long as any may. */
+  readonly checkTime: (nowMs: number) => void;
+}
+
+export class LongScript implements Pacer {
+  readonly #script: PreparedScript;
+  readonly #deps: LongScriptDeps;
+  readonly #journal = new Journal();
+  #context: ScriptContext | undefined;
+  #trial: TrialRun | undefined;
+  #sliceEndMs = 0;
+  #isKilled = false;
+
+  constructor(script: PreparedScript, deps: LongScriptDeps) {
+    this.#script = script;
+    this.#deps = deps;
+  }
+
+  /** Runs the script to its end. A killed one has done nothing, and its reply says so. */
+  async run(): Promise<Journal> {
+    const { runner, protocol, nextSlice } = this.#deps;
+    const reply = new ReplyWriter();
+    reply.protocol = protocol;
+    reply.begin();
+    try {
+      await nextSlice();
+      this.#context = runner.createContext(this.#beginSlice(), this.#script, { pacer: this, journal: this.#journal });
+      await runner.runLong(this.#context, this.#script, reply);
+      this.#journal.reply = reply.buf.subarray(0, reply.length);
+      return this.#journal;
+    } catch (thrown) {
+      if (thrown !== KILLED) throw thrown;
+      const nothing = new Journal();
+      nothing.reply = errorReply(`ERR Script killed by user with SCRIPT KILL... script: ${this.#script.name}`);
+      return nothing;
+    } finally {
+      this.#endSlice();
+    }
+  }
+
+  /** SCRIPT KILL or FUNCTION KILL: gives `OK` or the error. */
+  kill(kind: PreparedScript["kind"]): string {
+    if (this.#context?.hasWritten) return UNKILLABLE;
+    if (kind !== this.#script.kind) return busyText(this.#script.kind);
+    this.#isKilled = true;
+    return "OK";
+  }
+
+  wantsPause(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs < this.#sliceEndMs) return false;
+    this.#deps.checkTime(nowMs);
+    return true;
+  }
+
+  async pause(): Promise<void> {
+    this.#endSlice();
+    await this.#deps.nextSlice();
+    (this.#context as ScriptContext).run = this.#beginSlice();
+  }
+
+  #beginSlice(): TrialRun {
+    if (this.#isKilled) throw KILLED;
+    const { clock, open } = this.#deps;
+    const fromMs = clock.monotonicMs();
+    this.#trial = open();
+    this.#journal.repeat(this.#trial);
+    const nowMs = clock.monotonicMs();
+    // The script gets as long as the repeating took, so all slices together take a small multiple of its own time.
+    this.#sliceEndMs = nowMs + Math.max(SLICE_MS, nowMs - fromMs);
+    return this.#trial;
+  }
+
+  #endSlice(): void {
+    this.#trial?.rollback();
+    this.#trial = undefined;
+  }
+}

@@ -1,0 +1,137 @@
+/** What this node tells and asks the others about scripts, and how it answers them (docs/formats/peer-wire.md). */
+
+import type { Clock } from "../../base/clock.ts";
+import type { ScriptKind } from "../../lua/sandbox.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
+import type { EvalCommands, ScriptSharing } from "../../scripts/eval-commands.ts";
+import type { FunctionSharing } from "../../scripts/function-commands.ts";
+import type { FunctionCopies } from "../../scripts/function-copies.ts";
+import { createScript, type Script } from "../../scripts/script-cache.ts";
+import { type ScriptMessage, scriptMessageCodec } from "../../wire/scripts.ts";
+import type { Bus, Topic } from "../bus.ts";
+import type { RunningScript, RunningScripts } from "./running-scripts.ts";
+
+const KINDS: readonly ScriptKind[] = ["eval", "function"];
+/** So many scripts are asked about in one message. */
+const MAX_ASKED = 10_000;
+
+/** The parts of this node that peers reach. */
+export interface ScriptPeersDeps {
+  readonly clock: Clock;
+  readonly bus: Bus;
+  readonly running: RunningScripts;
+  readonly copies: FunctionCopies;
+  readonly evals: () => EvalCommands;
+  /** Gives `OK`, an error, or undefined where no script of the table runs here. */
+  readonly kill: (table: TableId, kind: ScriptKind) => string | undefined;
+}
+
+export class ScriptPeers implements ScriptSharing, FunctionSharing {
+  readonly #deps: ScriptPeersDeps;
+  readonly #topic: Topic<ScriptMessage>;
+
+  constructor(deps: ScriptPeersDeps) {
+    this.#deps = deps;
+    this.#topic = deps.bus.open("scripts", scriptMessageCodec, {
+      take: (from, message) => Buffer.from(this.#take(from, message) ?? "", "latin1"),
+      greet: (peer) => {
+        for (const script of deps.running.own) this.#topic.tell(peer, this.#describe(script));
+      },
+      forget: (peer) => {
+        deps.running.remove(peer);
+        deps.copies.keepTables(() => false);
+      },
+    });
+  }
+
+  get hasPeers(): boolean {
+    return this.#deps.bus.hasPeers;
+  }
+
+  share(table: number, { body, isLoaded }: Script): Promise<unknown> {
+    return this.#ask("keep", table, { texts: [body], numbers: [isLoaded ? 1 : 0] });
+  }
+
+  async search(table: number, sha: string): Promise<void> {
+    const { cache } = this.#deps.evals();
+    const { flushCount } = cache;
+    const [found] = await this.#ask("find", table, { texts: [sha] });
+    if (found !== undefined && cache.flushCount === flushCount)
+      this.#keep(table, found.slice(1), found.startsWith("1"));
+  }
+
+  /** Those of the scripts that a living peer has. */
+  async findExisting(table: number, shas: readonly string[]): Promise<Set<string>> {
+    const existing = new Set<string>();
+    for (let first = 0; first < shas.length; first += MAX_ASKED) {
+      const texts = shas.slice(first, first + MAX_ASKED);
+      const answers = await this.#ask("exists", table, { texts });
+      for (const [i, sha] of texts.entries()) if (answers.some((answer) => answer[i] === "1")) existing.add(sha);
+    }
+    return existing;
+  }
+
+  flush(table: number): Promise<unknown> {
+    return this.#ask("flush", table);
+  }
+
+  announceFunctions(table: number): Promise<unknown> {
+    return this.#ask("functionsChanged", table);
+  }
+
+  announceRunning(script: RunningScript): void {
+    this.#topic.tellAll(this.#describe(script));
+  }
+
+  announceEnd(table: number): Promise<unknown> {
+    return this.#ask("ended", table);
+  }
+
+  /** What each node says on which a script of the table runs. */
+  kill(table: number, kind: ScriptKind): Promise<string[]> {
+    return this.#ask("kill", table, { numbers: [KINDS.indexOf(kind)] });
+  }
+
+  /** The answers that are not empty. */
+  async #ask(kind: ScriptMessage["kind"], table: number, content: Partial<ScriptMessage> = {}): Promise<string[]> {
+    const answers = await this.#topic.askAll({ texts: [], numbers: [], ...content, kind, table: table as TableId });
+    return [...answers.values()].filter(({ length }) => length > 0).map((answer) => answer.toString("latin1"));
+  }
+
+  #take(from: NodeId, message: ScriptMessage): string | undefined {
+    const { kind, table, texts, numbers } = message;
+    const { running, copies, evals, kill } = this.#deps;
+    const { cache } = evals();
+    if (kind === "exists") return texts.map((sha) => (cache.bySha(table, sha) ? "1" : "0")).join("");
+    if (kind === "kill") return kill(table, KINDS[numbers[0] ?? 0] ?? "eval");
+    if (kind === "find") {
+      const script = cache.bySha(table, texts[0] ?? "");
+      return script && `${script.isLoaded ? 1 : 0}${script.body}`;
+    }
+    if (kind === "keep") this.#keep(table, texts[0] ?? "", numbers[0] === 1);
+    else if (kind === "flush") evals().flush(table);
+    else if (kind === "functionsChanged") copies.keepTables((one) => one !== table);
+    else if (kind === "running") running.add(this.#readRunning(from, message));
+    else running.remove(from, table);
+    return undefined;
+  }
+
+  #keep(table: number, body: string, isLoaded: boolean): void {
+    const script = createScript(body, isLoaded);
+    if (typeof script !== "string") this.#deps.evals().cache.add(table, script);
+  }
+
+  #describe(script: RunningScript): ScriptMessage {
+    const { table, kind, slot, name, command, sinceMs, libraryCount, functionCount } = script;
+    const elapsedMs = Math.max(0, Math.floor(this.#deps.clock.monotonicMs() - sinceMs));
+    const numbers = [KINDS.indexOf(kind), slot, elapsedMs, libraryCount, functionCount];
+    return { kind: "running", table, texts: [name, ...command], numbers };
+  }
+
+  #readRunning(node: NodeId, { table, texts, numbers }: ScriptMessage): RunningScript {
+    const [name = "", ...command] = texts;
+    const [kind = 0, slot = 0, elapsedMs = 0, libraryCount = 0, functionCount = 0] = numbers;
+    const sinceMs = this.#deps.clock.monotonicMs() - elapsedMs;
+    return { node, table, slot, kind: KINDS[kind] ?? "eval", name, command, sinceMs, libraryCount, functionCount };
+  }
+}

@@ -1,0 +1,135 @@
+/** Scripts and functions of one node, put together. The interpreter is loaded only when the first of them is compiled. */
+
+import { Argv } from "../../base/argv.ts";
+import { present } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { ScriptKind } from "../../lua/sandbox.ts";
+import type { TableId } from "../../meta/ids.ts";
+import { isErrorReply } from "../../resp/reply-scan.ts";
+import type { PreparedScript, ScriptNeed } from "../../scripts/attendance.ts";
+import type { Catalog } from "../../scripts/catalog.ts";
+import { EvalCommands } from "../../scripts/eval-commands.ts";
+import { FunctionCommands } from "../../scripts/function-commands.ts";
+import { FunctionCopies } from "../../scripts/function-copies.ts";
+import { readFunctionList } from "../../scripts/function-list.ts";
+import { readReplyValue } from "../../scripts/reply-values.ts";
+import { ScriptRunner } from "../../scripts/script-runner.ts";
+import type { Bus } from "../bus.ts";
+import { shapeNamed } from "../command-shape.ts";
+import { failureText, noTableText } from "../refusals.ts";
+import type { Routes } from "../routes.ts";
+import { commandCall, type SlotCall } from "../slot-call.ts";
+import type { Tables } from "../tables.ts";
+import { AttendedCall, type AttendedCallDeps, type ScriptOwner } from "./attended-call.ts";
+import { NOT_BUSY, type RunningScript, RunningScripts } from "./running-scripts.ts";
+import { ScriptPeers } from "./script-peers.ts";
+import { TableHolds } from "./table-holds.ts";
+
+/** So much of a running script's command is told to other nodes, for FUNCTION STATS. */
+const SHOWN_ARGUMENTS = 32;
+const SHOWN_BYTES = 128;
+
+interface ScriptingDeps extends Pick<AttendedCallDeps, "backlog" | "executors" | "attempt"> {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly bus: Bus;
+  readonly routes: Routes;
+  readonly tables: Tables;
+  readonly ask: (call: SlotCall) => Promise<Buffer>;
+}
+
+export class Scripting {
+  readonly runner: ScriptRunner;
+  readonly evals: EvalCommands;
+  readonly functions: FunctionCommands;
+  readonly copies: FunctionCopies;
+  readonly peers: ScriptPeers;
+  readonly running: RunningScripts;
+  readonly holds: TableHolds;
+  /** `script-time-limit`. */
+  limitMs = 30_000;
+  readonly #deps: ScriptingDeps;
+  readonly #attending: AttendedCallDeps;
+
+  constructor(deps: ScriptingDeps) {
+    const { clock, log, bus, routes, executors } = deps;
+    const runs = () => present(executors.scriptRuns, "slots that run scripts");
+    const runner = new ScriptRunner(clock, log);
+    const running = new RunningScripts(clock, routes);
+    const holds = new TableHolds(clock, running, runs);
+    const copies = new FunctionCopies(clock, (table) => this.fetchCatalog(table as TableId));
+    const kill = (table: TableId, kind: ScriptKind) => holds.find(table)?.script?.kill(kind);
+    const peers = new ScriptPeers({ clock, bus, running, copies, evals: () => evals, kill });
+    const evals: EvalCommands = new EvalCommands(runner, peers);
+    const functions = new FunctionCommands(runner, copies, peers);
+    this.#deps = deps;
+    this.runner = runner;
+    this.running = running;
+    this.holds = holds;
+    this.copies = copies;
+    this.peers = peers;
+    this.evals = evals;
+    this.functions = functions;
+    this.#attending = { ...deps, runner, holds, peers, runs, describe: this.#describe, limitMs: () => this.limitMs };
+    deps.tables.onUpdate(() => this.#forgetDeletedTables());
+    executors.scriptRuns?.useHost({
+      eval: evals.program({ isBySha: false, isReadOnly: false }),
+      evalsha: evals.program({ isBySha: true, isReadOnly: false }),
+      eval_ro: evals.program({ isBySha: false, isReadOnly: true }),
+      evalsha_ro: evals.program({ isBySha: true, isReadOnly: true }),
+      fcall: functions.calling(false),
+      fcall_ro: functions.calling(true),
+      "function|load": functions.load,
+      "function|delete": functions.delete,
+      "function|flush": functions.flush,
+      "function|restore": functions.restore,
+      "function|list": functions.list,
+      "function|dump": functions.dump,
+    });
+  }
+
+  /** Takes a call that a script has interrupted. Returns how to take it back; then the owner hears nothing. */
+  attend(call: SlotCall, owner: ScriptOwner, need: ScriptNeed): () => void {
+    const attended = new AttendedCall(call, owner, this.#attending);
+    void attended.attend(need);
+    return () => attended.cancel();
+  }
+
+  /** Ends the table's long script, wherever it runs. Gives the error where none was ended. */
+  async kill(table: TableId, kind: ScriptKind): Promise<string | undefined> {
+    const own = this.holds.find(table)?.script?.kill(kind);
+    const answers = [...(own === undefined ? [] : [own]), ...(await this.peers.kill(table, kind))];
+    return answers.includes("OK") ? undefined : (answers[0] ?? NOT_BUSY);
+  }
+
+  /** The table's libraries, from the leader of its slot 0. */
+  async fetchCatalog(id: TableId): Promise<Catalog | string> {
+    const { tables, ask, log } = this.#deps;
+    const table = tables.get(id);
+    if (table === undefined) return noTableText(String(id));
+    const argv = Argv.of("function", "list", "withcode");
+    try {
+      const reply = await ask(commandCall({ table, slot: 0, protocol: 2 }, shapeNamed("function|list"), argv));
+      return isErrorReply(reply) ? String(readReplyValue(reply)) : readFunctionList(reply);
+    } catch (error) {
+      return failureText(error, log);
+    }
+  }
+
+  /** Lets go of what deleted tables had. A table that is not known yet may be new to other nodes, too. */
+  #forgetDeletedTables(): void {
+    const exists = (table: number) => this.#deps.tables.get(table as TableId)?.exists !== false;
+    for (const part of [this.evals.cache, this.functions.store, this.copies, this.runner.sandboxes])
+      part.keepTables(exists);
+  }
+
+  readonly #describe = (call: SlotCall, { kind, name, argv }: PreparedScript, sinceMs: number): RunningScript => {
+    const { table, slot } = call;
+    const shown = (index: number) => argv.view(index).toString("latin1", 0, SHOWN_BYTES);
+    const command = Array.from({ length: Math.min(argv.count, SHOWN_ARGUMENTS) }, (_, index) => shown(index));
+    const catalog = this.copies.find(table.id, true) ?? this.functions.store.lastOf(table.id);
+    const counts = { libraryCount: catalog?.libraries.size ?? 0, functionCount: catalog?.functionCount ?? 0 };
+    return { node: this.#deps.routes.self, table: table.id, slot, kind, name, command, sinceMs, ...counts };
+  };
+}

@@ -1,0 +1,95 @@
+/** The tables that a long script holds on this node. Other calls to them wait until it ends, or until they are answered BUSY. */
+
+import type { Clock, Timer } from "../../base/clock.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { PinnedStamp, ScriptRuns } from "../../shard/script-runs.ts";
+import type { SlotCall } from "../slot-call.ts";
+import type { LongScript } from "./long-script.ts";
+import { busyText, type RunningScript, type RunningScripts } from "./running-scripts.ts";
+
+/** Waiting calls look again at least so often, since the threshold may be changed meanwhile. */
+const LOOK_AGAIN_MS = 100;
+
+export interface Hold {
+  readonly call: SlotCall;
+  readonly running: RunningScript;
+  readonly stamp: PinnedStamp;
+  /** Of the table's data when the hold began. */
+  readonly version: string;
+  script: LongScript | undefined;
+}
+
+export class TableHolds {
+  /** The one test that every call pays for. */
+  isAny = false;
+  readonly #clock: Clock;
+  readonly #running: RunningScripts;
+  readonly #runs: () => ScriptRuns;
+  readonly #holds = new Map<TableId, Hold>();
+  /** A lane has at most one here. */
+  #waiters: (() => void)[] = [];
+  #timer: Timer | undefined;
+  readonly #slices: (() => void)[] = [];
+
+  constructor(clock: Clock, running: RunningScripts, runs: () => ScriptRuns) {
+    this.#clock = clock;
+    this.#running = running;
+    this.#runs = runs;
+  }
+
+  find(table: TableId): Hold | undefined {
+    return this.#holds.get(table);
+  }
+
+  /** Undefined where the call may run; else `held`, or its error. The parts of a task are asked about by themselves. */
+  check(call: SlotCall): string | undefined {
+    const hold = this.#holds.get(call.table.id);
+    if (hold === undefined || hold.call === call || call.kind === "task" || call.kind === "watch") return undefined;
+    return this.#running.msUntilBusy(hold.running) > 0 ? "held" : busyText(hold.running.kind);
+  }
+
+  /** Calls `again` once, when a held call may get another answer. */
+  wait(table: TableId, again: () => void): void {
+    const hold = this.#holds.get(table);
+    this.#waiters.push(again);
+    const delayMs = hold === undefined ? 0 : Math.min(LOOK_AGAIN_MS, this.#running.msUntilBusy(hold.running));
+    this.#timer ??= this.#clock.after(Math.max(1, delayMs), () => this.#wake());
+  }
+
+  take(call: SlotCall, running: RunningScript): Hold {
+    const runs = this.#runs();
+    const { id } = call.table;
+    const hold = { call, running, stamp: runs.hold(id), version: runs.versionOf(id), script: undefined };
+    this.#holds.set(id, hold);
+    this.#running.add(running);
+    this.isAny = true;
+    return hold;
+  }
+
+  release({ running: { node, table } }: Hold): void {
+    this.#holds.delete(table);
+    this.#runs().release(table);
+    this.#running.remove(node, table);
+    this.isAny = this.#holds.size > 0;
+    queueMicrotask(() => this.#wake());
+  }
+
+  /** Resolves in a callback of its own. All long scripts together get one slice for each round of the event loop. */
+  readonly nextSlice = (): Promise<void> =>
+    new Promise((resolve) => {
+      if (this.#slices.push(resolve) === 1) setImmediate(this.#giveSlice);
+    });
+
+  readonly #giveSlice = (): void => {
+    this.#slices.shift()?.();
+    if (this.#slices.length > 0) setImmediate(this.#giveSlice);
+  };
+
+  #wake(): void {
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    for (const again of waiters) again();
+  }
+}

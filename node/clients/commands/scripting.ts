@@ -1,0 +1,111 @@
+/**
+ * SCRIPT, and the subcommands of FUNCTION that are about a running function. They concern the connection's table on all nodes.
+ * The commands that run scripts or change libraries are data commands (commands/scripts.ts).
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { LaterReply } from "../../commands/command.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { answerHelp } from "./help-reply.ts";
+import type { FunctionStatistics } from "./scripting-port.ts";
+import type { Session } from "./session.ts";
+import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";
+
+const NO_DEBUGGER = "ERR there is no Lua debugger here: debug the script on a Redis";
+
+function load(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
+  const script = session.scripts.load(argv.text(2));
+  if (typeof script === "string") return reply.error(script);
+  const write: LaterReply = (later) => later.bulkText(script.sha);
+  return script.sharing === undefined ? write(reply) : script.sharing.then(() => write);
+}
+
+async function exists(session: Session, argv: Argv): Promise<LaterReply> {
+  const found = await session.scripts.exist(Array.from({ length: argv.count - 2 }, (_, i) => argv.text(i + 2)));
+  return (reply) => {
+    reply.array(found.length);
+    for (const isThere of found) reply.integer(isThere ? 1 : 0);
+  };
+}
+
+function flush(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
+  const isValid = argv.count === 2 || (argv.count === 3 && /^a?sync$/i.test(argv.text(2)));
+  if (!isValid) return reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  return session.scripts.flush().then(() => (later) => later.ok());
+}
+
+function kill(kind: "eval" | "function"): Execute {
+  return (session) => session.scripts.kill(kind).then((error) => (reply) => (error ? reply.error(error) : reply.ok()));
+}
+
+function debug(_session: Session, argv: Argv, reply: ReplyWriter): void {
+  const mode = argv.text(2).toLowerCase();
+  if (mode === "no") reply.ok();
+  else reply.error(mode === "yes" || mode === "sync" ? NO_DEBUGGER : "ERR Use SCRIPT DEBUG YES/SYNC/NO");
+}
+
+async function stats(session: Session): Promise<LaterReply> {
+  const found = await session.scripts.describeFunctions();
+  return (reply) => (typeof found === "string" ? reply.error(found) : writeStatistics(found, reply));
+}
+
+function writeStatistics({ running, libraryCount, functionCount }: FunctionStatistics, reply: ReplyWriter): void {
+  reply.map(2);
+  reply.bulkText("running_script");
+  if (running === undefined) reply.nil();
+  else {
+    reply.map(3);
+    for (const text of ["name", running.name, "command"]) reply.bulkText(text);
+    reply.array(running.command.length);
+    for (const argument of running.command) reply.bulk(Buffer.from(argument, "latin1"));
+    reply.bulkText("duration_ms");
+    reply.integer(running.durationMs);
+  }
+  reply.bulkText("engines");
+  reply.map(1);
+  reply.bulkText("LUA");
+  reply.map(2);
+  reply.bulkText("libraries_count");
+  reply.integer(libraryCount);
+  reply.bulkText("functions_count");
+  reply.integer(functionCount);
+}
+
+const scriptHelp = answerHelp("SCRIPT", [
+  ["DEBUG NO", "Answer OK; there is no debugger."],
+  ["EXISTS <sha1> [<sha1> ...]", "Say for each SHA-1 whether the table has that script."],
+  ["FLUSH [ASYNC|SYNC]", "Forget the table's scripts on all nodes."],
+  ["KILL", "End the table's running script, unless it has written."],
+  ["LOAD <script>", "Give a script to all nodes without running it, and return its SHA-1."],
+]);
+
+const functionHelp = answerHelp("FUNCTION", [
+  ["LOAD [REPLACE] <code>", "Store a library and register its functions."],
+  ["DELETE <library>", "Remove a library with its functions."],
+  ["LIST [LIBRARYNAME <pattern>] [WITHCODE]", "Describe the table's libraries."],
+  ["STATS", "Show the running function, and count libraries and functions."],
+  ["KILL", "End the table's running function, unless it has written."],
+  ["FLUSH [ASYNC|SYNC]", "Remove all libraries of the table."],
+  ["DUMP", "Return all libraries as a payload for RESTORE."],
+  ["RESTORE <payload> [FLUSH|APPEND|REPLACE]", "Store the libraries of a payload."],
+]);
+
+export const scriptingCommands = [
+  // It was answered before there were scripts.
+  ...defineSessionCommands("scripting", [["script|flush", -2, ANY_TIME, flush]]),
+  ...defineSessionCommands(
+    "scripting",
+    [
+      ["script|load", 3, ["stale"], load],
+      ["script|exists", -3, [], exists],
+      ["script|kill", 2, ["allowBusy"], kill("eval")],
+      ["script|debug", 3, [], debug],
+      ["script|help", 2, ANY_TIME, scriptHelp],
+      ["function|kill", 2, ["allowBusy"], kill("function")],
+      ["function|stats", 2, ["allowBusy"], stats],
+      ["function|help", 2, ANY_TIME, functionHelp],
+    ],
+    NEW_COMMANDS_LEVEL,
+  ),
+];

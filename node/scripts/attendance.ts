@@ -1,0 +1,37 @@
+/**
+ * How a script makes its call wait. It notes what it needs and throws LONG, which takes its transaction back. The call is
+ * then attended (node/calls/scripts): the need is met, and the call is tried again with what has been learnt.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import type { ScriptKind } from "../lua/sandbox.ts";
+import type { Journal } from "./journal.ts";
+import type { Workplace } from "./sandboxes.ts";
+
+/** A script or function whose arguments were checked. */
+export interface PreparedScript {
+  readonly kind: ScriptKind;
+  /** The SHA-1 or the function's name. */
+  readonly name: string;
+  readonly argv: Argv;
+  readonly keyCount: number;
+  readonly isReadOnly: boolean;
+  /** Compiles or loads it where that is still to be done. Gives its reference, or the error. */
+  readonly enter: (place: Workplace) => number | string;
+}
+
+export type ScriptNeed =
+  /** Something from other nodes. It resolves with an error text where that cannot be had. */
+  | { readonly ready: Promise<string | undefined | void> }
+  /** More time than one turn has. */
+  | { readonly long: PreparedScript };
+
+/** What lasts from one try of an attended call to the next. */
+export class Attendance {
+  /** Scripts that the other nodes were asked for. */
+  readonly searched = new Set<string>();
+  /** While the call holds its table: the scripts of it that have ended, by their commands. They do not run again. */
+  journals: Map<Argv, Journal> | undefined;
+  /** The reply waits for these. */
+  readonly announcements: Promise<unknown>[] = [];
+}

@@ -1,0 +1,90 @@
+/**
+ * A table's libraries as its data: two keys of slot 0 in the internal database, read and written by ordinary commands, so they
+ * are logged, replicated and moved like all data. One key has the catalog's version, and only that is read for each FCALL.
+ */
+
+import { Argv } from "../base/argv.ts";
+import { assert } from "../base/assert.ts";
+import type { CommandRunner, DataCommand } from "../commands/command.ts";
+import { CommandRegistry, dataCommands } from "../commands/registry.ts";
+import { INTERNAL_DATABASE } from "../meta/databases.ts";
+import { ReplyWriter } from "../resp/reply.ts";
+import { isErrorReply } from "../resp/reply-scan.ts";
+import { Catalog, decodeLibrary, EMPTY_CATALOG, encodeLibrary } from "./catalog.ts";
+import { refusal } from "./limits.ts";
+import { type ReplyValue, readReplyValue } from "./reply-values.ts";
+
+/** This tag is of Redis's slot 0, and so of slot 0 in every table. */
+const LIBRARIES = "{06S}libraries";
+const VERSION = "{06S}libraries:version";
+const OUT_OF_REACH: unique symbol = Symbol("out of reach");
+const READ_VERSION = internal("get", VERSION);
+
+export class FunctionStore {
+  readonly #registry = new CommandRegistry<never>(dataCommands);
+  /** What was read or written last, by table. It counts only while the stored version is its own. */
+  readonly #known = new Map<number, Catalog>();
+  #reply: ReplyWriter | undefined;
+
+  /** The catalogs of the tables whose functions this node has used. */
+  get catalogs(): Iterable<Catalog> {
+    return this.#known.values();
+  }
+
+  lastOf(table: number): Catalog | undefined {
+    return this.#known.get(table);
+  }
+
+  /** Undefined where the transaction cannot have slot 0. */
+  read(run: CommandRunner): Catalog | undefined {
+    const version = this.#call(run, READ_VERSION);
+    if (version === OUT_OF_REACH) return undefined;
+    const known = this.#known.get(run.table);
+    if (known?.version === (version ?? "")) return known;
+    const pairs = version === undefined ? [] : (this.#call(run, internal("hgetall", LIBRARIES)) as string[]);
+    const libraries = pairs.flatMap((name, i) =>
+      i % 2 === 0 ? [decodeLibrary(name, Buffer.from(pairs[i + 1] as string, "latin1"))] : [],
+    );
+    const catalog = new Catalog(libraries);
+    this.#known.set(run.table, catalog);
+    return catalog;
+  }
+
+  /** Stores what differs. From the empty catalog it stores all, whatever was there. False: it cannot have slot 0. */
+  write(run: CommandRunner, before: Catalog, after: Catalog): boolean {
+    const version = after.version === "" ? internal("del", VERSION) : internal("set", VERSION, after.version);
+    if (this.#call(run, version) === OUT_OF_REACH) return false;
+    if (before === EMPTY_CATALOG) this.#call(run, internal("del", LIBRARIES));
+    for (const [name, library] of after.libraries) {
+      if (before.libraries.get(name) !== library)
+        this.#call(run, internal("hset", LIBRARIES, name, encodeLibrary(library)));
+    }
+    for (const name of before.libraries.keys()) {
+      if (!after.libraries.has(name)) this.#call(run, internal("hdel", LIBRARIES, name));
+    }
+    this.#known.set(run.table, after);
+    return true;
+  }
+
+  keepTables(exists: (table: number) => boolean): void {
+    for (const table of this.#known.keys()) if (!exists(table)) this.#known.delete(table);
+  }
+
+  #call(run: CommandRunner, argv: Argv): ReplyValue | typeof OUT_OF_REACH {
+    const command = this.#registry.resolve(argv);
+    assert(typeof command !== "string", "libraries are kept by commands that exist");
+    this.#reply ??= new ReplyWriter({ isLimited: false });
+    const reply = this.#reply;
+    reply.clear();
+    if (!run.call(command as DataCommand, argv, reply)) return OUT_OF_REACH;
+    const value = readReplyValue(reply.buf);
+    if (isErrorReply(reply.buf)) throw refusal(String(value));
+    return value;
+  }
+}
+
+function internal(...parts: readonly (string | Buffer)[]): Argv {
+  const argv = Argv.of(...parts);
+  argv.database = INTERNAL_DATABASE;
+  return argv;
+}

@@ -1,0 +1,20 @@
+/** Replies of RESP2 that this cluster's own nodes wrote, as values. */
+
+import { headerNumber, lineEnd } from "../resp/reply-scan.ts";
+
+/** Strings have one character for each byte. Nil is undefined. */
+export type ReplyValue = string | undefined | ReplyValue[];
+
+const ARRAY = 42;
+const BULK = 36;
+
+export function readReplyValue(buf: Buffer, cursor = { at: 0 }): ReplyValue {
+  const start = cursor.at;
+  cursor.at = lineEnd(buf, start);
+  if (buf[start] !== ARRAY && buf[start] !== BULK) return buf.toString("latin1", start + 1, cursor.at - 2);
+  const count = headerNumber(buf, start);
+  if (count < 0) return undefined;
+  if (buf[start] === ARRAY) return Array.from({ length: count }, () => readReplyValue(buf, cursor));
+  cursor.at += count + 2;
+  return buf.toString("latin1", cursor.at - count - 2, cursor.at - 2);
+}

@@ -1,0 +1,151 @@
+/**
+ * The sandboxes of a node: for each table one for scripts and one for functions, made when they are first needed. What is
+ * compiled in them can always be made again, so any of them may be dropped between two scripts.
+ */
+
+import type { Clock } from "../base/clock.ts";
+import type { ScriptWorld } from "../lua/redis-library.ts";
+import type { RegisteredFunctions } from "../lua/registration.ts";
+import { Sandbox, type ScriptKind } from "../lua/sandbox.ts";
+import { webAssembly } from "../lua/web-assembly.ts";
+import type { Catalog } from "./catalog.ts";
+import { keptLimitBytes, MAX_SANDBOXES, refusal, requireScriptMemory } from "./limits.ts";
+import type { Script } from "./script-cache.ts";
+import { withoutShebang } from "./shebang.ts";
+
+/** A sandbox with what was compiled in it. */
+export class Workplace {
+  readonly sandbox: Sandbox;
+  readonly scripts = new WeakMap<Script, number>();
+  /** By the SHA-1 of their code. */
+  readonly libraries = new Map<string, RegisteredFunctions>();
+  /** Whose libraries it keeps. */
+  catalog: Catalog | undefined;
+  lastUse = 0;
+  countedBytes = 0;
+
+  constructor(kind: ScriptKind) {
+    this.sandbox = new Sandbox(kind);
+  }
+
+  /** The script's reference, or the error. */
+  compile(script: Script, world: () => ScriptWorld): number | string {
+    const known = this.scripts.get(script);
+    if (known !== undefined) return known;
+    const found = this.sandbox.compile(withoutShebang(script.body), world());
+    if (typeof found === "string") return `ERR Error compiling script (new function): ${found}`;
+    this.scripts.set(script, found);
+    return found;
+  }
+
+  /** Runs a library's code, also if it has run here before. */
+  load({ code, sha }: { code: string; sha: string }, world: ScriptWorld): RegisteredFunctions | string {
+    const functions = this.sandbox.load(withoutShebang(code), world);
+    if (typeof functions === "string") return `ERR ${functions}`;
+    this.#release(sha);
+    this.libraries.set(sha, functions);
+    this.catalog = undefined;
+    return functions;
+  }
+
+  /** Lets go of the libraries that are not in the catalog. */
+  keepOnly(catalog: Catalog): void {
+    if (this.catalog === catalog) return;
+    this.catalog = catalog;
+    const kept = new Set(catalog.libraries.values().map(({ sha }) => sha));
+    for (const sha of this.libraries.keys()) if (!kept.has(sha)) this.#release(sha);
+  }
+
+  #release(sha: string): void {
+    const functions = this.libraries.get(sha);
+    if (functions !== undefined) this.sandbox.release(functions);
+    this.libraries.delete(sha);
+  }
+}
+
+export class Sandboxes {
+  readonly #places = { eval: new Map<number, Workplace>(), function: new Map<number, Workplace>() };
+  #useCount = 0;
+
+  usedBytes(kind: ScriptKind): number {
+    return this.#places[kind].values().reduce((sum, { sandbox }) => sum + sandbox.usedBytes, 0);
+  }
+
+  /** Works in the table's sandbox. @throws what `work` throws, and a refusal where the interpreter has failed. */
+  use<Result>(table: number, kind: ScriptKind, work: (place: Workplace) => Result): Result {
+    const place = this.#places[kind].get(table) ?? this.#add(table, kind, new Workplace(kind));
+    place.lastUse = ++this.#useCount;
+    try {
+      return work(place);
+    } catch (thrown) {
+      throw place.sandbox.isBroken ? explainTrap(thrown) : thrown;
+    } finally {
+      if (place.sandbox.isBroken) this.drop(table, kind);
+      else if (place.sandbox.grownBytes !== place.countedBytes) this.#trim(place);
+    }
+  }
+
+  /** As `use`, for work that takes many turns. Whoever needs the table's sandbox meanwhile gets another. */
+  async borrow(table: number, kind: ScriptKind, work: (place: Workplace) => Promise<void>): Promise<void> {
+    const place = this.#places[kind].get(table) ?? new Workplace(kind);
+    this.drop(table, kind);
+    try {
+      await work(place);
+    } catch (thrown) {
+      throw place.sandbox.isBroken ? explainTrap(thrown) : thrown;
+    }
+    this.#add(table, kind, place);
+  }
+
+  drop(table: number, kind: ScriptKind): void {
+    this.#places[kind].delete(table);
+  }
+
+  keepTables(exists: (table: number) => boolean): void {
+    for (const places of Object.values(this.#places)) {
+      for (const table of places.keys()) if (!exists(table)) places.delete(table);
+    }
+  }
+
+  #add(table: number, kind: ScriptKind, place: Workplace): Workplace {
+    this.#places[kind].set(table, place);
+    place.lastUse = ++this.#useCount;
+    this.#trim(place);
+    return place;
+  }
+
+  /** Drops a sandbox that is too large by itself, and then those that have gone unused longest. */
+  #trim(grown: Workplace): void {
+    grown.countedBytes = grown.sandbox.grownBytes;
+    const all = Object.values(this.#places).flatMap((places) =>
+      [...places].map(([table, place]) => ({ places, table, place })),
+    );
+    let [count, roomBytes] = [0, keptLimitBytes()];
+    for (const { places, table, place } of all.sort((a, b) => b.place.lastUse - a.place.lastUse)) {
+      if (place.countedBytes > roomBytes || ++count > MAX_SANDBOXES) places.delete(table);
+      else roomBytes -= place.countedBytes;
+    }
+  }
+}
+
+/** The world of code that is compiled or loaded: it calls nothing, and is not paused. */
+export function loadingWorld(clock: Clock, log: ScriptWorld["log"], limit: { ms: number; text: string }): ScriptWorld {
+  const deadlineMs = clock.monotonicMs() + limit.ms;
+  return {
+    wantsPause: () => {
+      if (clock.monotonicMs() > deadlineMs) throw refusal(limit.text);
+      return false;
+    },
+    pause: () => Promise.resolve(),
+    requireMemory: requireScriptMemory,
+    call: (_, reply) => reply.error("ERR redis.call/pcall can only be called inside a script invocation"),
+    mayCall: () => false,
+    log,
+  };
+}
+
+/** A trap of WebAssembly, or a stack that has overflowed, is the script's fault and not the node's. */
+function explainTrap(thrown: unknown): unknown {
+  const isTrap = thrown instanceof RangeError || thrown instanceof webAssembly.RuntimeError;
+  return isTrap ? refusal(`ERR Script has failed in the interpreter (${thrown.message}), and was rolled back`) : thrown;
+}

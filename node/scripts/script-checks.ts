@@ -1,0 +1,36 @@
+/** What is checked before a script or a function runs. Errors are given as the texts of replies. */
+
+import type { Argv } from "../base/argv.ts";
+import { readClampedInteger } from "../commands/argument-reader.ts";
+import type { CommandRunner } from "../commands/command.ts";
+import type { ScriptFlag } from "../lua/script-flags.ts";
+import { ERRORS } from "../resp/error-texts.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+
+/** The program of a command, from what writes its reply or gives its error. */
+export function asProgram(attempt: (run: CommandRunner, argv: Argv, reply: ReplyWriter) => string | undefined) {
+  return (run: CommandRunner, argv: Argv, reply: ReplyWriter): void => {
+    const error = attempt(run, argv, reply);
+    if (error !== undefined) reply.error(error);
+  };
+}
+
+export function readKeyCount(argv: Argv, notNumber: string): number | string {
+  const count = readClampedInteger(argv, 2);
+  if (count === undefined) return notNumber;
+  if (count > argv.count - 3) return ERRORS.numkeysTooMany;
+  return count < 0 ? "ERR Number of keys can't be negative" : count;
+}
+
+/** Whether the script runs read-only, or why it cannot run. @param isAskedReadOnly it was called by a command with `_RO`. */
+export function checkFlags(
+  { reach }: CommandRunner,
+  flags: readonly ScriptFlag[] | undefined,
+  isAskedReadOnly: boolean,
+): boolean | string {
+  if (flags === undefined) return isAskedReadOnly;
+  const isCluster = reach.slots > 1 && !reach.isTogether;
+  if (isCluster && flags.includes("no-cluster")) return "ERR Can not run script on cluster, 'no-cluster' flag is set.";
+  if (flags.includes("no-writes")) return true;
+  return isAskedReadOnly && "ERR Can not execute a script with write flag using *_ro command.";
+}

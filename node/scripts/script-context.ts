@@ -1,0 +1,153 @@
+/** One run of a script, as its sandbox sees the node: which commands it may call, in which database, and what it has done. */
+
+import type { Argv } from "../base/argv.ts";
+import { readClampedInteger } from "../commands/argument-reader.ts";
+import type { Command, CommandRunner, DataCommand } from "../commands/command.ts";
+import type { ScriptWorld } from "../lua/redis-library.ts";
+import { DATABASE_COUNT } from "../meta/databases.ts";
+import { ERRORS } from "../resp/error-texts.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import { isRefusedForRoom, type Journal } from "./journal.ts";
+import { refusal, requireScriptMemory, writeLimitBytes } from "./limits.ts";
+
+/** Counted for each write beside its arguments. */
+const COMMAND_BYTES = 128;
+const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
+const NOT_LOCAL =
+  "ERR Script attempted to access a non local key in a cluster node: give all keys one {hash tag} and declare one of them, or set 'leaders: Together' for the table";
+/** Redis lets a script call BLMPOP and BZMPOP, which then do not wait. */
+const WAITING: ReadonlySet<string> = new Set(["blpop", "brpop", "brpoplpush", "blmove", "bzpopmin", "bzpopmax"]);
+
+/** What a command of the connection or the node sees of the script that calls it. */
+export interface CallingScript {
+  readonly table: number;
+  /** Calls `effect` if the script's transaction is kept. It keeps `sizeBytes` until then. */
+  afterCommit(effect: () => void, sizeBytes: number): void;
+}
+
+/** A command that is not about data, as scripts call it. */
+export interface NodeCommand {
+  /** Others see what it does, so a read-only script may not call it. */
+  readonly hasEffect?: boolean;
+  readonly execute: (script: CallingScript, argv: Argv, reply: ReplyWriter) => void;
+}
+
+/** The commands that a node knows. */
+export interface CommandDirectory {
+  /** The command, or the error that a client would get. */
+  resolve(argv: Argv): Command<never> | string;
+  /** By name. Scripts may call no other command of the connection or the node, but for SELECT. */
+  readonly nodeCommands: ReadonlyMap<string, NodeCommand>;
+}
+
+/** Says when a script has run long enough. */
+export type Pacer = Pick<ScriptWorld, "wantsPause" | "pause">;
+
+export interface ContextParts {
+  readonly directory: CommandDirectory;
+  readonly pacer: Pacer;
+  readonly log: ScriptWorld["log"];
+  /** Where what it does must be repeated in later transactions. */
+  readonly journal: Journal | undefined;
+}
+
+export class ScriptContext implements ScriptWorld, CallingScript {
+  /** A script that takes many turns has another one in each. */
+  run: CommandRunner;
+  hasWritten = false;
+  readonly log: ScriptWorld["log"];
+  readonly requireMemory = requireScriptMemory;
+  readonly #parts: ContextParts;
+  readonly #isReadOnly: boolean;
+  #database: number;
+  #keptBytes = 0;
+
+  constructor(run: CommandRunner, script: { readonly argv: Argv; readonly isReadOnly: boolean }, parts: ContextParts) {
+    this.run = run;
+    this.log = parts.log;
+    this.#parts = parts;
+    this.#isReadOnly = script.isReadOnly;
+    this.#database = script.argv.database;
+  }
+
+  get table(): number {
+    return this.run.table;
+  }
+
+  wantsPause(): boolean {
+    return this.#parts.pacer.wantsPause();
+  }
+
+  pause(): Promise<void> {
+    return this.#parts.pacer.pause();
+  }
+
+  call(argv: Argv, reply: ReplyWriter): void {
+    const command = this.#parts.directory.resolve(argv);
+    argv.database = this.#database;
+    let error: string | undefined;
+    if (typeof command === "string") {
+      error = isWrongArity(command)
+        ? "ERR Wrong number of args calling Redis command from script"
+        : "ERR Unknown Redis command called from script";
+    } else if (command.scope === "data") error = this.#callData(command, argv, reply);
+    else error = command.name === "select" ? this.#select(argv, reply) : this.#callNode(command.name, argv, reply);
+    if (error !== undefined) reply.error(error);
+  }
+
+  mayCall(argv: Argv): boolean | undefined {
+    const command = this.#parts.directory.resolve(argv);
+    if (typeof command === "string") return isWrongArity(command) || undefined;
+    return !command.flags.includes("admin");
+  }
+
+  afterCommit(effect: () => void, sizeBytes: number): void {
+    this.#keep(sizeBytes);
+    this.run.afterCommit(effect);
+    this.#parts.journal?.add(effect);
+  }
+
+  #callData(command: DataCommand, argv: Argv, reply: ReplyWriter): string | undefined {
+    const { flags, name, reading } = command;
+    if (command.program !== undefined || (command.timeoutMs !== undefined && WAITING.has(name))) return NOT_ALLOWED;
+    const isWrite = flags.includes("write");
+    if (isWrite && this.#isReadOnly) return READ_ONLY;
+    if (reading?.asksToWait(argv)) return `ERR ${argv.text(0)} command is not allowed with BLOCK option from scripts`;
+    if (isWrite) this.#keep(argv.sizeBytes());
+    if (!this.run.call(command, argv, reply)) return NOT_LOCAL;
+    if (!isWrite || isRefusedForRoom(reply)) return undefined;
+    this.hasWritten = true;
+    this.#parts.journal?.add({ command, argv });
+    return undefined;
+  }
+
+  #callNode(name: string, argv: Argv, reply: ReplyWriter): string | undefined {
+    const command = this.#parts.directory.nodeCommands.get(name);
+    if (command === undefined) return NOT_ALLOWED;
+    if (command.hasEffect && this.#isReadOnly) return READ_ONLY;
+    command.execute(this, argv, reply);
+    return undefined;
+  }
+
+  /** Only numbers: a script stays in its table. */
+  #select(argv: Argv, reply: ReplyWriter): string | undefined {
+    const database = readClampedInteger(argv, 1);
+    if (database === undefined) return ERRORS.notInteger;
+    if (database < 0 || database >= DATABASE_COUNT) return ERRORS.invalidDatabase;
+    this.#database = database;
+    reply.ok();
+    return undefined;
+  }
+
+  #keep(sizeBytes: number): void {
+    this.#keptBytes += sizeBytes + COMMAND_BYTES;
+    const limitBytes = writeLimitBytes();
+    if (this.#keptBytes > limitBytes)
+      throw refusal(`ERR Script writes more than ${limitBytes} bytes, and was rolled back`);
+  }
+}
+
+function isWrongArity(error: string): boolean {
+  return error.startsWith("ERR wrong number");
+}

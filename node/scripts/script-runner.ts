@@ -1,0 +1,139 @@
+/** Runs scripts and functions that are ready to run: within one transaction, or over many turns where that is not enough. */
+
+import type { Clock } from "../base/clock.ts";
+import type { Logger } from "../base/log.ts";
+import type { CommandRunner } from "../commands/command.ts";
+import { CommandRegistry, dataCommands } from "../commands/registry.ts";
+import { LONG } from "../commands/reply-part.ts";
+import type { ScriptLogLevel, ScriptWorld } from "../lua/redis-library.ts";
+import type { Invocation } from "../lua/sandbox.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import type { Attendance, PreparedScript, ScriptNeed } from "./attendance.ts";
+import { Journal } from "./journal.ts";
+import { LOAD_MS, SHORT_RUN_MS } from "./limits.ts";
+import { loadingWorld, Sandboxes } from "./sandboxes.ts";
+import { type CommandDirectory, type ContextParts, type Pacer, ScriptContext } from "./script-context.ts";
+
+const LOG_METHODS = { debug: "debug", verbose: "debug", notice: "info", warning: "warn" } as const;
+/** Lines of `redis.log` beyond these are dropped. */
+const MAX_LOG_LINES_A_SECOND = 100;
+/** Makes the seeds of the scripts of one transaction differ. */
+const SEED_STEP = 0x9e3779b9;
+
+export class ScriptRunner {
+  readonly sandboxes = new Sandboxes();
+  /** Of the call that is being tried again, if it is attended. */
+  attendance: Attendance | undefined;
+  /** The client server adds its commands. */
+  directory: CommandDirectory;
+  /** Scripts that were begun again because they took longer than a turn. */
+  longCount = 0;
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  #need: ScriptNeed | undefined;
+  #lastRun: CommandRunner | undefined;
+  #scriptCount = 0;
+  #logSecond = 0;
+  #logLineCount = 0;
+
+  constructor(clock: Clock, log: Logger) {
+    const registry = new CommandRegistry<never>(dataCommands);
+    this.#clock = clock;
+    this.#log = log;
+    this.directory = { resolve: (argv) => registry.resolve(argv), nodeCommands: new Map() };
+  }
+
+  /** Ends the transaction for now. */
+  interrupt(need: ScriptNeed): never {
+    this.#need = need;
+    throw LONG;
+  }
+
+  /** Why the last transaction was interrupted. */
+  takeNeed(): ScriptNeed | undefined {
+    const need = this.#need;
+    this.#need = undefined;
+    return need;
+  }
+
+  /** For code that is compiled or loaded. */
+  loadingWorld(table: number, timeoutText: string, limitMs = LOAD_MS): ScriptWorld {
+    return loadingWorld(this.#clock, (level, text) => this.#writeLog(table, level, text), {
+      ms: limitMs,
+      text: timeoutText,
+    });
+  }
+
+  run(run: CommandRunner, script: PreparedScript, reply: ReplyWriter): void {
+    const seed = this.#nextSeed(run);
+    const journals = this.attendance?.journals;
+    const ended = journals?.get(script.argv);
+    if (ended !== undefined) {
+      ended.repeat(run);
+      reply.raw(ended.reply);
+      return;
+    }
+    const journal = journals && new Journal();
+    const mark = reply.length;
+    this.sandboxes.use(run.table, script.kind, (place) => {
+      const reference = script.enter(place);
+      if (typeof reference === "string") return reply.error(reference);
+      const context = this.createContext(run, script, { pacer: this.#shortPacer(script), journal });
+      return place.sandbox.run(invocationOf(script, reference, seed), context, reply);
+    });
+    if (journal === undefined) return;
+    journal.reply = Buffer.from(reply.buf.subarray(mark, reply.length));
+    journals?.set(script.argv, journal);
+  }
+
+  /** Runs a script whose context may pause it. */
+  runLong(context: ScriptContext, script: PreparedScript, reply: ReplyWriter): Promise<void> {
+    const seed = this.#nextSeed(context.run);
+    return this.sandboxes.borrow(context.table, script.kind, async (place) => {
+      const reference = script.enter(place);
+      if (typeof reference === "string") reply.error(reference);
+      else await place.sandbox.runPausable(invocationOf(script, reference, seed), context, reply);
+    });
+  }
+
+  createContext(
+    run: CommandRunner,
+    script: PreparedScript,
+    { pacer, journal }: Pick<ContextParts, "pacer" | "journal">,
+  ): ScriptContext {
+    const log: ScriptWorld["log"] = (level, text) => this.#writeLog(run.table, level, text);
+    return new ScriptContext(run, script, { directory: this.directory, log, pacer, journal });
+  }
+
+  #shortPacer(script: PreparedScript): Pacer {
+    const deadlineMs = this.#clock.monotonicMs() + SHORT_RUN_MS;
+    const wantsPause = () => {
+      if (this.#clock.monotonicMs() < deadlineMs) return false;
+      this.longCount++;
+      return this.interrupt({ long: script });
+    };
+    return { wantsPause, pause: neverPaused };
+  }
+
+  #nextSeed(run: CommandRunner): number {
+    if (run !== this.#lastRun) this.#scriptCount = 0;
+    this.#lastRun = run;
+    return (run.seed + Math.imul(SEED_STEP, this.#scriptCount++)) | 0;
+  }
+
+  #writeLog(table: number, level: ScriptLogLevel, text: string): void {
+    const second = Math.floor(this.#clock.monotonicMs() / 1000);
+    if (second !== this.#logSecond) this.#logLineCount = 0;
+    this.#logSecond = second;
+    if (++this.#logLineCount <= MAX_LOG_LINES_A_SECOND)
+      this.#log[LOG_METHODS[level]]({ table, text }, "a script has logged");
+  }
+}
+
+function neverPaused(): Promise<void> {
+  return Promise.resolve();
+}
+
+function invocationOf({ name, argv, keyCount }: PreparedScript, reference: number, seed: number): Invocation {
+  return { reference, name, argv, keyCount, seed };
+}
