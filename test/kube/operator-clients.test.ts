@@ -107,5 +107,12 @@ describe.runIf(hasControlPlane())("for applications", () => {
     await has("other", "password", undefined);
     expect(await read("theirs")).toEqual({ a: "b" });
     await has("demo-tls-clients", "tls.key", undefined);
+
+    await place.edit("pikatables", "orders", { spec: { connectionSecret: "app" } });
+    await has("app", "ssl", "false");
+    await editTls({ mode: "Preferred", secretRef: { name: "cert" } });
+    await has("app", "ssl", "true");
+    const node = (await place.list("v1", "pods")).find(({ metadata }) => metadata.name === "demo-nodes-0");
+    expect(node?.metadata.annotations).toHaveProperty(["pika.io/client-tls"]);
   }, 240_000);
 });

@@ -28,7 +28,8 @@ export function findCrowding(table: TableReply, nodes: readonly NodeReply[], tol
   const usedPercent = (100 * diskBytes) / (diskBytes + roomBytes);
   if (usedPercent >= lineOf("DiskNearlyFull") && table.bytes >= LEAST_SHARE * diskBytes) {
     const head = `${name} leads all slots, and has used ${usedPercent - (usedPercent % STEP_PERCENT)} % of its disk`;
-    const sizes = `the table has ${formatBytes(table.bytes)}, and writes are refused after ${formatBytes(roomBytes)} more`;
+    const when = roomBytes === 0 ? "now" : `after ${formatBytes(roomBytes)} more`;
+    const sizes = `the table has ${formatBytes(table.bytes)}, and writes are refused ${when}`;
     const message = `${head}: ${sizes}. Enlarge the volumes (spec.nodes.storage.size), or set leaders: Spread`;
     return { reason: "DiskNearlyFull", head, message };
   }
