@@ -330,6 +330,10 @@ export class DataPlane implements Service {
       },
     });
     shards.onLogFull = () => room.noteFull();
+    engine.expirer.listeners.push(({ table, slot }, database, key) => {
+      const shard = node.events.isOn ? shards.find(table as TableId, slot) : undefined;
+      if (shard?.role === "leader") node.events.noteExpired(shard.table, database, key);
+    });
     this.#expiryClock = new ExpiryClock({ clock, shards });
     this.#gate.log = log;
     this.#gate.shards = shards;

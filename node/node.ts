@@ -308,6 +308,7 @@ class PikaNode implements RunningNode {
         idleSeconds,
         slowLogMicros: slowlogMicros,
         scripts: this.#options,
+        dataDirectory: this.#options.dataDir,
         cacheBytes: memory.cacheBytes,
         memory: { clientBytes: memory.clientBytes, limitBytes: this.#limits.memoryLimit },
       },

@@ -50,6 +50,8 @@ export interface ClientServerOptions {
   readonly slowLogMicros: number;
   readonly cacheBytes: number;
   readonly scripts?: ScriptOptions;
+  /** Where the settings of tables are kept; default: in memory only. */
+  readonly dataDirectory?: string;
   readonly outputLimits?: OutputLimits;
   /** Where the ids of clients begin; default: 0. */
   readonly idsFrom?: number;
@@ -105,7 +107,7 @@ export class ClientServer implements Service {
     this.observers = observers;
     this.statistics.onExec = (exec, hasRun) => observers.noteExec(exec, hasRun);
     const dispatcher = new Dispatcher({ registry, calls, pause, observers, statistics: this.statistics, clock, log });
-    this.pubsub = new PubSub(calls);
+    this.pubsub = new PubSub(deps, options.dataDirectory);
     const settings = settingsOf(options, this.statistics, slowLog);
     const memory = new ClientMemory(clientBytes, turn.atEnd);
     // The replies of a turn lie in memory twice for a moment.
@@ -212,6 +214,7 @@ export class ClientServer implements Service {
 
   async stop(): Promise<void> {
     await Promise.all([this.#listener.stop(), this.tls.stop()]);
+    await this.pubsub.idle();
   }
 }
 

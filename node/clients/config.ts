@@ -56,7 +56,6 @@ const REDIS_TUNING: readonly Parameter[] = [
   { name: "maxmemory-samples", value: "5", kind: "number" },
   { name: "lfu-log-factor", value: "10", kind: "number" },
   { name: "lfu-decay-time", value: "1", kind: "number" },
-  { name: "notify-keyspace-events", value: "", kind: "text" },
   { name: "latency-tracking", value: "yes", kind: "yesno" },
   { name: "close-on-replica-write", value: "yes", kind: "yesno" },
   { name: "min-replicas-to-write", value: "0", kind: "number", alias: "min-slaves-to-write" },

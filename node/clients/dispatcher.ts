@@ -33,6 +33,7 @@ import type { Client, Verdict } from "./client.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { Session } from "./commands/session.ts";
 import type { Observers } from "./observers.ts";
+import { setsOnlyTable } from "./commands/table-parameters.ts";
 import type { ClientPause } from "./pause.ts";
 import type { PendingReply } from "./reply-queue.ts";
 import { FLUSH_OF_NOTHING, ScriptGate } from "./scripts/script-gate.ts";
@@ -97,7 +98,8 @@ export class Dispatcher {
       if (error !== undefined) return this.#refuse(client, error);
     }
     session.access.noteCommand(plan.command.name);
-    if (plan.isAdmin && !session.access.mayAdminister) return this.#refuse(client, ERRORS.notAdmin);
+    if (plan.isAdmin && !session.access.mayAdminister && !setsOnlyTable(found.name, argv))
+      return this.#refuse(client, ERRORS.notAdmin);
     if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
       const error = refusalByLevel(found, argv, session.access.table.featureLevel);
       if (error !== undefined && found.name !== FLUSH_OF_NOTHING.name) return this.#refuse(client, error);

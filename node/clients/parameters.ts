@@ -5,6 +5,7 @@
 
 import type { Logger, LogSettings } from "../base/log.ts";
 import type { Scripting } from "../calls/scripts/scripting.ts";
+import { EVENTS_PARAMETER, parseEventClasses } from "../meta/event-classes.ts";
 import type { LiveOption, NodeOptions } from "../options/node-options.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import { between, type Parameter, parseMemory } from "./config.ts";
@@ -55,6 +56,15 @@ interface PlaneSettings {
   useFsync(policy: NodeOptions["fsync"]): void;
 }
 
+/** It is checked here, and its value is that of the connection's table (commands/table-parameters.ts). */
+const EVENTS: Parameter = {
+  name: EVENTS_PARAMETER,
+  value: "",
+  kind: "text",
+  check: (value) =>
+    parseEventClasses(value) === undefined ? "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." : undefined,
+};
+
 /** The live options that the client server acts on. Every other one has its effect in `listPlaneParameters`, or in client-tls.ts. */
 type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
 
@@ -83,7 +93,7 @@ export function listParameters(settings: ServerSettings, server: ServerFacts): r
     slowlogMicros: (micros) =>
       statistics.setThreshold("slowLog", micros < 0 ? Number.POSITIVE_INFINITY : micros / 1000),
   });
-  return [...ofOptions, ...listOtherParameters(settings, server)];
+  return [EVENTS, ...ofOptions, ...listOtherParameters(settings, server)];
 }
 
 export type ScriptOptions = Pick<NodeOptions, "busyReplyMs" | "scriptLimitMs">;

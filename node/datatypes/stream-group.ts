@@ -16,6 +16,7 @@ import { present } from "../base/assert.ts";
 import { copyRange, readU64, writeU64 } from "../base/bytes.ts";
 import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
 import type { View } from "../engine/transaction.ts";
+import { streamFacts } from "./stream-facts.ts";
 import type { GroupTree } from "./stream-group-tree.ts";
 import { ID_BYTES, readId, type StreamId, writeId } from "./stream-id.ts";
 
@@ -135,7 +136,9 @@ export class StreamGroup {
     const value = withNumber(number, 8);
     writeU64(value, value.length - 8, seenMs);
     tree.put(withName(this.#prefix(CONSUMER), name), value);
-    if (known === undefined) tree.put(this.#prefixOf(CONSUMER_NAME, number), name);
+    if (known !== undefined) return number;
+    tree.put(this.#prefixOf(CONSUMER_NAME, number), name);
+    streamFacts.createdConsumers++;
     return number;
   }
 
@@ -147,6 +150,7 @@ export class StreamGroup {
     tree.removeWith(this.#prefixOf(OWNED, number));
     tree.delete(this.#prefixOf(CONSUMER_NAME, number));
     tree.delete(withName(this.#prefix(CONSUMER), name));
+    streamFacts.deletedConsumers++;
     return ids.length;
   }
 

@@ -15,6 +15,7 @@ import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
 import { LiveRecord, TREE_FORM } from "./record.ts";
 import { Scratch } from "./scratch.ts";
 import { type NewFields, StreamEntries } from "./stream-entries.ts";
+import { streamFacts } from "./stream-facts.ts";
 import { StreamGroup } from "./stream-group.ts";
 import { GroupTree } from "./stream-group-tree.ts";
 import { readId, type StreamId, writeId } from "./stream-id.ts";
@@ -181,7 +182,10 @@ export class Stream {
   /** Removes the oldest `count` entries, or only the whole nodes among them. Answers how many it removed. */
   trim(count: number, isByNodes: boolean): number {
     const removed = isByNodes ? this.entries.findNodeStart(count) : count;
-    if (removed > 0) this.entries.removeFirst(removed);
+    if (removed > 0) {
+      this.entries.removeFirst(removed);
+      streamFacts.trims++;
+    }
     this.#firstId = undefined;
     return removed;
   }

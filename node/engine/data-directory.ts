@@ -5,7 +5,7 @@
  *   lock            the process that uses the directory: its pid and start time
  *   crash-check     how far its files were read since a process on it was killed (crash-check.ts)
  *   reserve         room for when the disk is full (shard/disk-reserve.ts)
- *   database/  binlog/  lost-writes/  topology.json
+ *   database/  binlog/  lost-writes/  topology.json  notifications.json
  *   retired-<node id>/   what a retired id left: all of the above but lock and reserve, and
  *     set-aside            the mark of it, for people and for who starts on it
  *
@@ -48,7 +48,7 @@ const MARK = "set-aside";
 /** While another process takes a dead one's lock over, which is a matter of microseconds. */
 const LOCK_ATTEMPTS = 100;
 /** What belongs to a node id, and moves aside with it. */
-const OWNED = ["database", "binlog", "lost-writes", "topology.json"];
+const OWNED = ["database", "binlog", "lost-writes", "topology.json", "notifications.json"];
 
 export interface DataIdentity {
   /** Undefined until the node has joined one (`join`). */

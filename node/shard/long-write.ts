@@ -26,6 +26,7 @@ export class LongWrite extends SlotRun {
   #drafted: DraftedWrite | undefined;
   #hasWaited = false;
   #leaveQueue: (() => void) | undefined;
+  #announce: (() => void) | undefined;
   #forgetKey: (() => void) | undefined;
 
   protected advance(reply: ReplyWriter): StepOutcome {
@@ -39,6 +40,7 @@ export class LongWrite extends SlotRun {
       if (outcome !== "ready") return outcome === "miss" ? this.waitFor(this.#drafted.loading) : outcome;
     }
     const outcome = host.executePrepared(this.#prepared(), reply);
+    if (outcome === "done") this.#announce?.();
     return outcome === "miss" ? this.waitFor(host.data.loaded()) : outcome;
   }
 
@@ -77,7 +79,9 @@ export class LongWrite extends SlotRun {
       command,
       execute: (context) => {
         context.tx.database = argv.database;
-        (this.#drafted ?? command).execute({ argv, ...context });
+        const execute: DataCommand["execute"] = (whole) => (this.#drafted ?? command).execute(whole);
+        node.events.run(host.log.table, { ...command, execute }, { argv, ...context });
+        this.#announce = node.events.announceLast;
       },
       append: () => {
         if (this.#payload === undefined) node.log.writer.append(host.log, node.stamp, argv);

@@ -18,6 +18,7 @@ import { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./announcer.ts";
 import { CommandTraitsTable } from "./command-traits.ts";
 import { KeyChanges } from "./key-changes.ts";
+import { KeyspaceEvents } from "./keyspace-events.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
 import type { RunSlot } from "./run-slot.ts";
@@ -69,6 +70,7 @@ export class ShardNode {
   readonly servingListeners = new Set<() => void>();
   /** Undefined until the node has a client server. */
   announcer: Announcer | undefined;
+  readonly events = new KeyspaceEvents(this);
   readonly traits = new CommandTraitsTable();
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   /** `tx` is set before each use. */

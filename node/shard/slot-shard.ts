@@ -118,10 +118,11 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     context.reply = reply;
     context.tx = this.data.tx;
     context.tx.database = argv.database;
+    const { isOn: hasEvents } = node.events;
     let result: typeof BLOCK | void;
     let hasChanges: boolean;
     try {
-      result = command.execute(context);
+      result = hasEvents ? node.events.run(this.table, command, context) : command.execute(context);
       hasChanges = result !== BLOCK && this.data.hasChanges();
       if (hasChanges) {
         assert(traits.isWrite, "only a command with the flag write changes data");
@@ -140,6 +141,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.#missCount = 0;
     this.commandCount++;
     if (traits.countsLookups) node.countLookups();
+    if (hasEvents) node.events.announceLast();
     if (hasChanges) this.#commit();
     else this.data.rollback();
     return result === BLOCK ? "block" : "done";

@@ -74,6 +74,8 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   /** The share that was read last. */
   #current: Share;
   #readCount = 0;
+  /** The effects of a trial are being executed. Its events are those of the command that was tried. */
+  #isInEffects = false;
   #afterCommit: (() => void)[] | undefined;
 
   /** The transaction of `home` has begun, with the node's stamp. */
@@ -173,7 +175,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     // A write draws by its place in the entry, as its replay will. Two reads in a row must not draw the same.
     context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -++this.#readCount));
     share.slot.commandCount++;
-    const result = step.command.execute(context);
+    const result = this.#isInEffects ? step.command.execute(context) : this.#executeWithEvents(step.command);
     if (result !== BLOCK && isWrite) share.commands.push(step);
     return result;
   }
@@ -232,6 +234,14 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     return share;
   }
 
+  #executeWithEvents(command: DataCommand): typeof BLOCK | void {
+    const { context, events } = this.#node;
+    if (!events.isOn) return command.execute(context);
+    const result = events.run(this.#home.log.table, command, context);
+    this.afterCommit(events.announceLast);
+    return result;
+  }
+
   #runAcross(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | void {
     const { context, replayReply, deps } = this.#node;
     const tx = new TrialTransaction(this, this.#home.slot.data.tx);
@@ -240,9 +250,10 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     context.argv = argv;
     context.reply = reply;
     context.tx = tx;
-    if (command.execute(context) === BLOCK) return BLOCK;
+    if (this.#executeWithEvents(command) === BLOCK) return BLOCK;
     if (tx.changes.length === 0) return;
     const { found, absent } = lookups;
+    this.#isInEffects = true;
     for (const effect of findEffects({ command, argv, tx, reply, mark })) {
       const resolved = deps.resolve(effect);
       assert(typeof resolved !== "string" && resolved.scope === "data", "an effect is a command over data");
@@ -251,6 +262,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
       const result = this.runIn(slot, { command: resolved, argv: effect }, replayReply);
       assert(result !== BLOCK && !isErrorReply(replayReply.buf), "an effect does what its trial did");
     }
+    this.#isInEffects = false;
     lookups.found = found;
     lookups.absent = absent;
   }

@@ -17,6 +17,7 @@ export const TOPICS = {
   scripts: 4,
   tracking: 5,
   monitor: 6,
+  eventSettings: 7,
 } as const;
 
 export type TopicName = Exclude<keyof typeof TOPICS, "greetingBegins" | "greetingEnds">;

@@ -5,12 +5,14 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import { EVENTS_PARAMETER, showEventClasses } from "../../meta/event-classes.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { readNames, readTexts } from "./argument-texts.ts";
 import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
+import { findEventClasses } from "./table-parameters.ts";
 
 function info(session: Session, argv: Argv): ReturnType<Execute> {
   const sections = readNames(argv, 1);
@@ -22,11 +24,11 @@ function configGet(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.map(found.size);
   for (const [name, value] of found) {
     reply.bulkText(name);
-    reply.bulkText(value);
+    reply.bulkText(name === EVENTS_PARAMETER ? showEventClasses(session.pubsub.eventClasses) : value);
   }
 }
 
-function configSet(session: Session, argv: Argv, reply: ReplyWriter): void {
+function configSet(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
   if (argv.count % 2 !== 0) {
     reply.error(ERRORS.syntax);
     return;
@@ -36,8 +38,10 @@ function configSet(session: Session, argv: Argv, reply: ReplyWriter): void {
     changes.push([argv.text(i), argv.buf.toString("utf8", argv.start(i + 1), argv.end(i + 1))]);
   }
   const error = session.config.set(changes);
-  if (error === undefined) reply.ok();
-  else reply.error(error);
+  if (error !== undefined) return reply.error(error);
+  const classes = findEventClasses(changes);
+  if (classes === undefined) return reply.ok();
+  return session.pubsub.setEventClasses(classes).then((fault) => (later) => (fault ? later.error(fault) : later.ok()));
 }
 
 function time(session: Session, _argv: Argv, reply: ReplyWriter): void {

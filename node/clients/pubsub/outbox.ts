@@ -7,6 +7,7 @@ import { BoundedQueue } from "../../base/bounded-queue.ts";
 import type { Backlog } from "../../calls/backlog.ts";
 import { NO_CLAIM } from "../../calls/claims.ts";
 import type { Turn } from "../../calls/turn.ts";
+import type { KeyEvent } from "../../commands/key-events.ts";
 import type { Publication } from "../../shard/announcer.ts";
 
 /** Steps of matching and delivering after which others get their turn: a few milliseconds. */
@@ -14,19 +15,19 @@ const SLICE_STEPS = 1_000_000;
 /** Announcements that wait for their slice; more are dropped. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 /** Counted for each of them beside its channel and message. */
-const ITEM_BYTES = 256;
+const ITEM_BYTES = 128;
 
 export interface OutboxDeps {
   readonly turn: Turn;
   readonly backlog: Backlog;
-  readonly send: (publication: Publication) => void;
+  readonly send: (what: Publication | KeyEvent) => void;
   /** Some were sent at another time than in a command. */
   readonly onSent: () => void;
   readonly onDropped: () => void;
 }
 
 /** An announcement, or a client's PUBLISH that sends itself. A connection has at most one of these here. */
-type Item = Publication | (() => void);
+type Item = Publication | KeyEvent | (() => void);
 
 export class Outbox {
   readonly #deps: OutboxDeps;
@@ -75,7 +76,11 @@ export class Outbox {
       if (typeof item === "function") this.#ready.push(item, 0);
       else if (!isLogged) continue;
       else if (this.#ready.weight > MAX_WAITING_BYTES) this.#deps.onDropped();
-      else this.#ready.push(item, ITEM_BYTES + item.channel.length + item.message.length);
+      else
+        this.#ready.push(
+          item,
+          ITEM_BYTES + ("key" in item ? item.key.length : item.channel.length + item.message.length),
+        );
       this.#sendReady();
     }
     this.#deps.onSent();

@@ -10,6 +10,8 @@
 import type { Backlog } from "../../calls/backlog.ts";
 import type { Bus } from "../../calls/bus.ts";
 import type { Turn } from "../../calls/turn.ts";
+import type { KeyEvent } from "../../commands/key-events.ts";
+import { hasClass } from "../../meta/event-classes.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/announcer.ts";
 import { MAX_NAME_BYTES, type SentPublication } from "../../wire/pubsub.ts";
@@ -21,7 +23,8 @@ import { RemoteDelivery } from "./remote-delivery.ts";
 
 /** Bytes that the patterns of one message may compare: some tens of milliseconds. */
 export const MAX_MATCH_STEPS = 4_000_000;
-/** What giving a message to one listener is counted as. */
+/** What a message is counted as, and giving it to one listener. */
+const MESSAGE_STEPS = 200;
 const DELIVERY_STEPS = 2;
 export const TOO_DEAR = "ERR matching takes too many steps: use shorter channel names, or fewer and simpler patterns";
 
@@ -29,6 +32,7 @@ export interface PublisherDeps {
   readonly bus: Bus;
   readonly turn: Turn;
   readonly backlog: Backlog;
+  readonly classesOf: (table: TableId) => number;
 }
 
 /** The number of listeners, or the error. */
@@ -72,13 +76,13 @@ export class Publisher {
     return audiences === undefined ? TOO_DEAR : countOf(audiences);
   }
 
-  announce(table: TableId, publication: Publication): void {
-    if (this.#interests.of(table) !== undefined) this.#outboxOf(table).add(publication);
+  announce(table: TableId, what: Publication | KeyEvent): void {
+    if (this.#interests.of(table) !== undefined) this.#outboxOf(table).add(what);
   }
 
   /** Lets go of what is kept for tables that are gone. */
-  keepTables(exists: (table: TableId) => boolean): void {
-    for (const table of this.#outboxes.keys()) if (!exists(table)) this.#outboxes.delete(table);
+  keepTables(isDeleted: (table: TableId) => boolean): void {
+    for (const table of this.#outboxes.keys()) if (isDeleted(table)) this.#outboxes.delete(table);
   }
 
   #publishNow(table: TableId, publication: Publication): Published | Promise<Published> {
@@ -96,7 +100,8 @@ export class Publisher {
   /** Undefined where matching was given up; then nobody gets the message. */
   #send(table: TableId, publication: Publication): readonly Audience[] | undefined {
     const audiences = this.#match(table, publication);
-    this.#outboxOf(table).spend(MAX_MATCH_STEPS - this.#work.leftSteps + DELIVERY_STEPS * countOf(audiences ?? []));
+    const matchSteps = MAX_MATCH_STEPS - this.#work.leftSteps;
+    this.#outboxOf(table).spend(MESSAGE_STEPS + matchSteps + DELIVERY_STEPS * countOf(audiences ?? []));
     if (audiences === undefined || audiences.length === 0) return audiences;
     this.publishedCount++;
     for (const audience of audiences) this.#local.add(audience, publication);
@@ -133,8 +138,9 @@ export class Publisher {
     outbox = new Outbox({
       turn: this.#deps.turn,
       backlog: this.#deps.backlog,
-      send: (publication) => {
-        if (this.#send(table, publication) === undefined) this.#droppedCount++;
+      send: (what) => {
+        const publications = "key" in what ? publicationsOf(what, this.#deps.classesOf(table)) : [what];
+        for (const publication of publications) if (this.#send(table, publication) === undefined) this.#droppedCount++;
       },
       onSent: () => {
         this.#local.flush();
@@ -145,6 +151,19 @@ export class Publisher {
     this.#outboxes.set(table, outbox);
     return outbox;
   }
+}
+
+function publicationsOf({ event, database, key }: KeyEvent, classes: number): Publication[] {
+  const publications: Publication[] = [];
+  const add = (channel: string, message: string) =>
+    publications.push({
+      isSharded: false,
+      channel: Buffer.from(channel, "latin1"),
+      message: Buffer.from(message, "latin1"),
+    });
+  if (hasClass(classes, "K")) add(`__keyspace@${database}__:${key}`, event);
+  if (hasClass(classes, "E")) add(`__keyevent@${database}__:${event}`, key);
+  return publications;
 }
 
 function countOf(audiences: readonly Audience[]): number {

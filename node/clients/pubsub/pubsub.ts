@@ -1,10 +1,15 @@
 /** Pub/sub of one node, put together (docs/reference/pubsub.md). */
 
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
 import type { Calls } from "../../calls/calls.ts";
+import type { KeyEvent } from "../../commands/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Announcer, Publication } from "../../shard/announcer.ts";
+import { EventSettings } from "./event-settings.ts";
 import { Interests } from "./interests.ts";
 import { Publisher } from "./publisher.ts";
+import { SettingsFile } from "./settings-file.ts";
 import { Subscriber, type SubscriberSession } from "./subscriber.ts";
 
 export class PubSub implements Announcer {
@@ -12,14 +17,26 @@ export class PubSub implements Announcer {
   readonly publisher: Publisher;
   /** The connections that have subscriptions. */
   readonly active = new Set<Subscriber>();
+  readonly settings: EventSettings;
+  readonly #file: SettingsFile | undefined;
 
-  constructor(calls: Calls) {
+  /** @param dataDirectory where the tables' settings are kept; undefined: in memory only. */
+  constructor(deps: { readonly calls: Calls; readonly clock: Clock; readonly log: Logger }, dataDirectory?: string) {
+    const { calls, clock, log } = deps;
+    const { bus, turn, backlog, tables } = calls;
+    this.#file = dataDirectory === undefined ? undefined : new SettingsFile(dataDirectory, log);
+    this.settings = new EventSettings({ bus, clock, file: this.#file });
     this.interests = new Interests(calls);
-    this.publisher = new Publisher(this.interests, calls);
+    const classesOf = (table: TableId) => this.settings.classesOf(table);
+    this.publisher = new Publisher(this.interests, { bus, turn, backlog, classesOf });
     calls.useAnnouncer(this);
-    calls.tables.onUpdate(() => {
+    tables.onUpdate(() => {
       for (const subscriber of this.active) subscriber.closeIfTableIsGone();
-      this.publisher.keepTables((table) => calls.tables.get(table)?.exists === true);
+      // Ids only grow, so a table above all known ones may be one that this node has not heard of yet.
+      const newest = Math.max(0, ...tables.all().map(({ id }) => id));
+      const isDeleted = (table: number) => !(tables.get(table as TableId)?.exists ?? table > newest);
+      this.publisher.keepTables(isDeleted);
+      this.settings.keepTables(isDeleted);
     });
   }
 
@@ -31,8 +48,21 @@ export class PubSub implements Announcer {
     return this.publisher.countListeners(table, publication);
   }
 
-  announce(table: TableId, publication: Publication): void {
-    this.publisher.announce(table, publication);
+  announce(table: TableId, what: Publication | KeyEvent): void {
+    this.publisher.announce(table, what);
+  }
+
+  get hasEventClasses(): boolean {
+    return this.settings.isAnyOn;
+  }
+
+  heardClassesOf(table: TableId): number {
+    return this.interests.of(table) === undefined ? 0 : this.settings.classesOf(table);
+  }
+
+  /** Resolves when nothing is being written to the data directory. */
+  async idle(): Promise<void> {
+    await this.#file?.idle();
   }
 
   /** For INFO stats: the names that have a listener at this node. */

@@ -15,6 +15,7 @@ import type { Publication } from "../../shard/announcer.ts";
 import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/pubsub.ts";
 import type { SessionPubSub } from "../commands/pubsub-port.ts";
 import type { Audience, Hearer } from "./audience.ts";
+import type { EventSettings } from "./event-settings.ts";
 import { type Interests, SUBSCRIPTION_BYTES } from "./interests.ts";
 import { MAX_MATCH_STEPS, type Published, type Publisher, TOO_DEAR } from "./publisher.ts";
 import { rangeOf } from "./table-channels.ts";
@@ -42,6 +43,7 @@ export interface SubscriberSession {
 export interface SubscriberDeps {
   readonly interests: Interests;
   readonly publisher: Publisher;
+  readonly settings: EventSettings;
   /** Those that have subscriptions. */
   readonly active: Set<Subscriber>;
 }
@@ -124,6 +126,15 @@ export class Subscriber implements SessionPubSub, Hearer {
   publish(publication: Publication): Published | Promise<Published> {
     const { table } = this.#session.access;
     return table.exists ? this.#deps.publisher.publish(table.id, publication) : noTableText(table.name);
+  }
+
+  get eventClasses(): number {
+    return this.#deps.settings.classesOf(this.#session.access.table.id);
+  }
+
+  async setEventClasses(classes: number): Promise<string | undefined> {
+    const { table } = this.#session.access;
+    return table.exists ? await this.#deps.settings.set(table.id, classes) : noTableText(table.name);
   }
 
   countListeners(kind: SubscriptionKind, name: Buffer): number {

@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { busMessageCodec } from "../../../node/wire/bus.ts";
+import { eventSettingsCodec } from "../../../node/wire/event-settings.ts";
 import { interestsCodec, publicationsCodec, SUBSCRIPTION_KINDS } from "../../../node/wire/pubsub.ts";
-import { anyBytes, anyU32, describeCodec } from "../../support/codec-suite.ts";
+import { anyBytes, anyU16, anyU32, anyU64, describeCodec } from "../../support/codec-suite.ts";
 
 const anyName = anyBytes.map((bytes) => bytes.toString("latin1"));
 
@@ -10,6 +11,13 @@ describeCodec({
   codec: busMessageCodec,
   golden: { message: { topic: 2, payload: Buffer.from("abcd", "hex") }, hex: "02 abcd" },
   arbitrary: fc.record({ topic: fc.nat(255), payload: anyBytes }),
+});
+
+describeCodec({
+  name: "event settings",
+  codec: eventSettingsCodec,
+  golden: { message: [{ table: 1, classes: 0x1040, version: 5 }], hex: "00000001 1040 0000000000000005" },
+  arbitrary: fc.array(fc.record({ table: anyU32, classes: anyU16, version: anyU64 }), { maxLength: 4 }),
 });
 
 describeCodec({

@@ -1,0 +1,76 @@
+/**
+ * `notify-keyspace-events` of each table. Every node keeps all settings on its disk and passes on what is new to it, and
+ * the later of two settings wins. So a table's clients can change theirs at any node, also while no manager is there.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Bus, Topic } from "../../calls/bus.ts";
+import { hasClass, MAX_EVENT_CLASSES } from "../../meta/event-classes.ts";
+import { type EventSetting, eventSettingsCodec } from "../../wire/event-settings.ts";
+import type { SettingsFile } from "./settings-file.ts";
+
+export interface EventSettingsDeps {
+  readonly bus: Bus;
+  readonly clock: Clock;
+  /** Undefined: they are kept in memory only. */
+  readonly file: SettingsFile | undefined;
+}
+
+export class EventSettings {
+  /** Whether any table publishes events. */
+  isAnyOn = false;
+  readonly #deps: EventSettingsDeps;
+  readonly #settings = new Map<number, EventSetting>();
+  readonly #topic: Topic<readonly EventSetting[]>;
+
+  constructor(deps: EventSettingsDeps) {
+    this.#deps = deps;
+    this.#merge(deps.file?.read() ?? []);
+    this.#topic = deps.bus.open("eventSettings", eventSettingsCodec, {
+      take: (_from, settings) => {
+        const news = this.#merge(settings);
+        if (news.length === 0) return;
+        this.#topic.tellAll(news);
+        void this.#save();
+      },
+      greet: (peer) => {
+        if (this.#settings.size > 0) this.#topic.tell(peer, [...this.#settings.values()]);
+      },
+    });
+  }
+
+  classesOf(table: number): number {
+    return this.#settings.get(table)?.classes ?? 0;
+  }
+
+  /** Resolves when it is in force at every living node and on this one's disk, or with an error text. */
+  async set(table: number, classes: number): Promise<string | undefined> {
+    const version = Math.max(this.#deps.clock.wallMs(), (this.#settings.get(table)?.version ?? 0) + 1);
+    const news = this.#merge([{ table, classes, version }]);
+    const [fault] = await Promise.all([this.#save(), this.#topic.askAll(news)]);
+    return fault && `ERR the setting is in force, but this node could not store it (${fault}): set it again later`;
+  }
+
+  /** Forgets the settings of deleted tables. The file follows with the next change. */
+  keepTables(isDeleted: (table: number) => boolean): void {
+    for (const table of this.#settings.keys()) if (isDeleted(table)) this.#settings.delete(table);
+    this.#merge([]);
+  }
+
+  /** Takes those that are later than the known ones, and answers them. Between equal versions the classes decide. */
+  #merge(settings: readonly EventSetting[]): EventSetting[] {
+    const news = settings.filter((setting) => {
+      const known = this.#settings.get(setting.table);
+      const lead = known === undefined ? 1 : setting.version - known.version || setting.classes - known.classes;
+      const isNew = lead > 0 && setting.classes <= MAX_EVENT_CLASSES;
+      if (isNew) this.#settings.set(setting.table, setting);
+      return isNew;
+    });
+    this.isAnyOn = this.#settings.values().some(({ classes }) => hasClass(classes, "K") || hasClass(classes, "E"));
+    return news;
+  }
+
+  async #save(): Promise<string | undefined> {
+    return await this.#deps.file?.save([...this.#settings.values()]);
+  }
+}

@@ -1,0 +1,32 @@
+/** The value of `notify-keyspace-events`: its letters as bits. Source: redis.io/docs/latest/develop/use/keyspace-notifications. */
+
+/** Each letter's bit is its position. These numbers are sent and stored. */
+const LETTERS = "g$lshzxetdnKEm";
+/** What `A` stands for: all before `n`. */
+const ALL = 2 ** LETTERS.indexOf("n") - 1;
+
+export const EVENTS_PARAMETER = "notify-keyspace-events";
+export const MAX_EVENT_CLASSES = 2 ** LETTERS.length - 1;
+
+export type EventClass = "g" | "$" | "l" | "s" | "h" | "z" | "x" | "t" | "n" | "m";
+
+export function hasClass(classes: number, letter: EventClass | "K" | "E"): boolean {
+  return (classes & (1 << LETTERS.indexOf(letter))) !== 0;
+}
+
+/** Undefined where a letter is unknown. */
+export function parseEventClasses(text: string): number | undefined {
+  let classes = 0;
+  for (const letter of text) {
+    if (letter !== "A" && !LETTERS.includes(letter)) return undefined;
+    classes |= letter === "A" ? ALL : 1 << LETTERS.indexOf(letter);
+  }
+  return classes;
+}
+
+/** As Redis 7.0 shows them, except that it leaves `n` out beside `A`: a client that adds a letter to this would lose it. */
+export function showEventClasses(classes: number): string {
+  const hasAll = (classes & ALL) === ALL;
+  const shown = hasAll ? classes & ~ALL : classes;
+  return (hasAll ? "A" : "") + [...LETTERS].filter((_, bit) => (shown & (1 << bit)) !== 0).join("");
+}
