@@ -25,6 +25,7 @@ import { loadsOf } from "./loads.ts";
 import { benchManyClients } from "./many-clients.ts";
 import { benchMemory } from "./memory.ts";
 import { benchLargeMove, benchMoves, type MoveOptions } from "./moves.ts";
+import { benchPubSub } from "./pubsub.ts";
 import { describeMachine, formatTable, writeSection } from "./report.ts";
 import { benchRestart } from "./restart.ts";
 import { OK_SERVER, pikaNode, REDIS, type ServerCommand, ServerProcess } from "./server-process.ts";
@@ -56,6 +57,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   forwarded: ["Forwarded", benchForwarded],
   "forwarded-tls": ["Forwarded over TLS", benchForwardedTls],
   families: ["Streams, bitmaps, HyperLogLog, geo and transactions", benchFamilies],
+  pubsub: ["PUBLISH to 100 subscribers on three nodes", benchPubSub],
   "many-clients": ["Many clients", benchManyClients],
   collections: ["Large collections", benchCollections],
   "large-values": ["Small commands beside large values", () => benchLargeValues()],

@@ -57,7 +57,7 @@ class Observed {
   /** Runs groups of commands; gives the events of each, as `database:event key`. */
   async run(groups: readonly (readonly Line[])[]): Promise<string[][]> {
     const commands = groups.flatMap((group) => [...group, ["publish", MARK, "next"]]);
-    await this.client.pipeline([["select", "0"], ["flushall"], ...commands, ["publish", MARK, "end"]]);
+    const replies = await this.client.pipeline([["select", "0"], ["flushall"], ...commands, ["publish", MARK, "end"]]);
     const { subscriber } = this;
     await subscriber.until(
       () => subscriber.received.endsWith(END),
@@ -70,19 +70,27 @@ class Observed {
       else events.at(-1)?.push(`${channel?.replace(/__keyevent@|__/g, "")} ${key}`);
     }
     subscriber.received = "";
-    return events.slice(0, groups.length).map(withMissesOnce);
+    let at = 2;
+    return groups.map(({ length }, i) => {
+      const hasFailed = replies.slice(at, at + length).some((reply) => /(^|\n)-[A-Z]/.test(reply.toString("latin1")));
+      at += length + 1;
+      return withMissesOnce(events[i] ?? [], hasFailed);
+    });
   }
 }
 
-/** Redis looks some keys up several times in one command, and those of SORT's patterns in the order of its own sets. */
-function withMissesOnce(events: readonly string[]): string[] {
+/**
+ * Redis looks some keys up several times in one command, and those of SORT's patterns in the order of its own sets.
+ * A command that fails may have come further there.
+ */
+function withMissesOnce(events: readonly string[], hasFailed: boolean): string[] {
   const isMiss = (event: string) => /^\d+:keymiss /.test(event);
-  return [...new Set(events.filter(isMiss).sort()), ...events.filter((event) => !isMiss(event))];
+  return [...new Set(hasFailed ? [] : events.filter(isMiss).sort()), ...events.filter((event) => !isMiss(event))];
 }
 
-/** Whether the two servers may differ in what is left after it: it draws, or sets a time that comes during the test. */
+/** Whether the two servers may differ in what is left after it: it draws, sets a time that comes during the test, or differs on purpose. */
 function isUnsteady([name = "", ...rest]: Line): boolean {
-  if (/^(spop|pk.*|delvx|scanx|hscanx)$/i.test(name) || rest.some((word) => /^(vx|~)$/i.test(word))) return true;
+  if (/^(spop|pk.*|delvx|scanx|hscanx)$/i.test(name) || rest.some((word) => /^(vx|~|fail)$/i.test(word))) return true;
   if (/^(p?setex|p?expire|restore)$/i.test(name)) return isSoon(rest[1], /^(p|r)/i.test(name) ? 1 : 1000);
   if (!/^(set|getex)$/i.test(name)) return false;
   return (
@@ -143,9 +151,11 @@ describe.runIf(hasRedis)("keyspace events beside redis-server", () => {
       "set a 1|move a 3|select 3|copy a b db 5|copy a b db 5 replace|swapdb 3 5|del b|select 0",
       "sadd s 1 2 3|spop s 0|spop s|spop s 5|spop s",
       `sadd large ${many}|sadd large ${many}|srem large ${many}|set long ${"x".repeat(600_000)}`,
+      "set a 1|expire a 0|set a 1 exat 99999999999|getex a pxat 1|psetex a 999999 v|persist a",
       "multi|set x 1|rpush y 1|rename y z|lpop z|del x|exec",
     ];
+    const script = "redis.call('set', 'p', 1) redis.call('rpush', 'q', 1) redis.call('del', 'q', 'p')";
     const groups = lines.map((text) => text.split("|").map((line) => line.split(" ")));
-    expect(await findDifferences(groups)).toEqual([]);
+    expect(await findDifferences([...groups, [["eval", script, "0"]]])).toEqual([]);
   });
 });
