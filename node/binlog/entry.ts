@@ -20,8 +20,8 @@ const KIND_CONFIG = 3;
 export const KIND_NOOP = 4;
 
 const U32 = 0x1_0000_0000;
-/** A command's first word has its database above these bits. The count fits: each argument takes 4 of a body's 2^30 bytes. */
-const COUNT_BITS = 28;
+/** A command's first word has its database above these bits: five are left, since the internal database is number 16. */
+const COUNT_BITS = 27;
 const COUNT_MASK = 2 ** COUNT_BITS - 1;
 /** Up to this size a byte loop is faster than a native copy, which costs some 50 ns a call. */
 const SMALL_COPY_BYTES = 64;

@@ -14,6 +14,7 @@ import {
   writeCommand,
   writeHeader,
 } from "../../../node/binlog/entry.ts";
+import { INTERNAL_DATABASE } from "../../../node/meta/databases.ts";
 
 const scratch = { header: new EntryHeader(), argv: new Argv() };
 
@@ -81,4 +82,13 @@ test("what is cut short, too long or of an unknown kind is not well formed", () 
   expect(isWellFormedEntry(encode({ kind: 9 }), scratch)).toBe(false);
   expect(isWellFormedEntry(encode({ count: 0 }), scratch)).toBe(false);
   expect(isWellFormedEntry(encode({ kind: KIND_NOOP }), scratch)).toBe(true);
+});
+
+test("a command keeps its database, the internal one too", () => {
+  for (let database = 0; database <= INTERNAL_DATABASE; database++) {
+    const buf = encode({}, Object.assign(Argv.of("DEL", "k"), { database }));
+    const read = new Argv();
+    readCommand({ buf, view: viewOf(buf) }, { at: ENTRY_HEADER_BYTES, end: buf.length }, read);
+    expect([read.database, read.count]).toEqual([database, 2]);
+  }
 });
