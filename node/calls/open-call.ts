@@ -225,6 +225,10 @@ export class OpenCall implements AskedCall {
     else this.#answer(HANDED_BACK);
   }
 
+  get origin(): Pace["origin"] {
+    return this.#lane.origin;
+  }
+
   get hasLongRoom(): boolean {
     return this.#lane.hasLongRoom;
   }

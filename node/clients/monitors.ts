@@ -110,7 +110,7 @@ export class Monitors {
     if (!this.isWatched(table)) return;
     const id = table?.id ?? NO_TABLE;
     if (this.#batchBytes > MAX_BATCH_BYTES) {
-      for (const audience of this.#audiences.values()) if (sees(audience.interest, table)) miss(audience, id);
+      this.noteMissed(table, 1);
       return;
     }
     if (this.#batch.length === 0) queueMicrotask(() => this.#send());
@@ -118,6 +118,13 @@ export class Monitors {
     const micros = this.#batch[place]?.micros ?? this.#nowMicros();
     this.#batch.splice(place, 0, { table: id, micros, database: argv.database, source: name, command });
     this.#batchBytes += command.length + LINE_BYTES;
+  }
+
+  /** The monitors are told so with the next lines. */
+  noteMissed(table: TableView | undefined, count: number): void {
+    for (const audience of this.#audiences.values()) {
+      if (sees(audience.interest, table)) miss(audience, table?.id ?? NO_TABLE, count);
+    }
   }
 
   /** Tells the peers what the monitors of this node may see, if that has changed. */
@@ -200,6 +207,6 @@ function sees({ isAdmin, tables }: MonitorInterest, table: TableView | undefined
   return isAdmin || (table !== undefined && (table.isOpen || tables.includes(table.id)));
 }
 
-function miss({ missed }: Audience, table: TableId): void {
-  missed.set(table, (missed.get(table) ?? 0) + 1);
+function miss({ missed }: Audience, table: TableId, count = 1): void {
+  missed.set(table, (missed.get(table) ?? 0) + count);
 }

@@ -5,13 +5,16 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
+import type { CallOrigin } from "../calls/call-origin.ts";
 import type { Calls } from "../calls/calls.ts";
+import type { TableId } from "../meta/ids.ts";
 import type { Client, Verdict } from "./client.ts";
 import type { ClientList } from "./client-list.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import type { Parameter } from "./config.ts";
 import type { QueuedCommand } from "./exec-reply.ts";
 import { type CommandSource, Monitors } from "./monitors.ts";
+import { watchScript } from "./script-watch.ts";
 import type { AwaitedCommand } from "./statistics.ts";
 import { Trackers } from "./tracking/trackers.ts";
 import { DEFAULT_MAX_KEYS, Tracking } from "./tracking/tracking.ts";
@@ -55,6 +58,12 @@ export class Observers {
     this.#tracking = new Tracking({ ...deps, limitBytes: Math.min(MAX_TRACKING_BYTES, clientBytes / 8) });
     this.trackers = new Trackers(this.#tracking, deps.clients, onChange);
     this.monitors = new Monitors({ ...deps, limitBytes: Math.min(MAX_MONITOR_BYTES, clientBytes / 8), onChange });
+    const { scripting, tables, local } = deps.calls;
+    scripting.runner.watch = (id, script, given) => {
+      const origin = (given as CallOrigin | undefined) ?? local.origin;
+      const table = origin !== undefined || this.isActive ? tables.get(id as TableId) : undefined;
+      return table && watchScript({ table, script, origin }, { tracking: this.#tracking, monitors: this.monitors });
+    };
   }
 
   get parameters(): readonly Parameter[] {

@@ -143,7 +143,10 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     const elapsedMs = plan.isWaiting ? 0 : this.#replyMs() - begunMs;
     this.count(plan, elapsedMs, buf[start] === MINUS ? this.countError(buf, start, end) : undefined);
     if (plan.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
-    else if (elapsedMs >= this.slowMs && plan.isSlowLogged) this.noteSlow(client, { plan, argv }, elapsedMs);
+    else if (elapsedMs < this.slowMs || !plan.isSlowLogged) return;
+    // A blocked command has run behind the one that served it, whose reply may be known only later in this turn.
+    else if (plan.isWaiting) setImmediate(() => this.noteSlow(client, { plan, argv }, elapsedMs));
+    else this.noteSlow(client, { plan, argv }, elapsedMs);
   }
 
   /** Replies of peers come many at once: the clock is read once for them. */

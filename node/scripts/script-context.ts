@@ -44,7 +44,16 @@ export interface CommandDirectory {
 /** Says when a script has run long enough. */
 export type Pacer = Pick<ScriptWorld, "wantsPause" | "pause">;
 
+/** Follows one run of a script. */
+export interface ScriptWatch {
+  /** The command was executed. Its arguments are valid during this call only. */
+  onCommand(command: Command<never>, argv: Argv): void;
+  /** The transaction of a run that has executed commands was kept. */
+  onCommit(): void;
+}
+
 export interface ContextParts {
+  readonly watch: ScriptWatch | undefined;
   readonly directory: CommandDirectory;
   readonly pacer: Pacer;
   readonly log: ScriptWorld["log"];
@@ -62,6 +71,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   readonly #isReadOnly: boolean;
   #database: number;
   #keptBytes = 0;
+  #isCommitAwaited = false;
 
   constructor(run: CommandRunner, script: { readonly argv: Argv; readonly isReadOnly: boolean }, parts: ContextParts) {
     this.run = run;
@@ -94,6 +104,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     } else if (command.scope === "data") error = this.#callData(command, argv, reply);
     else error = command.name === "select" ? this.#select(argv, reply) : this.#callNode(command.name, argv, reply);
     if (error !== undefined) reply.error(error);
+    else if (this.#parts.watch !== undefined) this.#tell(this.#parts.watch, command as Command<never>, argv);
   }
 
   mayCall(argv: Argv): boolean | undefined {
@@ -106,6 +117,12 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     this.#keep(sizeBytes);
     this.run.afterCommit(effect);
     this.#parts.journal?.add(effect);
+  }
+
+  #tell(watch: ScriptWatch, command: Command<never>, argv: Argv): void {
+    if (!this.#isCommitAwaited) this.afterCommit(() => watch.onCommit(), 0);
+    this.#isCommitAwaited = true;
+    watch.onCommand(command, argv);
   }
 
   #callData(command: DataCommand, argv: Argv, reply: ReplyWriter): string | undefined {

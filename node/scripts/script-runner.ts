@@ -12,7 +12,13 @@ import type { Attendance, PreparedScript, ScriptNeed } from "./attendance.ts";
 import { Journal } from "./journal.ts";
 import { LOAD_MS, SHORT_RUN_MS } from "./limits.ts";
 import { loadingWorld, Sandboxes } from "./sandboxes.ts";
-import { type CommandDirectory, type ContextParts, type Pacer, ScriptContext } from "./script-context.ts";
+import {
+  type CommandDirectory,
+  type ContextParts,
+  type Pacer,
+  ScriptContext,
+  type ScriptWatch,
+} from "./script-context.ts";
 
 const LOG_METHODS = { debug: "debug", verbose: "debug", notice: "info", warning: "warn" } as const;
 /** Lines of `redis.log` beyond these are dropped. */
@@ -26,6 +32,8 @@ export class ScriptRunner {
   attendance: Attendance | undefined;
   /** The client server adds its commands. */
   directory: CommandDirectory;
+  /** Says whether tracking or MONITOR follow a script. `origin` is whose call it is, where that is not the running one. */
+  watch: ((table: number, script: PreparedScript, origin: object | undefined) => ScriptWatch | undefined) | undefined;
   /** Scripts that were begun again because they took longer than a turn. */
   longCount = 0;
   readonly #clock: Clock;
@@ -99,10 +107,11 @@ export class ScriptRunner {
   createContext(
     run: CommandRunner,
     script: PreparedScript,
-    { pacer, journal }: Pick<ContextParts, "pacer" | "journal">,
+    { pacer, journal, origin }: Pick<ContextParts, "pacer" | "journal"> & { readonly origin?: object | undefined },
   ): ScriptContext {
     const log: ScriptWorld["log"] = (level, text) => this.#writeLog(run.table, level, text);
-    return new ScriptContext(run, script, { directory: this.directory, log, pacer, journal });
+    const watch = this.watch?.(run.table, script, origin);
+    return new ScriptContext(run, script, { directory: this.directory, log, pacer, journal, watch });
   }
 
   #shortPacer(script: PreparedScript): Pacer {

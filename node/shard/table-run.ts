@@ -130,6 +130,9 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     const isAway = isOverTable || slot === SEVERAL_SLOTS || (slot >= 0 && slots > 1 && slot !== this.#home.log.slot);
     if (isAway && !isTogether) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
+    // As in Redis, trackers hear of a flush also where it finds nothing to remove.
+    const { listener } = this.#node.changes;
+    if (listener && command.name.startsWith("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
     if (command.program !== undefined) return command.program(this, argv, reply);
     const { found, absent } = lookups;
     let result: typeof BLOCK | void;

@@ -1,10 +1,20 @@
 /** A Harness of three nodes with listening clients, whose slots a test can give to other nodes. */
 
+import { SystemClock } from "../../node/base/clock.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import { ListeningClient } from "./listening-client.ts";
 import { Harness, type HarnessNode, type HarnessOptions } from "./server-harness.ts";
 
 const TABLE = tableId(1);
+
+/** Each look at it takes a millisecond, so a script that loops is long on any machine. */
+export class SteppingClock extends SystemClock {
+  #lookCount = 0;
+
+  override monotonicMs(): number {
+    return ++this.#lookCount;
+  }
+}
 
 export class ListeningCluster {
   readonly harness: Harness;

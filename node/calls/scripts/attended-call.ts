@@ -19,6 +19,7 @@ import type { BatchStep, Executors } from "../../shard/executor.ts";
 import type { ScriptRuns, TrialRun } from "../../shard/script-runs.ts";
 import { NOT_SERVED } from "../../shard/table-run.ts";
 import type { Backlog } from "../backlog.ts";
+import type { CallOrigin } from "../call-origin.ts";
 import type { Attempt, Pace } from "../local-slots.ts";
 import { execAbortText, failureText } from "../refusals.ts";
 import { type Reply, render } from "../replies.ts";
@@ -32,6 +33,7 @@ import type { Hold, TableHolds } from "./table-holds.ts";
 const AT_ONCE: Pace = { takesTurns: false, isThrottled: false, wasDelayed: false };
 
 export interface ScriptOwner {
+  readonly origin: CallOrigin | undefined;
   /** @param announced the reply leaves only after this. */
   onExecuted(reply: Reply, announced?: Promise<unknown>): void;
   /** It was not executed, and is to be routed again. */
@@ -107,6 +109,7 @@ export class AttendedCall {
       clock,
       runner,
       protocol: call.protocol,
+      origin: this.#owner.origin,
       nextSlice: holds.nextSlice,
       open,
       checkTime,
@@ -141,7 +144,7 @@ export class AttendedCall {
     this.#checkState();
     let outcome = "done" as Attempt;
     const run = (reply: ReplyWriter) => {
-      outcome = this.#attended(() => attempt(call, AT_ONCE, reply));
+      outcome = this.#attended(() => attempt(call, { ...AT_ONCE, origin: this.#owner.origin }, reply));
     };
     const bytes = render(call.protocol, hold ? (reply) => runs().withStamp(hold.stamp, () => run(reply)) : run);
     if (typeof outcome === "object" && "need" in outcome) return outcome.need;

@@ -15,6 +15,7 @@ import { Journal } from "../../scripts/journal.ts";
 import type { Pacer, ScriptContext } from "../../scripts/script-context.ts";
 import type { ScriptRunner } from "../../scripts/script-runner.ts";
 import type { TrialRun } from "../../shard/script-runs.ts";
+import type { CallOrigin } from "../call-origin.ts";
 import { errorReply } from "../refusals.ts";
 import { busyText } from "./running-scripts.ts";
 
@@ -27,6 +28,7 @@ export interface LongScriptDeps {
   readonly clock: Clock;
   readonly runner: ScriptRunner;
   readonly protocol: Protocol;
+  readonly origin: CallOrigin | undefined;
   /** Resolves when the next slice may begin. */
   readonly nextSlice: () => Promise<void>;
   /** Opens a transaction in which all that precedes the script in its call has run. It throws where the script must end. */
@@ -51,13 +53,17 @@ export class LongScript implements Pacer {
 
   /** Runs the script to its end. A killed one has done nothing, and its reply says so. */
   async run(): Promise<Journal> {
-    const { runner, protocol, nextSlice } = this.#deps;
+    const { runner, protocol, origin, nextSlice } = this.#deps;
     const reply = new ReplyWriter();
     reply.protocol = protocol;
     reply.begin();
     try {
       await nextSlice();
-      this.#context = runner.createContext(this.#beginSlice(), this.#script, { pacer: this, journal: this.#journal });
+      this.#context = runner.createContext(this.#beginSlice(), this.#script, {
+        pacer: this,
+        journal: this.#journal,
+        origin,
+      });
       await runner.runLong(this.#context, this.#script, reply);
       this.#journal.reply = reply.buf.subarray(0, reply.length);
       return this.#journal;

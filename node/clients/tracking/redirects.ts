@@ -83,6 +83,7 @@ export class Redirects {
 
   #clientOf(table: TableId, id: number): Client | undefined {
     const client = this.#deps.clients.find(id);
-    return client?.session.access.table.id === table && client.session.access.isAuthenticated ? client : undefined;
+    if (client === undefined || client.session.isClosing) return undefined;
+    return client.session.access.table.id === table && client.session.access.isAuthenticated ? client : undefined;
   }
 }

@@ -2,7 +2,7 @@ import { afterEach, expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { MAX_SHOWN_BYTES, quoteCommand } from "../../../node/clients/monitor-line.ts";
 import type { ListeningClient } from "../../support/listening-client.ts";
-import { ListeningCluster } from "../../support/listening-cluster.ts";
+import { ListeningCluster, SteppingClock } from "../../support/listening-cluster.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 let cluster: ListeningCluster | undefined;
@@ -38,6 +38,18 @@ it.each(["b", "c"])("shows the commands of a transaction on %s only if they ran"
   await cluster.client(0, ...watched.slice(1), ...watched, ...watched.toSpliced(1, 0, `SET ${key} 1`));
   const names = (await linesOf(monitor, 11)).map((line) => line.split('"')[1]);
   expect(names.join(" ")).toBe("MULTI GET EXEC WATCH MULTI GET EXEC WATCH SET MULTI EXEC");
+});
+
+it.each(["b", "c"])("shows the commands of a script on %s once, although it begins again", async (key) => {
+  cluster = await new ListeningCluster({ clock: new SteppingClock() }).start();
+  const monitor = await cluster.client(0, "MONITOR");
+  const client = await cluster.client(0);
+  // The loop takes longer than a turn, so the script is taken back and run in slices.
+  await client.call(["EVAL", "redis.call('incr', KEYS[1]) for i = 1, 3e6 do end redis.call('ping')", "1", key]);
+  expect(cluster.node(key === "b" ? 0 : 1).calls.scripting.runner.longCount).toBe(1);
+  const [script, ...called] = await linesOf(monitor, 3);
+  expect(script).toContain('"EVAL"');
+  expect(called).toEqual([`[0 lua] "incr" "${key}"`, '[0 lua] "ping"']);
 });
 
 it("shows a connection the tables that it could enter, and all to the administrator", async () => {

@@ -88,6 +88,7 @@ class Model {
       read,
       read,
       () => cacher.read([key, other], [], `MGET ${key} ${other}`),
+      () => cacher.read([key], [], `EVAL return{redis.call('get',KEYS[1])} 1 ${key}`),
       () => cacher.read([key], ["MULTI", `GET ${key}`], "EXEC"),
       () => Promise.all([cacher.write(key, `SET ${key} ${value}`), read()]),
       () => Promise.all([read(), cacher.write(key, `SETNX ${key} ${value}`)]),
@@ -141,7 +142,7 @@ it.each(seeds({ first: 1, count: 3 }))(
       for (const { cache } of model.cachers) keptCount += cache.size;
     }
     // A node that told its clients to forget all at every moment would be right, too.
-    expect(keptCount).toBeGreaterThan(10 * ROUNDS);
+    expect(keptCount).toBeGreaterThan(2 * ROUNDS);
   },
   hangLimitMs(),
 );

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { MAX_PREFIX_BYTES } from "../../../../node/clients/tracking/trackers.ts";
 import { DEFAULT_MAX_KEYS } from "../../../../node/clients/tracking/tracking.ts";
 import type { ListeningClient } from "../../../support/listening-client.ts";
-import { ListeningCluster } from "../../../support/listening-cluster.ts";
+import { ListeningCluster, SteppingClock } from "../../../support/listening-cluster.ts";
 import type { HarnessOptions } from "../../../support/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -44,6 +44,22 @@ describe.each([
     await reader.pipeline("MULTI", `GET ${key}`, `SET ${key} 1`, "EXEC");
     await reader.take(1);
     expect(reader.all.slice(-2)).toEqual([[null, "OK"], invalidate(key)]);
+  });
+
+  it("a script has what it read tracked, and its declared keys only if it read", async () => {
+    const reader = await start("", { clock: new SteppingClock() });
+    const [read, change] = [`redis.call('get', '{${key}}2')`, `MSET ${key} 1 {${key}}2 1`];
+    await reader.call(["EVAL", "redis.call('set', KEYS[1], 1)", "1", key]);
+    await writer.call(change);
+    expect(await pushed(reader)).toEqual([]);
+    for (const script of [read, `for i = 1, 3e6 do end ${read}`]) {
+      await reader.call(["EVAL", script, "1", key]);
+      await writer.call(change);
+      expect(await pushed(reader)).toEqual([invalidate(key), invalidate(`{${key}}2`)]);
+    }
+    expect(cluster.node(key === "b" ? 0 : 1).calls.scripting.runner.longCount).toBeGreaterThan(0);
+    await reader.call(["EVAL", `${read} redis.call('del', KEYS[1])`, "1", key]);
+    expect(await pushed(reader)).toEqual([invalidate(key)]);
   });
 
   it.each(["NOLOOP", "BCAST NOLOOP"])("%s spares the writer's own changes alone", async (options) => {
