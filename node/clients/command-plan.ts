@@ -41,7 +41,7 @@ export class CommandPlan {
     this.command = command;
     this.shape = command.scope === "data" ? new CommandShape(command) : undefined;
     this.isWrite = has("write");
-    this.isPausedAsWrite = this.isWrite || PUBLISHING.has(command.name);
+    this.isPausedAsWrite = this.isWrite || PAUSED_AS_WRITES.has(command.name);
     this.isForSubscribers = FOR_SUBSCRIBERS.test(command.name);
     this.isNoAuth = has("noauth");
     this.isNoMulti = has("nomulti");
@@ -62,7 +62,8 @@ export class CommandPlan {
   }
 }
 
-const PUBLISHING = new Set(["publish", "spublish"]);
+/** Redis holds these too, because it may pass them on to replicas. */
+const PAUSED_AS_WRITES = new Set(["publish", "spublish", "pfcount"]);
 const FOR_SUBSCRIBERS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 const WAITING = new Set(["wait", "debug|sleep"]);
 const TRANSACTION_CONTROL = new Set(["exec", "discard", "multi", "watch", "quit", "reset"]);

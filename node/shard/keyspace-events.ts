@@ -18,6 +18,8 @@ const NOTHING = (): void => {};
 export class KeyspaceEvents {
   /** Announces the events of the command that was run last. To be called after its commit, and not if there is none. */
   announceLast = NOTHING;
+  /** How many these are. */
+  lastCount = 0;
   readonly #node: { readonly announcer: Announcer | undefined };
 
   constructor(node: { readonly announcer: Announcer | undefined }) {
@@ -36,6 +38,7 @@ export class KeyspaceEvents {
   ): typeof BLOCK | void {
     const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
     this.announceLast = NOTHING;
+    this.lastCount = 0;
     if (classes === 0 || !(command.flags.includes("write") || hasClass(classes, "m"))) return command.execute(context);
     const { argv, reply } = context;
     const mark = reply.mark();
@@ -43,6 +46,7 @@ export class KeyspaceEvents {
     if (command.execute({ ...context, tx: journal }) === BLOCK) return BLOCK;
     const head = reply.buf.subarray(mark, Math.min(reply.length, mark + REPLY_HEAD_BYTES));
     const events = findEvents({ command, argv, journal, reply: head }, classes);
+    this.lastCount = events.length;
     if (events.length > 0) this.announceLast = () => this.#announce(table, events);
   }
 

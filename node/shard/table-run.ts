@@ -45,6 +45,9 @@ export const TOO_EARLY: unique symbol = Symbol("too early");
 /** What `execute` answers for keys of slots that the table does not let one transaction have. */
 const OUT_OF_REACH: unique symbol = Symbol("out of reach");
 
+/** Keyspace events that a run keeps until its commit. Later ones are dropped, as they would be while they wait to be sent. */
+const MAX_EVENTS = 262_144;
+
 export interface RunRequest {
   readonly batch: readonly BatchStep[];
   readonly reach: TableReach;
@@ -76,6 +79,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   #readCount = 0;
   /** The effects of a trial are being executed. Its events are those of the command that was tried. */
   #isInEffects = false;
+  #eventCount = 0;
   #afterCommit: (() => void)[] | undefined;
 
   /** The transaction of `home` has begun, with the node's stamp. */
@@ -241,7 +245,8 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     const { context, events } = this.#node;
     if (!events.isOn) return command.execute(context);
     const result = events.run(this.#home.log.table, command, context);
-    this.afterCommit(events.announceLast);
+    if (events.lastCount > 0 && this.#eventCount < MAX_EVENTS) this.afterCommit(events.announceLast);
+    this.#eventCount += events.lastCount;
     return result;
   }
 

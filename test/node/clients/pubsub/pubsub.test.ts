@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { budget, hangLimitMs } from "../../../support/random-budget.ts";
 import { command, Harness, type HarnessOptions, type RawClient } from "../../../support/server-harness.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { waitFor } from "../../../support/wait-for.ts";
@@ -62,23 +61,6 @@ describe("in a cluster", () => {
     expect(await ask(publisher, "spublish", "news", "c")).toBe(":0\r\n");
     far.socket.destroy();
     await waitFor(async () => (await ask(publisher, "publish", "news", "d")) === ":2\r\n", { what: "the lower count" });
-  });
-
-  // TEST_BUDGET=100 makes it 100,000 times.
-  it("what is published right after SUBSCRIBE is answered arrives", { timeout: hangLimitMs() }, async () => {
-    await start();
-    const pairs = Array.from({ length: 10 }, async (_, pair) => {
-      const [subscriber, publisher] = [await harness.raw(pair % 3), await harness.raw((pair + 1 + (pair % 2)) % 3)];
-      for (let round = 0; round < budget(100); round++) {
-        const name = `${pair}-${round}`;
-        await subscriber.send(command("subscribe", name)).expect(confirmed("subscribe", name));
-        await publisher.send(command("publish", name, "m")).expect(":1\r\n");
-        await subscriber.expect(command("message", name, "m"));
-        await subscriber.send(command("unsubscribe")).expect(confirmed("unsubscribe", name, 0));
-      }
-    });
-    await Promise.all(pairs);
-    expect(harness.nodes.map(({ server }) => server.pubsub.interests.of(tableId(1)))).toEqual(Array(3).fill(undefined));
   });
 
   it("SUBSCRIBE waits for a hung node until it is missed, and no message passes its confirmation", async () => {

@@ -1,0 +1,93 @@
+/** Pub/sub and keyspace notifications over three nodes that are processes of their own. */
+
+import { connect } from "node:net";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { type ClusterMember, ProcessCluster } from "../support/process-cluster.ts";
+import { budget, hangLimitMs } from "../support/random-budget.ts";
+import { command, RawClient } from "../support/server-harness.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const DEADLINE_MS = 30_000;
+const cluster = new ProcessCluster();
+const nodeAt = (index: number) => cluster.nodes[index % 3] as ClusterMember;
+const open = (index: number) => new RawClient(connect({ host: "127.0.0.1", port: nodeAt(index).port, noDelay: true }));
+const confirmed = (word: string, name: string, count: number) => `*3${command(word, name).slice(2)}:${count}\r\n`;
+
+function ask(client: RawClient, line: string, expected: string): Promise<void> {
+  return client.send(command(...line.split(" "))).expect(expected, DEADLINE_MS);
+}
+
+async function listen(index: number, channel: string): Promise<RawClient> {
+  const client = open(index);
+  await ask(client, `subscribe ${channel}`, confirmed("subscribe", channel, 1));
+  return client;
+}
+
+beforeAll(async () => {
+  await cluster.startManager(undefined);
+  for (let i = 0; i < 3; i++) await cluster.startNode(undefined);
+  await cluster.create({ slots: 8, replicas: 2 });
+  for (let i = 0; i < 3; i++) {
+    const knowsPubSub = () => ask(open(i), "pubsub numpat", ":0\r\n").then(() => true);
+    await waitFor(knowsPubSub, { timeoutMs: DEADLINE_MS, what: "feature level 2" });
+  }
+});
+afterAll(() => cluster.remove());
+
+it("what is published at another node right after SUBSCRIBE is answered arrives", {
+  timeout: hangLimitMs(),
+}, async () => {
+  const pairs = Array.from({ length: 10 }, async (_, pair) => {
+    const [subscriber, publisher] = [open(pair), open(pair + 1 + (pair % 2))];
+    let round = 0;
+    for (; round < budget(100); round++) {
+      const name = `${pair}-${round}`;
+      await ask(subscriber, `subscribe ${name}`, confirmed("subscribe", name, 1));
+      await ask(publisher, `publish ${name} m`, ":1\r\n");
+      await subscriber.expect(command("message", name, "m"), DEADLINE_MS);
+      await ask(subscriber, "unsubscribe", confirmed("unsubscribe", name, 0));
+    }
+    return round;
+  });
+  expect(await Promise.all(pairs)).toEqual(Array(10).fill(budget(100)));
+});
+
+it("a setting made at one node brings each event of all leaders once", async () => {
+  await ask(open(0), "config set notify-keyspace-events Ex", "+OK\r\n");
+  const channel = "__keyevent@0__:expired";
+  const subscriber = await listen(1, channel);
+  const writer = open(2);
+  const keys = [..."abcdefghijkl"];
+  for (const key of keys) await ask(writer, `psetex ${key} 1 v`, "+OK\r\n");
+  const heard = () =>
+    subscriber.received
+      .split("*3")
+      .slice(1)
+      .map((message) => `*3${message}`);
+  await subscriber.until(
+    () => heard().length >= keys.length,
+    DEADLINE_MS,
+    () => subscriber.received,
+  );
+  expect(heard().sort()).toEqual(keys.map((key) => command("message", channel, key)));
+});
+
+it("a hung node is not waited for, and its next start knows all before its first client", async () => {
+  const { name, process, port, peerPort, httpUrl } = nodeAt(2);
+  process.signal("SIGSTOP");
+  const subscriber = await listen(0, "news");
+  process.signal("SIGKILL");
+  await process.ended();
+  await ask(open(1), "config set notify-keyspace-events Kg", "+OK\r\n");
+  const ports = ["--port", `${port}`, "--peer-port", `${peerPort}`, "--http-port", new URL(httpUrl).port];
+  cluster.start([cluster.nodeFlags(name), ports]);
+  const connected = () =>
+    new Promise<RawClient>((resolve, reject) => {
+      const client = open(2);
+      client.socket.once("connect", () => resolve(client)).once("error", reject);
+    });
+  const first = await waitFor(connected, { timeoutMs: DEADLINE_MS, what: "the node's client port" });
+  await ask(first, "publish news m", ":1\r\n");
+  await subscriber.expect(command("message", "news", "m"), DEADLINE_MS);
+  await ask(first, "config get notify-keyspace-events", command("notify-keyspace-events", "gK"));
+});
