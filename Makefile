@@ -77,6 +77,10 @@ sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=co
 sim-mutants: install ## plant bugs in the product, each of which the simulation must find
 	$(NODE) test/sim/cluster/run.ts mutants
 
+.PHONY: differential
+differential: redis-tools ## compare random commands of all families with redis-server: COMMANDS=1000000 FIRST=1; COMMANDS=1 prints a seed
+	$(NODE) test/differential/run.ts
+
 .PHONY: chaos
 chaos: test-tools ## put five nodes, three managers and etcd through faults under load: MINUTES=10 (needs root)
 	$(NODE) test/chaos/run.ts --minutes $(or $(MINUTES),10)

@@ -57,11 +57,11 @@ export class RedisServer {
     this.#socket = new ReplySocket(socket);
   }
 
-  static async start(): Promise<RedisServer> {
+  static async start(environment: Readonly<Record<string, string>> = {}): Promise<RedisServer> {
     const folder = await mkdtemp(join(tmpdir(), "pika-compare-"));
     const path = join(folder, "redis.sock");
     const options = ["--port", "0", "--unixsocket", path, "--save", "", "--appendonly", "no", "--dir", folder];
-    const child = spawn("redis-server", options, { stdio: "ignore" });
+    const child = spawn("redis-server", options, { stdio: "ignore", env: { ...process.env, ...environment } });
     process.once("exit", () => child.kill());
     for (let attempt = 0; attempt < START_ATTEMPTS; attempt++) {
       const socket = connect(path);
@@ -79,6 +79,13 @@ export class RedisServer {
   /** Where further connections are made. */
   get socketPath(): string {
     return join(this.#folder, "redis.sock");
+  }
+
+  /** A further connection. */
+  async connect(): Promise<ReplySocket> {
+    const socket = connect(this.socketPath);
+    await once(socket, "connect");
+    return new ReplySocket(socket);
   }
 
   /** See ReplySocket. */

@@ -1,0 +1,155 @@
+/**
+ * Three linked nodes with a table of 64 slots that lead together, beside one redis-server, on one clock. A round's three
+ * connections go to the leader, the follower and the node that holds nothing.
+ */
+
+import { nextTurn } from "../../node/base/clock.ts";
+import { LinkedNodes } from "../support/linked-nodes.ts";
+import { RedisServer, ReplySocket } from "../support/redis-server.ts";
+import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
+import { elementsOf, findDifference } from "./same-reply.ts";
+import { SharedClock } from "./shared-clock.ts";
+
+/** Small, so that records are often read from the store. */
+const CACHE_BYTES = 256 * 1024;
+/** The leader's key space is compared after so many batches, and the follower's at the end of a round. */
+const CHECKED_EVERY = 10;
+const SHOWN_CHARACTERS = 300;
+
+/** What reads the whole value of each type. */
+const READS: Readonly<Record<string, (key: string) => Words>> = {
+  string: (key) => ["get", key],
+  list: (key) => ["lrange", key, "0", "-1"],
+  hash: (key) => ["hgetall", key],
+  set: (key) => ["smembers", key],
+  zset: (key) => ["zrange", key, "0", "-1", "withscores"],
+  stream: (key) => ["xinfo", "stream", key, "full", "count", "0"],
+};
+
+interface Pair {
+  readonly ours: ReplySocket;
+  readonly theirs: ReplySocket;
+}
+
+export class Difference extends Error {}
+
+export class Comparison {
+  /** Commands of rounds whose replies were compared. Those inside of scripts, and those that read key spaces, are not counted. */
+  commandCount = 0;
+  /** How many of these Redis answered with an error. */
+  errorCount = 0;
+  keyCount = 0;
+  /** Is told each command of a round with Redis's reply. */
+  onCommand: ((connection: number, command: Words, reply: string) => void) | undefined;
+  readonly #clock: SharedClock;
+  readonly #nodes: LinkedNodes;
+  readonly #redis: RedisServer;
+
+  private constructor(clock: SharedClock, nodes: LinkedNodes, redis: RedisServer) {
+    this.#clock = clock;
+    this.#nodes = nodes;
+    this.#redis = redis;
+  }
+
+  static async start(): Promise<Comparison> {
+    const clock = new SharedClock();
+    // Redis orders texts by the locale.
+    const redis = await RedisServer.start({ ...clock.environment, LC_ALL: "C" });
+    return new Comparison(clock, await new LinkedNodes({ slots: 64, cacheBytes: CACHE_BYTES, clock }).start(), redis);
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#nodes.stop(), this.#redis.stop()]);
+    this.#clock.close();
+  }
+
+  /** Runs the round of a seed on empty databases. @throws Difference at the first one. */
+  async run(seed: number): Promise<void> {
+    const round = new Round(seed);
+    const nodes = [...Array.from({ length: CONNECTION_COUNT }, (_, node) => node), 0, 1];
+    const pairs = await Promise.all(nodes.map((node) => this.#connect(node, round.protocol)));
+    const [atLeader, atFollower] = pairs.slice(CONNECTION_COUNT) as [Pair, Pair];
+    try {
+      await send(
+        atLeader,
+        BEGINNING.map((command) => ({ command })),
+      );
+      await atFollower.ours.pipeline([["readonly"]]);
+      let batchCount = 0;
+      for (const { connection, steps, laterMs } of round.batches()) {
+        this.#clock.advance(laterMs);
+        // A node reads the clock once in a turn.
+        await nextTurn();
+        const replies = await send(pairs[connection] as Pair, steps, this.onCommand?.bind(undefined, connection));
+        this.commandCount += steps.length;
+        this.errorCount += replies.filter((reply) => reply[0] === "-").length;
+        if (++batchCount % CHECKED_EVERY === 0) await this.#compareKeys(atLeader);
+      }
+      await this.#nodes.caughtUp();
+      await this.#compareKeys(atFollower);
+      const [complaint] = this.#nodes.complaints.splice(0);
+      if (complaint !== undefined)
+        throw new Error(`a node complained in the round of seed ${seed}`, { cause: complaint });
+    } finally {
+      for (const { ours, theirs } of pairs) for (const socket of [ours, theirs]) socket.close();
+    }
+  }
+
+  async #connect(node: number, protocol: number): Promise<Pair> {
+    const ours = await ReplySocket.connect(this.#nodes.node(node).server.port);
+    const theirs = await this.#redis.connect();
+    await Promise.all([ours, theirs].map((socket) => socket.pipeline([["hello", `${protocol}`]])));
+    return { ours, theirs };
+  }
+
+  async #compareKeys(pair: Pair): Promise<void> {
+    const ask = (commands: readonly Words[]) =>
+      send(
+        pair,
+        commands.map((command) => ({ command })),
+      );
+    for (const database of DATABASES) {
+      const [, listed = ""] = await ask([
+        ["select", database],
+        ["keys", "*"],
+      ]);
+      const keys = (elementsOf(listed) ?? []).map((bulk) => bulk.slice(bulk.indexOf("\n") + 1, -2));
+      const types = await ask(keys.map((key) => ["type", key]));
+      const readOf = (key: string, i: number) => READS[types[i]?.slice(1, -2) ?? ""]?.(key) ?? [];
+      await ask(keys.flatMap((key, i) => [readOf(key, i), ["pexpiretime", key]]));
+      this.keyCount += keys.length;
+    }
+  }
+}
+
+/** Sends the steps to both at once, and answers Redis's replies. */
+async function send(
+  pair: Pair,
+  steps: readonly Step[],
+  tell?: (command: Words, reply: string) => void,
+): Promise<string[]> {
+  const commands = steps.map(({ command }) => command);
+  const replies = await Promise.all([pair.ours.pipeline(commands), pair.theirs.pipeline(commands)]);
+  return steps.map((step, i) => {
+    const [ours, theirs] = replies.map((all) => (all[i] as Buffer).toString("latin1")) as [string, string];
+    tell?.(step.command, theirs);
+    const difference = findDifference(step, ours, theirs);
+    if (difference === undefined) return theirs;
+    throw new Difference(explain(step, difference));
+  });
+}
+
+function explain(outer: Step, [step, ours, theirs]: [Step, string, string]): string {
+  let same = 0;
+  while (ours[same] === theirs[same]) same++;
+  const from = Math.max(0, same - SHOWN_CHARACTERS / 2);
+  const shown = (reply: string) => JSON.stringify(reply.slice(from, from + SHOWN_CHARACTERS));
+  const within = step === outer ? "" : ` within ${outer.command[0]}`;
+  const after = step.after === undefined ? "" : ` after ${showCommand(step.after)}`;
+  return `${showCommand(step.command)}${within}${after}, from byte ${from}\n  ours   ${shown(ours)}\n  theirs ${shown(theirs)}`;
+}
+
+export function showCommand(command: Words): string {
+  const words = command.map((word) => (/^[!-~]{1,30}$/.test(word) ? word : JSON.stringify(word.slice(0, 30))));
+  return words.join(" ").slice(0, SHOWN_CHARACTERS);
+}

@@ -1,0 +1,239 @@
+/**
+ * What one seed sends: batches of commands of a few families, plain, in transactions and in scripts, in several databases.
+ * A batch goes to one of three connections, and the clock moves between batches.
+ */
+
+import { createHash } from "node:crypto";
+import { bitmapFamily } from "../support/random-commands/bitmaps.ts";
+import { type CommandFamily, RandomSource } from "../support/random-commands/family.ts";
+import { geoFamily } from "../support/random-commands/geo.ts";
+import { hashFamily } from "../support/random-commands/hashes.ts";
+import { hyperLogLogFamily } from "../support/random-commands/hyperloglogs.ts";
+import { keyFamily } from "../support/random-commands/keys.ts";
+import { lcsFamily } from "../support/random-commands/lcs.ts";
+import { listFamily } from "../support/random-commands/lists.ts";
+import { setFamily } from "../support/random-commands/sets.ts";
+import { sortFamily } from "../support/random-commands/sort.ts";
+import { sortedSetFamily } from "../support/random-commands/sorted-sets.ts";
+import { streamFamily } from "../support/random-commands/streams.ts";
+import { stringFamily } from "../support/random-commands/strings.ts";
+
+export type Words = readonly string[];
+
+export interface Step {
+  readonly command: Words;
+  /** Of EXEC and scripts: what the elements of the reply answer. */
+  readonly inner?: readonly Step[];
+  /** Of an empty EXEC: the only command since its WATCH. */
+  readonly after?: Words;
+}
+
+export interface Batch {
+  readonly connection: number;
+  readonly steps: readonly Step[];
+  /** By how much the clock goes on before it. */
+  readonly laterMs: number;
+}
+
+export const CONNECTION_COUNT = 3;
+export const DATABASES = ["0", "1", "15"];
+const ROUND_BATCHES = 20;
+const BATCH_PIECES = 30;
+/**
+ * The clock goes on by multiples of this, and no time to live is one. A key expires here in its last millisecond, and in
+ * Redis after it.
+ */
+const TICK_MS = 37;
+const LIVES_MS = ["1", "20", "50", "100", "400", "3000"];
+
+const FAMILIES: readonly CommandFamily[] = [
+  ...[stringFamily, keyFamily, hashFamily, listFamily, setFamily, sortedSetFamily, streamFamily],
+  ...[stringFamily, keyFamily, hashFamily, listFamily, setFamily, sortedSetFamily, streamFamily],
+  ...[bitmapFamily, hyperLogLogFamily, lcsFamily, geoFamily, sortFamily],
+];
+/** A family, and those that never share a round with it. */
+const KEPT_APART = new Map([
+  // They send numbers beyond a double or 64 bits, and after one of these Redis fails every SORT.
+  [sortFamily, [stringFamily, keyFamily, hashFamily, sortedSetFamily, streamFamily, geoFamily]],
+  // They damage its strings. Redis's PFADD then keeps what it had added before it met the damage.
+  [hyperLogLogFamily, [stringFamily, bitmapFamily, lcsFamily]],
+]);
+/** Most families use these. */
+const KEYS = ["a", "b", "c", "d"];
+/** No family uses these. */
+const OWN_KEYS = ["brief", "queue", "timed"];
+/** Some of their commands count otherwise for a WATCH (same-reply.ts), so their keys are watched only before an empty EXEC. */
+const WATCHED_OTHERWISE = [listFamily, streamFamily, bitmapFamily];
+/** Redis's timeouts go by the clock that stands still, so these run only where they cannot wait. */
+const BLOCKING = new Set(["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"]);
+/** Lua's stack holds no more. */
+const MAX_SCRIPT_WORDS = 2000;
+
+/** Runs the commands in ARGV, each behind the number of its words, and answers all replies. */
+function scriptOf(call: string, protocol: number): string {
+  return `redis.setresp(${protocol}) local replies, at = {}, 1
+while at <= #ARGV do
+  local count = tonumber(ARGV[at])
+  local reply = redis.${call}(unpack(ARGV, at + 1, at + count))
+  if reply == nil then reply = false end
+  replies[#replies + 1] = reply
+  at = at + count + 1
+end
+return replies`;
+}
+
+/** What frameworks do: a lock's release, a rate limiter, and a key whose name is read from another. */
+const SCRIPTS = [
+  "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
+  "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return {n, redis.call('pttl', KEYS[1])}",
+  "local id = redis.call('incr', 'ids') redis.call('hset', 'job:' .. id % 7, 'at', redis.call('time')[1]) redis.call('rpush', KEYS[1], id / 2) return id",
+];
+
+/** What each round begins with: nothing stored or cached, and SCRIPTS as a library. */
+export const BEGINNING: readonly Words[] = [
+  ["flushall"],
+  ["script", "flush"],
+  [
+    ...["function", "load", "replace"],
+    `#!lua name=jobs\n${SCRIPTS.map((body, i) => `redis.register_function('f${i}', function(KEYS, ARGV) ${body} end)`).join("\n")}`,
+  ],
+];
+
+export class Round {
+  readonly protocol: 2 | 3;
+  readonly #random: RandomSource;
+  readonly #families: readonly CommandFamily[];
+
+  constructor(seed: number) {
+    this.protocol = seed % 2 === 0 ? 3 : 2;
+    this.#random = new RandomSource(seed);
+    const families = this.#random.picks(FAMILIES, 1, 3);
+    const apart = families.flatMap((family) => KEPT_APART.get(family) ?? []);
+    this.#families = families.filter((family) => !apart.includes(family));
+  }
+
+  *batches(): Iterable<Batch> {
+    const random = this.#random;
+    for (let i = 0; i < ROUND_BATCHES; i++) {
+      const steps = Array.from({ length: BATCH_PIECES }, () => this.#piece()).flat();
+      // Other connections and the clock have their turn before the next EXEC of this one.
+      if (random.chance(0.3)) steps.push(this.#watch());
+      const laterMs = TICK_MS * random.pick([0, 0, 1, 1, 2, 3, 10, 30, 3000]);
+      yield { connection: random.integer(0, CONNECTION_COUNT - 1), steps, laterMs };
+    }
+  }
+
+  #piece(): Step[] {
+    const random = this.#random;
+    const kind = random.integer(0, 99);
+    if (kind < 8) return this.#transaction(this.#some(true));
+    if (kind < 14) return [this.#script()];
+    if (kind < 15) return [this.#watch()];
+    if (kind < 16) return this.#servedPop();
+    if (kind < 21) return this.#watchedCommand();
+    const step = this.#command();
+    return BLOCKING.has(step.command[0] as string) ? this.#transaction([step]) : [step];
+  }
+
+  #some(mayBeScripts: boolean): Step[] {
+    const random = this.#random;
+    const one = () => (mayBeScripts && random.chance(0.05) ? this.#script() : this.#command());
+    return Array.from({ length: random.integer(0, 6) }, one);
+  }
+
+  #transaction(inner: readonly Step[]): Step[] {
+    const end = this.#random.chance(0.05) ? { command: ["discard"] } : { command: ["exec"], inner };
+    return [{ command: ["multi"] }, ...inner.map(({ command }) => ({ command })), end];
+  }
+
+  #watch(): Step {
+    const hasOtherWatch = this.#families.some((family) => WATCHED_OTHERWISE.includes(family));
+    const keys = this.#random.picks(hasOtherWatch ? OWN_KEYS : [...KEYS, ...OWN_KEYS], 1, 2);
+    return { command: this.#random.chance(0.1) ? ["unwatch"] : ["watch", ...keys] };
+  }
+
+  /** Shows whether this one command counts as a change of the watched keys. */
+  #watchedCommand(): Step[] {
+    const step = this.#command();
+    if (BLOCKING.has(step.command[0] as string)) return [];
+    const watched = step.command.slice(1, 3).filter((word) => word !== "counted");
+    const exec = { command: ["exec"], after: step.command };
+    return [{ command: ["unwatch"] }, { command: ["watch", "a", ...watched] }, step, { command: ["multi"] }, exec];
+  }
+
+  #script(): Step {
+    const random = this.#random;
+    if (random.chance(0.2)) {
+      const number = random.integer(0, SCRIPTS.length - 1);
+      const script = SCRIPTS[number] as string;
+      const sha = createHash("sha1").update(script).digest("hex");
+      const head = random.pick([
+        ["eval", script],
+        ["evalsha", sha],
+        ["fcall", `f${number}`],
+      ]);
+      return { command: [...head, "1", random.pick([...KEYS, "n"]), random.pick(LIVES_MS)] };
+    }
+    const inner = this.#some(false).filter(({ command }) => command.length < MAX_SCRIPT_WORDS);
+    const script = scriptOf(random.pick(["pcall", "pcall", "call"]), random.pick([2, 2, 3]));
+    const words = inner.flatMap(({ command }) => [`${command.length}`, ...command]);
+    // PFCOUNT never writes here, so a read-only script may call it.
+    const isReadOnly = random.chance(0.1) && !inner.some(({ command }) => command[0] === "pfcount");
+    return { command: [isReadOnly ? "eval_ro" : "eval", script, "0", ...words], inner };
+  }
+
+  /** A blocking pop outside of a transaction, whose last key has something or is of another type. */
+  #servedPop(): Step[] {
+    const random = this.#random;
+    const keys = [...random.picks([...KEYS, "none"], 0, 2), "queue"];
+    const pairs = [
+      [
+        ["rpush", "queue", "x"],
+        [random.pick(["blpop", "brpop"]), ...keys, "0"],
+      ],
+      [
+        ["rpush", "queue", "x"],
+        ["blmpop", "0", `${keys.length}`, ...keys, "left", "count", "2"],
+      ],
+      [
+        ["rpush", "queue", "x"],
+        ["blmove", "queue", random.pick(KEYS), "left", "right", "0"],
+      ],
+      [
+        ["zadd", "queue", "1", "x"],
+        [random.pick(["bzpopmin", "bzpopmax"]), ...keys, "0"],
+      ],
+      [
+        ["zadd", "queue", "1", "x"],
+        ["bzmpop", "0", `${keys.length}`, ...keys, "max"],
+      ],
+    ];
+    return random.pick(pairs).map((command) => ({ command }));
+  }
+
+  #command(): Step {
+    const random = this.#random;
+    if (random.chance(0.07)) return { command: this.#beyondFamilies() };
+    // Without their hash tags the keys of geo and SORT lie in any slots.
+    const words = random.pick(this.#families).generate(random);
+    return { command: words.map((word) => (word[0] === "{" ? word.replace(/^\{(\w)\}/, "$1:") : word)) };
+  }
+
+  /** Short lives, databases, and what no family sends. */
+  #beyondFamilies(): Words {
+    const random = this.#random;
+    const [key, life, database] = [random.pick(KEYS), random.pick(LIVES_MS), random.pick(DATABASES)];
+    return random.pick([
+      ["pexpire", key, life, ...random.picks(["nx", "xx", "gt", "lt"], 0, 1)],
+      ["pexpire", key, life],
+      ["set", random.pick([key, "brief"]), life, "px", life],
+      [random.pick(["pttl", "ttl", "pexpiretime", "persist", "exists"]), random.pick([key, "brief"])],
+      ["xadd", "timed", "maxlen", "5", "*", "f", life],
+      ["select", random.pick([database, "0", "0", "16"])],
+      ["move", key, database],
+      ["bzmpop", random.pick(["0", "-1", "x"]), "2", key, random.pick(KEYS), random.pick(["min", "max", "up"])],
+      ["copy", key, random.pick(KEYS), "db", database, ...random.picks(["replace"], 0, 1)],
+      random.chance(0.3) ? ["swapdb", database, random.pick(DATABASES)] : ["type", key],
+    ]);
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * `make differential`: random commands beside redis-server, seed after seed until COMMANDS are compared. A round ends at its
+ * first difference. With COMMANDS=1 only the round of the seed FIRST runs, and each of its commands is printed.
+ */
+
+import { Comparison, Difference, showCommand } from "./comparison.ts";
+import { FAKETIME_LIBRARY } from "./shared-clock.ts";
+
+const REPORT_EVERY = 100;
+const MAX_DIFFERENCES = 20;
+
+const wantedCount = Number(process.env.COMMANDS || 1_000_000);
+const first = Number(process.env.FIRST || 1);
+const say = (line: string) => process.stdout.write(`${line}\n`);
+
+if (FAKETIME_LIBRARY === undefined) throw new Error("libfaketime is not installed: make redis-tools");
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
+const comparison = await Comparison.start();
+if (wantedCount === 1) {
+  comparison.onCommand = (connection, command, reply) =>
+    say(`${connection}: ${showCommand(command)} → ${JSON.stringify(reply.slice(0, 100))}`);
+}
+let differenceCount = 0;
+let seed = first;
+const report = () => {
+  const { commandCount, errorCount, keyCount } = comparison;
+  const counts = `${commandCount} commands (${errorCount} answered with errors), ${keyCount} keys read whole`;
+  say(`seeds ${first} to ${seed - 1}: ${counts}, ${differenceCount} differences`);
+};
+do {
+  try {
+    await comparison.run(seed);
+  } catch (error) {
+    if (!(error instanceof Difference)) throw error;
+    differenceCount++;
+    say(`seed ${seed}: ${error.message}`);
+  }
+  if ((++seed - first) % REPORT_EVERY === 0) report();
+} while (wantedCount > 1 && comparison.commandCount < wantedCount && differenceCount < MAX_DIFFERENCES);
+report();
+await comparison.stop();
+process.exit(differenceCount > 0 ? 1 : 0);

@@ -1,0 +1,92 @@
+/**
+ * Whether two replies are the same. They are compared byte for byte, except where Redis leaves the answer open or
+ * docs/reference/redis-compatibility.md names a difference. All such cases are in this file.
+ */
+
+import { lineEnd, replyEnd } from "../../node/resp/reply-scan.ts";
+import type { Step, Words } from "./round.ts";
+
+type Normalize = (reply: string, command: Words) => string;
+
+/** Expiries beyond 2^53 ms are cut off here. This many seconds are near that. */
+const NEVER = 9e12;
+
+/** The elements of an array, a set or a map, as bytes. Undefined for other replies. */
+export function elementsOf(reply: string): string[] | undefined {
+  if (!/^[*~%]\d/.test(reply)) return undefined;
+  const bytes = Buffer.from(reply, "latin1");
+  const elements: string[] = [];
+  for (let at = lineEnd(bytes, 0); at < bytes.length; at += (elements.at(-1) as string).length) {
+    elements.push(reply.slice(at, replyEnd(bytes, at)));
+  }
+  return elements;
+}
+
+/** In any order of groups of `width` elements. */
+function sorted(reply: string, width: number): string {
+  const elements = elementsOf(reply);
+  if (elements === undefined) return reply;
+  const groups = Array.from({ length: elements.length / width }, (_, i) =>
+    elements.slice(i * width, (i + 1) * width).join(""),
+  );
+  return reply.slice(0, reply.indexOf("\n") + 1) + groups.sort().join("");
+}
+
+const anyOrder: Normalize = (reply) => sorted(reply, 1);
+const kindOnly: Normalize = (reply) => (/^[-_]|^\$-1/.test(reply) ? reply : reply.charAt(0));
+const farTime: Normalize = (reply) => (Number(reply.slice(1)) > NEVER ? "never" : reply);
+
+function scanned(width: number): Normalize {
+  return (reply) => elementsOf(reply)?.reduce((cursor, found) => cursor + sorted(found, width)) ?? reply;
+}
+
+/** Distances that STOREDIST stores differ in their last digits. */
+const distances: Normalize = (reply, [, key]) =>
+  key === "g:distances"
+    ? reply.replace(/(?:\$\d+\r\n|,)([\d.e-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)
+    : reply;
+
+const NORMALIZERS: Readonly<Record<string, Normalize>> = {
+  ...Object.fromEntries(
+    "keys hkeys hvals smembers sinter sunion sdiff spop srandmember".split(" ").map((name) => [name, anyOrder]),
+  ),
+  hgetall: (reply) => sorted(reply, 2),
+  hrandfield: (reply) => sorted(reply, 1),
+  scan: scanned(1),
+  sscan: scanned(1),
+  hscan: scanned(2),
+  zscan: scanned(2),
+  ...{ ttl: farTime, pttl: farTime, expiretime: farTime, pexpiretime: farTime },
+  // Both count a key that has expired until they collect it, each at a time of its own.
+  dbsize: kindOnly,
+  randomkey: kindOnly,
+  // An encoding is told from the value and not from its history, and values are not shared.
+  object: kindOnly,
+  zrange: distances,
+  // PFCOUNT of one key stores its count in Redis alone.
+  get: (reply, [, key]) => (key === "counted" ? reply.replace(/(?<=HYLL.{4}).{8}/s, "") : reply),
+  xinfo: (reply) => reply.replaceAll(/(?<=radix-tree-\w+\r\n:)\d+/g, ""),
+};
+
+/** A WATCH here goes by whether the value has changed. With these commands Redis does not. */
+const WATCHED_OTHERWISE = new Set(
+  "ltrim lmove rpoplpush bitfield xsetid xgroup xreadgroup xack xclaim xautoclaim".split(" "),
+);
+
+/** The innermost step whose replies differ, with these. Undefined where all is the same. */
+export function findDifference(step: Step, ours: string, theirs: string): [Step, string, string] | undefined {
+  if (ours === theirs || WATCHED_OTHERWISE.has(step.after?.[0] ?? "")) return undefined;
+  const { command, inner } = step;
+  const [own, other] = inner === undefined ? [] : [elementsOf(ours), elementsOf(theirs)];
+  if (inner !== undefined && own?.length === inner.length && other?.length === inner.length) {
+    return inner.map((one, i) => findDifference(one, own[i] as string, other[i] as string)).find(Boolean);
+  }
+  return normalize(ours, command) === normalize(theirs, command) ? undefined : [step, ours, theirs];
+}
+
+function normalize(reply: string, command: Words): string {
+  const [name = ""] = command;
+  // A score of −0 is stored as 0.
+  const unsigned = /^b?z/.test(name) ? reply.replaceAll("$2\r\n-0\r", "$$1\r\n0\r").replaceAll(",-0\r", ",0\r") : reply;
+  return NORMALIZERS[name]?.(unsigned, command) ?? unsigned;
+}
