@@ -44,6 +44,8 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "quit",
   "hello",
   "config|set",
+  "monitor",
+  ...["", "p", "s"].flatMap((kind) => [`${kind}subscribe`, `${kind}unsubscribe`]),
 ]);
 const NAMES = [...dataCommands, ...sessionCommands].map(({ name }) => name).filter((name) => !LEFT_OUT.has(name));
 const KEYS = ["{t}a", "{t}b", "{t}c", "{t}d", "{t}e", "{t}\xff\x00", "x", "y", "", "{t}"];
