@@ -15,7 +15,7 @@ import type { TableId } from "../meta/ids.ts";
 import { REDIS_SLOT_COUNT } from "../meta/slot.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import { slotKey } from "./channel.ts";
-import type { HeldEntries } from "./held-entries.ts";
+import type { HeldEntries, HeldHead } from "./held-entries.ts";
 
 /** How long a slot that has no running stream is waited for. After a broken link all streams open within moments. */
 const HOLD_MS = 1000;
@@ -48,12 +48,17 @@ export interface GroupGateDeps {
 /** `next`: it is at the head of its stream. `owed`: the group is appended without it. `dead`: no log will ever have it. */
 type Member = "present" | "next" | "awaited" | "owed" | "dead";
 
+/** Where the walks from these streams have ended. Without it each member of an incomplete ring would walk all of the ring. */
+type Stuck = Map<GatedStream, Member>;
+
 export class GroupGate {
   readonly #deps: GroupGateDeps;
   /** The streams whose heads name an entry of a slot, by that slot. */
   readonly #waiting = new Map<number, Set<GatedStream>>();
   /** By slot: the last of its entries without which a group was appended. */
   readonly #owed = new Map<number, GroupLink>();
+  /** The heads of fetches whose groups cannot get complete. */
+  readonly #deadEnds = new WeakSet<HeldHead>();
   readonly #snapshotCounts = new Map<TableId, number>();
   /** The table's count of snapshots when a stream was opened, and that of the last stream on which a slot has caught up. */
   readonly #openedAt = new WeakMap<GatedStream, number>();
@@ -67,18 +72,9 @@ export class GroupGate {
   /** The stream has got a message. Appends all that this completes. */
   advance(first: GatedStream): void {
     if (first.held.isEmpty && this.#waiting.size === 0) return;
-    const moved = [first];
-    for (let stream = moved.pop(); stream !== undefined; stream = moved.pop()) {
-      stream.take(stream.held.takePlain());
-      for (const one of [stream, ...this.#takeWaiting(slotKey(stream.log.table, stream.log.slot))]) {
-        const group = this.#findGroup(one);
-        if (group === undefined) this.#wait(one);
-        else {
-          one.log.appendAsOne(() => group.map((member) => member.take(member.held.takeHead())));
-          moved.push(...group);
-        }
-      }
-    }
+    const due = new Set<GatedStream>();
+    this.#moveOn(first, due);
+    this.#appendGroups(due);
   }
 
   /** Whether the stream's slot may lack its part of a transaction that another slot here has. */
@@ -88,8 +84,8 @@ export class GroupGate {
   }
 
   /** Whether a fetch has come to a transaction of which another slot has gone on without its part. */
-  isAtDeadEnd(stream: GatedStream): boolean {
-    return this.#walk(stream).end === "dead";
+  isAtDeadEnd({ held: { head } }: GatedStream): boolean {
+    return head !== undefined && this.#deadEnds.has(head);
   }
 
   noteOpened(stream: GatedStream): void {
@@ -111,22 +107,49 @@ export class GroupGate {
     this.#timer = undefined;
   }
 
+  /** Appends what lies before the stream's next group. It and those that wait for it are to be looked at. */
+  #moveOn(stream: GatedStream, due: Set<GatedStream>): void {
+    stream.take(stream.held.takePlain());
+    due.add(stream);
+    for (const waiting of this.#takeWaiting(slotKey(stream.log.table, stream.log.slot))) due.add(waiting);
+  }
+
+  /** Looks at each stream that is due, or becomes so. */
+  #appendGroups(due: Set<GatedStream>): void {
+    const stuck: Stuck = new Map();
+    for (const stream of due) {
+      due.delete(stream);
+      const group = this.#findGroup(stream, stuck);
+      if (group === undefined) this.#wait(stream);
+      else {
+        stream.log.appendAsOne(() => group.map((member) => member.take(member.held.takeHead())));
+        stuck.clear();
+        for (const member of group) this.#moveOn(member, due);
+      }
+    }
+  }
+
   /** The streams whose heads are to be appended now. */
-  #findGroup(first: GatedStream): readonly GatedStream[] | undefined {
-    const { group, end, link } = this.#walk(first);
-    if (link === undefined || end === "awaited" || end === "next" || (end === "dead" && first.isFetch))
+  #findGroup(first: GatedStream, stuck: Stuck): readonly GatedStream[] | undefined {
+    const { group, end, link } = this.#walk(first, stuck);
+    if (link === undefined || end === "awaited" || end === "next" || (end === "dead" && first.isFetch)) {
+      for (const member of group) stuck.set(member, end);
+      if (end === "dead" && first.held.head !== undefined) this.#deadEnds.add(first.held.head);
       return undefined;
+    }
     const key = slotKey(first.log.table, link.slot);
     if (end === "owed" && link.index > (this.#owed.get(key)?.index ?? 0)) this.#owed.set(key, link);
     return group;
   }
 
   /** Follows the links from a stream's head, until they lead back to it or to an entry that is not a head. */
-  #walk(first: GatedStream): { group: GatedStream[]; end: Member; link: GroupLink | undefined } {
+  #walk(first: GatedStream, stuck: Stuck): { group: GatedStream[]; end: Member; link: GroupLink | undefined } {
     const group = [first];
     for (let link = first.held.head?.next; link !== undefined; link = group.at(-1)?.held.head?.next) {
       const other = this.#deps.findStream(first.log.table, link.slot);
       const end = other === first ? "present" : this.#judge(first, link, other);
+      const known = end === "next" && other?.isFetch === first.isFetch ? stuck.get(other) : undefined;
+      if (known !== undefined) return { group, end: known, link };
       // Links that go round without coming back are no leader's work.
       if (end !== "next" || group.length > REDIS_SLOT_COUNT) return { group, end, link };
       group.push(other as GatedStream);
@@ -178,7 +201,7 @@ export class GroupGate {
   #lookLater(): void {
     this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
       this.#timer = undefined;
-      for (const key of [...this.#waiting.keys()]) for (const stream of this.#takeWaiting(key)) this.advance(stream);
+      this.#appendGroups(new Set([...this.#waiting.keys()].flatMap((key) => [...this.#takeWaiting(key)])));
       this.#reopenUnproven();
     });
   }

@@ -1,6 +1,6 @@
-/** Two slots of a follower, against a leader that the test plays with the entries of a real one. */
+/** The slots of a follower, against a leader that the test plays with the entries of a real one. */
 
-import { beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it, vi } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
@@ -25,8 +25,8 @@ const streamOf = (slot: number) => follower.streamOf(TABLE, slot) as FollowerStr
 const indexes = () => [0, 1].map((slot) => own.replica(slot).last.index);
 const torn = () => follower.statuses().map(({ isTorn }) => isTorn);
 
-beforeEach(async () => {
-  [leader, own] = [await ReplicaMachine.withReplicas(2), await ReplicaMachine.withReplicas(2, 11)];
+async function start(slotCount: number) {
+  [leader, own] = [await ReplicaMachine.withReplicas(slotCount), await ReplicaMachine.withReplicas(slotCount, 1001)];
   clock = new VirtualClock();
   const deps = { clock, logger: silentLogger, random: () => 0, epoch: () => 1, defer: queueMicrotask, onLost() {} };
   follower = new ReplicationFollower({
@@ -35,9 +35,17 @@ beforeEach(async () => {
     wantsTogether: () => true,
   });
   follower.onOpen(channel);
-  for (const slot of [0, 1]) await leader.replica(slot).becomeLeader(TERM);
-  const step = { command: shapeNamed("mset").command, argv: Argv.of("MSET", "a", 1, "b", 2) };
-  leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots: 2, isTogether: true, wantsTogether: true });
+  for (let slot = 0; slot < slotCount; slot++) await leader.replica(slot).becomeLeader(TERM);
+}
+
+function transact(slots: number, argv: Argv) {
+  const step = { command: shapeNamed(argv.text(0)).command, argv };
+  leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots, isTogether: true, wantsTogether: true });
+}
+
+beforeEach(async () => {
+  await start(2);
+  transact(2, Argv.of("mset", "a", 1, "b", 2));
   leader.write(0);
   leader.plane.executors.endTurn();
 });
@@ -69,6 +77,21 @@ it("holds an entry, and those behind it, for as long as the other stream runs wi
     [2, 1],
     [false, false],
   ]);
+});
+
+it("follows each link a few times, however many slots a transaction has", async () => {
+  const slots = Array.from({ length: 128 }, (_, slot) => slot);
+  const groupCount = 5;
+  await start(slots.length);
+  for (let count = 0; count < groupCount; count++) transact(slots.length, Argv.of("swapdb", 0, 1));
+  leader.plane.executors.endTurn();
+  await follow(slots);
+  const lookups = vi.spyOn(follower, "streamOf");
+  for (const slot of slots.slice(0, -1)) await send(slot);
+  await clock.advanceAsync(150);
+  await send(slots.length - 1);
+  expect(slots.map((slot) => own.replica(slot).last.index)).toEqual(slots.map(() => groupCount));
+  expect(lookups.mock.calls.length).toBeLessThan(5 * groupCount * slots.length);
 });
 
 it("drops what it holds with the link", async () => {
