@@ -265,6 +265,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     if (this.#role === "leader") this.#node.changes.listener?.onLost(this.table);
     this.#role = role;
     this.#isReady = false;
+    this.#runLoading = undefined;
   }
 
   /** All of the log is applied, in its role. */

@@ -129,3 +129,12 @@ test("a transaction has one time, which is not before that of any of its slots",
   ]);
   expect(await exec(node, SLOTS, commands)).toBe(`+OK\r\n:${WALL_MS + 60_005}\r\n`.repeat(2));
 });
+
+test("a read on a former leader waits for its own records, not for those of its last transaction", async () => {
+  const replica = (await lead(SLOTS)).replica(0);
+  const argv = Argv.of("MGET", "a", "b");
+  const step = { argv, command: registry.resolve(argv) as DataCommand };
+  replica.shard.executeAll([step], new ReplyWriter(), { slots: SLOTS, isTogether: false, wantsTogether: false });
+  replica.becomeFollower(replica.term);
+  expect(replica.shard.loaded()).toBe(replica.shard.data.loaded());
+});
