@@ -5,6 +5,7 @@
  * Invariants
  * 1. A reply leaves only while the lease holds, and only if no failover has taken its slot since it was made.
  * 2. Each is settled once, at the latest when a call would give up waiting for a leader.
+ * 3. A write that waits for followers also waits for the transactions over slots before it (unconfirmed-groups.ts).
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
@@ -14,8 +15,10 @@ import { type Claim, claimOf, NO_CLAIM, readClaim } from "./claims.ts";
 import { Patience } from "./patience.ts";
 import { STALE_READ, UNCONFIRMED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
 import type { Routes } from "./routes.ts";
-import type { SlotCall } from "./slot-call.ts";
+import { mayLeaveSlot, type SlotCall } from "./slot-call.ts";
+import type { TableView } from "./tables.ts";
 import type { Settle } from "./turn.ts";
+import { type LogEnd, UnconfirmedGroups } from "./unconfirmed-groups.ts";
 import { Waiters } from "./waiters.ts";
 
 /** How long writes wait for missing followers. Those of a new leader connect within moments. */
@@ -40,7 +43,7 @@ interface Held {
 
 /** The writes of one slot that wait for followers, in the order of its log. */
 interface SlotWrites extends Pick<SlotCall, "table" | "slot"> {
-  readonly writes: { readonly held: Held; readonly index: number }[];
+  readonly writes: { readonly held: Held; readonly index: number; readonly turn: number }[];
 }
 
 export class HeldReplies {
@@ -52,7 +55,11 @@ export class HeldReplies {
   readonly #patience: Patience;
   readonly #waiters: Waiters;
   readonly #forFollowers = new Map<Claim, SlotWrites>();
+  readonly #groups = new UnconfirmedGroups();
   #forLease: Held[] = [];
+  #turnCount = 0;
+  /** The table of which every slot was seen to have its followers, during the present turn. */
+  #followed: TableView | undefined;
   /** The epochs at the beginning of the turn that ended last, and of the one after it. */
   #endedEpoch = 0;
   #begunEpoch = 0;
@@ -69,6 +76,8 @@ export class HeldReplies {
 
   /** A turn is in the log. Says whether its replies may leave at once. */
   endTurn(): boolean {
+    this.#turnCount++;
+    this.#followed = undefined;
     this.#endedEpoch = this.#begunEpoch;
     this.#begunEpoch = this.#routes.epoch;
     return this.#lease.isHeld;
@@ -81,11 +90,8 @@ export class HeldReplies {
   }
 
   /** Holds the reply to a write of the turn that is ending until enough followers have each slot's log up to its index. */
-  holdForFollowers(
-    call: SlotCall,
-    ends: readonly { readonly slot: number; readonly index: number }[],
-    settle: Settle,
-  ): void {
+  holdForFollowers(call: SlotCall, ends: readonly LogEnd[], settle: Settle): void {
+    if (ends.length > 1) this.#groups.add(call.table, this.#turnCount, ends);
     let openCount = ends.length;
     const settleOnce: Settle = (error) => {
       if (openCount === 0) return;
@@ -102,13 +108,27 @@ export class HeldReplies {
       waiting = { table: call.table, slot: call.slot, writes: [] };
       this.#forFollowers.set(claim, waiting);
       // A write that changed nothing has no entry, and no acknowledgement is to come.
-      if (this.hasFollowers(call, index)) queueMicrotask(this.#look);
+      if (this.#hasFollowers(call, index)) queueMicrotask(this.#look);
     }
-    waiting.writes.push({ held: this.#hold(claim, settle), index });
+    waiting.writes.push({ held: this.#hold(claim, settle), index, turn: this.#turnCount });
+  }
+
+  /** Whether each slot that the call may write has as many followers as the table wants. */
+  admits(call: SlotCall): boolean {
+    const { table } = call;
+    if (!this.#hasFollowers(call, 0)) return false;
+    if (!mayLeaveSlot(call) || this.#followed === table) return true;
+    for (let slot = 0; slot < table.slots; slot++) {
+      // A slot that is not led here refuses the transaction by itself.
+      const count = this.followers?.countFollowersAt({ table: table.id, slot, index: 0 });
+      if (count !== undefined && count < table.minInSync) return false;
+    }
+    this.#followed = table;
+    return true;
   }
 
   /** Whether as many followers as the table wants are there, and have the log up to `index`. */
-  hasFollowers({ table, slot }: Pick<SlotCall, "table" | "slot">, index = 0): boolean {
+  #hasFollowers({ table, slot }: Pick<SlotCall, "table" | "slot">, index: number): boolean {
     return (this.followers?.countFollowersAt({ table: table.id, slot, index }) ?? 0) >= table.minInSync;
   }
 
@@ -146,6 +166,7 @@ export class HeldReplies {
   readonly #look = (): void => {
     const nowMs = this.#clock.monotonicMs();
     this.#waiters.wakeAll();
+    this.#groups.advance(this.#isSettled);
     for (const [claim, waiting] of this.#forFollowers) {
       this.#lookAtWrites(waiting, nowMs);
       if (waiting.writes.length === 0) this.#forFollowers.delete(claim);
@@ -162,11 +183,14 @@ export class HeldReplies {
     }
   };
 
+  readonly #isSettled = (table: TableView, { slot, index }: LogEnd): boolean =>
+    this.#hasFollowers({ table, slot }, index) || !this.#routes.isLocal(table.id, slot);
+
   #lookAtWrites(waiting: SlotWrites, nowMs: number): void {
     const isLed = this.#routes.isLocal(waiting.table.id, waiting.slot);
     let count = 0;
-    for (const { held, index } of waiting.writes) {
-      if (this.hasFollowers(waiting, index)) this.#forLease.push(held);
+    for (const { held, index, turn } of waiting.writes) {
+      if (this.#hasFollowers(waiting, index) && !this.#groups.holdsUp(waiting.table, turn)) this.#forLease.push(held);
       else if (!isLed || nowMs >= held.deadlineMs) held.settle(UNREPLICATED_WRITE);
       else break;
       count++;

@@ -19,6 +19,7 @@ import { execAbortText, failureText } from "./refusals.ts";
 import type { TableHolds } from "./scripts/table-holds.ts";
 import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
 import type { Turn } from "./turn.ts";
+import type { LogEnd } from "./unconfirmed-groups.ts";
 
 /** A quick command of at most this weight runs in any turn, and is not timed. */
 const LIGHT_BYTES = 16 * 1024;
@@ -84,7 +85,7 @@ export class LocalSlots {
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
     const hold = deps.holds.isAny ? deps.holds.check(call) : undefined;
     if (hold !== undefined) return hold === "held" ? hold : refuse(call, hold, reply);
-    if (needsFollowers(call) && !deps.held.hasFollowers(call)) return "fewFollowers";
+    if (needsFollowers(call) && !deps.held.admits(call)) return "fewFollowers";
     if (pace.takesTurns && deps.turn.isFull) return "turnFull";
     if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
     const isLight = call.kind === "command" && call.shape.isQuick && call.weightBytes <= LIGHT_BYTES;
@@ -102,7 +103,7 @@ export class LocalSlots {
   }
 
   /** Where the logs end of the slots that the call, which has just run here, rests on. */
-  endsOf({ table, slot, writtenSlots }: SlotCall): { readonly slot: number; readonly index: number }[] {
+  endsOf({ table, slot, writtenSlots }: SlotCall): LogEnd[] {
     return (writtenSlots?.length ? writtenSlots : [slot]).map((one) => ({
       slot: one,
       index: present(this.#deps.executors.find(table.id, one), "the executor of a call that ran here").state.index,
@@ -150,13 +151,13 @@ export class LocalSlots {
       reply.ok();
     } else if (call.kind === "command") {
       outcome = executor.executeAcross({ command: call.shape.command, argv: call.argv }, reply, call.table);
-      call.writtenSlots = executor.writtenSlots;
+      if (outcome === "done") call.writtenSlots = executor.writtenSlots;
     } else if (call.watch?.isIntactHere(executor) === false) reply.nilArray();
     else {
       reply.array(call.steps.length);
       if (call.steps.length === 0) return "done";
       outcome = executor.executeAll(call.steps, reply, call.table);
-      call.writtenSlots = executor.writtenSlots;
+      if (outcome === "done") call.writtenSlots = executor.writtenSlots;
     }
     return outcome;
   }

@@ -94,7 +94,7 @@ export function acrossCall({ table, slot, protocol }: CallTarget, shape: Command
 }
 
 /** Whether the call may read or write in other slots than its own. */
-function mayLeaveSlot(call: SlotCall): boolean {
+export function mayLeaveSlot(call: SlotCall): boolean {
   return call.table.isTogether && (call.kind === "command" ? call.isAcross : call.kind !== "task");
 }
 
