@@ -31,9 +31,9 @@ import {
 import { ClientPause } from "./pause.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
 import { Saves, type SaveTarget } from "./saves.ts";
-import { createCommandDirectory } from "./scripts/node-commands.ts";
-import { createSessionScripts, describeScripts } from "./scripts/session-scripts.ts";
+import { createCommandDirectory } from "./script-directory.ts";
 import { ClientSession, type SessionServices } from "./session.ts";
+import { createSessionScripts, describeScripts } from "./session-scripts.ts";
 import { SlowLog } from "./slow-log.ts";
 import { Statistics } from "./statistics.ts";
 

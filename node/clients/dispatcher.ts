@@ -36,7 +36,7 @@ import { setsOnlyTable } from "./commands/table-parameters.ts";
 import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import type { PendingReply } from "./reply-queue.ts";
-import { FLUSH_OF_NOTHING, ScriptGate } from "./scripts/script-gate.ts";
+import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
 import type { AwaitedCommand, Statistics } from "./statistics.ts";
 
 const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";

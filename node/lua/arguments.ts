@@ -3,6 +3,9 @@
 import { TYPE, TYPE_NAMES } from "./lua-api.ts";
 import { LuaError, type LuaMachine } from "./machine.ts";
 
+/** An error or a status that is longer is cut. */
+export const MAX_LINE_BYTES = 1024 * 1024;
+
 export function typeNameAt(lua: LuaMachine, index: number): string {
   return TYPE_NAMES[lua.type(index) + 1] as string;
 }
@@ -32,6 +35,11 @@ export function bytesArgument(lua: LuaMachine, index: number): Buffer {
   if (!lua.isText(index)) throw wrongType(lua, index, "string");
   const pointer = lua.pointerTo(index);
   return Buffer.from(lua.heap.subarray(pointer, pointer + lua.length));
+}
+
+/** A string for one line of a reply, which ends at a zero byte. */
+export function lineAt(lua: LuaMachine, index: number): string {
+  return untilZero(lua.text(index, MAX_LINE_BYTES));
 }
 
 /** What C sees of a string. */

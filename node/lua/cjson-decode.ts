@@ -4,6 +4,7 @@
  */
 
 import { LuaError, type LuaMachine } from "./machine.ts";
+import { Output } from "./output.ts";
 
 export interface DecodeSettings {
   readonly maxDepth: number;
@@ -140,25 +141,27 @@ class Decoder {
 
   #string(): string {
     const text = this.#text;
-    let value = "";
-    for (let plain = ++this.#at; ; ) {
-      const code = text.charCodeAt(this.#at) || 0;
-      if (code === 0) return this.#wrongHere("unexpected end of string");
-      if (code !== QUOTE && code !== BACKSLASH) {
+    // Joining millions of short strings would take many times their size of the node's heap.
+    let unescaped: Output | undefined;
+    let plain = ++this.#at;
+    for (let code = text.charCodeAt(plain); code !== QUOTE; code = text.charCodeAt(this.#at)) {
+      if (!code) return this.#wrongHere("unexpected end of string");
+      if (code !== BACKSLASH) {
         this.#at++;
         continue;
       }
-      value += text.slice(plain, this.#at);
-      if (code === QUOTE) break;
+      unescaped ??= new Output(this.#lua);
+      unescaped.text(text.slice(plain, this.#at));
       const letter = text.charAt(this.#at + 1);
       const escaped = letter === "u" ? this.#unicode() : ESCAPED[letter];
       if (escaped === undefined) return this.#wrongHere(`invalid ${letter === "u" ? "unicode " : ""}escape code`);
       if (letter !== "u") this.#at += 2;
-      value += escaped;
+      unescaped.text(escaped);
       plain = this.#at;
     }
-    this.#at++;
-    this.#value = value;
+    const rest = text.slice(plain, this.#at++);
+    unescaped?.text(rest);
+    this.#value = unescaped?.buf.toString("latin1", 0, unescaped.length) ?? rest;
     return "T_STRING";
   }
 

@@ -10,7 +10,7 @@ import { Output } from "./output.ts";
 
 /** A table that lies deeper is packed as nil, which also ends cycles. */
 const MAX_NESTING = 16;
-const MAX_UNPACKED_NESTING = 2_000;
+const MAX_UNPACKED_NESTING = 1_000;
 const NIL = 0xc0;
 const FALSE = 0xc2;
 const TRUE = 0xc3;

@@ -24,6 +24,8 @@ import { webAssembly } from "./web-assembly.ts";
 
 /** Rounds of loops between two questions to the supervisor: a fraction of a millisecond. */
 const FUEL = 50_000;
+/** V8 has no longer strings. */
+const MAX_TEXT_LENGTH = 2 ** 29 - 32;
 const SCRATCH_BYTES = 16 * 1024;
 /** Memory grows by at least this share, since each growth costs new views of it. */
 const GROWTH = 1.25;
@@ -49,6 +51,8 @@ export class LuaError {
 export interface Supervisor {
   /** Asked while Lua runs. True: pause, which only a script under `callPausable` may be told. */
   wantsPause(): boolean;
+  /** A pause was wanted while a host function runs, which must end first. */
+  notePauseIsLate?(): void;
   /** Resolves when a paused script is to go on. */
   pause(): Promise<void>;
   /** Throws unless the script may have `totalBytes`, of which `moreBytes` are new. */
@@ -197,9 +201,12 @@ export class LuaMachine {
   }
 
   /** A string with one character for each byte. */
-  text(index: number): string {
+  text(index: number, maxLength = MAX_TEXT_LENGTH): string {
     const pointer = this.pointerTo(index);
-    return this.heap.toString("latin1", pointer, pointer + this.length);
+    const length = Math.min(this.length, maxLength);
+    if (length > SCRATCH_BYTES) this.supervisor.requireMemory(length, length);
+    if (length === MAX_TEXT_LENGTH) throw new RangeError("string too long");
+    return this.heap.toString("latin1", pointer, pointer + length);
   }
 
   pop(count = 1): void {
@@ -249,12 +256,12 @@ export class LuaMachine {
     this.#pushReserved(at, length);
   }
 
-  /** Counts work outside the machine as fuel. */
+  /** Counts work outside the machine, in bytes that could be copied meanwhile, and asks the supervisor now and then. */
   spend(sizeBytes: number): void {
     this.#spentBytes += sizeBytes;
     if (this.#spentBytes >> BYTES_A_FUEL_SHIFT < FUEL) return;
     this.#spentBytes = 0;
-    this.askSoon();
+    this.#refuel();
   }
 
   /** Makes the next round of any loop ask the supervisor. */
@@ -339,8 +346,9 @@ export class LuaMachine {
     this.api.fuel.value = FUEL;
     this.isBroken = true;
     const wantsPause = this.supervisor.wantsPause();
-    this.isBroken = false;
     this.#isPauseDue = wantsPause && this.#isInHost;
+    if (this.#isPauseDue) this.supervisor.notePauseIsLate?.();
+    this.isBroken = false;
     return wantsPause && !this.#isInHost ? 1 : 0;
   }
 

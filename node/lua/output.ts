@@ -4,6 +4,7 @@ import { copyRange } from "../base/bytes.ts";
 import type { LuaMachine } from "./machine.ts";
 
 const INITIAL_BYTES = 512;
+const PIECE_COST_BYTES = 32;
 
 export class Output {
   buf = Buffer.allocUnsafe(INITIAL_BYTES);
@@ -17,6 +18,7 @@ export class Output {
   /** Makes room for so many more bytes, and gives where they begin. It may replace `buf`. */
   take(sizeBytes: number): number {
     const at = this.length;
+    this.#lua.spend(sizeBytes + PIECE_COST_BYTES);
     if (at + sizeBytes > this.buf.length) this.#grow(at + sizeBytes);
     this.length += sizeBytes;
     return at;

@@ -69,6 +69,8 @@ export class RedisLibrary {
   #call(lua: LuaMachine): boolean {
     const argv = readCommand(lua);
     if (argv === undefined) return false;
+    // Asked before the command, so that a script whose one slow command is its last need not begin again.
+    if (lua.supervisor.wantsPause()) lua.askSoon();
     scratch.reply ??= new ReplyWriter();
     const { reply } = scratch;
     reply.protocol = this.protocol;
@@ -76,7 +78,6 @@ export class RedisLibrary {
     reply.begin();
     try {
       this.world.call(argv, reply);
-      if (lua.supervisor.wantsPause()) lua.askSoon();
       pushReply(lua, reply.buf, 0);
       return reply.buf[0] !== ERROR_REPLY;
     } finally {

@@ -1,7 +1,7 @@
 /** What a script returns, as a reply. No metamethod is called. Source: "Data type conversion" in Redis's Lua API reference. */
 
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
-import { toInt64, untilZero } from "./arguments.ts";
+import { lineAt, MAX_LINE_BYTES, toInt64 } from "./arguments.ts";
 import { TYPE } from "./lua-api.ts";
 import type { LuaMachine } from "./machine.ts";
 import { trimLineEnds } from "./reply-to-lua.ts";
@@ -52,7 +52,7 @@ export class ReplyFromLua {
     if (reply.length - this.#start > this.#grantedBytes) {
       this.#grantedBytes = reply.length - this.#start + MEASURE_BYTES;
       lua.supervisor.requireMemory(this.#grantedBytes, MEASURE_BYTES);
-      lua.askSoon();
+      lua.spend(MEASURE_BYTES);
     }
   }
 
@@ -60,12 +60,12 @@ export class ReplyFromLua {
   #writeMarked(index: number, depth: number): boolean {
     const lua = this.#lua;
     const reply = this.#reply;
-    if (this.#has(index, "err", TYPE.string)) reply.error(trimLineEnds(untilZero(lua.text(-1))));
-    else if (this.#has(index, "ok", TYPE.string)) this.#writeLine("+", untilZero(lua.text(-1)));
+    if (this.#has(index, "err", TYPE.string)) reply.error(trimLineEnds(lineAt(lua, -1)));
+    else if (this.#has(index, "ok", TYPE.string)) this.#writeLine("+", lineAt(lua, -1));
     else if (this.#has(index, "double", TYPE.number)) reply.double(lua.number(-1));
     else if (this.#has(index, "big_number", TYPE.string)) {
-      if (reply.protocol === 3) this.#writeLine("(", lua.text(-1));
-      else reply.bulk(Buffer.from(oneLine(lua.text(-1)), "latin1"));
+      if (reply.protocol === 3) this.#writeLine("(", lua.text(-1, MAX_LINE_BYTES));
+      else reply.bulk(Buffer.from(oneLine(lua.text(-1, MAX_LINE_BYTES)), "latin1"));
     } else if (this.#has(index, "verbatim_string", TYPE.table) && this.#writeVerbatim(lua.top)) return true;
     else if (this.#has(index, "map", TYPE.table)) this.#writeMembers(true, depth);
     else if (this.#has(index, "set", TYPE.table)) this.#writeMembers(false, depth);
@@ -112,7 +112,7 @@ export class ReplyFromLua {
   #writeVerbatim(index: number): boolean {
     const lua = this.#lua;
     if (!this.#has(index, "format", TYPE.string) || !this.#has(index, "string", TYPE.string)) return false;
-    const text = `${untilZero(lua.text(-2)).slice(0, 3).padEnd(3)}:${lua.text(-1)}`;
+    const text = `${lineAt(lua, -2).slice(0, 3).padEnd(3)}:${lua.text(-1)}`;
     if (this.#reply.protocol === 2) this.write(lua.top);
     else this.#reply.raw(Buffer.from(`=${text.length}\r\n${text}\r\n`, "latin1"));
     return true;

@@ -8,7 +8,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import { typeNameAt, untilZero } from "./arguments.ts";
+import { lineAt, MAX_LINE_BYTES, typeNameAt } from "./arguments.ts";
 import { BIT_LIBRARY } from "./bit.ts";
 import { pushCjson } from "./cjson.ts";
 import { CMSGPACK_LIBRARY } from "./cmsgpack.ts";
@@ -161,7 +161,13 @@ export class Sandbox {
 
   #leave(): void {
     this.#enter(NO_WORLD);
-    if (!this.isBroken) this.#lua.api.lua_settop(this.#worker, RESULT - 1);
+    if (this.isBroken) return;
+    const { api } = this.#lua;
+    api.lua_settop(this.#worker, RESULT - 1);
+    // A script may have given its thread other globals with setfenv.
+    api.lua_pushvalue(this.#main, GLOBALS);
+    api.lua_xmove(this.#main, this.#worker, 1);
+    api.lua_replace(this.#worker, GLOBALS);
   }
 
   /** Gives the syntax error where there is no function to push. */
@@ -182,14 +188,10 @@ export class Sandbox {
     this.#pushArguments(argv, FIRST_KEY, FIRST_KEY + keyCount);
     this.#pushArguments(argv, FIRST_KEY + keyCount, argv.count);
     if (this.#kind === "function") return 2;
-    // A script may have given its thread other globals with setfenv.
-    lua.api.lua_xmove(lua.state, this.#main, 2);
-    lua.state = this.#main;
     lua.setReadOnly(GLOBALS, false);
     lua.setField(GLOBALS, "ARGV");
     lua.setField(GLOBALS, "KEYS");
     lua.setReadOnly(GLOBALS, true);
-    lua.state = this.#worker;
     return 0;
   }
 
@@ -212,10 +214,10 @@ export class Sandbox {
     const type = lua.type(RESULT);
     if (type === TYPE.table) {
       lua.getField(RESULT, "err");
-      return lua.isText(-1) ? trimLineEnds(untilZero(lua.text(-1))) : "ERR unknown error";
+      return lua.isText(-1) ? trimLineEnds(lineAt(lua, -1)) : "ERR unknown error";
     }
     if (type === TYPE.boolean) return `ERR ${lua.api.lua_toboolean(lua.state, RESULT) !== 0}`;
-    return `ERR ${lua.isText(RESULT) ? untilZero(lua.text(RESULT)) : typeNameAt(lua, RESULT)}`;
+    return `ERR ${lua.isText(RESULT) ? lineAt(lua, RESULT) : typeNameAt(lua, RESULT)}`;
   }
 
   /** The handler of errors that no `pcall` catches. It notes the innermost place in the user's code. */
@@ -224,7 +226,7 @@ export class Sandbox {
     for (let level = 1; this.#errorPlace === undefined && lua.api.lua_getstack(lua.state, level, record); level++) {
       lua.api.lua_getinfo(lua.state, this.#debugRequest, record);
       const start = lua.heap.readUInt32LE(record + DEBUG_RECORD.source);
-      const source = lua.heap.toString("latin1", start, lua.heap.indexOf(0, start));
+      const source = lua.heap.toString("latin1", start, Math.min(start + MAX_LINE_BYTES, lua.heap.indexOf(0, start)));
       const line = lua.heap.readInt32LE(record + DEBUG_RECORD.line);
       if (line >= 0 && source !== PRELUDE_NAME) this.#errorPlace = `${source}:${line}`;
     }
@@ -307,7 +309,7 @@ export class Sandbox {
 
 function refuseMissingField(lua: LuaMachine): number {
   if (!lua.isText(2)) throw new LuaError("Second argument to luaProtectedTableError must be a string or number");
-  throw new LuaError(`Script attempted to access nonexistent global variable '${untilZero(lua.text(2))}'`);
+  throw new LuaError(`Script attempted to access nonexistent global variable '${lineAt(lua, 2)}'`);
 }
 
 /** Of the table on top of the stack. */

@@ -9,10 +9,12 @@ import { DELEGATE, RAISE } from "./interpreter-module.ts";
 import { GLOBALS, TYPE } from "./lua-api.ts";
 import type { LuaMachine } from "./machine.ts";
 import { formatInteger } from "./number-text.ts";
+import { Output } from "./output.ts";
 
 /** `newproxy` is the only way to a finalizer, which would run one script's code in the middle of another's. */
 const REMOVED = ["dofile", "loadfile", "print", "newproxy"];
 const COMPILED_CHUNK = 27;
+const STEP_COST_BYTES = 64;
 const CONVERSION = /%(?:%|([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.))/gs;
 
 /** What is written in Lua because it calls Lua, which a host function must not. */
@@ -102,6 +104,7 @@ function parseInBase(lua: LuaMachine): number | undefined {
   const limit = 2n ** 64n;
   let value = 0n;
   for (const character of digits) {
+    lua.spend(STEP_COST_BYTES);
     const digit = Number.parseInt(character, base);
     if (Number.isNaN(digit)) {
       lua.pushNil();
@@ -120,14 +123,21 @@ function formatWideIntegers(lua: LuaMachine): undefined {
   let index = 2;
   while (index <= count && !isWide(index)) index++;
   if (index > count || lua.type(1) !== TYPE.string) return;
+  const format = lua.text(1);
+  const changed = new Output(lua);
+  let copiedLength = 0;
   index = 1;
-  const format = lua.text(1).replace(CONVERSION, (all, flags, width, precision, conversion) => {
-    if (all === "%%" || ++index > count || !"diouxX".includes(conversion) || !isWide(index)) return all;
+  for (const found of format.matchAll(CONVERSION)) {
+    const [all, flags = "", width, precision, conversion] = found;
+    lua.spend(STEP_COST_BYTES);
+    if (conversion === undefined || ++index > count || !"diouxX".includes(conversion) || !isWide(index)) continue;
     const places = precision === undefined ? undefined : Number(precision);
     lua.pushText(formatInteger(lua.number(index), { flags, width: Number(width), precision: places, conversion }));
     lua.api.lua_replace(lua.state, index);
-    return "%s";
-  });
-  lua.pushText(format);
+    changed.text(`${format.slice(copiedLength, found.index)}%s`);
+    copiedLength = found.index + all.length;
+  }
+  changed.text(format.slice(copiedLength));
+  changed.push();
   lua.api.lua_replace(lua.state, 1);
 }

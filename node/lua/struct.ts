@@ -22,6 +22,7 @@ const FIXED_SIZES: Readonly<Record<string, number>> = {
 };
 const MAX_INTEGER_BYTES = 32;
 const NATIVE_ALIGNMENT = 8;
+const FIELD_COST_BYTES = 256;
 
 interface Field {
   readonly letter: string;
@@ -35,6 +36,7 @@ function* fieldsOf(lua: LuaMachine, skipsUnknown = false): Generator<Field> {
   let isLittleEndian = true;
   let maxAlignment = 1;
   for (const [token, digits] of untilZero(textArgument(lua, 1)).matchAll(/[ciI!](\d+)?|./gs)) {
+    lua.spend(FIELD_COST_BYTES);
     const letter = token.charAt(0);
     const count = digits === undefined ? undefined : Number(digits);
     if (count !== undefined && count >= 2 ** 31) throw new LuaError("integral size overflow");

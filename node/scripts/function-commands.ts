@@ -126,10 +126,10 @@ export class FunctionCommands {
     const world = this.#worldOfLoads(run);
     let restored: Catalog | string = EMPTY_CATALOG;
     for (const code of codes) {
-      world.wantsPause();
       const library = this.#loadLibrary(code, { table: run.table, taken: restored, world });
       restored = typeof library === "string" ? library : restored.with([library]);
       if (typeof restored === "string") return restored;
+      world.wantsPause();
     }
     const taken =
       policy === "append" ? restored.libraries.keys().find((name) => before.libraries.has(name)) : undefined;

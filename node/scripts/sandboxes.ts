@@ -130,9 +130,11 @@ export class Sandboxes {
 
 /** The world of code that is compiled or loaded: it calls nothing, and is not paused. */
 export function loadingWorld(clock: Clock, log: ScriptWorld["log"], limit: { ms: number; text: string }): ScriptWorld {
-  const deadlineMs = clock.monotonicMs() + limit.ms;
+  // The time runs from the first question on, so that making the sandbox does not count.
+  let deadlineMs: number | undefined;
   return {
     wantsPause: () => {
+      deadlineMs ??= clock.monotonicMs() + limit.ms;
       if (clock.monotonicMs() > deadlineMs) throw refusal(limit.text);
       return false;
     },

@@ -11,7 +11,7 @@ import { isRefusedForRoom, type Journal } from "./journal.ts";
 import { refusal, requireScriptMemory, writeLimitBytes } from "./limits.ts";
 
 /** Counted for each write beside its arguments. */
-const COMMAND_BYTES = 128;
+const COMMAND_BYTES = 256;
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 const NOT_LOCAL =
@@ -42,7 +42,7 @@ export interface CommandDirectory {
 }
 
 /** Says when a script has run long enough. */
-export type Pacer = Pick<ScriptWorld, "wantsPause" | "pause">;
+export type Pacer = Pick<ScriptWorld, "wantsPause" | "notePauseIsLate" | "pause">;
 
 /** Follows one run of a script. */
 export interface ScriptWatch {
@@ -87,6 +87,10 @@ export class ScriptContext implements ScriptWorld, CallingScript {
 
   wantsPause(): boolean {
     return this.#parts.pacer.wantsPause();
+  }
+
+  notePauseIsLate(): void {
+    this.#parts.pacer.notePauseIsLate?.();
   }
 
   pause(): Promise<void> {

@@ -12,6 +12,7 @@ import type { Clock } from "../../base/clock.ts";
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { PreparedScript } from "../../scripts/attendance.ts";
 import { Journal } from "../../scripts/journal.ts";
+import { refusal } from "../../scripts/limits.ts";
 import type { Pacer, ScriptContext } from "../../scripts/script-context.ts";
 import type { ScriptRunner } from "../../scripts/script-runner.ts";
 import type { TrialRun } from "../../shard/script-runs.ts";
@@ -20,6 +21,8 @@ import { errorReply } from "../refusals.ts";
 import { busyText } from "./running-scripts.ts";
 
 const SLICE_MS = 5;
+/** A library function such as `cjson.encode` cannot be paused. One that holds the node up for longer ends its script. */
+const MAX_UNPAUSED_MS = 1_000;
 const KILLED: unique symbol = Symbol("killed");
 const UNKILLABLE =
   "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.";
@@ -44,6 +47,7 @@ export class LongScript implements Pacer {
   #context: ScriptContext | undefined;
   #trial: TrialRun | undefined;
   #sliceEndMs = 0;
+  #lateSinceMs: number | undefined;
   #isKilled = false;
 
   constructor(script: PreparedScript, deps: LongScriptDeps) {
@@ -92,7 +96,15 @@ export class LongScript implements Pacer {
     return true;
   }
 
+  notePauseIsLate(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#lateSinceMs ??= nowMs;
+    if (nowMs - this.#lateSinceMs < MAX_UNPAUSED_MS) return;
+    throw refusal(`ERR Script spent more than ${MAX_UNPAUSED_MS} ms on converting one value, and was rolled back`);
+  }
+
   async pause(): Promise<void> {
+    this.#lateSinceMs = undefined;
     this.#endSlice();
     await this.#deps.nextSlice();
     (this.#context as ScriptContext).run = this.#beginSlice();

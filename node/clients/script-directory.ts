@@ -1,12 +1,12 @@
 /** The commands of the connection and the node that a script may call. It runs at a leader, far from its client's connection. */
 
-import type { SessionCommand } from "../../commands/command.ts";
-import type { CommandRegistry } from "../../commands/registry.ts";
-import type { TableId } from "../../meta/ids.ts";
-import type { CommandDirectory, NodeCommand } from "../../scripts/script-context.ts";
-import type { Announcer } from "../../shard/announcer.ts";
-import type { Session } from "../commands/session.ts";
-import type { InfoText } from "../info.ts";
+import type { SessionCommand } from "../commands/command.ts";
+import type { CommandRegistry } from "../commands/registry.ts";
+import type { TableId } from "../meta/ids.ts";
+import type { CommandDirectory, NodeCommand } from "../scripts/script-context.ts";
+import type { Announcer } from "../shard/announcer.ts";
+import type { Session } from "./commands/session.ts";
+import type { InfoText } from "./info.ts";
 
 /** They answer at once, and their answer depends on no connection and no table. */
 const OF_NO_CONNECTION =

@@ -1,15 +1,15 @@
 /** What the dispatcher must know of scripts: whom a busy one keeps out, and which ones CLIENT PAUSE WRITE lets through. */
 
-import type { Argv } from "../../base/argv.ts";
-import { codeOf } from "../../base/errors.ts";
-import type { Scripting } from "../../calls/scripts/scripting.ts";
-import type { TableView } from "../../calls/tables.ts";
-import type { Command, SessionCommand } from "../../commands/command.ts";
-import { createRecord, NO_KEYS } from "../../commands/command-rows.ts";
-import { readScriptFlags } from "../../scripts/shebang.ts";
-import type { Client } from "../client.ts";
-import type { Session } from "../commands/session.ts";
-import { answerOk } from "../commands/session-rows.ts";
+import type { Argv } from "../base/argv.ts";
+import { codeOf } from "../base/errors.ts";
+import type { Scripting } from "../calls/scripts/scripting.ts";
+import type { TableView } from "../calls/tables.ts";
+import type { Command, SessionCommand } from "../commands/command.ts";
+import { createRecord, NO_KEYS } from "../commands/command-rows.ts";
+import { readScriptFlags } from "../scripts/shebang.ts";
+import type { Client } from "./client.ts";
+import type { Session } from "./commands/session.ts";
+import { answerOk } from "./commands/session-rows.ts";
 
 /** Beside those with the flag `allowBusy`. A transaction that is begun meanwhile is spoilt by its first command. */
 const ALLOWED_WHILE_BUSY: ReadonlySet<string> = new Set(

@@ -1,11 +1,11 @@
 /** What connections see of the node's scripts: the port SessionScripts, and lines of INFO. */
 
-import type { Clock } from "../../base/clock.ts";
-import { busyText } from "../../calls/scripts/running-scripts.ts";
-import type { Scripting } from "../../calls/scripts/scripting.ts";
-import type { TableId } from "../../meta/ids.ts";
-import { sizeOfLibrary } from "../../scripts/catalog.ts";
-import type { SessionScripts } from "../commands/scripting-port.ts";
+import type { Clock } from "../base/clock.ts";
+import { busyText } from "../calls/scripts/running-scripts.ts";
+import type { Scripting } from "../calls/scripts/scripting.ts";
+import type { TableId } from "../meta/ids.ts";
+import { sizeOfLibrary } from "../scripts/catalog.ts";
+import type { SessionScripts } from "./commands/scripting-port.ts";
 
 export function createSessionScripts(scripting: Scripting, clock: Clock, tableOf: () => TableId): SessionScripts {
   const { evals, peers, running } = scripting;

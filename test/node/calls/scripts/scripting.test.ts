@@ -1,0 +1,241 @@
+import { hash } from "node:crypto";
+import { afterEach, describe, expect, it } from "vitest";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { replyLimit } from "../../../../node/resp/limits.ts";
+import { LiveNode } from "../../../support/live-node.ts";
+import { ReplySocket } from "../../../support/redis-server.ts";
+import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
+import { command, Harness, type HarnessNode } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+type Ask = (...command: string[]) => Promise<Decoded>;
+
+const TABLES = [
+  { name: "default", slots: 8, leaders: "Together" },
+  { name: "spread", slots: 8 },
+] as const;
+/** In the spread table, each is led by the node of its index. */
+const KEYS = ["{06S}", "{b}", "{k3}"];
+/** It takes longer than one turn may, on any machine. */
+const DAWDLE = `local function ms() local t = redis.call('time') return t[1] * 1000 + t[2] / 1000 end
+  local from = ms() while ms() < from + 50 do end `;
+const failure = (text: string) => ({ error: expect.stringContaining(text) });
+
+let harness: Harness;
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+});
+
+async function start(): Promise<void> {
+  harness = await new Harness({ nodeCount: 3, tables: TABLES }).start();
+  cleanups.push(() => harness.stop());
+}
+
+async function connectTo(port: number): Promise<Ask> {
+  const socket = await ReplySocket.connect(port);
+  cleanups.push(() => socket.close());
+  return async (...parts) => decodeReplies((await socket.pipeline([parts]))[0] as Buffer)[0] as Decoded;
+}
+
+const nodeAt = (index: number) => harness.nodes[index] as HarnessNode;
+
+async function connect(node: number, table = "default"): Promise<Ask> {
+  const ask = await connectTo(nodeAt(node).port);
+  await ask("select", table);
+  return ask;
+}
+
+async function untilRunning(): Promise<void> {
+  await waitFor(() => harness.nodes.every(({ calls }) => calls.scripting.running.isAny), { what: "a long script" });
+}
+
+describe("scripts in a cluster", () => {
+  it("are known at every node once they are answered, also where a node has lost them, and only in their table", async () => {
+    await start();
+    const ask = await connect(2, "spread");
+    const loaded = (await ask("script", "load", "return 1")) as string;
+    expect(await ask("eval", "return 2", "1", KEYS[1] as string)).toBe(2);
+    expect(harness.nodes.map(({ calls }) => calls.scripting.evals.cache.count)).toEqual([2, 2, 2]);
+    for (const node of [0, 2]) nodeAt(node).calls.scripting.evals.flush(tableId(2));
+    expect(await ask("script", "exists", loaded, "0".repeat(40))).toEqual([1, 0]);
+    await ask("multi");
+    for (const sha of [loaded, hash("sha1", "return 2"), "0".repeat(40)])
+      await ask("evalsha", sha, "1", KEYS[0] as string);
+    expect(await ask("exec")).toEqual([1, 2, failure("NOSCRIPT")]);
+    expect(await (await connect(1))("evalsha", loaded, "0")).toEqual(failure("NOSCRIPT"));
+    await ask("script", "flush");
+    for (const key of KEYS) expect(await ask("evalsha", loaded, "1", key)).toEqual(failure("NOSCRIPT"));
+  });
+
+  it("reach any key where slots lead together, and their own slot elsewhere", async () => {
+    await start();
+    const script = "redis.call('set', KEYS[1], 1) return redis.call('mset', '{b}', 2, '{k3}', 3)";
+    expect(await (await connect(1))("eval", script, "1", "{06S}")).toBe("OK");
+    const spread = await connect(1, "spread");
+    expect(await spread("eval", script, "1", "{06S}")).toEqual(failure("non local key"));
+    expect(await spread("eval", script, "2", "{06S}", "{b}")).toEqual(failure("CROSSSLOT"));
+    expect(await spread("eval", "#!lua flags=no-cluster\nreturn 1", "0")).toEqual(failure("no-cluster"));
+  });
+
+  it("see a changed function in every slot of a spread table, also right behind the change", async () => {
+    await start();
+    const client = await harness.raw(1);
+    await client.send(command("select", "spread")).expect("+OK\r\n");
+    const calls = KEYS.map((key) => command("fcall", "f", "1", key)).join("");
+    for (let version = 0; version < 5; version++) {
+      const code = `#!lua name=l\nredis.register_function('f', function() return ${version} end)`;
+      await client
+        .send(command("function", "load", "replace", code) + calls)
+        .expect(`$1\r\nl\r\n${`:${version}\r\n`.repeat(3)}`);
+    }
+    await client.send(command("function", "flush") + calls).expect(`+OK\r\n${"-ERR Function not found\r\n".repeat(3)}`);
+    expect(harness.nodes.map(({ executors }) => executors.find(tableId(2), 1) !== undefined)).toEqual([
+      false,
+      true,
+      false,
+    ]);
+  });
+
+  it("pass CLIENT PAUSE WRITE if they say no-writes", async () => {
+    await start();
+    const [ask, other] = [await connect(1), await connect(1)];
+    await ask(
+      "function",
+      "load",
+      "#!lua name=l\nredis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}",
+    );
+    await ask("client", "pause", "100000", "write");
+    const writing = other("eval", "return redis.call('get', 'k')", "0");
+    expect([await ask("fcall", "f", "0"), await ask("eval", "#!lua flags=no-writes\nreturn 2", "0")]).toEqual([1, 2]);
+    await (await connect(2))("set", "k", "later");
+    await ask("client", "unpause");
+    expect(await writing).toBe("later");
+  });
+
+  it("are refused below their feature level, where the two FLUSHes still answer OK", async () => {
+    await start();
+    harness.topology.replace({ featureLevel: 1 });
+    const ask = await connect(1);
+    for (const parts of [
+      ["eval", "return 1", "0"],
+      ["script", "load", "return 1"],
+      ["function", "list"],
+    ]) {
+      expect(await ask(...parts)).toEqual(failure("level"));
+    }
+    expect([await ask("function", "flush"), await ask("script", "flush")]).toEqual(["OK", "OK"]);
+  });
+});
+
+describe("a long script", () => {
+  it("makes its table BUSY at every node, lets other tables go on, and is killed from any node", async () => {
+    await start();
+    const [runner, other, stranger] = [await connect(1), await connect(2), await connect(0, "spread")];
+    await other("config", "set", "lua-time-limit", "1");
+    const ended = runner("eval", "while true do pcall(string.find, ('a'):rep(40), ('a-'):rep(26) .. 'b') end", "0");
+    await untilRunning();
+    expect([await other("ping"), await other("function", "kill")]).toEqual([failure("BUSY"), failure("SCRIPT KILL")]);
+    expect([await stranger("incr", "{06S}"), await stranger("script", "kill")]).toEqual([1, failure("NOTBUSY")]);
+    expect(await other("script", "kill")).toBe("OK");
+    expect(await ended).toEqual(failure("killed by user"));
+    expect([await other("ping"), await runner("eval", "return 1", "0")]).toEqual(["PONG", 1]);
+  });
+
+  it("that has written is not killed, but ended by the limit without a trace, while others wait", async () => {
+    await start();
+    const [runner, other, admin] = [await connect(1), await connect(2), await connect(0)];
+    await admin("config", "set", "busy-reply-threshold", "0");
+    const ended = runner("eval", "redis.call('mset', '{b}', 1, '{k3}', 1) while true do end", "0");
+    await waitFor(async () => JSON.stringify(await admin("function", "kill")).includes("UNKILLABLE"), {
+      what: "its write",
+    });
+    expect(await other("script", "kill")).toEqual(failure("UNKILLABLE"));
+    const read = other("mget", "{b}", "{k3}");
+    await admin("config", "set", "script-time-limit", "100");
+    expect([await ended, await read]).toEqual([failure("rolled back"), [null, null]]);
+  });
+
+  it("is shown by FUNCTION STATS, and begins again where its slot has gone meanwhile", async () => {
+    await start();
+    const [runner, other] = [await connect(1), await connect(2)];
+    await runner(
+      "function",
+      "load",
+      "#!lua name=l\nredis.register_function('f', function() while not redis.call('get', 'go') do end return 1 end)",
+    );
+    const ended = runner("fcall", "f", "0", "x");
+    await untilRunning();
+    const running = ["name", "f", "command", ["fcall", "f", "0", "x"], "duration_ms", expect.any(Number)];
+    expect(await other("function", "stats")).toEqual([
+      "running_script",
+      running,
+      "engines",
+      ["LUA", ["libraries_count", 1, "functions_count", 1]],
+    ]);
+    const home = nodeAt(0).executors.find(tableId(1), 0) as { isServing: boolean };
+    home.isServing = false;
+    expect(await other("set", "go", "1")).toBe("OK");
+    home.isServing = true;
+    expect(await ended).toBe(1);
+  });
+
+  it("commits once, with one time, and publishes once, also amid a transaction", async () => {
+    await start();
+    const ask = await connect(1);
+    const listener = await harness.raw(2);
+    await listener.send(command("subscribe", "c")).expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
+    const script = `redis.call('incr', 'n') redis.call('set', 'brief', 1, 'px', 1) redis.call('publish', 'c', ARGV[1])
+      local popped = redis.call('spop', 's') ${DAWDLE}
+      return {redis.call('incr', 'n'), redis.call('exists', 'brief'), redis.call('sismember', 's', popped), popped}`;
+    await ask("multi");
+    await ask("sadd", "s", ...Array.from({ length: 50 }, (_, i) => `m${i}`));
+    await ask("eval", "return redis.call('incr', 'n')", "0");
+    for (const name of ["first", "second"]) await ask("eval", script, "0", name);
+    await ask("incr", "n");
+    const replies = (await ask("exec")) as [number, number, string[], string[], number];
+    expect(replies).toEqual([50, 1, [3, 1, 0, expect.any(String)], [5, 1, 0, expect.any(String)], 6]);
+    expect(await ask("smismember", "s", replies[2][3] as string, replies[3][3] as string)).toEqual([0, 0]);
+    expect([await ask("scard", "s"), await ask("publish", "c", "end")]).toEqual([48, 1]);
+    await listener.expect(["first", "second", "end"].map((text) => command("message", "c", text)).join(""));
+  });
+});
+
+describe("on a node with a small cache", () => {
+  async function startNode(): Promise<{ node: LiveNode; ask: Ask }> {
+    const node = await LiveNode.start({ slots: 1, cacheBytes: 128 * 1024 });
+    cleanups.push(async () => {
+      await node.stop();
+      expect(node.complaints).toEqual([]);
+    });
+    return { node, ask: await connectTo(node.port) };
+  }
+
+  it.each(["", DAWDLE])(
+    "a script that reads from disk has its effects once, and the log repeats them (%#)",
+    async (wait) => {
+      const { node, ask } = await startNode();
+      for (let i = 0; i < 300; i++) await ask("set", `k${i}`, String(i).padEnd(2000));
+      await ask("save");
+      const script = `local sum = 0 redis.call('sadd', 's', 1, 2, 3, 4, 5, 6, 7, 8)
+      for i = 0, 99 do redis.call('incr', 'n') sum = sum + select(2, pcall(redis.call, 'get', 'k' .. i)) end
+      ${wait} return {sum, redis.call('get', 'n'), #redis.call('spop', 's', 3)}`;
+      expect(await ask("eval", script, "0")).toEqual([4950, "100", 3]);
+      const { live, replayed } = await node.digests();
+      expect(replayed).toEqual(live);
+    },
+  );
+
+  it("a script that takes too much, or breaks the interpreter, costs only itself", async () => {
+    const { ask } = await startNode();
+    const { bytes } = replyLimit;
+    replyLimit.bytes = 8 * 1024 * 1024;
+    cleanups.push(() => Object.assign(replyLimit, { bytes }));
+    const writeAnd = (hostile: string) => ask("eval", `redis.call('set', 'k', 1) ${hostile}`, "0");
+    expect(await writeAnd("pcall(string.rep, ('x'):rep(1024), 2^20)")).toEqual(failure("OOM Script"));
+    expect(await writeAnd("pcall(string.find, ('a'):rep(2e5), ('a?'):rep(2e5))")).toEqual(
+      failure("failed in the interpreter"),
+    );
+    expect(await ask("eval", "return redis.call('exists', 'k')", "0")).toBe(0);
+  });
+});
