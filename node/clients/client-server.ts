@@ -89,6 +89,7 @@ export class ClientServer implements Service {
   readonly statistics: Statistics;
   readonly clients: ClientList;
   readonly config: Config;
+  readonly scripting: Calls["scripting"];
   readonly observers: Observers;
   readonly pubsub: PubSub;
   readonly tls: ClientTls;
@@ -98,6 +99,7 @@ export class ClientServer implements Service {
     const { clock, calls, log } = deps;
     const registry = new CommandRegistry<Session>([...dataCommands, ...sessionCommands]);
     const { turn, backlog } = calls;
+    this.scripting = calls.scripting;
     const pause = new ClientPause(clock);
     const slowLog = new SlowLog(clock);
     this.statistics = new Statistics(clock, slowLog);

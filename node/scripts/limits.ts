@@ -16,6 +16,7 @@ export const MAX_LIBRARY_BYTES = 8 * MIB;
 export const MAX_SANDBOXES = 64;
 /** Every node has room for so much, and measuring memory costs more than a small script. */
 const UNMEASURED_BYTES = 4 * MIB;
+const UNMEASURED_STEP_BYTES = MIB / 4;
 
 /** The texts of all tables' scripts. */
 export function cacheLimitBytes(): number {
@@ -47,6 +48,6 @@ export function requireScriptMemory(totalBytes: number, moreBytes: number): void
   const limitBytes = scriptLimitBytes();
   if (totalBytes > limitBytes)
     throw refusal(`OOM Script needs more than ${limitBytes} bytes of memory, and was rolled back`);
-  if (!replyLimit.hasRoom(moreBytes))
+  if (moreBytes > UNMEASURED_STEP_BYTES && !replyLimit.hasRoom(moreBytes))
     throw refusal("OOM Script needs memory that this node does not have now, and was rolled back");
 }

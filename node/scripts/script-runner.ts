@@ -115,9 +115,11 @@ export class ScriptRunner {
   }
 
   #shortPacer(script: PreparedScript): Pacer {
-    const deadlineMs = this.#clock.monotonicMs() + SHORT_RUN_MS;
+    let deadlineMs: number | undefined;
     const wantsPause = () => {
-      if (this.#clock.monotonicMs() < deadlineMs) return false;
+      const nowMs = this.#clock.monotonicMs();
+      deadlineMs ??= nowMs + SHORT_RUN_MS;
+      if (nowMs < deadlineMs) return false;
       this.longCount++;
       return this.interrupt({ long: script });
     };

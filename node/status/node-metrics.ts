@@ -28,6 +28,7 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("pubsub_published_total", "messages published here that had a listener", () => publisher().publishedCount);
   observe("pubsub_delivered_total", "messages given to subscribers of this node", () => publisher().deliveredCount);
   observe("pubsub_dropped_total", "messages that a limit kept from their listeners", () => publisher().droppedCount);
+  observeScripts(observe, server);
   observe("connections_total", "connections accepted or rejected", () => statistics.connectionCount);
   observe(
     "connections_rejected_total",
@@ -80,6 +81,11 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("followers_lag_entries", "entries that followers of led slots lack, together", () =>
     peering.followerLags().reduce((sum, { lagEntries }) => sum + lagEntries, 0),
   );
+}
+
+function observeScripts(observe: (name: string, help: string, read: () => number) => void, server: ClientServer): void {
+  observe("long_scripts_total", "scripts that were begun again in slices", () => server.scripting.runner.longCount);
+  observe("tables_held", "tables that wait for a long script on this node", () => server.scripting.holds.count);
 }
 
 function count(plane: DataPlane, role: string): number {

@@ -22,6 +22,8 @@ const RATE: Readonly<Record<string, Limits>> = {
   "HSET P=16": { floor: 0.35, goal: 0.6 },
   "LPUSH P=16": { floor: 0.35, goal: 0.6 },
   "ZADD P=16": { floor: 0.45, goal: 0.8 },
+  "EVAL P=1": { floor: 0.3, goal: 0.6 },
+  "EVAL P=16": { floor: 0.3, goal: 0.6 },
   "MULTI P=1": { floor: 0.5, goal: 0.85 },
   "MULTI P=16": { floor: 0.5, goal: 0.85 },
 };

@@ -28,6 +28,7 @@ import { benchLargeMove, benchMoves, type MoveOptions } from "./moves.ts";
 import { benchPubSub } from "./pubsub.ts";
 import { describeMachine, formatTable, writeSection } from "./report.ts";
 import { benchRestart } from "./restart.ts";
+import { benchScripts } from "./scripts.ts";
 import { OK_SERVER, pikaNode, REDIS, type ServerCommand, ServerProcess } from "./server-process.ts";
 import { type Load, type Measured, measure } from "./side-by-side.ts";
 import { benchSlowReads } from "./slow-reads.ts";
@@ -58,6 +59,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "forwarded-tls": ["Forwarded over TLS", benchForwardedTls],
   families: ["Streams, bitmaps, HyperLogLog, geo and transactions", benchFamilies],
   pubsub: ["PUBLISH to 100 subscribers on three nodes", benchPubSub],
+  scripts: ["Scripts", benchScripts],
   "many-clients": ["Many clients", benchManyClients],
   collections: ["Large collections", benchCollections],
   "large-values": ["Small commands beside large values", () => benchLargeValues()],

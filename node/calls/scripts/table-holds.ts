@@ -37,6 +37,10 @@ export class TableHolds {
     this.#runs = runs;
   }
 
+  get count(): number {
+    return this.#holds.size;
+  }
+
   find(table: TableId): Hold | undefined {
     return this.#holds.get(table);
   }
