@@ -37,6 +37,7 @@ import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import type { PendingReply } from "./reply-queue.ts";
 import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
+import { hangUpWhenSpread } from "./spread-meanwhile.ts";
 import type { AwaitedCommand, Statistics } from "./statistics.ts";
 
 const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
@@ -225,7 +226,8 @@ export class Dispatcher {
     const open = client.session.lane.call(call, this.#turn.reply);
     if (open === undefined) return "done";
     const plan = this.plan as CommandPlan;
-    open.begin(this.#takePlace({ client, plan, argv: call.argv, begunMs: client.lastActiveMs }));
+    const place = this.#takePlace({ client, plan, argv: call.argv, begunMs: client.lastActiveMs });
+    open.begin(waitsAcross(call) ? hangUpWhenSpread(place) : place);
     if (isBlocking(call)) client.blocking = open;
     // What follows a change of functions may go to another node, which must have heard of it.
     if (call.kind === "task" || (call.isAcross && plan.command.keys.kind === "none")) return "stall";
@@ -308,6 +310,11 @@ function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: num
   const option = command.scope === "data" ? command.laterOption : undefined;
   const isEarly = option !== undefined && option.level > featureLevel && option.isUsed(argv);
   return isEarly ? levelTooLowText(option.name, option.level) : undefined;
+}
+
+/** Whether it may wait for keys of several slots as one, and would go key by key in a spread table. */
+function waitsAcross(call: CommandCall | TaskCall): boolean {
+  return call.kind === "command" && call.isAcross && isBlocking(call) && goesKeyByKey(call.shape.command);
 }
 
 /** @param slot NO_KEYS or SEVERAL_SLOTS. */

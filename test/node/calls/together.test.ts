@@ -98,6 +98,23 @@ describe.each([
       .expect("+OK\r\n:0\r\n-ERR DB index is out of range\r\n");
   });
 
+  it("a pop that waits while its slots part has its connection closed, and gets no error", async () => {
+    await start();
+    const popper = await harness.raw(node);
+    popper.send(command("BRPOP", "a", "b", 0));
+    await untilBlocked(node);
+    const { tables, assignments } = harness.topology.value;
+    const elsewhere = { term: 9, leader: 0, replicas: [{ id: 99 as never, node: harness.nodes[1]?.id as never }] };
+    const parted = harness.executors.find(TABLE, slotOfName("b"));
+    if (parted) parted.isServing = false;
+    harness.topology.replace({
+      tables: new Map([...tables].map(([id, table]) => [id, { ...table, leaders: undefined }])),
+      assignments: new Map([[TABLE, assignments.get(TABLE)?.with(slotOfName("b"), elsewhere) ?? []]]),
+    });
+    await waitFor(() => popper.socket.destroyed || popper.received !== "");
+    expect(popper.received).toBe("");
+  });
+
   it("what was queued before the table was spread is refused as a whole", async () => {
     await start();
     const client = await harness.raw(node);
