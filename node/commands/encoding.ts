@@ -26,7 +26,7 @@ const EMBSTR_MAX_BYTES = 44;
 const HASH_LISTPACK_MAX_ENTRIES = 512;
 const ZSET_LISTPACK_MAX_ENTRIES = 128;
 const LISTPACK_MAX_VALUE_BYTES = 64;
-const INTSET_MAX_ENTRIES = 512;
+export const INTSET_MAX_ENTRIES = 512;
 
 const hash = new Hash();
 const set = new RedisSet();

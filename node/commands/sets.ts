@@ -6,10 +6,11 @@
 import { samplePositions } from "../datatypes/sampling.ts";
 import { RedisSet } from "../datatypes/set.ts";
 import { ERRORS } from "../resp/error-texts.ts";
-import { isSameArgument, readClampedInteger } from "./argument-reader.ts";
+import { isSameArgument, parseInteger, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
 import { byElements, defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
+import { INTSET_MAX_ENTRIES } from "./encoding.ts";
 import { openCollection } from "./open-collection.ts";
 import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
 import { beginPart, WHOLE_REPLY } from "./reply-part.ts";
@@ -68,8 +69,25 @@ function executeSmembers(context: DataContext): void {
 function replyAll(context: DataContext): void {
   const part = beginPart(context, set);
   if (part.from === 0) context.reply.set(part.count);
+  const integers = part.from === 0 && part.to === part.count ? readIntegers() : undefined;
+  if (integers !== undefined) {
+    for (const integer of integers.sort((a, b) => (a < b ? -1 : 1))) context.reply.bulkText(String(integer));
+    return;
+  }
   set.seek(part.from);
   for (let i = part.from; part.has(i) && set.next(); i++) replyElement(context);
+}
+
+/** The members of a set that Redis keeps as an intset. It lists these in ascending order, and programs come to rely on that. */
+function readIntegers(): (number | bigint)[] | undefined {
+  if (set.count() > INTSET_MAX_ENTRIES) return undefined;
+  const integers: (number | bigint)[] = [];
+  for (set.seek(0); set.next(); ) {
+    const integer = parseInteger(set.element.buf, set.element.start, set.element.end);
+    if (integer === undefined) return undefined;
+    integers.push(integer);
+  }
+  return integers;
 }
 
 function executeSmove(context: DataContext): void {

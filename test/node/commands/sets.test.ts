@@ -19,6 +19,13 @@ function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply:
   }
 }
 
+it("lists a small set of integers in ascending order", () => {
+  const runner = new CommandRunner(setCommands);
+  const members = ["-9223372036854775808", "-3", "0", "2", "10", "9007199254740992", "9007199254740993"];
+  runner.call("SADD", "s", ...members.toReversed());
+  expect(runner.call("SMEMBERS", "s")).toEqual(members);
+});
+
 it("answers as Redis 7.0 does in RESP2", () => {
   expectReplies(2, [
     ["SADD s a a", ":1\r\n"],
