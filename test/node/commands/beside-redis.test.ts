@@ -9,10 +9,7 @@ const ABSENT = new Set(["acl", "function", "script"]);
 /** They need a cluster there, or do something to the connection or the server. */
 const NOT_CALLED = new Set(["cluster", "debug"]);
 /** Refused here by words of our own, as the things are not there; and documents, which have no list of arguments here. */
-const OWN_WORDS = new Set([
-  ...["config|rewrite", "module|load", "module|loadex", "module|unload"],
-  "command|docs",
-]);
+const OWN_WORDS = new Set([...["config|rewrite", "module|load", "module|loadex", "module|unload"], "command|docs"]);
 
 /** What a client relies on: the words of errors, the names in maps, and the kinds of all else. */
 function shapeOf(value: Decoded): unknown {
@@ -115,7 +112,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
 
   it("knows what each command does to its keys, and where they are", async () => {
     const pikas = "pksetexat delvx scanx pkscanrange pkrscanrange hscanx pkhscanrange pkhrscanrange".split(" ");
-    const own = new Set(["pika|expiring", "debug|object", ...pikas]);
+    const own = new Set(["pika|expiring", "pika|keyspace", "debug|object", ...pikas]);
     const names = dataCommands.map(({ name }) => name).filter((name) => !own.has(name));
     const { ours, theirs } = await ask(`COMMAND INFO ${names.join(" ")}`);
     const tell = (reply: Decoded) =>

@@ -45,6 +45,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "hello",
   "config|set",
   "monitor",
+  "client|tracking",
   ...["", "p", "s"].flatMap((kind) => [`${kind}subscribe`, `${kind}unsubscribe`]),
 ]);
 const NAMES = [...dataCommands, ...sessionCommands].map(({ name }) => name).filter((name) => !LEFT_OUT.has(name));

@@ -1,0 +1,15 @@
+import { expect, it } from "vitest";
+import { ListeningClient } from "../../../support/listening-client.ts";
+import { LiveNode } from "../../../support/live-node.ts";
+
+it("a key that expires is invalidated although nobody touches it, also for a writer with NOLOOP", async () => {
+  const node = await LiveNode.start();
+  const reader = new ListeningClient(node.server.port);
+  try {
+    await reader.pipeline("HELLO 3", "SELECT 2", "CLIENT TRACKING on NOLOOP", "GET k", "SET k v PX 1");
+    expect(await reader.take(1)).toEqual([["invalidate", ["k"]]]);
+  } finally {
+    reader.socket.destroy();
+    await node.stop();
+  }
+});
