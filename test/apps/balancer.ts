@@ -8,6 +8,7 @@ export class Balancer {
   readonly counts = new Map<number, number>();
   readonly #ports: readonly number[];
   readonly #sockets = new Set<Socket>();
+  readonly #portOf = new Map<Socket, number>();
   readonly #server = createServer({ noDelay: true }, (client) => void this.#serve(client));
   #turn = 0;
 
@@ -19,6 +20,11 @@ export class Balancer {
   async start(): Promise<number> {
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
     return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** Whether a client's connection that went to this port is still open. */
+  isUsing(port: number): boolean {
+    return this.#portOf.values().some((used) => used === port);
   }
 
   /** Breaks all connections, and goes on taking new ones. */
@@ -44,6 +50,7 @@ export class Balancer {
       if (!isTaken) continue;
       this.counts.set(port, (this.counts.get(port) ?? 0) + 1);
       if (client.destroyed) node.destroy();
+      else this.#portOf.set(client, port);
       client.pipe(node).pipe(client);
       client.once("close", () => node.destroySoon());
       node.once("close", () => client.destroySoon());
@@ -55,6 +62,10 @@ export class Balancer {
   #track(socket: Socket): Socket {
     this.#sockets.add(socket);
     // An error closes the socket, and that closes the other side.
-    return socket.on("error", () => undefined).once("close", () => this.#sockets.delete(socket));
+    socket.on("error", () => undefined);
+    return socket.once("close", () => {
+      this.#sockets.delete(socket);
+      this.#portOf.delete(socket);
+    });
   }
 }

@@ -94,7 +94,7 @@ async function runAll(applications: readonly Application[], servers: Servers): P
     });
   }
   say(options.redis ? "breaking all connections" : "killing the leader");
-  servers.strike(runs.map(({ balancer }) => balancer));
+  await servers.strike(runs.map(({ balancer }) => balancer));
   const going = runs.filter(({ name }) => !failed.has(name));
   await Promise.all(going.map((run) => finish(run, ports).catch((error) => fail(run.name, error, run.child.output))));
   await servers.verify().catch((error) => fail("the cluster", error));

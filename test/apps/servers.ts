@@ -1,15 +1,18 @@
 /** What the applications run against: a cluster of three nodes, or a redis-server, which shows that the applications are right. */
 
+import { once } from "node:events";
+import { connect } from "node:net";
 import { RespClient } from "../bench/resp-client.ts";
 import { REDIS, ServerProcess } from "../bench/server-process.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { waitFor } from "../support/wait-for.ts";
 import type { Balancer } from "./balancer.ts";
 
 export interface Servers {
   /** Resolves to the client ports, the leader's first. */
   start(): Promise<readonly number[]>;
   /** What happens between the halves. */
-  strike(balancers: readonly Balancer[]): void;
+  strike(balancers: readonly Balancer[]): Promise<void>;
   /** @throws Error if the servers did not come through it as they should. */
   verify(): Promise<void>;
   remove(): Promise<void>;
@@ -59,8 +62,19 @@ export class ThreeNodes implements Servers {
     return [...this.#ports.slice(this.#leader), ...this.#ports.slice(0, this.#leader)];
   }
 
-  strike(): void {
+  /** Resolves as soon as the leader's connections have broken, which is before a follower takes over. */
+  async strike(balancers: readonly Balancer[]): Promise<void> {
+    const killed = this.#cluster.clientPort(this.#leader);
+    const witness = connect(killed, "127.0.0.1").on("error", () => undefined);
+    await once(witness, "connect");
     process.kill(this.#cluster.pidOf(`node-${this.#leader}`) as number, "SIGKILL");
+    const isGone = () => witness.closed && !balancers.some((balancer) => balancer.isUsing(killed));
+    await waitFor(isGone, { what: "the leader's connections to break" });
+    // A node that answers now has seen its link break. A write that it forwarded before that would have an unknown outcome.
+    for (const port of this.#ports.filter((port) => port !== killed)) {
+      const client = await RespClient.connect(port);
+      await client.call("PING").finally(() => client.close());
+    }
   }
 
   async verify(): Promise<void> {
@@ -100,7 +114,7 @@ export class OneRedis implements Servers {
     return [this.#server.port];
   }
 
-  strike(balancers: readonly Balancer[]): void {
+  async strike(balancers: readonly Balancer[]): Promise<void> {
     for (const balancer of balancers) balancer.cut();
   }
 

@@ -1,4 +1,4 @@
-"""RQ with a worker and its scheduler: jobs with results, a dependency, a retry, a failure, and a scheduled job."""
+"""RQ with workers and a scheduler: jobs with results, a dependency, a retry, a failure, and a scheduled job."""
 
 import subprocess
 import sys
@@ -18,6 +18,11 @@ def flaky():
     if get_current_job().retries_left > 0:
         raise RuntimeError("the first attempt fails")
     return "second attempt"
+
+
+def start_worker(*arguments):
+    command = [sys.executable, "-m", "rq.cli", "worker", "--url", URL, "--quiet", *arguments]
+    return subprocess.Popen(command, stdin=subprocess.DEVNULL)
 
 
 def result_of(job):
@@ -40,12 +45,18 @@ def run_jobs(half):
 if __name__ == "__main__":
     redis = Redis.from_url(URL)
     urgent, queue = Queue("urgent", connection=redis), Queue(connection=redis)
-    worker = [sys.executable, "-m", "rq.cli", "worker", "--url", URL, "--quiet", "--with-scheduler", "urgent", "default"]
-    subprocess.Popen(worker, stdin=subprocess.DEVNULL)
+    workers = [start_worker("--with-scheduler", "urgent", "default")]
     first = run_jobs(1)
+    # A worker of one queue waits in BLMOVE instead of BLPOP. Of several, some are likely to be at a node that forwards.
+    singles = [Queue(f"single-{n}", connection=redis) for n in range(3)]
+    for single in singles:
+        workers.append(start_worker(single.name))
+        expect(result_of(single.enqueue("rq_app.square", 2)), 4)
 
     await_kill()
 
     run_jobs(2)
+    expect([worker.poll() for worker in workers], [None] * 4)
+    expect([result_of(single.enqueue("rq_app.square", 3)) for single in singles], [9] * 3)
     expect(queue.fetch_job(first[4].id).return_value(), 16)
     expect((urgent.count, queue.count), (0, 0))
