@@ -5,7 +5,7 @@ import sys
 from datetime import timedelta
 
 from redis import Redis
-from rq import Queue, Retry, get_current_job
+from rq import Queue, Retry, Worker, get_current_job
 
 from halves import URL, await_kill, expect, until
 
@@ -33,7 +33,9 @@ def result_of(job):
 def run_jobs(half):
     jobs = [(urgent if n % 2 else queue).enqueue("rq_app.square", n, result_ttl=3600) for n in range(6)]
     jobs.append(queue.enqueue("rq_app.square", 6, depends_on=jobs[-2:]))
-    jobs.append(queue.enqueue_in(timedelta(seconds=1), "rq_app.square", 7))
+    jobs.append(queue.enqueue_in(timedelta(0), "rq_app.square", 7))
+    # A scheduler that runs all the time ends at any error, so it would not survive a kill during one of its commands.
+    expect(start_worker("--burst", "--with-scheduler", "default").wait(), 0)
     expect([result_of(job) for job in jobs], [n * n for n in range(8)])
     expect(result_of(queue.enqueue("rq_app.flaky", retry=Retry(max=1))), "second attempt")
     broken = queue.enqueue("rq_app.square", "no number")
@@ -45,13 +47,15 @@ def run_jobs(half):
 if __name__ == "__main__":
     redis = Redis.from_url(URL)
     urgent, queue = Queue("urgent", connection=redis), Queue(connection=redis)
-    workers = [start_worker("--with-scheduler", "urgent", "default")]
+    workers = [start_worker("urgent", "default")]
     first = run_jobs(1)
     # A worker of one queue waits in BLMOVE instead of BLPOP. Of several, some are likely to be at a node that forwards.
     singles = [Queue(f"single-{n}", connection=redis) for n in range(3)]
     for single in singles:
         workers.append(start_worker(single.name))
         expect(result_of(single.enqueue("rq_app.square", 2)), 4)
+    # A worker ends if its connection breaks while it finishes a job.
+    until("idle workers", lambda: [worker.get_state() for worker in Worker.all(redis)] == ["idle"] * 4)
 
     await_kill()
 
