@@ -63,7 +63,7 @@ const KEYS = ["a", "b", "c", "d"];
 /** No family uses these. */
 const OWN_KEYS = ["brief", "queue", "timed"];
 /** Some of their commands count otherwise for a WATCH (same-reply.ts), so their keys are watched only before an empty EXEC. */
-const WATCHED_OTHERWISE = [listFamily, streamFamily, bitmapFamily];
+const WATCHED_OTHERWISE = [stringFamily, listFamily, streamFamily, bitmapFamily];
 /** Redis's timeouts go by the clock that stands still, so these run only where they cannot wait. */
 const BLOCKING = new Set(["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"]);
 /** Lua's stack holds no more. */

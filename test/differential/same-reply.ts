@@ -73,9 +73,14 @@ const WATCHED_OTHERWISE = new Set(
   "ltrim lmove rpoplpush bitfield xsetid xgroup xreadgroup xack xclaim xautoclaim".split(" "),
 );
 
+/** Redis also stores a key whose time has passed, for a moment. */
+function isWatchedOtherwise([name = "", ...words]: Words): boolean {
+  return WATCHED_OTHERWISE.has(name) || (name === "set" && words.some((word) => /^[ep]xat$/i.test(word)));
+}
+
 /** The innermost step whose replies differ, with these. Undefined where all is the same. */
 export function findDifference(step: Step, ours: string, theirs: string): [Step, string, string] | undefined {
-  if (ours === theirs || WATCHED_OTHERWISE.has(step.after?.[0] ?? "")) return undefined;
+  if (ours === theirs || isWatchedOtherwise(step.after ?? [])) return undefined;
   const { command, inner } = step;
   const [own, other] = inner === undefined ? [] : [elementsOf(ours), elementsOf(theirs)];
   if (inner !== undefined && own?.length === inner.length && other?.length === inner.length) {
