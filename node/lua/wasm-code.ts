@@ -4,6 +4,7 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
 import { type Bytes, signed, unsigned, WasmReader } from "./wasm-binary.ts";
 
 export const I32 = 0x7f;
@@ -12,6 +13,18 @@ const LOOP = 0x03;
 const END = 0x0b;
 const BRANCH_TABLE = 0x0e;
 const CALL = 0x10;
+const FLOAT = 0x43;
+const DOUBLE = 0x44;
+const UNKNOWN = -1;
+
+/** How many LEB128 numbers follow each opcode. */
+const NUMBER_COUNTS = Int8Array.from({ length: 256 }, (_, opcode) => {
+  const isIn = (first: number, last: number) => opcode >= first && opcode <= last;
+  if (isIn(0x20, 0x24) || isIn(0x3f, 0x42) || isIn(0x02, 0x04) || isIn(0x0c, 0x0d)) return 1;
+  if (isIn(0x28, 0x3e) || opcode === 0x11) return 2;
+  const isPlain = isIn(0x45, 0xc4) || isIn(0x00, 0x01) || isIn(0x1a, 0x1b) || [0x05, END, 0x0f].includes(opcode);
+  return isPlain ? 0 : UNKNOWN;
+});
 
 export const op = {
   constant: (value: number): Bytes => [0x41, ...signed(value)],
@@ -54,21 +67,38 @@ export interface BodyChanges {
   readonly callee: (index: number) => number;
 }
 
+/** It runs once in a process, before V8 has compiled it, and the first script waits for it. So it is one plain loop. */
 export function changeBody(body: Buffer, { prologue, inLoops, callee }: BodyChanges): Buffer {
   const reader = new WasmReader(body);
   reader.vector(() => [reader.number(), reader.byte()]);
-  const changed = [...body.subarray(0, reader.at), ...prologue];
-  while (!reader.isAtEnd) {
-    const start = reader.at;
-    const opcode = reader.byte();
-    if (opcode === CALL) changed.push(...op.call(callee(reader.number())));
-    else {
-      skipOperands(reader, opcode);
-      for (let at = start; at < reader.at; at++) changed.push(body[at] as number);
-      if (opcode === LOOP) changed.push(...inLoops);
-    }
+  const changed = new ByteWriter(Buffer.allocUnsafe(2 * body.length));
+  let copiedEnd = 0;
+  const insert = (at: number, code: Bytes) => {
+    changed.raw(body, copiedEnd, at);
+    changed.reserve(code.length);
+    changed.buf.set(code, changed.length);
+    changed.length += code.length;
+    copiedEnd = at;
+  };
+  insert(reader.at, prologue);
+  for (let at = reader.at; at < body.length; ) {
+    const opcode = body[at++] as number;
+    let numberCount = NUMBER_COUNTS[opcode] as number;
+    if (opcode === CALL || opcode === BRANCH_TABLE) {
+      reader.at = at;
+      const operand = reader.number();
+      if (opcode === CALL) {
+        insert(at, unsigned(callee(operand)));
+        copiedEnd = reader.at;
+      } else numberCount = operand + 1;
+      at = reader.at;
+    } else if (opcode === FLOAT || opcode === DOUBLE) at += opcode === FLOAT ? 4 : 8;
+    else if (numberCount === UNKNOWN) assert(false, "the interpreter uses only instructions that are known here");
+    while (numberCount > 0) if ((body[at++] as number) < 128) numberCount--;
+    if (opcode === LOOP) insert(at, inLoops);
   }
-  return Buffer.from(changed);
+  insert(body.length, []);
+  return changed.written();
 }
 
 /** The functions that a body calls, in the order of its code. */
@@ -77,23 +107,4 @@ export function calleesOf(body: Buffer): number[] {
   const callee = (index: number) => callees.push(index);
   changeBody(body, { prologue: [], inLoops: [], callee });
   return callees;
-}
-
-function skipOperands(reader: WasmReader, opcode: number): void {
-  if (opcode === 0x43) reader.at += 4;
-  else if (opcode === 0x44) reader.at += 8;
-  else {
-    const count = opcode === BRANCH_TABLE ? reader.number() + 1 : countNumbers(opcode);
-    for (let i = 0; i < count; i++) reader.number();
-  }
-}
-
-/** How many LEB128 numbers follow an opcode. */
-function countNumbers(opcode: number): number {
-  const isIn = (first: number, last: number) => opcode >= first && opcode <= last;
-  if (isIn(0x20, 0x24) || isIn(0x3f, 0x42) || isIn(0x02, 0x04) || isIn(0x0c, 0x0d)) return 1;
-  if (isIn(0x28, 0x3e) || opcode === 0x11) return 2;
-  const isPlain = isIn(0x45, 0xc4) || isIn(0x00, 0x01) || isIn(0x1a, 0x1b) || [0x05, END, 0x0f].includes(opcode);
-  assert(isPlain, "the interpreter uses only instructions that are known here");
-  return 0;
 }
