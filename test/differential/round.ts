@@ -85,14 +85,16 @@ return replies`;
 /** What frameworks do: a lock's release, a rate limiter, and a key whose name is read from another. */
 const SCRIPTS = [
   "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
-  "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return {n, redis.call('pttl', KEYS[1])}",
+  "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return {n, math.min(redis.call('pttl', KEYS[1]), 1e12)}",
   "local id = redis.call('incr', 'ids') redis.call('hset', 'job:' .. id % 7, 'at', redis.call('time')[1]) redis.call('rpush', KEYS[1], id / 2) return id",
 ];
 
-/** What each round begins with: nothing stored or cached, and SCRIPTS as a library. */
+/** What each round begins with: nothing stored, and SCRIPTS cached and in a library. */
 export const BEGINNING: readonly Words[] = [
   ["flushall"],
   ["script", "flush"],
+  // An EVAL in a transaction is cached here when it is queued, and in Redis when it runs.
+  ...SCRIPTS.map((script) => ["script", "load", script]),
   [
     ...["function", "load", "replace"],
     `#!lua name=jobs\n${SCRIPTS.map((body, i) => `redis.register_function('f${i}', function(KEYS, ARGV) ${body} end)`).join("\n")}`,
