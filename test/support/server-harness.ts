@@ -136,6 +136,12 @@ export class Harness {
     await this.links.stop();
   }
 
+  /** The CLIENT ID of a node's n-th connection, from 1. In a cluster ids begin behind a random multiple of a million. */
+  clientId(node: number, number: number): number {
+    const [any] = (this.nodes[node] as HarnessNode).server.clients.all();
+    return Math.floor((any?.session.id ?? 0) / 1_000_000) * 1_000_000 + number;
+  }
+
   /** A bare connection to a node. */
   async raw(node = 0): Promise<RawClient> {
     const socket = connect({ host: "127.0.0.1", port: (this.nodes[node] as HarnessNode).port });

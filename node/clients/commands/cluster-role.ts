@@ -11,7 +11,8 @@ import type { Session } from "./session.ts";
 
 /** The master that this node is a replica of for the connection; undefined where it is a master. */
 export function masterFollowed(session: Session): TopologyNode | undefined {
-  const master = session.isReadOnly ? masterOfTogether(session) : undefined;
+  if (!session.isReadOnly) return undefined;
+  const master = masterOfTogether(session);
   return master?.id === session.cluster.self ? undefined : master;
 }
 

@@ -157,7 +157,7 @@ describe.each([
     await client.send(commands("XREAD BLOCK 5 STREAMS s $", "XREAD STREAMS s $")).expect("*-1\r\n*-1\r\n");
     await client.send(commands("MULTI", "XREAD BLOCK 0 STREAMS s $", "EXEC")).expect("+OK\r\n+QUEUED\r\n*1\r\n*-1\r\n");
     const reader = await wait("XREAD BLOCK 0 STREAMS s $");
-    await client.send(commands("CLIENT UNBLOCK 3 ERROR")).expect(":1\r\n");
+    await client.send(commands(`CLIENT UNBLOCK ${harness?.clientId(via, 3)} ERROR`)).expect(":1\r\n");
     await reader.expect("-UNBLOCKED client unblocked");
   });
 
@@ -168,7 +168,7 @@ describe.each([
     executor.loaded = () => promise;
     executor.onTouched({ database: 0, key: Buffer.from("s") }, () => execute.mockReturnValueOnce("miss"));
     await write("XADD s 1 f v");
-    await (await own.raw(via)).send(commands("CLIENT UNBLOCK 2")).expect(":1\r\n");
+    await (await own.raw(via)).send(commands(`CLIENT UNBLOCK ${own.clientId(via, 2)}`)).expect(":1\r\n");
     await first.expect("*-1\r\n");
     resolve();
     await second.expect(served("s", 1));
@@ -226,7 +226,7 @@ describe("through a link", () => {
     const release = own.links.hold("answers");
     const reader = (await own.raw(1)).send(commands("XREAD BLOCK 0 STREAMS s $"));
     await waitFor(() => own.links.arrived.length === 1);
-    await (await own.raw(1)).send(commands("CLIENT UNBLOCK 2")).expect(":1\r\n");
+    await (await own.raw(1)).send(commands(`CLIENT UNBLOCK ${own.clientId(1, 2)}`)).expect(":1\r\n");
     if (what === "the start") release();
     else own.links.cut();
     await reader.expect("*-1\r\n");

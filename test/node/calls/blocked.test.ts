@@ -177,12 +177,12 @@ it("CLIENT UNBLOCK takes nothing away that a peer has served already", async () 
   await waitFor(() => own.nodes[1]?.server.clients.blockedCount === 1);
   const release = own.links.hold("answers");
   await pusher.send(command("RPUSH", "l", 1) + command("LLEN", "l")).expect(":1\r\n:0\r\n");
-  await asker.send(command("CLIENT", "UNBLOCK", 2)).expect(":1\r\n");
+  await asker.send(command("CLIENT", "UNBLOCK", own.clientId(1, 2))).expect(":1\r\n");
   release();
   await client.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");
   client.send(command("BLPOP", "l", 0));
   await waitFor(() => own.nodes[1]?.server.clients.blockedCount === 1);
   await waitFor(() => own.links.arrived.length === 2);
-  await asker.send(command("CLIENT", "UNBLOCK", 2, "ERROR")).expect(":1\r\n");
+  await asker.send(command("CLIENT", "UNBLOCK", own.clientId(1, 2), "ERROR")).expect(":1\r\n");
   await client.expect("-UNBLOCKED");
 });

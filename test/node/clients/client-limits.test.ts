@@ -22,7 +22,9 @@ afterEach(async () => {
 
 /** The server's side of the connection that was made as number `id`. */
 function clientOf(own: Harness, id: number, node = 0): Client | undefined {
-  return [...(own.nodes[node]?.server.clients.all() ?? [])].find(({ session }) => session.id % 1_000_000 === id);
+  return [...(own.nodes[node]?.server.clients.all() ?? [])].find(
+    ({ session }) => session.id === own.clientId(node, id),
+  );
 }
 
 async function isServed(own: Harness, node = 0): Promise<void> {

@@ -48,7 +48,7 @@ function report(files: MemoryFileSystem, paths: readonly string[], isJson = fals
 test("a SELECT stands before the commands of another database", () => {
   const body = entry(3, ["DEL", "a"], ["DEL", "b"]);
   // The database is in the top bits of the first command's count.
-  body[ENTRY_HEADER_BYTES] = 0xf0;
+  body[ENTRY_HEADER_BYTES] = 15 << 3;
   const { files, path } = write(body);
   expect(report(files, [path]).lines[0]).toMatch(/Z "SELECT" "15" ; "DEL" "a" ; "SELECT" "0" ; "DEL" "b"$/);
 });

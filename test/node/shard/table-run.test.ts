@@ -118,6 +118,17 @@ test("a log that ends within a transaction loses all of it", async () => {
   expect([...seen]).toEqual(["new,new,new", "old,old,old"]);
 });
 
+test("KEYS in a transaction reads the slots that are not cached, whichever of them come last", async () => {
+  const writer = await lead(SLOTS);
+  await exec(writer, SLOTS, [["MSET", "a", 1, "b", 2]]);
+  expect([slotOfName("b"), slotOfName("c")].every((slot) => slot < SLOTS - 1)).toBe(true);
+  await exec(writer, SLOTS, [["RENAME", "a", "c"]]);
+  await writer.plane.engine.flusher.flushAll();
+  const node = await lead(SLOTS, await writer.die());
+  await node.run(SLOTS - 1, "KEYS", "*");
+  expect(await exec(node, SLOTS, [["KEYS", "*"]])).toBe("*2\r\n$1\r\nb\r\n$1\r\nc\r\n");
+});
+
 test("a transaction has one time, which is not before that of any of its slots", async () => {
   const ahead = await lead(SLOTS, new TestDisk(), WALL_MS + 60_000);
   await ahead.run(slotOfName("b"), "SET", "b", 1);

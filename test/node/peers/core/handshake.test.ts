@@ -89,8 +89,8 @@ describe("the handshake", () => {
 
   it("opens both sides when everything fits", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 5 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 5 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 6 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 6 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 
@@ -98,8 +98,8 @@ describe("the handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "6b08f0651009cc70fd1597a571bb58bebab0d7eee02fceb395783a5b60aecf8c",
-      "09e55d361cfefd5199ab55a0023171eda5366f4cb4bd78dba9292ba827570080",
+      "8b59e66d457ad7959cd8eb51e3eed4fd98a6abffc0f5447432d5af5a289023a6",
+      "43a94b9c2063077cfac05829588377cb667d793aa77602b7c39d216ec046d12e",
     ]);
   });
 
