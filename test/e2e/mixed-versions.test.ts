@@ -61,6 +61,16 @@ async function checkKey(writer: Redis, reader: Redis, key: string): Promise<void
   expect(await reader.unlink(`${key} large`, `${key} list`)).toBe(2);
 }
 
+/** What the old node could neither run nor replay is refused by the new one. */
+async function checkNewCommandsWait(cluster: VersionedCluster): Promise<void> {
+  const redis = new Redis({ host: "127.0.0.1", port: cluster.portOf("new") });
+  onTestFinished(() => redis.disconnect());
+  for (const line of ["EVAL return 0", "XADD s * f v", "PUBLISH channel text", "SELECT 1", "CLIENT TRACKING ON"]) {
+    const [name = "", ...parts] = line.split(" ");
+    await expect(redis.call(name, ...parts), line).rejects.toThrow("wait until all nodes run 0.2.0");
+  }
+}
+
 /** A cluster of the released program is upgraded under load, rises to level 2, and then outlives a node. */
 async function checkUpgrade(released: string): Promise<void> {
   const cluster = new WrittenCluster();
@@ -128,6 +138,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       await cluster.startManager(PIKA);
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "new manager");
+      await checkNewCommandsWait(cluster);
       const status = await run(copy.program, ["status", ...cluster.managerFlags, "-o", "json"]);
       expect(status).toMatchObject({ code: 0, stderr: "" });
       expect(JSON.parse(status.stdout)).toMatchObject({ status: { isReady: true } });

@@ -23,6 +23,8 @@ import { busyText } from "./running-scripts.ts";
 const SLICE_MS = 5;
 /** A library function such as `cjson.encode` cannot be paused. One that holds the node up for longer ends its script. */
 const MAX_UNPAUSED_MS = 1_000;
+/** A slice takes twice what its writes so far take. With more, peers would give this node's links up. */
+const MAX_REPEAT_MS = 1_500;
 const KILLED: unique symbol = Symbol("killed");
 const UNKILLABLE =
   "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.";
@@ -117,6 +119,11 @@ export class LongScript implements Pacer {
     this.#trial = open();
     this.#journal.repeat(this.#trial);
     const nowMs = clock.monotonicMs();
+    if (nowMs - fromMs > MAX_REPEAT_MS) {
+      throw refusal(
+        `ERR Script's writes take more than ${MAX_REPEAT_MS} ms together, and it was rolled back: let each call write less`,
+      );
+    }
     // The script gets as long as the repeating took, so all slices together take a small multiple of its own time.
     this.#sliceEndMs = nowMs + Math.max(SLICE_MS, nowMs - fromMs);
     return this.#trial;
