@@ -38,7 +38,7 @@ export interface LongScriptDeps {
   readonly nextSlice: () => Promise<void>;
   /** Opens a transaction in which all that precedes the script in its call has run. It throws where the script must end. */
   readonly open: () => TrialRun;
-  /** Throws once the call has run for as long as any may. */
+  /** Throws once the call has run for longer than `scriptLimitMs`. */
   readonly checkTime: (nowMs: number) => void;
 }
 

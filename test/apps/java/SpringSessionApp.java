@@ -78,10 +78,10 @@ public class SpringSessionApp {
 
     Halves.expect(other.sessions.findById(kept).getAttribute("cart"), "3 books");
     // Events are lost until both servers have subscribed again.
+    var probes = new java.util.ArrayList<String>();
     Halves.until("both servers to hear events", () -> {
-      String event = "SessionCreatedEvent " + one.logIn("probe", 1800);
-      Thread.sleep(300);
-      return one.events.contains(event) && other.events.contains(event);
+      probes.add("SessionCreatedEvent " + one.logIn("probe", 1800));
+      return probes.stream().anyMatch(event -> one.events.contains(event) && other.events.contains(event));
     });
     visit(other, one, "carol");
     System.exit(0);
