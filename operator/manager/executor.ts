@@ -29,6 +29,12 @@ export interface ExecutorOptions {
   readonly onState: (state: ClusterState) => void;
 }
 
+type Change = (state: ClusterState) => ClusterState;
+
+interface UrgentChanges extends PromiseWithResolvers<ClusterState> {
+  readonly changes: Change[];
+}
+
 export class Executor {
   readonly #options: ExecutorOptions;
   #state: StoredState | undefined;
@@ -37,6 +43,7 @@ export class Executor {
   #hasBegun = false;
   #isClosed = false;
   #tail: Promise<unknown> = Promise.resolve();
+  #urgent: UrgentChanges | undefined;
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
@@ -86,17 +93,38 @@ export class Executor {
    * @throws OperatingError `NotLeader` when another manager has taken over or it is closed, `StoreUnavailable` when it is
    *   not known whether the change happened.
    */
-  mutate(change: (state: ClusterState) => ClusterState): Promise<ClusterState> {
-    return this.#enqueue(async () => {
-      const current = this.#state === undefined || this.#isStale ? await this.#read() : this.#state;
-      let next = change(current);
-      if (next === current) return current;
-      if (this.#hasBegun) return await this.#commitAll(current, next);
-      const begun = await this.#commitAll(current, this.#options.begin?.(current) ?? current);
-      this.#hasBegun = true;
-      next = change(begun);
-      return await this.#commitAll(begun, next);
-    });
+  mutate(change: Change): Promise<ClusterState> {
+    return this.#enqueue(() => this.#apply(change));
+  }
+
+  /**
+   * As `mutate`, for a change that clients wait for. It goes ahead of all that have not begun, and shares its epoch with the
+   * other urgent ones, so it waits for one mutation at most. It must not throw, since that would fail the others.
+   */
+  mutateUrgently(change: Change): Promise<ClusterState> {
+    if (this.#urgent === undefined) {
+      this.#urgent = { changes: [], ...Promise.withResolvers<ClusterState>() };
+      this.#enqueue(async () => {}).catch(() => undefined);
+    }
+    this.#urgent.changes.push(change);
+    return this.#urgent.promise;
+  }
+
+  async #applyUrgent({ changes, resolve, reject }: UrgentChanges): Promise<void> {
+    this.#urgent = undefined;
+    await this.#apply((state) => changes.reduce((before, change) => change(before), state)).then(resolve, reject);
+  }
+
+  async #apply(change: Change): Promise<ClusterState> {
+    this.#checkOpen();
+    const current = this.#state === undefined || this.#isStale ? await this.#read() : this.#state;
+    let next = change(current);
+    if (next === current) return current;
+    if (this.#hasBegun) return await this.#commitAll(current, next);
+    const begun = await this.#commitAll(current, this.#options.begin?.(current) ?? current);
+    this.#hasBegun = true;
+    next = change(begun);
+    return await this.#commitAll(begun, next);
   }
 
   async #commitAll(current: StoredState, next: ClusterState): Promise<ClusterState> {
@@ -145,9 +173,10 @@ export class Executor {
   }
 
   #enqueue<T>(run: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(() => {
+    const result = this.#tail.then(async () => {
+      if (this.#urgent !== undefined) await this.#applyUrgent(this.#urgent);
       this.#checkOpen();
-      return run();
+      return await run();
     });
     this.#tail = result.catch(() => undefined);
     return result;

@@ -155,7 +155,7 @@ export class Leadership {
 
   noteSteppedDown(request: SteppedDownRequest): Promise<ClusterState> {
     this.#finishedMs = this.#deps.clock.monotonicMs();
-    return this.#deps.executor.mutate((state) => finishHandOvers(state, request, this.viewOf(state)));
+    return this.#deps.executor.mutateUrgently((state) => finishHandOvers(state, request, this.viewOf(state)));
   }
 
   /** For people: which failed nodes still lead slots, and what to do. */

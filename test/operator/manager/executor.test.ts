@@ -63,6 +63,21 @@ describe("the executor", () => {
     expect(state).toEqual(executor.state);
   });
 
+  test("commits all urgent mutations in one epoch, ahead of those that wait", async () => {
+    const { executor, seen } = await setUp();
+    const urgent: Promise<ClusterState>[] = [];
+    const first = executor.mutate((state) => {
+      if (urgent.length === 0) urgent.push(...["u", "v"].map((name) => executor.mutateUrgently(addTable(name))));
+      return withTable(state, "a");
+    });
+    await Promise.all([first, executor.mutate(addTable("b"))]);
+    const names = seen.map(({ tables }) => [...tables.values()].map(({ table }) => table.name).join(""));
+    expect(names).toEqual(["", "a", "auv", "auvb"]);
+    expect(await Promise.all(urgent)).toEqual([seen[2], seen[2]]);
+    executor.close();
+    await expect(executor.mutateUrgently(addTable("w"))).rejects.toMatchObject({ code: "NotLeader" });
+  });
+
   test("runs mutations one after the other, each on what the one before left", async () => {
     const { executor, seen } = await setUp();
     await Promise.all(["a", "b", "c"].map((name) => executor.mutate(addTable(name))));
