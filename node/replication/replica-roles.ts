@@ -6,6 +6,8 @@
  * 2. A replica stops following before it leads or is dropped, and stops leading before it follows.
  *    It leads once the others were asked (candidacies.ts), but for those that lead already or are new like their slot.
  * 3. What failed is tried again with the next topology, and after a while with the same one.
+ * 4. A dropped replica ends at once. Its data go beside later topologies, since each takes a synced write, and clients
+ *    of a slot that is handed over would wait for all of them. Only a new replica of the same slot waits for that.
  */
 
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
@@ -22,6 +24,7 @@ import type { Candidacies, CandidateWish } from "./candidacies.ts";
 import {
   deletedTables,
   heedPromise,
+  type PresentReplica,
   planRoles,
   type RolePlan,
   type WantedReplica,
@@ -51,6 +54,9 @@ export class ReplicaRoles {
   #unsubscribe: (() => void) | undefined;
   #isWanted = false;
   #running: Promise<void> | undefined;
+  /** The removal of each replica that has ended and whose data are not gone yet. These never reject. */
+  readonly #dropping = new Map<PresentReplica, Promise<void>>();
+  #failedDropCount = 0;
   #timer: Timer | undefined;
   #attempts = 0;
 
@@ -71,6 +77,7 @@ export class ReplicaRoles {
     this.#isWanted = false;
     this.#timer?.cancel();
     await this.#running;
+    await Promise.all(this.#dropping.values());
     await this.#deps.candidacies.stop();
   }
 
@@ -78,8 +85,9 @@ export class ReplicaRoles {
   async settled(): Promise<void> {
     do {
       while (this.#running !== undefined) await this.#running;
+      await Promise.all(this.#dropping.values());
       await this.#deps.candidacies.settled();
-    } while (this.#running !== undefined);
+    } while (this.#running !== undefined || this.#dropping.size > 0);
   }
 
   /** What is wanted, or what may be done for it, has changed. */
@@ -100,13 +108,16 @@ export class ReplicaRoles {
         await this.#carryOut();
         this.#attempts = 0;
       } catch (error) {
-        this.#deps.logger.error({ error }, `replicas could not be given their roles: ${messageOf(error)}`);
-        const waitMs = backoffMs(RETRY, this.#attempts++, this.#deps.random());
-        if (!this.#isWanted && this.#unsubscribe !== undefined) {
-          this.#timer = this.#deps.clock.after(waitMs, () => this.recheck());
-        }
+        this.#tryAgain(error, this.#attempts++);
       }
     }
+  }
+
+  #tryAgain(error: unknown, failedCount: number): void {
+    const { logger, clock, random } = this.#deps;
+    logger.error({ error }, `replicas could not be given their roles: ${messageOf(error)}`);
+    const waitMs = backoffMs(RETRY, failedCount, random());
+    if (!this.#isWanted && this.#unsubscribe !== undefined) this.#timer ??= clock.after(waitMs, () => this.recheck());
   }
 
   async #carryOut(): Promise<void> {
@@ -121,6 +132,12 @@ export class ReplicaRoles {
       if (displaced.has(replica.table)) return replica;
       return log?.replica === replica.replica ? heedPromise(replica, self, log.promised) : replica;
     });
+    const inTheWay = this.#findRemoval(wanted);
+    if (inTheWay !== undefined) {
+      await inTheWay;
+      this.recheck();
+      return;
+    }
     const plan = planRoles(wanted, (table, slot) => host.find(table, slot), {
       all: host.all(),
       isConfirmed: source.isConfirmed,
@@ -149,6 +166,15 @@ export class ReplicaRoles {
     }
     this.#deps.onCarriedOut(led, topology.epoch);
     if (source.isConfirmed) await this.#dropUnknown(topology);
+  }
+
+  /** A removal that is under way in the slot of a wanted replica. */
+  #findRemoval(wanted: readonly WantedReplica[]): Promise<void> | undefined {
+    for (const { table, slot } of this.#dropping.size > 0 ? wanted : []) {
+      const here = this.#deps.host.find(table, slot);
+      if (here !== undefined && this.#dropping.has(here)) return this.#dropping.get(here);
+    }
+    return undefined;
   }
 
   /** What is left of tables that were deleted while the node was away. */
@@ -182,13 +208,30 @@ export class ReplicaRoles {
 
   async #drop(plan: RolePlan): Promise<void> {
     const { host, leader, follower, logger } = this.#deps;
-    if (plan.drop.length === 0) return;
-    for (const { table, slot } of plan.drop) {
+    const ended = plan.drop.filter((replica) => !this.#dropping.has(replica));
+    if (ended.length === 0) return;
+    for (const { table, slot } of ended) {
       leader.unlead(table, slot);
       await follower.unfollow(table, slot);
     }
-    logger.info({ count: plan.drop.length }, "replicas are not wanted here any more and are dropped");
-    await host.drop(plan.drop);
+    logger.info({ count: ended.length }, "replicas are not wanted here any more and are dropped");
+    const dropped = host.drop(ended);
+    if (plan.create.some(({ table, slot }) => host.find(table, slot) !== undefined)) await dropped;
+    else this.#dropBeside(ended, dropped);
+  }
+
+  #dropBeside(replicas: readonly PresentReplica[], dropped: Promise<void>): void {
+    const end = async (): Promise<void> => {
+      try {
+        await dropped;
+        this.#failedDropCount = 0;
+      } catch (error) {
+        this.#tryAgain(error, this.#failedDropCount++);
+      }
+      for (const replica of replicas) this.#dropping.delete(replica);
+    };
+    const ended = end();
+    for (const replica of replicas) this.#dropping.set(replica, ended);
   }
 
   async #follow(wanted: readonly WantedReplica[]): Promise<void> {
