@@ -9,6 +9,7 @@ const load = {
   reconnects: 3,
   longestPauseMs: 12.4,
   longestWaitMs: 40.6,
+  longestWait: "r:0:7 from noon on, after: no answer",
   seconds: 2,
 };
 const calm = { name: "calm", seconds: 2, load, check: { checked: 60, missingCount: 0, doubledCount: 0 } };
@@ -39,5 +40,7 @@ test("a failure excuses an unknown outcome and nothing else", () => {
 
 test("a pause breaks a promise only above the step's limit", () => {
   expect(listBrokenPromises({ ...calm, pauseLimitMs: 41 })).toEqual([]);
-  expect(listBrokenPromises({ ...calm, pauseLimitMs: 40 })).toEqual(["calm: a write waited longer than 40 ms"]);
+  expect(listBrokenPromises({ ...calm, pauseLimitMs: 40 })).toEqual([
+    "calm: a write waited longer than 40 ms: r:0:7 from noon on, after: no answer",
+  ]);
 });

@@ -50,7 +50,9 @@ export function listBrokenPromises({ name, load, check, isFailure, pauseLimitMs 
     ([kind]) => !(isFailure && kind.startsWith("ERR outcome unknown")),
   );
   if (errors.length > 0) broken.push(formatErrors(errors));
-  if (load && load.longestWaitMs > pauseLimitMs) broken.push(`a write waited longer than ${pauseLimitMs} ms`);
+  if (load && load.longestWaitMs > pauseLimitMs) {
+    broken.push(`a write waited longer than ${pauseLimitMs} ms: ${load.longestWait}`);
+  }
   if (check?.missingCount) broken.push(`${check.missingCount} lost`);
   if (check?.doubledCount) broken.push(`${check.doubledCount} doubled`);
   return broken.map((text) => `${name}: ${text}`);

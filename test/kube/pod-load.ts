@@ -38,6 +38,8 @@ export interface LoadReport {
   readonly longestPauseMs: number;
   /** The longest time from the first try of one write to its acknowledgement. */
   readonly longestWaitMs: number;
+  /** Which write that was, when it began, and what its tries met: for whoever looks for the cause in the logs. */
+  readonly longestWait: string;
   readonly seconds: number;
 }
 
@@ -88,6 +90,13 @@ async function load(options: LoadOptions): Promise<LoadReport> {
   let lastAckMs = startMs;
   let longestPauseMs = 0;
   let longestWaitMs = 0;
+  let longestWait = "";
+  const noteWait = (key: string, sinceMs: number, met: ReadonlySet<string>): void => {
+    if (performance.now() - sinceMs <= longestWaitMs) return;
+    longestWaitMs = performance.now() - sinceMs;
+    const since = new Date(performance.timeOrigin + sinceMs).toISOString();
+    longestWait = `${key} from ${since} on, ${met.size === 0 ? "in one try" : `after: ${[...met].join(", ")}`}`;
+  };
   let isOver = false;
   const watch = setInterval(() => {
     isOver = performance.now() > endMs || existsSync(`/work/stop-${options.run}`);
@@ -99,19 +108,22 @@ async function load(options: LoadOptions): Promise<LoadReport> {
     let count = 0;
     let tries = 0;
     let sinceMs = performance.now();
+    const met = new Set<string>();
     while (!isOver) {
       const key = keyOf(options.run, writer, count);
       try {
         await redis.append(key, `${key}#${tries++} `);
         const nowMs = performance.now();
         longestPauseMs = Math.max(longestPauseMs, nowMs - lastAckMs);
-        longestWaitMs = Math.max(longestWaitMs, nowMs - sinceMs);
+        noteWait(key, sinceMs, met);
+        met.clear();
         lastAckMs = nowMs;
         count++;
         if (options.restMs > 0) await pass(options.restMs);
         sinceMs = performance.now();
       } catch (error) {
         const kind = kindOf(error);
+        met.add(kind);
         errors[kind] = (errors[kind] ?? 0) + 1;
         if (error instanceof ReplyError) errorReplies[kind] = (errorReplies[kind] ?? 0) + 1;
         if (kind === "no answer") redis.disconnect(true);
@@ -119,7 +131,7 @@ async function load(options: LoadOptions): Promise<LoadReport> {
       }
     }
     // One that was waiting when the end came counts too.
-    longestWaitMs = Math.max(longestWaitMs, performance.now() - sinceMs);
+    noteWait(keyOf(options.run, writer, count), sinceMs, met);
     redis.disconnect();
     return count;
   };
@@ -134,6 +146,7 @@ async function load(options: LoadOptions): Promise<LoadReport> {
     reconnects,
     longestPauseMs: Math.max(longestPauseMs, nowMs - lastAckMs),
     longestWaitMs,
+    longestWait,
     seconds: (nowMs - startMs) / 1000,
   };
 }
