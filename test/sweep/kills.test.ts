@@ -11,8 +11,9 @@ import type { Death } from "./mortal-operator.ts";
 import { type PhaseRecord, recordScenario, runWithDeath } from "./run.ts";
 import { type Phase, SCENARIOS, type Scenario } from "./scenarios.ts";
 
-const PARALLEL = Number(process.env.KILL_SWEEP_PARALLEL ?? 6);
-const TIMEOUT_MS = 20 * 60_000;
+const PARALLEL = Number(process.env.KILL_SWEEP_PARALLEL ?? 8);
+/** A scenario also waits for the runs of those before it. */
+const TIMEOUT_MS = 40 * 60_000;
 
 /** Each write of a phase, before and after it. */
 function deathsOf({ writes }: PhaseRecord): Death[] {
@@ -69,12 +70,23 @@ function tell(line: string): void {
   if (process.env.KILL_SWEEP_VERBOSE) process.stdout.write(`${Math.round(process.uptime())} s: ${line}\n`);
 }
 
+/** The runs of all scenarios take turns in these places, so none stays empty while a scenario's last runs end. */
+const places = { freeCount: PARALLEL, waiting: [] as (() => void)[] };
+
+async function inTurn(work: () => Promise<void>): Promise<void> {
+  if (places.freeCount > 0) places.freeCount--;
+  else await new Promise<void>((resolve) => places.waiting.push(resolve));
+  try {
+    await work();
+  } finally {
+    const next = places.waiting.shift();
+    if (next === undefined) places.freeCount++;
+    else next();
+  }
+}
+
 async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-  const left = [...items];
-  const worker = async (): Promise<void> => {
-    for (let item = left.shift(); item !== undefined; item = left.shift()) await work(item);
-  };
-  await Promise.all(Array.from({ length: PARALLEL }, worker));
+  await Promise.all(items.map((item) => inTurn(() => work(item))));
 }
 
 describe.runIf(hasControlPlane())("an operator that is killed at each write", () => {
@@ -85,14 +97,14 @@ describe.runIf(hasControlPlane())("an operator that is killed at each write", ()
   }, 60_000);
   // A run without a kill mostly waits for the operator to rest, so all chosen scenarios are recorded at once, before the first.
   beforeEach(async ({ task }) => {
-    if (recordings.size > 0) return;
     const chosen = SCENARIOS.filter((_, index) => task.suite?.tasks[index]?.mode !== "skip");
-    for (const scenario of chosen) recordings.set(scenario, recordScenario(ground, scenario));
+    if (recordings.size === 0)
+      for (const scenario of chosen) recordings.set(scenario, recordScenario(ground, scenario));
     await Promise.allSettled(recordings.values());
   }, TIMEOUT_MS);
   afterAll(() => ground?.close(), 60_000);
 
-  test.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))(
+  test.concurrent.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))(
     "%s",
     async (name, scenario) => {
       const startedMs = Date.now();

@@ -167,19 +167,8 @@ const SCALE_IN: Phase = {
 
 const again = (name: string): Phase => ({ ...CREATE, name, act: (place) => place.apply([cluster()]) });
 
+/** Those that mostly wait come first, while the other files of the sweep have use for the cores. */
 export const SCENARIOS: readonly Scenario[] = [
-  {
-    // One after another, since each death needs a cluster that is made for it.
-    name: "create and delete",
-    phases: [
-      CREATE,
-      deletion("delete, with Retain", ["secrets"]),
-      again("make it again over its volumes"),
-      editing("say Delete", { deletionPolicy: "Delete" }),
-      deletion("delete, with Delete", ["clusterId", "secrets", "volumes"]),
-      again("make a new one of the name"),
-    ],
-  },
   {
     name: "update",
     phases: [
@@ -201,6 +190,18 @@ export const SCENARIOS: readonly Scenario[] = [
       }),
       SCALE_OUT,
       SCALE_IN,
+    ],
+  },
+  {
+    // One after another, since each death needs a cluster that is made for it.
+    name: "create and delete",
+    phases: [
+      CREATE,
+      deletion("delete, with Retain", ["secrets"]),
+      again("make it again over its volumes"),
+      editing("say Delete", { deletionPolicy: "Delete" }),
+      deletion("delete, with Delete", ["clusterId", "secrets", "volumes"]),
+      again("make a new one of the name"),
     ],
   },
 ];
