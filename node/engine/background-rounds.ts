@@ -7,9 +7,10 @@
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
+import { OperatingError } from "../base/errors.ts";
 import type { RecordCache } from "./record-cache.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import type { Store } from "./store.ts";
+import { isStoreDamage, type Store, type StoreEntry, type StoreRange } from "./store.ts";
 
 /** Turns are taken for this long in a row. */
 const ROUND_MS = 10;
@@ -22,28 +23,21 @@ export interface BackgroundDeps {
   readonly fatal: (error: unknown) => void;
 }
 
-export interface BackgroundWork {
-  /** Between rounds while there is nothing to do; no pause is longer. */
-  readonly restMs: number;
-  /** Does a little; false where there was nothing to do. */
-  readonly turn: () => Promise<boolean>;
-  readonly failed: (error: unknown) => void;
-}
-
-export class BackgroundRounds {
-  isStopped = false;
-  readonly #clock: Clock;
-  readonly #work: BackgroundWork;
+export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
+  protected readonly deps: Deps;
+  protected isStopped = false;
+  readonly #restMs: number;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(clock: Clock, work: BackgroundWork) {
-    this.#clock = clock;
-    this.#work = work;
+  /** @param restMs between rounds while there is nothing to do; no pause is longer. */
+  constructor(deps: Deps, restMs: number) {
+    this.deps = deps;
+    this.#restMs = restMs;
   }
 
   start(): void {
-    this.#runAfter(this.#work.restMs);
+    this.#runAfter(this.#restMs);
   }
 
   /** Ends after the turn under way. */
@@ -53,33 +47,57 @@ export class BackgroundRounds {
     await this.#running;
   }
 
-  /** One round. Answers whether there is nothing left to do. */
-  async run(): Promise<boolean> {
-    const startedMs = this.#clock.monotonicMs();
-    while (!this.isStopped && this.#clock.monotonicMs() - startedMs <= ROUND_MS) {
-      if (!(await this.#work.turn())) return true;
+  /** Answers whether there is nothing left that can be done now. */
+  async runRound(): Promise<boolean> {
+    const { clock } = this.deps;
+    const startedMs = clock.monotonicMs();
+    while (!this.isStopped && clock.monotonicMs() - startedMs <= ROUND_MS) {
+      if (!(await this.turn())) return true;
     }
     return false;
   }
 
+  /** Does a little; false where there was nothing to do. */
+  protected abstract turn(): Promise<boolean>;
+
+  /** A turn has failed, so the next one must look for its work anew. */
+  protected abstract forgetProgress(): void;
+
+  /** The first entries of a range. */
+  protected async read(range: StoreRange, limit: number, maxBytes?: number): Promise<readonly StoreEntry[]> {
+    const iterator = this.deps.store.iterate({ ...range, limit });
+    try {
+      return await iterator.next(limit, maxBytes);
+    } finally {
+      await iterator.close();
+    }
+  }
+
   #runAfter(delayMs: number): void {
-    this.#timer = this.#clock.after(delayMs, () => {
+    this.#timer = this.deps.clock.after(delayMs, () => {
       this.#running = this.#runAndPause();
     });
   }
 
   async #runAndPause(): Promise<void> {
-    const { restMs, failed } = this.#work;
-    const startedMs = this.#clock.monotonicMs();
-    let pauseMs = restMs;
+    const { clock, fatal } = this.deps;
+    const startedMs = clock.monotonicMs();
+    let pauseMs = this.#restMs;
     try {
-      const isDone = await this.run();
-      if (!isDone) pauseMs = Math.min(restMs, this.#clock.monotonicMs() - startedMs);
+      const isDone = await this.runRound();
+      if (!isDone) pauseMs = Math.min(pauseMs, clock.monotonicMs() - startedMs);
     } catch (error) {
-      failed(error);
+      this.forgetProgress();
+      // Other errors pass: after a full disk the database is not open until the flusher has opened it anew.
+      if (!(error instanceof OperatingError) || isStoreDamage(error)) fatal(error);
     }
     if (!this.isStopped) this.#runAfter(pauseMs);
   }
+}
+
+/** The next possible key. */
+export function keyBehind(key: Buffer): Buffer {
+  return Buffer.concat([key, Buffer.alloc(1)]);
 }
 
 /** Whose turn it is. */

@@ -8,11 +8,9 @@
  *   removal of its record, so that a crash leaves no expired record without an entry.
  */
 
-import type { Clock } from "../base/clock.ts";
-import { OperatingError } from "../base/errors.ts";
 import { hash32 } from "../base/hash.ts";
 import { DATABASE_COUNT } from "../meta/databases.ts";
-import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "./background-rounds.ts";
+import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { NO_DATABASE } from "./database-map.ts";
 import { findDueDirty } from "./dirty-expiry.ts";
 import { EXPIRY_KEY_OFFSET, expiryKeyHash, expiryKeyTime, expiryRange } from "./key-codec.ts";
@@ -21,7 +19,6 @@ import type { OverlayTransaction } from "./overlay-transaction.ts";
 import { Pace } from "./pace.ts";
 import { isRecordExpired, recordExpireAtMs, recordTreeIds } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import { isStoreDamage } from "./store.ts";
 import { MISS, View } from "./transaction.ts";
 
 const REST_MS = 100;
@@ -29,51 +26,27 @@ const REST_MS = 100;
 const TURN_ENTRIES = 512;
 /** Records visited together: those that are not cached are read at once. */
 const GROUP_ENTRIES = 32;
-/** A key with this behind it is the next possible key. */
-const LOWEST = Buffer.alloc(1);
 
 export interface ExpirerDeps extends BackgroundDeps {
   readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
 }
 
-export class Expirer {
+export class Expirer extends BackgroundRounds<ExpirerDeps> {
   /** Records removed since the start. */
   expiredCount = 0;
   /** DEBUG SET-ACTIVE-EXPIRE. */
   isEnabled = true;
   /** Each is told of a key of a client's database after its record was removed, on followers too. No transaction is open then. */
   readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
-  readonly #deps: ExpirerDeps;
-  readonly #clock: Clock;
-  readonly #rounds: BackgroundRounds;
   readonly #turns: SlotTurns;
   readonly #value = new View();
 
   constructor(deps: ExpirerDeps) {
-    this.#deps = deps;
-    this.#clock = deps.clock;
+    super(deps, REST_MS);
     this.#turns = new SlotTurns(deps.spaces, hasDue);
-    this.#rounds = new BackgroundRounds(deps.clock, {
-      restMs: REST_MS,
-      turn: () => this.#turn(),
-      failed: (error) => this.#failed(error),
-    });
   }
 
-  start(): void {
-    this.#rounds.start();
-  }
-
-  async stop(): Promise<void> {
-    await this.#rounds.stop();
-  }
-
-  /** One round over the slots that have something due by their own time. Answers whether none has any more. */
-  expire(): Promise<boolean> {
-    return this.#rounds.run();
-  }
-
-  async #turn(): Promise<boolean> {
+  protected async turn(): Promise<boolean> {
     const space = this.isEnabled ? this.#turns.next() : undefined;
     if (space === undefined) return false;
     if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
@@ -84,7 +57,7 @@ export class Expirer {
   /** Removes some records that are not in the database yet. */
   async #expireDirty(space: SlotSpace): Promise<void> {
     const { generation } = space;
-    const { keys, nextMs } = findDueDirty(this.#deps.cache.slab, space, TURN_ENTRIES);
+    const { keys, nextMs } = findDueDirty(this.deps.cache.slab, space, TURN_ENTRIES);
     space.dirtyExpiryMs = nextMs;
     await this.#visitAll(space, generation, keys);
   }
@@ -93,30 +66,22 @@ export class Expirer {
   async #expireIndexed(space: SlotSpace): Promise<void> {
     const { generation, nowMs } = space;
     space.nextExpiryMs = Number.POSITIVE_INFINITY;
-    const keys = await this.#readIndex(space);
+    const entries = await this.read(expiryRange(generation, TURN_ENTRIES, space.expiryCursor), TURN_ENTRIES);
+    const keys = entries.map(({ key }) => key);
     const due = keys.filter((key) => expiryKeyTime(key) <= nowMs);
     if (!(await this.#visitAll(space, generation, due))) return;
     const next = keys[due.length] ?? (keys.length === TURN_ENTRIES ? keys.at(-1) : undefined);
     const last = due.at(-1);
     // The flusher may have written an entry that lies before the last one, and have taken the cursor back for it.
     if (last !== undefined && space.nextExpiryMs > expiryKeyTime(last)) {
-      space.expiryCursor = Buffer.concat([last, LOWEST]);
+      space.expiryCursor = keyBehind(last);
     }
     if (next !== undefined) space.nextExpiryMs = Math.min(space.nextExpiryMs, expiryKeyTime(next));
   }
 
-  async #readIndex({ generation, expiryCursor }: SlotSpace): Promise<readonly Buffer[]> {
-    const iterator = this.#deps.store.iterate(expiryRange(generation, TURN_ENTRIES, expiryCursor));
-    try {
-      return (await iterator.next(TURN_ENTRIES)).map(({ key }) => key);
-    } finally {
-      await iterator.close();
-    }
-  }
-
   /** Visits the records of due index entries. False where the slot has moved on meanwhile. */
   async #visitAll(space: SlotSpace, generation: number, keys: readonly Buffer[]): Promise<boolean> {
-    const pace = new Pace(this.#clock);
+    const pace = new Pace(this.deps.clock);
     for (let at = 0; at < keys.length; at += GROUP_ENTRIES) {
       const group = keys.slice(at, at + GROUP_ENTRIES);
       const visits = await Promise.all(group.map((key) => this.#visit(space, generation, key)));
@@ -128,10 +93,10 @@ export class Expirer {
 
   /** Removes the record of a due index entry if it has expired. False where the slot has moved on meanwhile. */
   async #visit(space: SlotSpace, generation: number, indexKey: Buffer): Promise<boolean> {
-    const { cache } = this.#deps;
+    const { cache } = this.deps;
     for (;;) {
-      if (space.generation !== generation || space.isDropped || this.#rounds.isStopped) return false;
-      const tx = this.#deps.begin(space, space.nowMs, 0);
+      if (space.generation !== generation || space.isDropped || this.isStopped) return false;
+      const tx = this.deps.begin(space, space.nowMs, 0);
       let database: number;
       try {
         database = this.#removeExpired(tx, indexKey, space.nowMs) ? tx.database : NO_DATABASE;
@@ -164,12 +129,11 @@ export class Expirer {
     return true;
   }
 
-  #failed(error: unknown): void {
-    for (const space of this.#deps.spaces()) {
+  protected forgetProgress(): void {
+    for (const space of this.deps.spaces()) {
       space.nextExpiryMs = space.dirtyExpiryMs = 0;
       space.expiryCursor = undefined;
     }
-    if (!(error instanceof OperatingError) || isStoreDamage(error)) this.#deps.fatal(error);
   }
 }
 

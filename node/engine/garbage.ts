@@ -7,8 +7,7 @@
  */
 
 import { nextTurn } from "../base/clock.ts";
-import { OperatingError } from "../base/errors.ts";
-import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "./background-rounds.ts";
+import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import {
   droppedGenerationRange,
@@ -21,7 +20,7 @@ import {
 } from "./key-codec.ts";
 import { encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import { isStoreDamage, type StoreBatch, type StoreEntry, type StoreRange } from "./store.ts";
+import type { StoreBatch, StoreEntry, StoreRange } from "./store.ts";
 
 const REST_MS = 500;
 /** Keys deleted at a time, marks included: pages have 4 KiB. */
@@ -37,19 +36,15 @@ export const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
 export const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
 /** Cache items looked at in a row. */
 const SWEEP_ITEMS = 2048;
-/** A key with this behind it is the next possible key. */
-const LOWEST = Buffer.alloc(1);
 
 export interface GarbageDeps extends BackgroundDeps {
   /** See Flusher. */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
 }
 
-export class GarbageCollector {
+export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   /** Keys deleted since the start, without marks. */
   deletedCount = 0;
-  readonly #deps: GarbageDeps;
-  readonly #rounds: BackgroundRounds;
   readonly #turns: SlotTurns;
   #mayHaveGenerations = true;
   /** Marks of generations that were read and are still to be worked off. */
@@ -61,21 +56,8 @@ export class GarbageCollector {
   #sweepHand: { chunk: number; item: number } | undefined;
 
   constructor(deps: GarbageDeps) {
-    this.#deps = deps;
+    super(deps, REST_MS);
     this.#turns = new SlotTurns(deps.spaces, (space) => space.mayHaveDroppedTrees);
-    this.#rounds = new BackgroundRounds(deps.clock, {
-      restMs: REST_MS,
-      turn: () => this.#turn(),
-      failed: (error) => this.#failed(error),
-    });
-  }
-
-  start(): void {
-    this.#rounds.start();
-  }
-
-  async stop(): Promise<void> {
-    await this.#rounds.stop();
   }
 
   /** A slot was opened with data of an earlier run. */
@@ -94,12 +76,7 @@ export class GarbageCollector {
     this.#sweepHand = { chunk: 1, item: 0 };
   }
 
-  /** One round. Answers whether all garbage known by now is gone. */
-  collect(): Promise<boolean> {
-    return this.#rounds.run();
-  }
-
-  async #turn(): Promise<boolean> {
+  protected async turn(): Promise<boolean> {
     await this.#sweep();
     const hadGenerations = await this.#deleteGenerations();
     const space = this.#turns.next();
@@ -113,7 +90,7 @@ export class GarbageCollector {
   async #deleteGenerations(): Promise<boolean> {
     if (this.#generations.length === 0 && this.#mayHaveGenerations) {
       this.#mayHaveGenerations = false;
-      const marks = await this.#read(droppedGenerationRange(), TURN_KEYS);
+      const marks = await this.read(droppedGenerationRange(), TURN_KEYS, TURN_BYTES);
       if (marks.length === TURN_KEYS) this.#mayHaveGenerations = true;
       this.#generations = marks.map(({ key }) => key);
     }
@@ -129,17 +106,19 @@ export class GarbageCollector {
     if (doneCount === 0 && sizeBytes < COMPACT_STEP_BYTES) return true;
     const lt = doneCount > 0 ? range.lt : (entries.at(-1)?.key ?? gte);
     this.#uncompacted = doneCount > 0 ? undefined : { gte: lt, sizeBytes: 0 };
-    if (sizeBytes >= COMPACT_FROM_BYTES) await this.#deps.store.compact({ gte, lt });
+    if (sizeBytes >= COMPACT_FROM_BYTES) await this.deps.store.compact({ gte, lt });
     return true;
   }
 
   async #deleteTrees(space: SlotSpace): Promise<void> {
     const { generation } = space;
     space.mayHaveDroppedTrees = false;
-    const marks = (await this.#read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS)).map(({ key }) => key);
+    const marks = (await this.read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS, TURN_BYTES)).map(
+      ({ key }) => key,
+    );
     if (marks.length === 0) return;
     // Alone: the slot record says the size, too, and no flush may write another one meanwhile.
-    await this.#deps.runAlone(async () => {
+    await this.deps.runAlone(async () => {
       let size: SizeChange | undefined;
       const { doneCount } = await this.#deleteMarked(
         marks,
@@ -151,7 +130,7 @@ export class GarbageCollector {
       );
       size?.apply();
       // What was cached of a dropped tree left the slot's size when its flush had ended: the record does not know that yet.
-      if (space.flushed.sizeBytes !== space.sizeBytes) this.#deps.cache.dirty.enqueue(space);
+      if (space.flushed.sizeBytes !== space.sizeBytes) this.deps.cache.dirty.enqueue(space);
       const isLeft = doneCount < marks.length || marks.length === TURN_KEYS;
       if (isLeft && space.generation === generation) space.mayHaveDroppedTrees = true;
     });
@@ -166,16 +145,16 @@ export class GarbageCollector {
     rangeOf: (mark: Buffer) => StoreRange,
     complete: (batch: StoreBatch, entries: readonly StoreEntry[]) => void = () => {},
   ): Promise<{ readonly doneCount: number; readonly entries: readonly StoreEntry[] }> {
-    const { store } = this.#deps;
+    const { store } = this.deps;
     const entries: StoreEntry[] = [];
     const done: Buffer[] = [];
     let begun: Buffer | undefined;
     for (const mark of marks) {
       const limit = TURN_KEYS - entries.length - done.length;
-      if (limit === 0 || this.#rounds.isStopped) break;
+      if (limit === 0 || this.isStopped) break;
       const { gte, lt } = rangeOf(mark);
-      this.#deps.cache.readers.beforeCollect({ gte, lt });
-      const found = await this.#read({ gte: this.#reached.get(nameOf(mark)) ?? gte, lt }, limit);
+      this.deps.cache.readers.beforeCollect({ gte, lt });
+      const found = await this.read({ gte: this.#reached.get(nameOf(mark)) ?? gte, lt }, limit, TURN_BYTES);
       entries.push(...found);
       if (found.length === limit || found.reduce((sum, { value }) => sum + value.length, 0) >= TURN_BYTES) {
         begun = mark;
@@ -194,32 +173,20 @@ export class GarbageCollector {
     this.deletedCount += entries.length;
     for (const mark of done) this.#reached.delete(nameOf(mark));
     const last = entries.at(-1);
-    if (begun && last) this.#reached.set(nameOf(begun), Buffer.concat([last.key, LOWEST]));
+    if (begun && last) this.#reached.set(nameOf(begun), keyBehind(last.key));
     return { doneCount: done.length, entries };
   }
 
-  async #read(range: StoreRange, limit: number): Promise<readonly StoreEntry[]> {
-    const iterator = this.#deps.store.iterate({ ...range, limit });
-    try {
-      return await iterator.next(limit, TURN_BYTES);
-    } finally {
-      await iterator.close();
-    }
-  }
-
   async #sweep(): Promise<void> {
-    while (this.#sweepHand !== undefined && !this.#rounds.isStopped) {
-      if (this.#deps.cache.sweep(this.#sweepHand, SWEEP_ITEMS)) this.#sweepHand = undefined;
+    while (this.#sweepHand !== undefined && !this.isStopped) {
+      if (this.deps.cache.sweep(this.#sweepHand, SWEEP_ITEMS)) this.#sweepHand = undefined;
       await nextTurn();
     }
   }
 
-  #failed(error: unknown): void {
-    // Not open: the flusher is about to open it anew after a full disk. The marks are still there.
-    const isPassing = error instanceof OperatingError && !isStoreDamage(error);
+  protected forgetProgress(): void {
     this.#mayHaveGenerations = true;
-    for (const space of this.#deps.spaces()) space.mayHaveDroppedTrees = true;
-    if (!isPassing) this.#deps.fatal(error);
+    for (const space of this.deps.spaces()) space.mayHaveDroppedTrees = true;
   }
 }
 

@@ -8,9 +8,8 @@
  * 3. A pass sees what the database has. What was dirty then is found by the next one, which waits for a flush.
  */
 
-import { OperatingError } from "../base/errors.ts";
 import type { Keyspace } from "../meta/databases.ts";
-import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "./background-rounds.ts";
+import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { type DatabaseMap, NO_DATABASE } from "./database-map.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "./garbage.ts";
 import { type Generation, KEYSPACES, keyspacesRange, recordKeyOffset, recordKeyspace } from "./key-codec.ts";
@@ -18,7 +17,7 @@ import type { OverlayTransaction } from "./overlay-transaction.ts";
 import { Pace } from "./pace.ts";
 import { recordTreeIds } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import { isStoreDamage, type StoreEntry, type StoreRange } from "./store.ts";
+import type { StoreEntry, StoreRange } from "./store.ts";
 import { MISS, View } from "./transaction.ts";
 
 const REST_MS = 500;
@@ -27,8 +26,6 @@ const TURN_RECORDS = 1024;
 const TURN_BYTES = 1024 * 1024;
 /** Records deleted by one transaction. */
 const GROUP_RECORDS = 32;
-/** A key with this behind it is the next possible key. */
-const LOWEST = Buffer.alloc(1);
 
 export interface KeyspaceCollectorDeps extends BackgroundDeps {
   readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
@@ -51,34 +48,14 @@ interface Pass {
   compaction: { readonly range: StoreRange; readonly settleCount: number } | undefined;
 }
 
-export class KeyspaceCollector {
-  readonly #deps: KeyspaceCollectorDeps;
-  readonly #rounds: BackgroundRounds;
+export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   readonly #turns: SlotTurns;
   #passes = new WeakMap<SlotSpace, Pass>();
   readonly #value = new View();
 
   constructor(deps: KeyspaceCollectorDeps) {
-    this.#deps = deps;
+    super(deps, REST_MS);
     this.#turns = new SlotTurns(deps.spaces, (space) => this.#hasWork(space));
-    this.#rounds = new BackgroundRounds(deps.clock, {
-      restMs: REST_MS,
-      turn: () => this.#turn(),
-      failed: (error) => this.#failed(error),
-    });
-  }
-
-  start(): void {
-    this.#rounds.start();
-  }
-
-  async stop(): Promise<void> {
-    await this.#rounds.stop();
-  }
-
-  /** One round. Answers whether nothing is left that can be done before the next flush. */
-  collect(): Promise<boolean> {
-    return this.#rounds.run();
   }
 
   #hasWork(space: SlotSpace): boolean {
@@ -96,14 +73,14 @@ export class KeyspaceCollector {
     return pass?.generation === space.generation ? pass : undefined;
   }
 
-  async #turn(): Promise<boolean> {
-    const space = this.#deps.isBehind() ? undefined : this.#turns.next();
+  protected async turn(): Promise<boolean> {
+    const space = this.deps.isBehind() ? undefined : this.#turns.next();
     if (space?.databases === undefined) return false;
     let pass = this.#passOf(space);
     if (pass?.compaction !== undefined) {
       const { range } = pass.compaction;
       pass.compaction = undefined;
-      await this.#deps.store.compact(range);
+      await this.deps.store.compact(range);
       return true;
     }
     if (pass === undefined || isOver(pass)) {
@@ -126,14 +103,14 @@ export class KeyspaceCollector {
 
   /** Deletes the next records of a run. */
   async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
-    const entries = await this.#read(run);
-    const pace = new Pace(this.#deps.clock);
+    const entries = await this.read(run, TURN_RECORDS, TURN_BYTES);
+    const pace = new Pace(this.deps.clock);
     for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
       await this.#remove(space, pass.generation, entries.slice(at, at + GROUP_RECORDS));
       if (pace.isDue(at + GROUP_RECORDS - 1)) await pace.nextTurn();
     }
     const last = entries.at(-1);
-    pass.run = last && { gte: Buffer.concat([last.key, LOWEST]), lt: run.lt };
+    pass.run = last && { gte: keyBehind(last.key), lt: run.lt };
     pass.uncompacted ??= { gte: run.gte, sizeBytes: 0 };
     for (const { key, value } of entries) pass.uncompacted.sizeBytes += key.length + value.length;
     const { gte, sizeBytes } = pass.uncompacted;
@@ -144,18 +121,9 @@ export class KeyspaceCollector {
     pass.compaction = { range: { gte, lt: pass.run?.gte ?? run.lt }, settleCount: space.settleCount + 2 };
   }
 
-  async #read(range: StoreRange): Promise<readonly StoreEntry[]> {
-    const iterator = this.#deps.store.iterate({ ...range, limit: TURN_RECORDS });
-    try {
-      return await iterator.next(TURN_RECORDS, TURN_BYTES);
-    } finally {
-      await iterator.close();
-    }
-  }
-
   async #remove(space: SlotSpace, generation: Generation, entries: readonly StoreEntry[]): Promise<void> {
-    while (space.generation === generation && !space.isDropped && !this.#rounds.isStopped) {
-      const tx = this.#deps.begin(space, space.nowMs, 0);
+    while (space.generation === generation && !space.isDropped && !this.isStopped) {
+      const tx = this.deps.begin(space, space.nowMs, 0);
       // These records were read a moment ago, so reading them again does not wait for the disk.
       tx.readSynchronously();
       try {
@@ -180,9 +148,8 @@ export class KeyspaceCollector {
     tx.deleteRecord(key, start, key.length);
   }
 
-  #failed(error: unknown): void {
+  protected forgetProgress(): void {
     this.#passes = new WeakMap();
-    if (!(error instanceof OperatingError) || isStoreDamage(error)) this.#deps.fatal(error);
   }
 }
 

@@ -89,7 +89,7 @@ it.each(["XRANGE s (7 +", "XREVRANGE s 4900 - COUNT 4500"])("%s runs in steps, a
     await node.run(0, ...write.split(" "));
     await node.endTurn();
     await node.plane.save();
-    await node.plane.engine.garbage.collect();
+    await node.plane.engine.garbage.runRound();
   }
   expect(run.isOver).toBe(false);
   expect((await run.finish()) === wanted).toBe(true);
@@ -100,7 +100,7 @@ it("both trees of a stream that expires are collected", async () => {
   const { engine } = node.plane;
   const countPages = async () => {
     await node.plane.save();
-    while (!(await engine.garbage.collect()));
+    while (!(await engine.garbage.runRound()));
     const all = { gte: generationRange(1).gte, lt: generationRange(1000).lt };
     return (await node.disk.store.iterate(all).next(1000)).filter(({ key }) => key[8] === KIND_PAGE).length;
   };
@@ -110,6 +110,6 @@ it("both trees of a stream that expires are collected", async () => {
   await node.clock.advance(20);
   await node.run(0, "SET", "later", 1);
   await node.endTurn();
-  await engine.expirer.expire();
+  await engine.expirer.runRound();
   expect(await countPages()).toBe(0);
 });

@@ -116,7 +116,7 @@ class Scenario {
 
   async #collect(): Promise<void> {
     const { garbage, keyspaces } = this.harness.engine;
-    for (const collector of [keyspaces, garbage]) await collector.collect().catch(expectFullOrClosed);
+    for (const collector of [keyspaces, garbage]) await collector.runRound().catch(expectFullOrClosed);
   }
 
   /**
@@ -281,7 +281,7 @@ test("a slot is opened with the data of its own replica only", async () => {
   const space = next.engine.openSlot(SLOT, 2);
   expect([space.keyCount, space.appliedIndex]).toEqual([0, 0]);
   await next.engine.flusher.flushAll();
-  while (!(await next.engine.garbage.collect()));
+  while (!(await next.engine.garbage.runRound()));
   expect(next.engine.garbage.deletedCount).toBe(1);
   await next.close();
 });
@@ -300,7 +300,7 @@ test("a dropped slot is gone, and its keys are collected, also after a crash", a
   await harness.store.close();
   const next = await EngineHarness.open({ store: harness.store });
   expect(next.engine.storedSlots()).toEqual([]);
-  while (!(await next.engine.garbage.collect()));
+  while (!(await next.engine.garbage.runRound()));
   expect(next.engine.garbage.deletedCount).toBe(100);
   expect(next.space.keyCount).toBe(0);
   await next.close();

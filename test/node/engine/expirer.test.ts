@@ -33,7 +33,7 @@ async function stored(harness: EngineHarness, kind: number): Promise<number> {
 }
 
 async function expireAll(harness: EngineHarness): Promise<void> {
-  await harness.engine.expirer.expire();
+  await harness.engine.expirer.runRound();
   await harness.engine.flusher.flushAll();
 }
 
@@ -45,7 +45,7 @@ for (const cacheBytes of [TINY_CACHE_BYTES, 1 << 26]) {
       for (let i = 0; i < 300; i++) writeExpiring(tx, `k${i}`, { expireAtMs: 1000 + i });
     });
     await harness.engine.flusher.flushAll();
-    await harness.engine.expirer.expire();
+    await harness.engine.expirer.runRound();
     expect(harness.engine.expirer.expiredCount).toBe(0);
     harness.space.advanceTime(1099);
     await expireAll(harness);
@@ -107,7 +107,7 @@ test("removes what expires before its first flush, and what of it is frozen", as
     writeExpiring(tx, "stays", { expireAtMs: 0 });
   });
   harness.space.advanceTime(1099);
-  await harness.engine.expirer.expire();
+  await harness.engine.expirer.runRound();
   expect([harness.engine.expirer.expiredCount, harness.space.keyCount, harness.space.expiringCount]).toEqual([
     100, 201, 200,
   ]);
@@ -118,7 +118,7 @@ test("removes what expires before its first flush, and what of it is frozen", as
   expect(harness.space.frozen?.phase).toBe("held");
   await harness.run((tx) => writeExpiring(tx, "k150", { expireAtMs: 9000 }));
   harness.space.advanceTime(1199);
-  await harness.engine.expirer.expire();
+  await harness.engine.expirer.runRound();
   expect([harness.space.keyCount, await stored(harness, 1)]).toEqual([102, 0]);
   ceiling = Number.POSITIVE_INFINITY;
   harness.space.advanceTime(5000);
@@ -164,7 +164,7 @@ test("a removal that was not flushed is repeated after a crash", async () => {
   await harness.run((tx) => writeExpiring(tx, "k", { expireAtMs: 1000 }));
   harness.space.advanceTime(2000);
   await harness.engine.flusher.flushAll();
-  await harness.engine.expirer.expire();
+  await harness.engine.expirer.runRound();
   expect(harness.space.keyCount).toBe(0);
   const next = await harness.crash();
   expect(next.space.keyCount).toBe(1);
@@ -185,7 +185,7 @@ test("the trees of an expired collection are collected", async () => {
   harness.space.advanceTime(1000);
   await expireAll(harness);
   expect(await stored(harness, 4)).toBe(2);
-  while (!(await harness.engine.garbage.collect()));
+  while (!(await harness.engine.garbage.runRound()));
   expect([await stored(harness, 2), await stored(harness, 4)]).toEqual([0, 0]);
   await harness.close();
 });
@@ -201,7 +201,7 @@ test("a slot that always has more due holds up no other", async () => {
   await engine.flusher.flushAll();
   for (const each of [space, other]) each.advanceTime(2000);
   harness.store.faults.delayRead = async () => harness.clock.advance(5);
-  expect(await engine.expirer.expire()).toBe(false);
+  expect(await engine.expirer.runRound()).toBe(false);
   expect(other.keyCount).toBe(0);
   expect(space.keyCount).toBeGreaterThan(0);
   harness.store.faults.delayRead = async () => {};
@@ -230,9 +230,9 @@ for (const when of ["while the index is read", "between two rounds"]) {
       await engine.flusher.flushAll();
     };
     store.faults.delayRead = isBetween ? async () => harness.clock.advance(100) : writeLate;
-    expect(await engine.expirer.expire()).toBe(!isBetween);
+    expect(await engine.expirer.runRound()).toBe(!isBetween);
     if (isBetween) await writeLate();
-    while (!(await engine.expirer.expire()));
+    while (!(await engine.expirer.runRound()));
     expect(space.keyCount).toBe(0);
     await harness.close();
   });

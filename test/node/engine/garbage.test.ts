@@ -30,14 +30,14 @@ test("a discarded tree is deleted in rounds, also after a crash in the middle", 
   await harness.run((tx) => tx.discardTree(tree));
   await harness.engine.flusher.flushAll();
   slowDown(harness);
-  expect(await harness.engine.garbage.collect()).toBe(false);
+  expect(await harness.engine.garbage.runRound()).toBe(false);
   const left = await storedCount(harness);
   expect(left).toBeGreaterThan(100);
   expect(left).toBeLessThan(5000);
   expect(harness.space.sizeBytes).toBeLessThan(sizeBytes);
   const next = await harness.crash();
   expect(next.space.keyCount).toBe(0);
-  while (!(await next.engine.garbage.collect()));
+  while (!(await next.engine.garbage.runRound()));
   // The slot record and the counters.
   expect(await storedCount(next)).toBe(2);
   await next.close();
@@ -64,7 +64,7 @@ test("FLUSHDB is immediate; its records are deleted from cache and database late
   expect(harness.space.keyCount).toBe(0);
   await harness.run((tx) => writeText(tx, "new", "x"));
   await harness.engine.flusher.flushAll();
-  while (!(await harness.engine.garbage.collect()));
+  while (!(await harness.engine.garbage.runRound()));
   expect(harness.engine.stats.cacheEntries).toBe(1);
   expect(await storedCount(harness)).toBe(3);
   await harness.close();
@@ -75,9 +75,9 @@ test("FLUSHDB: what the database is told of after a look at it is deleted too", 
   await harness.run((tx) => writeText(tx, "k", "x"));
   await harness.engine.flusher.flushAll();
   await harness.run((tx) => tx.flushAll());
-  await harness.engine.garbage.collect();
+  await harness.engine.garbage.runRound();
   await harness.engine.flusher.flushAll();
-  while (!(await harness.engine.garbage.collect()));
+  while (!(await harness.engine.garbage.runRound()));
   // The slot record and the counters.
   expect(await storedCount(harness)).toBe(2);
   await harness.close();
@@ -99,7 +99,7 @@ test("a FLUSHDB that a full disk refused and has nevertheless, and that is repla
   await harness.run((tx) => tx.flushAll());
   await write();
   await engine.flusher.flushAll();
-  while (!(await engine.garbage.collect()));
+  while (!(await engine.garbage.runRound()));
   // The record, the slot record and the counters.
   expect(await storedCount(harness)).toBe(3);
   await harness.close();
@@ -153,10 +153,10 @@ test("neither another slot nor what FLUSHDB left waits for a large tree, which i
   await engine.flusher.flushAll();
   slowDown(harness);
   const reads = vi.spyOn(store, "iterate");
-  expect(await engine.garbage.collect()).toBe(false);
+  expect(await engine.garbage.runRound()).toBe(false);
   expect(other.sizeBytes).toBe(0);
   expect(await store.iterate(generationRange(generation)).next(1)).toEqual([]);
-  while (!(await engine.garbage.collect()));
+  while (!(await engine.garbage.runRound()));
   expect(space.sizeBytes).toBe(0);
   const starts = reads.mock.calls.map(([{ gte }]) => gte.toString("hex")).filter((gte) => gte.slice(16, 18) === "02");
   expect(new Set(starts).size).toBe(starts.length);
@@ -174,7 +174,7 @@ test("a slot's size is that of what it holds, whatever was changed and dropped b
     });
     await harness.run((tx) => tx.discardTree(tree));
     await harness.engine.flusher.flushAll();
-    while (!(await harness.engine.garbage.collect()));
+    while (!(await harness.engine.garbage.runRound()));
     expect(harness.space.sizeBytes).toBe(0);
   }
   await harness.engine.flusher.flushAll();
@@ -193,13 +193,13 @@ test("a crash while a tree is deleted leaves the slot's size as it is, and no pa
   await harness.engine.flusher.flushAll();
   slowDown(harness);
   write.mockClear();
-  expect(await harness.engine.garbage.collect()).toBe(false);
+  expect(await harness.engine.garbage.runRound()).toBe(false);
   // A later batch may be there after a loss of power, and an earlier one not, unless that was synced.
   expect(write.mock.calls.map(([, { sync }]) => sync)).not.toContain(false);
   const left = harness.space.sizeBytes;
   const next = await harness.crash();
   expect(next.space.sizeBytes).toBe(left);
-  while (!(await next.engine.garbage.collect()));
+  while (!(await next.engine.garbage.runRound()));
   expect(next.space.sizeBytes).toBeLessThan(100);
   expect(next.space.sizeBytes).toBeGreaterThan(0);
   await next.close();
@@ -218,7 +218,7 @@ test.each([
   await store.write(batch, { sync: true });
   const compact = vi.spyOn(store, "compact");
   await engine.dropSlot(space.table, space.slot);
-  while (!(await engine.garbage.collect()));
+  while (!(await engine.garbage.runRound()));
   const range = generationRange(space.generation);
   expect((await store.iterate(range).next(1)).length).toBe(0);
   expect(compact.mock.calls).toEqual(new Array(compactCount).fill([range]));

@@ -11,7 +11,7 @@ const start = (disk = new TestDisk()) => new TestDataPlane(disk, { cacheBytes: 2
 
 async function countStored(node: TestDataPlane): Promise<number> {
   await node.plane.save();
-  while (!(await node.plane.engine.garbage.collect()));
+  while (!(await node.plane.engine.garbage.runRound()));
   return (await node.disk.store.iterate({ gte: Buffer.alloc(1), lt: Buffer.of(255) }).next(100_000)).length;
 }
 

@@ -35,7 +35,7 @@ function countOf(harness: EngineHarness, database: number): Promise<number[]> {
 async function collectAll({ engine }: EngineHarness): Promise<void> {
   for (const collector of [engine.keyspaces, engine.keyspaces, engine.garbage]) {
     await engine.flusher.flushAll();
-    while (!(await collector.collect()));
+    while (!(await collector.runRound()));
   }
 }
 
@@ -61,7 +61,7 @@ test.each([
     const { dirtyBytes } = harness.engine.stats;
     await flush(harness, flushed);
     expect(harness.engine.stats.dirtyBytes).toBe(dirtyBytes);
-    await harness.engine.keyspaces.collect();
+    await harness.engine.keyspaces.runRound();
   }
   await collectAll(harness);
   expect({ keys: await storedKeys(harness), sizeBytes: harness.space.sizeBytes }).toEqual(before);
@@ -77,14 +77,14 @@ test("the work goes on after a crash, and a flush that is taken back loses nothi
   await fill(harness, 1);
   await harness.engine.flusher.flushAll();
   await flush(harness, 1);
-  await harness.engine.keyspaces.collect();
+  await harness.engine.keyspaces.runRound();
   expect(harness.space.keyCount).toBe(0);
   await harness.engine.revert(harness.space);
   await collectAll(harness);
   expect(await countOf(harness, 1)).toEqual([102, 50, 102]);
   await flush(harness, 1);
   await harness.engine.flusher.flushAll();
-  await harness.engine.keyspaces.collect();
+  await harness.engine.keyspaces.runRound();
   harness = await harness.crash();
   expect(harness.space.abandonedCount).toBe(102);
   await collectAll(harness);
@@ -102,7 +102,7 @@ test("a key space that belongs to a database again while its records are read is
     const next = (count: number) => harness.engine.revert(harness.space).then(() => iterator.next(count));
     return { next, close: () => iterator.close() };
   });
-  await harness.engine.keyspaces.collect();
+  await harness.engine.keyspaces.runRound();
   expect(spy).toHaveBeenCalled();
   expect(await countOf(harness, 1)).toEqual([102, 50, 102]);
 });
@@ -116,7 +116,7 @@ test("much that was deleted is compacted once the database has the deletions", a
   await flush(harness, 3);
   await harness.engine.flusher.flushAll();
   const compact = vi.spyOn(harness.store, "compact");
-  await harness.engine.keyspaces.collect();
+  await harness.engine.keyspaces.runRound();
   expect([harness.space.keyCount, compact.mock.calls.length]).toEqual([0, 0]);
   await collectAll(harness);
   expect([await storedKeys(harness), compact.mock.calls.length]).toEqual([[], 1]);
@@ -146,7 +146,7 @@ test("the expirer names the database that a key is in by now, and none that was 
   await harness.run((tx) => tx.swapDatabases(1, 9));
   await flush(harness, 2);
   harness.space.advanceTime(harness.nowMs + 100_000);
-  await expirer.expire();
+  await expirer.runRound();
   expect([told.sort(), expirer.expiredCount]).toEqual([["0 key 1", "3 key 1", "9 key 1"], 3]);
   expect([await countOf(harness, 9), harness.space.expiringCount]).toEqual([[3, 0, 3], 0]);
 });

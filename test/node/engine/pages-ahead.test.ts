@@ -24,7 +24,7 @@ async function startWithDirtyValue(storedKey: string | undefined): Promise<TestD
 
 async function collect({ plane }: TestDataPlane): Promise<void> {
   await plane.save();
-  while (!(await plane.engine.garbage.collect()));
+  while (!(await plane.engine.garbage.runRound()));
 }
 
 async function countStored({ disk }: TestDataPlane): Promise<number> {

@@ -44,7 +44,7 @@ async function change(node: TestDataPlane, random: Prng, count: number): Promise
       random.nextBelow(8) === 0 ? ["FLUSHALL"] : ["FLUSHDB"],
     ]);
     await runIn(node, pick(DATABASES), ...command);
-    if (i % 7 === 6) await node.plane.engine.keyspaces.collect();
+    if (i % 7 === 6) await node.plane.engine.keyspaces.runRound();
   }
 }
 
@@ -88,7 +88,7 @@ test.each(seeds({ first: 1, count: 4 }))("every way to a slot's state gives the 
     await leader.endTurn();
     await catchUp(leader, byLog);
     await (end === undefined ? catchUp(leader, bySnapshot) : copy(leader, bySnapshot, end));
-    await bySnapshot.plane.engine.keyspaces.collect();
+    await bySnapshot.plane.engine.keyspaces.runRound();
   }
   const expected = await contents(leader);
   leader = await start(await leader.die(seed));
@@ -98,7 +98,7 @@ test.each(seeds({ first: 1, count: 4 }))("every way to a slot's state gives the 
     expect(await follower.replica(0).digest()).toBe(digest);
     await follower.replica(0).becomeLeader(9);
     expect(await contents(follower)).toEqual(expected);
-    await follower.plane.engine.keyspaces.collect();
+    await follower.plane.engine.keyspaces.runRound();
     expect([follower.plane.engine.slot(1, 0)?.abandonedCount, follower.fatals]).toEqual([0, []]);
   }
 });

@@ -82,9 +82,9 @@ test.each(
       await node.endTurn();
       await node.clock.advance(2);
       if (random.nextBelow(2) === 0) continue;
-      await engine.expirer.expire();
+      await engine.expirer.runRound();
       await node.plane.save();
-      await engine.garbage.collect();
+      await engine.garbage.runRound();
     }
     for (const { run, wanted } of runs) expect((await run.finish()) === wanted).toBe(true);
     expect([engine.stats.openValues, node.fatals]).toEqual([0, []]);

@@ -21,7 +21,7 @@ async function start(cacheBytes = 32 * MIB, disk = new TestDisk()) {
 async function stateOf({ node, shard, engine }: Awaited<ReturnType<typeof start>>) {
   await node.endTurn();
   const digest = await node.replica(0).digest();
-  while (!(await engine.garbage.collect()));
+  while (!(await engine.garbage.runRound()));
   const { nextTreeId, keyCount, expiringCount, sizeBytes } = engine.slot(TABLE, 0) ?? {};
   const { openValues, dirtyBytes } = engine.stats;
   return {

@@ -220,7 +220,7 @@ test("a snapshot brings no pages that nobody collects", async () => {
   await (await install(leader.replica(0), follower.replica(0))).sink.commit();
   for (const node of [leader, follower]) {
     const { garbage } = node.plane.engine;
-    while (!(await garbage.collect()));
+    while (!(await garbage.runRound()));
     expect(garbage.deletedCount).toBeGreaterThan(10);
   }
   expect(await pageCount(follower)).toBe(await pageCount(leader));
