@@ -159,10 +159,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
 
   /** Closes what is idle or over its limits. To be called about once a second. */
   sweep(nowMs: number, idleMs: number): void {
-    const isWaiting = this.blocking?.isBlocked || this.session.isSubscribed || this.session.isMonitor;
+    const awaitsReply = this.blocking?.isBlocked || (!this.queue.isEmpty && this.#output.unsentBytes === 0);
+    const isWaiting = awaitsReply || this.session.isSubscribed || this.session.isMonitor;
     const isIdle = idleMs > 0 && !isWaiting && nowMs - this.lastActiveMs > idleMs;
     if (isIdle) this.close("idle for longer than the parameter timeout allows");
-    else this.#checkOutput(nowMs);
+    else this.#checkOutput();
     if (this.#state !== "closed") this.#memory.note();
   }
 
@@ -249,7 +250,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (lapse !== undefined) this.queue.putBack(output.takeClaimed(reply, lapse.claims));
     output.write(reply, error);
     if (this.queue.hasUnlogged) this.queue.settle(error, lapse);
-    if (!this.#checkOutput(this.lastActiveMs)) return;
+    if (!this.#checkOutput()) return;
     this.#memory.note();
     if (!this.queue.isEmpty) this.session.lane.goOn();
     if (this.#isDraining && !this.#hasEnded && (this.#isAnswered || this.blocking?.isBlocked)) this.#onEnd();
@@ -423,9 +424,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   }
 
   /** False where the client had to be closed. */
-  #checkOutput(nowMs: number): boolean {
+  #checkOutput(): boolean {
     const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
-    const why = this.#guard.check(outputBytes, this.#deps.outputLimits(this.session), nowMs);
+    const why = this.#guard.check(outputBytes, this.#deps.outputLimits(this.session), this.#deps.clock);
     if (why !== undefined) this.close(why);
     return why === undefined;
   }

@@ -3,6 +3,7 @@
  * being read (HIGH_WATER_BYTES), so only single replies can go further, and these limits end what never drains.
  */
 
+import type { Clock } from "../base/clock.ts";
 import { replyLimit } from "../resp/limits.ts";
 
 export interface OutputLimits {
@@ -44,13 +45,14 @@ export const HIGH_WATER_BYTES = 1024 * 1024;
 export class OutputGuard {
   #softSinceMs = -1;
 
-  /** Undefined, or why the client must be closed. */
-  check(unsentBytes: number, limits: OutputLimits, nowMs: number): string | undefined {
+  /** Undefined, or why the client must be closed. The clock is read only above the soft limit. */
+  check(unsentBytes: number, limits: OutputLimits, clock: Pick<Clock, "monotonicMs">): string | undefined {
     if (limits.hardBytes > 0 && unsentBytes > limits.hardBytes) return "output buffer beyond its hard limit";
     if (limits.softBytes === 0 || unsentBytes <= limits.softBytes) {
       this.#softSinceMs = -1;
       return undefined;
     }
+    const nowMs = clock.monotonicMs();
     if (this.#softSinceMs < 0) this.#softSinceMs = nowMs;
     const isLong = nowMs - this.#softSinceMs >= 1000 * limits.softSeconds;
     return isLong ? "output buffer beyond its soft limit for too long" : undefined;

@@ -1,10 +1,11 @@
 /** What bounds the memory of clients, each with its outcome when it is reached (docs/reference/limits.md). */
 
 import { connect } from "node:net";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import type { Client } from "../../../node/clients/client.ts";
 import { OutputGuard } from "../../../node/clients/output-limits.ts";
 import { command, Harness, type HarnessOptions, type RawClient } from "../../support/server-harness.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
@@ -186,17 +187,30 @@ it("the replies to a client on their way from peers that pass the output limit c
   await isServed(own);
 });
 
+it("a client that waits for its reply is not idle", async () => {
+  const clock = new VirtualClock();
+  const own = await new Harness({ clock, server: { idleSeconds: 5 } }).start();
+  onTestFinished(() => own.stop());
+  const client = await own.raw();
+  await client.send(command("PING") + command("DEBUG", "SLEEP", 10)).expect("+PONG\r\n");
+  await clock.advanceAsync(11_000);
+  await client.expect("+OK\r\n");
+  await clock.advanceAsync(6000);
+  await client.closed();
+});
+
 it("the soft limit closes what stays above it for its time, and only that", () => {
   const limits = { hardBytes: 1000, softBytes: 100, softSeconds: 2 };
   const guard = new OutputGuard();
-  expect(guard.check(101, limits, 0)).toBeUndefined();
-  expect(guard.check(500, limits, 1999)).toBeUndefined();
-  expect(guard.check(100, limits, 1999)).toBeUndefined();
-  expect(guard.check(101, limits, 2000)).toBeUndefined();
-  expect(guard.check(101, limits, 3999)).toBeUndefined();
-  expect(guard.check(101, limits, 4000)).toMatch(/soft limit/);
-  expect(guard.check(1001, limits, 4000)).toMatch(/hard limit/);
-  expect(guard.check(10_000, { hardBytes: 0, softBytes: 0, softSeconds: 0 }, 9000)).toBeUndefined();
+  const at = (nowMs: number) => ({ monotonicMs: () => nowMs });
+  expect(guard.check(101, limits, at(0))).toBeUndefined();
+  expect(guard.check(500, limits, at(1999))).toBeUndefined();
+  expect(guard.check(100, limits, at(1999))).toBeUndefined();
+  expect(guard.check(101, limits, at(2000))).toBeUndefined();
+  expect(guard.check(101, limits, at(3999))).toBeUndefined();
+  expect(guard.check(101, limits, at(4000))).toMatch(/soft limit/);
+  expect(guard.check(1001, limits, at(4000))).toMatch(/hard limit/);
+  expect(guard.check(10_000, { hardBytes: 0, softBytes: 0, softSeconds: 0 }, at(9000))).toBeUndefined();
 });
 
 it("the soft limit closes a client that does not read, by CONFIG SET while it runs", async () => {
