@@ -14,7 +14,10 @@ import { protocolError } from "../wire/protocol-error.ts";
 const CONFIRM_EVERY_BYTES = 256 * 1024;
 /** With more unconfirmed bytes than this, senders that can wait do so. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
-/** With more than this, messages are dropped. It is half of what a link queues, so that forwards keep their room. */
+/**
+ * With more than this behind the message that has filled the window, messages are dropped. It is half of what a link
+ * queues, so that forwards keep their room.
+ */
 const MAX_UNCONFIRMED_BYTES = 32 * 1024 * 1024;
 /** Counted for each message beside its payload: its frame, and the record of its question. */
 const MESSAGE_BYTES = 64;
@@ -41,6 +44,8 @@ export class ToldPeer {
   #sentBytes = 0;
   #askedBytes = 0;
   #confirmedBytes = 0;
+  /** All that was sent up to the last message that found the window open. One message may be larger than the limit. */
+  #admittedBytes = 0;
   #silentMs = 0;
   #isMissed = false;
 
@@ -50,7 +55,11 @@ export class ToldPeer {
 
   /** False while it lives and is behind. */
   get hasRoom(): boolean {
-    return this.#isMissed || this.#sentBytes - this.#confirmedBytes <= WINDOW_BYTES;
+    return this.#isMissed || this.#isWindowOpen;
+  }
+
+  get #isWindowOpen(): boolean {
+    return this.#sentBytes - this.#confirmedBytes <= WINDOW_BYTES;
   }
 
   get isCaughtUp(): boolean {
@@ -59,12 +68,14 @@ export class ToldPeer {
 
   /** False where the message was dropped. `take` may be called before this returns. */
   send(topic: number, payload: Buffer, take?: TakeAnswer): boolean {
-    this.hasGap ||= this.#sentBytes - this.#confirmedBytes > MAX_UNCONFIRMED_BYTES;
+    this.hasGap ||= this.#sentBytes - Math.max(this.#confirmedBytes, this.#admittedBytes) > MAX_UNCONFIRMED_BYTES;
     if (this.hasGap) {
       take?.(undefined);
       return false;
     }
+    const isAdmitted = this.#isWindowOpen;
     if (!this.isGreeting) this.#sentBytes += payload.length + MESSAGE_BYTES;
+    if (isAdmitted) this.#admittedBytes = this.#sentBytes;
     const isAsked = take !== undefined || this.#sentBytes - this.#askedBytes >= CONFIRM_EVERY_BYTES;
     if (isAsked) {
       this.#lastId = (this.#lastId % MAX_ID) + 1;

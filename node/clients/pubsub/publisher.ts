@@ -4,7 +4,7 @@
  *
  * Invariants
  * 1. What one table publishes at this node reaches each listener in that order, at most once.
- * 2. A PUBLISH is not answered while a living node that it went to is behind.
+ * 2. A PUBLISH is not sent while a living node that it goes to is behind. So no number of clients makes the bus drop one.
  */
 
 import type { Backlog } from "../../calls/backlog.ts";
@@ -86,27 +86,33 @@ export class Publisher {
   }
 
   #publishNow(table: TableId, publication: Publication): Published | Promise<Published> {
-    const audiences = this.#send(table, publication);
-    this.#local.flush();
+    const audiences = this.#findAudiences(table, publication);
     if (audiences === undefined) return TOO_DEAR;
-    const count = countOf(audiences);
-    if (!this.#remote.isBehind(audiences)) return count;
-    return new Promise((resolve) => {
-      const look = () => (this.#remote.isBehind(audiences) ? this.#deps.bus.whenRoom(look) : resolve(count));
-      look();
-    });
+    if (this.#remote.isBehind(audiences)) {
+      return new Promise((resolve) => {
+        const look = () =>
+          this.#remote.isBehind(audiences) ? this.#deps.bus.whenRoom(look) : resolve(this.publish(table, publication));
+        look();
+      });
+    }
+    this.#send(audiences, publication);
+    this.#local.flush();
+    return countOf(audiences);
   }
 
-  /** Undefined where matching was given up; then nobody gets the message. */
-  #send(table: TableId, publication: Publication): readonly Audience[] | undefined {
+  /** Counts the work of matching and of delivering. Undefined where matching was given up; then nobody gets the message. */
+  #findAudiences(table: TableId, publication: Publication): readonly Audience[] | undefined {
     const audiences = this.#match(table, publication);
     const matchSteps = MAX_MATCH_STEPS - this.#work.leftSteps;
     this.#outboxOf(table).spend(MESSAGE_STEPS + matchSteps + DELIVERY_STEPS * countOf(audiences ?? []));
-    if (audiences === undefined || audiences.length === 0) return audiences;
+    return audiences;
+  }
+
+  #send(audiences: readonly Audience[], publication: Publication): void {
+    if (audiences.length === 0) return;
     this.publishedCount++;
     for (const audience of audiences) this.#local.add(audience, publication);
     this.#remote.send(audiences, publication);
-    return audiences;
   }
 
   #match(table: TableId, { channel, isSharded }: Publication): readonly Audience[] | undefined {
@@ -140,7 +146,11 @@ export class Publisher {
       backlog: this.#deps.backlog,
       send: (what) => {
         const publications = "key" in what ? publicationsOf(what, this.#deps.classesOf(table)) : [what];
-        for (const publication of publications) if (this.#send(table, publication) === undefined) this.#droppedCount++;
+        for (const publication of publications) {
+          const audiences = this.#findAudiences(table, publication);
+          if (audiences === undefined) this.#droppedCount++;
+          else this.#send(audiences, publication);
+        }
       },
       onSent: () => {
         this.#local.flush();

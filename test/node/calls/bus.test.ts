@@ -84,9 +84,17 @@ it("waits for a peer that answers heartbeats, and for a silent one until it is m
 it("holds a bounded amount for a peer that does not read, and greets it anew after the gap", () => {
   const { a, topic, heard, deliver } = link();
   const sentCount = Array.from({ length: 50 }, () => topic.tell(B, MIB)).filter(Boolean).length;
-  expect([sentCount, a.hasRoom(B), topic.tell(B, Buffer.from("lost"))]).toEqual([32, false, false]);
+  expect([sentCount, a.hasRoom(B), topic.tell(B, Buffer.from("lost"))]).toEqual([34, false, false]);
   a.whenRoom(() => heard.push("room"));
   deliver();
   expect(heard.slice(-4)).toEqual(["large", "room", "forget", "state"]);
   expect(topic.tell(B, MIB)).toBe(true);
+});
+
+it("drops nothing behind one message that is larger than all that it holds otherwise", () => {
+  const { topic, heard, deliver } = link();
+  topic.tell(B, Buffer.alloc(33 * MIB.length));
+  topic.tell(B, Buffer.from("next"));
+  deliver();
+  expect(heard).toEqual(["state", "large", "next"]);
 });

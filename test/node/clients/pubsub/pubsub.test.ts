@@ -119,12 +119,29 @@ describe("in a cluster", () => {
     const message = "m".repeat(800_000);
     const publisher = (await harness.raw(0)).send(command("publish", "c", message).repeat(6));
     await waitFor(() => nodeAt(0).server.pubsub.publisher.publishedCount === 3, { what: "the window to fill" });
-    await publisher.expect(":1\r\n:1\r\n");
+    await publisher.expect(":1\r\n".repeat(3));
     for (let turn = 0; turn < 20; turn++) await nextTurn();
     expect([publisher.received, nodeAt(0).server.pubsub.publisher.publishedCount]).toEqual(["", 3]);
     release();
-    await publisher.expect(":1\r\n".repeat(4));
+    await publisher.expect(":1\r\n".repeat(3));
     await subscriber.expect(command("message", "c", message).repeat(6));
+  });
+
+  it("many publishers together lose nothing to a node that is behind", async () => {
+    await start({ nodeCount: 2 });
+    await ask(await harness.raw(1), "config", "set", "client-output-buffer-limit", "pubsub 0 0 0");
+    (await listen(1, "subscribe", "c")).socket.pause();
+    const release = harness.links.hold("requests");
+    const publish = Buffer.from(command("publish", "c", "m".repeat(1024 * 1024)));
+    const publishers = await Promise.all(Array.from({ length: 40 }, () => harness.raw(0)));
+    for (const publisher of publishers) publisher.send(publish);
+    const { statistics, pubsub } = nodeAt(0).server;
+    await waitFor(() => statistics.inputBytes === 40 * publish.length, { what: "all to be read" });
+    release();
+    for (const publisher of publishers) await publisher.expect(":1\r\n");
+    expect(pubsub.publisher.droppedCount).toBe(0);
+    await waitFor(() => nodeAt(1).server.pubsub.publisher.deliveredCount === 40, { what: "all messages" });
+    for (const client of nodeAt(1).server.clients.all()) client.close();
   });
 
   it("a message in MULTI arrives when the writes before it can be read", async () => {
@@ -218,6 +235,23 @@ describe("a subscriber", () => {
       await reading.expect(command("message", "c", message));
     }
     expect(count).toBe(":1\r\n");
+  });
+
+  it("has all the seconds of its soft limit, however long ago it sent its last command", async () => {
+    const clock = new VirtualClock();
+    await start({ nodeCount: 1, clock });
+    const publisher = await harness.raw();
+    await ask(publisher, "config", "set", "client-output-buffer-limit", "pubsub 0 1kb 5");
+    (await listen(0, "subscribe", "c")).socket.pause();
+    await clock.advanceAsync(10_000);
+    const message = "m".repeat(1024 * 1024);
+    const { clients } = nodeAt(0).server;
+    const isBehind = () => [...clients.all()].some(({ bufferUse }) => bufferUse.outputBytes > 2 * message.length);
+    while (!isBehind()) await ask(publisher, "publish", "c", message);
+    await clock.advanceAsync(4000);
+    expect(clients.count).toBe(2);
+    await clock.advanceAsync(2000);
+    expect(clients.count).toBe(1);
   });
 });
 
