@@ -44,8 +44,6 @@ class TableScripts {
 
 export class ScriptCache {
   sizeBytes = 0;
-  /** Grows with every flush, so that an answer from before it can be told. */
-  flushCount = 0;
   readonly #tables = new Map<number, TableScripts>();
 
   get count(): number {
@@ -63,8 +61,7 @@ export class ScriptCache {
 
   /** Gives the script that is kept, which is an earlier one if that has the same text. */
   add(table: number, script: Script): Script {
-    const scripts = this.#tables.get(table) ?? new TableScripts();
-    this.#tables.set(table, scripts);
+    const scripts = this.#obtain(table);
     const known = scripts.bySha.get(script.sha);
     if (known !== undefined) {
       known.isLoaded ||= script.isLoaded;
@@ -80,13 +77,24 @@ export class ScriptCache {
   }
 
   flush(table: number): void {
-    this.flushCount++;
     this.sizeBytes -= this.#tables.get(table)?.sizeBytes ?? 0;
     this.#tables.delete(table);
   }
 
+  /** Gives a function that tells whether the table's scripts were flushed since this call. */
+  watchFlushes(table: number): () => boolean {
+    const scripts = this.#obtain(table);
+    return () => this.#tables.get(table) !== scripts;
+  }
+
   keepTables(exists: (table: number) => boolean): void {
     for (const table of this.#tables.keys()) if (!exists(table)) this.flush(table);
+  }
+
+  #obtain(table: number): TableScripts {
+    const scripts = this.#tables.get(table) ?? new TableScripts();
+    this.#tables.set(table, scripts);
+    return scripts;
   }
 
   #evict(): void {

@@ -53,11 +53,9 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
   }
 
   async search(table: number, sha: string): Promise<void> {
-    const { cache } = this.#deps.evals();
-    const { flushCount } = cache;
+    const wasFlushed = this.#deps.evals().cache.watchFlushes(table);
     const [found] = await this.#ask("find", table, { texts: [sha] });
-    if (found !== undefined && cache.flushCount === flushCount)
-      this.#keep(table, found.slice(1), found.startsWith("1"));
+    if (found !== undefined && !wasFlushed()) this.#keep(table, found.slice(1), found.startsWith("1"));
   }
 
   /** Those of the scripts that a living peer has. */

@@ -68,6 +68,20 @@ describe("scripts in a cluster", () => {
     for (const key of KEYS) expect(await ask("evalsha", loaded, "1", key)).toEqual(failure("NOSCRIPT"));
   });
 
+  it("are found at another node although another table flushes its own meanwhile", async () => {
+    await start();
+    const ask = await connect(0);
+    const sha = (await ask("script", "load", "return 1")) as string;
+    const { evals, peers } = nodeAt(0).calls.scripting;
+    evals.flush(tableId(1));
+    for (const flushed of [1, 2]) {
+      const searched = peers.search(tableId(1), sha);
+      evals.flush(tableId(flushed));
+      await searched;
+      expect(evals.cache.bySha(tableId(1), sha) !== undefined).toBe(flushed === 2);
+    }
+  });
+
   it("reach any key where slots lead together, and their own slot elsewhere", async () => {
     await start();
     const script = "redis.call('set', KEYS[1], 1) return redis.call('mset', '{b}', 2, '{k3}', 3)";
