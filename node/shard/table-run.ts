@@ -27,6 +27,7 @@ import { findEffects } from "../commands/slot-effects.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { type SlotTransactions, TrialTransaction } from "../engine/trial-transaction.ts";
+import { INTERNAL_DATABASE } from "../meta/databases.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -143,7 +144,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     if (isOverTable) result = runOverTable(this, { command, argv }, reply);
     else if (slot === SEVERAL_SLOTS) result = this.#runAcross(command, argv, reply);
     else result = this.runIn(isAway ? slot : this.#home.log.slot, { command, argv }, reply);
-    if (!this.#node.traits.of(command).countsLookups) {
+    if (!this.#node.traits.of(command).countsLookups || argv.database === INTERNAL_DATABASE) {
       lookups.found = found;
       lookups.absent = absent;
     }

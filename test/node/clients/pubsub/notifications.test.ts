@@ -104,6 +104,15 @@ describe("events", () => {
     await expectNoMore();
   });
 
+  it("and the counts of hits and misses leave out the keys in which libraries are stored", async () => {
+    const { node, client, expectNoMore } = await start("KEAmn");
+    await client.send(command("fcall", "f", 0)).expect("-ERR Function not found\r\n");
+    const library = "#!lua name=l\nredis.register_function('f', function() return 1 end)";
+    await client.send(command("function", "load", library) + command("fcall", "f", 0)).expect("$1\r\nl\r\n:1\r\n");
+    await expectNoMore();
+    expect(node.plane.executors.keyspace).toEqual({ hits: 0, misses: 0 });
+  });
+
   it("are not published by a follower", async () => {
     const { node, client, expectNoMore } = await start("Ex");
     node.plane.setActiveExpiry(false);
