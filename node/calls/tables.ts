@@ -43,14 +43,15 @@ export class TableView {
   }
 }
 
-/** What a connection sees before any topology is known, or where there is no table `default`. */
-const NO_TABLE = new TableView(0 as TableId, DEFAULT_TABLE, 1);
-NO_TABLE.exists = false;
+/** No table has this id. */
+export const NO_TABLE = 0 as TableId;
 
 export class Tables {
   readonly #byId = new Map<TableId, TableView>();
   readonly #byName = new Map<string, TableView>();
   readonly #listeners: (() => void)[] = [];
+  /** What a connection sees before any topology is known, or where there is no table `default`. */
+  readonly #none = Object.assign(new TableView(NO_TABLE, DEFAULT_TABLE, 1), { exists: false });
   #adminHashes: readonly string[] = [];
   /** Tables that want a password. */
   #lockedCount = 0;
@@ -64,7 +65,10 @@ export class Tables {
     this.#adminHashes = topology.adminPasswordHashes;
     this.#byName.clear();
     this.#lockedCount = 0;
-    for (const view of this.#byId.values()) view.exists = topology.tables.has(view.id);
+    for (const view of [this.#none, ...this.#byId.values()]) {
+      view.exists = topology.tables.has(view.id);
+      view.featureLevel = topology.featureLevel;
+    }
     for (const table of topology.tables.values()) {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, table.slots);
       view.passwordHashes = table.passwordHashes;
@@ -105,7 +109,7 @@ export class Tables {
 
   /** The table `default`; where there is none, one that does not exist. */
   get default(): TableView {
-    return this.#byName.get(DEFAULT_TABLE) ?? NO_TABLE;
+    return this.#byName.get(DEFAULT_TABLE) ?? this.#none;
   }
 
   /** Whom AUTH with this name is for. */

@@ -13,6 +13,7 @@ import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } fr
 import { readDatabase } from "../commands/databases.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { ERRORS } from "../resp/error-texts.ts";
+import type { CommandPlan } from "./command-plan.ts";
 import type { SessionAccess, UserDescription } from "./commands/session.ts";
 
 /** Clients look for the beginning of these: what they are to do instead follows it. */
@@ -101,6 +102,16 @@ export class Access implements SessionAccess {
   /** Whether SELECT would let it into a table. */
   couldEnter(table: TableView | undefined): boolean {
     return this.isAdmin || (table !== undefined && this.#mayEnter(table));
+  }
+
+  /**
+   * The table whose clients may see a command of this connection in MONITOR and SLOWLOG. What the administrator, or a
+   * connection that is nobody's yet, says about itself is no table's business.
+   */
+  audienceOf({ shape, isTransactionControl }: CommandPlan): TableView | undefined {
+    if (shape !== undefined || isTransactionControl) return this.table;
+    const { default: table } = this.#tables;
+    return this.owner ?? (this.#tables.hasLoginBeside(table) ? undefined : table);
   }
 
   /** The tables that `governs` is true for. */

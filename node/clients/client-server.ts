@@ -103,6 +103,7 @@ export class ClientServer implements Service {
     const pause = new ClientPause(clock);
     const slowLog = new SlowLog(clock);
     this.statistics = new Statistics(clock, slowLog);
+    calls.tables.onUpdate(() => this.statistics.keepTables((table) => calls.tables.get(table)?.exists !== false));
     this.clients = new ClientList(clock, pause, { log, idsFrom: options.idsFrom ?? 0 });
     const { clientBytes, limitBytes } = options.memory ?? NO_MEMORY_LIMIT;
     const observers = new Observers({ clock, calls, clients: this.clients, clientBytes });
@@ -189,12 +190,16 @@ export class ClientServer implements Service {
       commands: { list: () => registry.all, named: (name) => registry.named(name.toLowerCase()) },
       subscriberOf: (session) => this.pubsub.subscriberOf(session),
       clientsOf: (session) => this.clients.viewOf(session),
-      slowLogOf: (session) => slowLog.viewOf((table) => session.access.couldEnter(calls.tables.get(table))),
+      slowLogOf: ({ access }) =>
+        slowLog.viewOf({
+          isSeen: (table) => access.couldEnter(calls.tables.get(table)),
+          isOwn: (table) => access.governs(calls.tables.get(table)),
+        }),
       latencyEventsOf: (session) => statistics.latencyEvents.viewOf(() => session.access.table.id),
       trackingOf: (session) => this.observers.trackers.viewOf(session),
       monitorOf: (session) => this.observers.monitors.viewOf(session),
       clusterOf: (session) => createClusterView(calls, () => session.access.table),
-      scriptsOf: (session) => createSessionScripts(calls.scripting, clock, () => session.access.table.id),
+      scriptsOf: (session) => createSessionScripts(calls.scripting, clock, () => session.access.table),
       nodeOf: (session) => createNodeControl(session, { clock, info, saves, node, calls, statistics, plans }),
     };
     return services;

@@ -39,6 +39,10 @@ export class LatencyEvents {
     if (samples.push({ timeSeconds, durationMs }) > MAX_SAMPLES) samples.shift();
   }
 
+  keepTables(exists: (table: TableId) => boolean): void {
+    for (const table of this.#tables.keys()) if (!exists(table)) this.#tables.delete(table);
+  }
+
   viewOf(tableOf: () => TableId): LatencyEventsView {
     const own = () => this.#tables.get(tableOf()) ?? new Map<string, Series>();
     return {

@@ -11,7 +11,7 @@ import type { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Topic } from "../calls/bus.ts";
 import type { Calls } from "../calls/calls.ts";
-import type { TableView } from "../calls/tables.ts";
+import { NO_TABLE, type TableView } from "../calls/tables.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { type MonitorInterest, type MonitorLine, type MonitorMessage, monitorCodec } from "../wire/monitor.ts";
@@ -25,8 +25,6 @@ import type { ClientSession } from "./session.ts";
 const MAX_BATCH_BYTES = 8 * 1024 * 1024;
 /** Counted for each line beside its command. */
 const LINE_BYTES = 64;
-/** In place of a table, for what only the administrator sees. */
-const NO_TABLE = 0 as TableId;
 
 export interface MonitorsDeps {
   readonly clock: Clock;
@@ -39,7 +37,7 @@ export interface MonitorsDeps {
 }
 
 /** Who asked for a command. A command without a table is shown to the administrator alone. */
-export interface CommandSource {
+interface CommandSource {
   readonly table: TableView | undefined;
   readonly name: string;
 }

@@ -13,7 +13,7 @@ import type { ClientList } from "./client-list.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import type { Parameter } from "./config.ts";
 import type { QueuedCommand } from "./exec-reply.ts";
-import { type CommandSource, Monitors } from "./monitors.ts";
+import { Monitors } from "./monitors.ts";
 import { watchScript } from "./script-watch.ts";
 import type { AwaitedCommand } from "./statistics.ts";
 import { Trackers } from "./tracking/trackers.ts";
@@ -46,7 +46,6 @@ export class Observers {
   readonly trackers: Trackers;
   readonly monitors: Monitors;
   readonly #tracking: Tracking;
-  readonly #calls: Calls;
   /** The queued commands of each EXEC that is shown with its reply, since a watch may keep them from running. */
   readonly #watchedExecs = new WeakSet<readonly QueuedCommand[]>();
 
@@ -54,7 +53,6 @@ export class Observers {
     const onChange = () => {
       this.isActive = this.trackers.count > 0 || this.monitors.isActive;
     };
-    this.#calls = deps.calls;
     this.#tracking = new Tracking({ ...deps, limitBytes: Math.min(MAX_TRACKING_BYTES, clientBytes / 8) });
     this.trackers = new Trackers(this.#tracking, deps.clients, onChange);
     this.monitors = new Monitors({ ...deps, limitBytes: Math.min(MAX_MONITOR_BYTES, clientBytes / 8), onChange });
@@ -122,14 +120,8 @@ export class Observers {
       if (!plan.isMonitored) continue;
       // The end of a transaction stands behind the lines of its scripts.
       if (plan.command.name === "select" && commands.length === 1) argv.database = client.session.access.database;
-      monitors.add(this.#sourceOf(client, plan), argv, monitors.place - (plan.isExec ? 0 : laterCount));
+      const source = { table: client.session.access.audienceOf(plan), name: client.address };
+      monitors.add(source, argv, monitors.place - (plan.isExec ? 0 : laterCount));
     }
-  }
-
-  /** What the administrator, or a connection that is nobody's yet, says about itself is no table's business. */
-  #sourceOf({ session: { access }, address: name }: Client, plan: CommandPlan): CommandSource {
-    const { tables } = this.#calls;
-    if (plan.shape !== undefined || plan.isTransactionControl) return { table: access.table, name };
-    return { table: access.owner ?? (tables.hasLoginBeside(tables.default) ? undefined : tables.default), name };
   }
 }

@@ -1,16 +1,19 @@
 /** What connections see of the node's scripts: the port SessionScripts, and lines of INFO. */
 
 import type { Clock } from "../base/clock.ts";
+import { noTableText } from "../calls/refusals.ts";
 import { busyText } from "../calls/scripts/running-scripts.ts";
 import type { Scripting } from "../calls/scripts/scripting.ts";
-import type { TableId } from "../meta/ids.ts";
+import type { TableView } from "../calls/tables.ts";
 import { sizeOfLibrary } from "../scripts/catalog.ts";
 import type { SessionScripts } from "./commands/scripting-port.ts";
 
-export function createSessionScripts(scripting: Scripting, clock: Clock, tableOf: () => TableId): SessionScripts {
+export function createSessionScripts(scripting: Scripting, clock: Clock, viewOf: () => TableView): SessionScripts {
   const { evals, peers, running } = scripting;
+  const tableOf = () => viewOf().id;
+  const refusal = () => (viewOf().exists ? undefined : noTableText(viewOf().name));
   return {
-    load: (body) => evals.add(tableOf(), body, true),
+    load: (body) => refusal() ?? evals.add(tableOf(), body, true),
     exist: async (shas) => {
       const table = tableOf();
       const missing = shas.filter((sha) => evals.cache.bySha(table, sha) === undefined);
@@ -32,7 +35,7 @@ export function createSessionScripts(scripting: Scripting, clock: Clock, tableOf
       if (script !== undefined) {
         return { ...script, running: { ...script, durationMs: Math.floor(clock.monotonicMs() - script.sinceMs) } };
       }
-      const catalog = await scripting.fetchCatalog(tableOf());
+      const catalog = refusal() ?? (await scripting.fetchCatalog(tableOf()));
       if (typeof catalog === "string") return catalog;
       return { running: undefined, libraryCount: catalog.libraries.size, functionCount: catalog.functionCount };
     },

@@ -44,8 +44,8 @@ export class SlowLog {
     this.#clock = clock;
   }
 
-  add(client: Client, command: SlowCommand, elapsedMs: number): void {
-    const { id } = client.session.access.table;
+  add(client: Client, command: SlowCommand & { readonly table: TableId }, elapsedMs: number): void {
+    const id = command.table;
     const log = this.#tables.get(id) ?? { entries: [], sizeBytes: 0 };
     this.#tables.set(id, log);
     const entry = {
@@ -62,8 +62,8 @@ export class SlowLog {
     while (this.#sizeBytes > MAX_BYTES) this.#dropOldest(this.#largest());
   }
 
-  /** The logs of the tables that a connection may see, as one. */
-  viewOf(isSeen: (table: TableId) => boolean): SlowLogView {
+  /** The logs of the tables that a connection may see, as one. It resets only its own. */
+  viewOf({ isSeen, isOwn }: Readonly<Record<"isSeen" | "isOwn", (table: TableId) => boolean>>): SlowLogView {
     const seen = () => [...this.#tables].filter(([table]) => isSeen(table));
     return {
       list: (limit) =>
@@ -74,13 +74,16 @@ export class SlowLog {
       get length() {
         return seen().reduce((sum, [, { entries }]) => sum + entries.length, 0);
       },
-      reset: () => {
-        for (const [table, log] of seen()) {
-          this.#sizeBytes -= log.sizeBytes;
-          this.#tables.delete(table);
-        }
-      },
+      reset: () => this.keepTables((table) => !isOwn(table)),
     };
+  }
+
+  keepTables(isKept: (table: TableId) => boolean): void {
+    for (const [table, log] of this.#tables) {
+      if (isKept(table)) continue;
+      this.#sizeBytes -= log.sizeBytes;
+      this.#tables.delete(table);
+    }
   }
 
   #grow(log: TableLog, byBytes: number): void {

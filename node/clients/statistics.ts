@@ -7,6 +7,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
+import { NO_TABLE } from "../calls/tables.ts";
+import type { TableId } from "../meta/ids.ts";
 import { headerNumber, lineEnd, replyEnd } from "../resp/reply-scan.ts";
 import type { Client } from "./client.ts";
 import type { CommandPlan } from "./command-plan.ts";
@@ -161,7 +163,15 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   noteSlow(client: Client, command: SlowCommand & { readonly plan: CommandPlan }, elapsedMs: number): void {
     const event = command.plan.command.flags.includes("fast") ? "fast-command" : "command";
     this.latencyEvents.add(client.session.access.table.id, event, elapsedMs);
-    if (elapsedMs >= this.#slowLog.thresholdMs) this.#slowLog.add(client, command, elapsedMs);
+    if (elapsedMs < this.#slowLog.thresholdMs) return;
+    const table = client.session.access.audienceOf(command.plan)?.id ?? NO_TABLE;
+    this.#slowLog.add(client, { ...command, table }, elapsedMs);
+  }
+
+  /** Forgets what was slow in deleted tables. */
+  keepTables(exists: (table: TableId) => boolean): void {
+    this.#slowLog.keepTables(exists);
+    this.latencyEvents.keepTables(exists);
   }
 
   /** To be called once a second. */

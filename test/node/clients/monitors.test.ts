@@ -79,6 +79,33 @@ it("shows SLOWLOG and CLIENT LIST of the same tables", async () => {
   }
 });
 
+it("keeps in SLOWLOG, too, what the administrator and a connection before its login say from the tables", async () => {
+  cluster = await new ListeningCluster({ server: { slowLogMicros: 0 } }).start();
+  await cluster.client(0, "CLIENT SETNAME of-orders", "AUTH orders pw");
+  const admin = await cluster.client(0, "AUTH admin root", "ECHO of-admin", "GET of-default");
+  const namesFor = async (client: ListeningClient) =>
+    new Set(JSON.stringify(await client.call("SLOWLOG GET -1")).match(/of-\w+/g));
+  expect(await namesFor(await cluster.client(0))).toEqual(new Set(["of-default"]));
+  expect(await namesFor(admin)).toEqual(new Set(["of-default", "of-admin", "of-orders"]));
+});
+
+it("works for the administrator of a cluster that has no table default", async () => {
+  cluster = await new ListeningCluster({ tables: [{ name: "orders", slots: 4, password: "pw" }] }).start();
+  const monitor = await cluster.client(0, "AUTH admin root", "MONITOR");
+  const admin = await cluster.client(1, "AUTH admin root");
+  await cluster.client(1, "AUTH orders pw", "GET k");
+  expect(await linesOf(monitor, 3)).toContain('[0 orders:@] "GET" "k"');
+  for (const line of ["EVAL return 0", "SCRIPT LOAD return", "FUNCTION STATS", "SUBSCRIBE c", "PUBLISH c m"]) {
+    expect(await admin.call(line), line).toEqual({ error: "ERR table 'default' does not exist" });
+  }
+});
+
+it("waits for its feature level", async () => {
+  cluster = await new ListeningCluster().start();
+  cluster.harness.topology.replace({ featureLevel: 1 });
+  await expect(cluster.client(0, "MONITOR")).rejects.toThrow("wait until all nodes run 0.2.0");
+});
+
 it("has no keys, goes on over a new link, and costs nothing once it has ended", async () => {
   cluster = await new ListeningCluster().start();
   const { nodes, links } = cluster.harness;

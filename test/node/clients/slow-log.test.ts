@@ -63,16 +63,35 @@ it("one table's commands do not push out another's, and are not seen there", asy
   expect(await listSlow(harness, 0, "orders")).toEqual([["SET", "secret", "1"]]);
 });
 
+it("a reset leaves the entries of an open table to that table, and they go when it is deleted", async () => {
+  const tables = [
+    { name: "default", slots: 4 },
+    { name: "orders", slots: 4, password: "pw" },
+  ];
+  harness = await new Harness({ tables, server: { slowLogMicros: 0 } }).start();
+  await (await harness.raw()).send(command("SET", "k", 1)).expect("+OK\r\n");
+  const orders = await harness.raw();
+  await orders.send(command("AUTH", "orders", "pw") + command("SLOWLOG", "RESET")).expect("+OK\r\n+OK\r\n");
+  expect(await listSlow(harness, 0)).toEqual([["SET", "k", "1"]]);
+  const { topology } = harness;
+  const isKept = ([id]: readonly [number, unknown]) => id !== tableId(1);
+  topology.replace({
+    tables: new Map([...topology.value.tables].filter(isKept)),
+    assignments: new Map([...topology.value.assignments].filter(isKept)),
+  });
+  expect(await listSlow(harness, 0, "orders")).toEqual([]);
+});
+
 it("takes a bounded memory, however many tables there are: the largest gives way", () => {
   const log = new SlowLog(new VirtualClock());
   log.maxLength = 100_000;
-  const clientOf = (table: number) =>
-    ({ address: "a:1", session: { access: { table: { id: tableId(table) } }, identity: { name: "" } } }) as Client;
-  log.add(clientOf(1), { argv: Argv.of("GET", "small") }, 1);
-  const large = { argv: Argv.of(...Array.from({ length: 40 }, () => "x".repeat(1000))) };
-  for (let i = 0; i < 10_000; i++) log.add(clientOf(2), large, 1);
-  expect(log.viewOf((table) => table === tableId(1)).length).toBe(1);
-  const kept = log.viewOf((table) => table === tableId(2)).list(100_000);
+  const client = { address: "a:1", session: { identity: { name: "" } } } as Client;
+  const viewOf = (id: number) => log.viewOf({ isSeen: (table) => table === id, isOwn: () => false });
+  log.add(client, { table: tableId(1), argv: Argv.of("GET", "small") }, 1);
+  const large = { table: tableId(2), argv: Argv.of(...Array.from({ length: 40 }, () => "x".repeat(1000))) };
+  for (let i = 0; i < 10_000; i++) log.add(client, large, 1);
+  expect(viewOf(1).length).toBe(1);
+  const kept = viewOf(2).list(100_000);
   expect(kept.length).toBeGreaterThan(1000);
   const sizeBytes = kept.reduce((sum, { args }) => sum + args.reduce((all, arg) => all + arg.length, 0), 0);
   expect(sizeBytes).toBeLessThan(16 * 1024 * 1024);
