@@ -2,6 +2,7 @@
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { PIKA, run } from "../support/local-cluster.ts";
 import { putClusterRequest } from "../support/managers.ts";
@@ -47,11 +48,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     const steps = async () => {
       // From here on the even spread leaves this slot alone.
       await repeatUntilDone("failover", "default/0");
-      const node = await waitFor(async () => {
-        const led = await Promise.all(cluster.nodes.map(keysLedBy));
-        const leaders = cluster.nodes.filter((_, index) => led[index]?.includes(key));
-        return leaders.length === 1 ? leaders[0] : undefined;
-      });
+      const node = await findLeaderOf(key);
       await expectDone("handover", node);
       expect(await cluster.leadsOf(node)).toBe(0);
       await expectDone("handover", node, "--undo");
@@ -87,16 +84,23 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     expect(await Promise.all(results)).toEqual(watches.map(({ watched }) => watched === kept));
   });
 
-  test("leaves a killed node its slots until a person runs pika failover", async () => {
+  test("leaves a killed node its slots until a person runs pika failover, and keeps functions and scripts", async () => {
     await cluster.whenReady(3);
+    const library = "#!lua name=l\nredis.register_function('f', function() return 'called' end)";
+    await cluster.at("a", (redis) => redis.call("FUNCTION", "LOAD", library));
+    const sha = String(await cluster.at("a", (redis) => redis.call("SCRIPT", "LOAD", "return 'run'")));
     await cluster.fill("before the kill");
-    const [node, other] = await cluster.byLeads();
+    // Libraries are data of slot 0.
+    const node = await findLeaderOf(cluster.keys[0] as string);
+    const other = node === "a" ? "b" : "a";
     await cluster.end("SIGKILL", [node]);
     await expect.poll(notes, PATIENT).toContain(`failover.mode is Manual: run \`pika failover ${node}\``);
     await waitFor(async () => !(await cluster.ask((client) => client.node(node))).isAlive);
     expect(await cluster.leadsOf(node)).toBeGreaterThan(0);
     await repeatUntilDone("failover", node);
     await cluster.expectServed(other, "before the kill");
+    const callBoth = (redis: Redis) => Promise.all([redis.call("FCALL", "f", 0), redis.evalsha(sha, 0)]);
+    expect(await cluster.at(other, callBoth)).toEqual(["called", "run"]);
     await cluster.bringBack(node);
   });
 
@@ -127,6 +131,14 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     );
   });
 });
+
+function findLeaderOf(key: string): Promise<string> {
+  return waitFor(async () => {
+    const led = await Promise.all(cluster.nodes.map(keysLedBy));
+    const leaders = cluster.nodes.filter((_, index) => led[index]?.includes(key));
+    return leaders.length === 1 ? leaders[0] : undefined;
+  });
+}
 
 function keysLedBy(name: string): Promise<string[]> {
   return cluster.at(name, async (redis) => {
