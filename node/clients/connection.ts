@@ -289,6 +289,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.#state === "ready") this.#run();
     // What is whole is executed by now.
     if (this.#decoder.heldBytes > 0) {
+      this.#decoder.detach();
       this.#memory.note();
       this.#input.adjust();
     }

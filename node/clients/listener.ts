@@ -9,6 +9,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { poolReads } from "../base/pooled-socket.ts";
 import { errorReply } from "../calls/refusals.ts";
 import { ADMIN_CONNECTIONS, AdminDoor } from "./admin-door.ts";
 import type { ClientList } from "./client-list.ts";
@@ -133,7 +134,7 @@ export class Listener implements Service {
     const { statistics, settings, tls } = this.#deps;
     statistics.connectionCount++;
     const hasPlace = this.#takenCount < settings.maxClients;
-    if (tls.mode === "disabled") this.#admit(socket, hasPlace);
+    if (tls.mode === "disabled") this.#admit(poolReads(socket), hasPlace);
     else this.#gate.enter(socket, hasPlace);
   }
 

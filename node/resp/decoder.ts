@@ -105,6 +105,15 @@ export class Decoder {
     this.#end += chunk.length;
   }
 
+  /** What it holds may stay for long. A chunk that was cut from a pool is copied, so that it does not keep the whole pool. */
+  detach(): void {
+    const shared = this.#buf;
+    if (shared.length === shared.buffer.byteLength) return;
+    this.#buf = Buffer.allocUnsafeSlow(shared.length);
+    shared.copy(this.#buf, 0, 0, this.#end);
+    if (this.argv.buf === shared) this.argv.buf = this.#buf;
+  }
+
   /** Decodes the next command into `argv`. */
   next(): Decoded {
     if (this.error !== "") return "error";

@@ -57,6 +57,21 @@ describe("arrays", () => {
     expect(decoder.bufferedBytes).toBe(0);
   });
 
+  it("lets go of a pool that its chunk was cut from, in a command and behind one", () => {
+    const pool = Buffer.from("....*1\r\n$4\r\nPING\r\n*2\r\n$3\r\nGET\r\n$1\r\n");
+    for (const nextCount of [1, 2]) {
+      const decoder = new Decoder();
+      const shared = Buffer.from(pool);
+      decoder.feed(shared.subarray(4));
+      for (let i = 0; i < nextCount; i++) decoder.next();
+      decoder.detach();
+      shared.fill(0);
+      expect(decoder.argv.text(0)).toBe(nextCount === 1 ? "PING" : "GET");
+      decoder.feed(Buffer.from("k\r\n"));
+      expect([decoder.next(), decoder.argv.text(0), decoder.argv.text(1)]).toEqual(["command", "GET", "k"]);
+    }
+  });
+
   it("ignores empty and negative counts", () => {
     expect(text("*0\r\n*-1\r\n*-10\r\n*1\r\n$4\r\nPING\r\n")).toEqual({ commands: [["PING"]], error: "" });
   });
