@@ -19,7 +19,7 @@ export class Argv {
   count: number;
   /** Start and end of each argument, from `base` on. Longer than that: the room is reused. */
   offsets: Int32Array;
-  /** 0, except in a copy by `shared`. */
+  /** 0, except in one by `shared` or `unfilled`. */
   base = 0;
   /** The numbered database that the command runs in. A command that is made from another must take it over. */
   database = 0;
@@ -47,6 +47,11 @@ export class Argv {
     this.offsets[at] = start;
     this.offsets[at + 1] = end;
     this.count++;
+  }
+
+  set(index: number, start: number, end: number): void {
+    this.offsets[this.base + 2 * index] = start;
+    this.offsets[this.base + 2 * index + 1] = end;
   }
 
   start(index: number): number {
@@ -100,18 +105,8 @@ export class Argv {
    */
   shared(): Argv {
     const { count, offsets, base } = this;
-    const isPooled = count <= MAX_POOLED_ARGUMENTS;
-    if (isPooled && pooledLength + 2 * count > POOL_LENGTH) {
-      pool = new Int32Array(POOL_LENGTH);
-      pooledLength = 0;
-    }
-    const copy = new Argv(this.buf, isPooled ? pool : count);
-    copy.count = count;
+    const copy = Argv.unfilled(this.buf, count);
     copy.database = this.database;
-    if (isPooled) {
-      copy.base = pooledLength;
-      pooledLength += 2 * count;
-    }
     for (let at = 0; at < 2 * count; at++) copy.offsets[copy.base + at] = offsets[base + at] as number;
     return copy;
   }
@@ -121,6 +116,22 @@ export class Argv {
     const derived = Argv.of(...parts);
     derived.database = this.database;
     return derived;
+  }
+
+  /** A short-lived Argv of so many arguments, each of which is still to be `set`. Nothing may be pushed to it. */
+  static unfilled(buf: Buffer, count: number): Argv {
+    const isPooled = count <= MAX_POOLED_ARGUMENTS;
+    if (isPooled && pooledLength + 2 * count > POOL_LENGTH) {
+      pool = new Int32Array(POOL_LENGTH);
+      pooledLength = 0;
+    }
+    const argv = new Argv(buf, isPooled ? pool : count);
+    argv.count = count;
+    if (isPooled) {
+      argv.base = pooledLength;
+      pooledLength += 2 * count;
+    }
+    return argv;
   }
 
   /** An Argv of given parts; strings are UTF-8. For tests, internal commands and rewriting. */

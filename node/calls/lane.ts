@@ -53,7 +53,7 @@ export class Lane implements CallLane, Pace {
   caller = PATIENT_CALLER;
   wasDelayed = false;
   origin: CallOrigin | undefined;
-  /** Of the last call that was executed within `call`. */
+  /** Of the last call that was executed within `call`. A peer's lane keeps none. */
   claim = NO_CLAIM;
   /** Of a peer's lane: the epoch by which its last call was sent. */
   askedEpoch = 0;
@@ -115,7 +115,7 @@ export class Lane implements CallLane, Pace {
     if (needsFollowers(call)) return this.#append(new OpenCall(call, this, "due"));
     const attempt = this.world.local.attempt(call, this, reply);
     if (attempt === "done") {
-      this.claim = claimOf(call);
+      if (this.mayForward) this.claim = claimOf(call);
       if (call.isWrite) this.noteWrite(this.world.routes.epoch);
       return undefined;
     }

@@ -55,7 +55,6 @@ export function writeRunCommand(body: ByteWriter, slot: number, argv: Argv): voi
 
 const readLanes: number[] = [];
 const readSlots: number[] = [];
-let scratch = new Argv();
 
 export const forwardRunCodec: MessageCodec<ForwardRun> = {
   write(out, m) {
@@ -87,16 +86,14 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
 function readCommand(input: ByteReader): Argv {
   const database = readDatabase(input);
   const count = readArgumentCount(input);
-  if (scratch.offsets.length > 64) scratch = new Argv();
-  const argv = scratch;
-  argv.reset(input.buf);
+  const argv = Argv.unfilled(input.buf, count);
   argv.database = database;
   for (let i = 0; i < count; i++) {
     const size = input.byteLength();
-    argv.push(input.at, input.at + size);
+    argv.set(i, input.at, input.at + size);
     input.at += size;
   }
-  return argv.shared();
+  return argv;
 }
 
 /** The replies to the commands `first` and on of a run: one behind the other from `buf[start]` on. */
