@@ -29,7 +29,7 @@ export interface MoveOptions {
   readonly limitMiBps: number | undefined;
 }
 
-interface Shape {
+export interface Shape {
   readonly name: string;
   readonly count: number;
   /** Commands that are sent together. */
@@ -40,8 +40,8 @@ interface Shape {
 }
 
 const SLOTS = 4;
-const [MOVED_KEY = "", ...OTHER_KEYS] = keysOf("default", SLOTS);
-const NO_LIMIT = 10_000;
+export const [MOVED_KEY = "", ...OTHER_KEYS] = keysOf("default", SLOTS);
+export const NO_LIMIT = 10_000;
 const BEFORE_MS = 10_000;
 const DEADLINE_MS = 3_600_000;
 const FIELDS_PER_COMMAND = 1000;
@@ -54,9 +54,8 @@ const COLUMNS = [
 ];
 const DROP_COLUMNS = ["drop: s", "drop: p99 ms", "tables after it, MB"];
 const SMALL_STRING_BYTES = 100;
-const LARGE_STRING_BYTES = 4_000_000;
 
-interface Stage {
+export interface Stage {
   readonly cluster: BenchCluster;
   readonly bystander: BenchCluster;
   readonly manager: ManagerClient;
@@ -88,32 +87,7 @@ export async function benchMoves(options: MoveOptions): Promise<string> {
   return `${METHOD}\n${what}\n\n${tableOf([...COLUMNS, ...DROP_COLUMNS], rows)}\n\n${formatJudgement(judged)}`;
 }
 
-/** Its values compress well, so that both replicas fit a small disk. */
-export async function benchLargeMove(sizeBytes: number): Promise<string> {
-  const keyOf = (number: number) => `{${MOVED_KEY}}${number}`;
-  const text = Array.from({ length: LARGE_STRING_BYTES / 4000 }, () => randomText(400).repeat(10)).join("");
-  const count = Math.ceil(sizeBytes / LARGE_STRING_BYTES);
-  const shape: Shape = {
-    name: `${count} strings of ${LARGE_STRING_BYTES / 1e6} MB`,
-    count,
-    batchCount: 4,
-    write: (number) => (number === 0 ? ["SET", keyOf(0), text] : ["COPY", keyOf(0), keyOf(number)]),
-    check: ["DBSIZE"],
-  };
-  const row = await onStage(shape, async (stage) => {
-    const { cells } = await measureMove(stage, shape, NO_LIMIT);
-    const client = await RespClient.connect((await stage.cluster.roles()).leader.port);
-    for (let number = count - 1; number >= 0; number -= 100)
-      assert((await client.call("GET", keyOf(number))) === text, "each hundredth string is read back whole");
-    client.close();
-    return rowOf(cells);
-  });
-  const what =
-    "The method is that of the section above. The values repeat, so they compress on disk, but not on their way.";
-  return `${what}\n\n${tableOf(COLUMNS, [row])}`;
-}
-
-async function onStage<T>(shape: Shape, measure: (stage: Stage) => Promise<T>): Promise<T> {
+export async function onStage<T>(shape: Shape, measure: (stage: Stage) => Promise<T>): Promise<T> {
   const cluster = new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1 });
   const bystander = new BenchCluster({ nodeCount: 1, slotCount: SLOTS, replicaCount: 1 });
   let manager: ManagerClient | undefined;
@@ -129,11 +103,11 @@ async function onStage<T>(shape: Shape, measure: (stage: Stage) => Promise<T>): 
   }
 }
 
-function rowOf(cells: readonly (string | number)[]): string {
+export function rowOf(cells: readonly (string | number)[]): string {
   return `| ${cells.map((one) => (typeof one === "string" ? one : one.toFixed(one < 20 ? 1 : 0))).join(" | ")} |`;
 }
 
-function tableOf(columns: readonly string[], rows: readonly string[]): string {
+export function tableOf(columns: readonly string[], rows: readonly string[]): string {
   return [rowOf(columns), `|${"---|".repeat(columns.length)}`, ...rows].join("\n");
 }
 
@@ -169,13 +143,13 @@ function shapesOf({ slotBytes, valueBytes, keyCount, fieldCount, stringBytes }: 
 }
 
 /** LevelDB's compression only finds repetitions, so it saves nothing of this. */
-function randomText(length: number): string {
+export function randomText(length: number): string {
   return randomBytes(Math.ceil(length * 0.75))
     .toString("base64")
     .slice(0, length);
 }
 
-async function setLimit(manager: ManagerClient, bandwidthMiBps: number): Promise<void> {
+export async function setLimit(manager: ManagerClient, bandwidthMiBps: number): Promise<void> {
   const { owner, generation, spec } = await manager.cluster();
   assert(owner !== null && spec !== null, "a started cluster has a spec");
   const placement = { ...DEFAULT_PLACEMENT, rebalance: "Manual", bandwidthMiBps } as const;
@@ -198,17 +172,23 @@ async function fill(cluster: BenchCluster, { name, count, batchCount, write }: S
   process.stdout.write(`${name}: filled in ${((performance.now() - fromMs) / 1000).toFixed(0)} s\n`);
 }
 
+/** Asks for the first slot to move to the node that does not have it. */
+export async function beginMove({ cluster, manager }: Stage): Promise<void> {
+  const { leader, other } = await cluster.roles();
+  const [from, to] = await Promise.all([manager.node(leader.name), manager.node(other.name)]);
+  await manager.moveSlot("default", 0, { expectedEpoch: (await manager.cluster()).epoch, from: from.id, to: to.id });
+}
+
 async function measureMove(stage: Stage, shape: Shape, limit: number) {
   const { cluster, manager } = stage;
   await setLimit(manager, limit);
-  const { leader, other } = await cluster.roles();
+  const { other } = await cluster.roles();
   const client = await RespClient.connect(other.port);
   const expected = await client.call(...shape.check);
   const before = await probe(stage, () => pause(BEFORE_MS));
   const megabytes = (await manager.table("default")).bytes / 1e6;
-  const [from, to] = await Promise.all([manager.node(leader.name), manager.node(other.name)]);
   const move = await probe(stage, async () => {
-    await manager.moveSlot("default", 0, { expectedEpoch: (await manager.cluster()).epoch, from: from.id, to: to.id });
+    await beginMove(stage);
     await until(100, async () => !(await manager.table("default")).slots.migrating);
   });
   assert((await cluster.roles()).leader === other, "the slot has moved");
@@ -223,7 +203,7 @@ async function measureMove(stage: Stage, shape: Shape, limit: number) {
   return { cells, rate, ratios };
 }
 
-async function probe({ cluster, bystander }: Stage, work: () => Promise<void>) {
+export async function probe({ cluster, bystander }: Stage, work: () => Promise<void>) {
   const plan: ProbePlan = { nodes: [...bystander.nodes, ...cluster.nodes], keys: OTHER_KEYS };
   const child = fork(join(import.meta.dirname, "large-values-probe.ts"), [JSON.stringify(plan)]);
   try {
@@ -263,7 +243,7 @@ async function untilIdle(cluster: BenchCluster): Promise<void> {
   });
 }
 
-async function until(everyMs: number, isReached: () => Promise<boolean>): Promise<void> {
+export async function until(everyMs: number, isReached: () => Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + DEADLINE_MS;
   do {
     assert(performance.now() < deadlineMs, "each stage of a move ends within an hour");
