@@ -291,7 +291,7 @@ export class Candidacies {
   }
 
   /** Looks how far a fetch is; ends it where it is done, or where nothing comes. */
-  #followUp(candidate: Candidate, nowMs: number): void {
+  #followUp(candidate: Candidate, nowMs: number, copiedSources: ReadonlySet<string>): void {
     const { fetch, log, needsAll } = candidate;
     if (fetch === undefined || candidate.state !== "fetching") return;
     const stream = this.#deps.follower.streamOf(log.table, log.slot);
@@ -299,6 +299,8 @@ export class Candidacies {
     const { isInSync, state } = stream;
     const isMoving = state === "streaming" || state === "copying" || state === "probing" || state === "cutting";
     if (isMoving && (stream.held.isEmpty || log.last.index > fetch.index)) fetch.stalledSinceMs = nowMs;
+    // A snapshot brings parts of transactions, so the other slots wait for it and then bring theirs.
+    if (copiedSources.has(sourceOf(candidate))) fetch.stalledSinceMs = nowMs;
     fetch.index = log.last.index;
     const isAtDeadEnd = this.#deps.follower.gate.isAtDeadEnd(stream);
     if (!isInSync && !isAtDeadEnd && nowMs < fetch.stalledSinceMs + WAIT_MS) return;
@@ -362,8 +364,10 @@ export class Candidacies {
     this.#timer = this.#deps.clock.after(this.#isUnsettled() ? soonMs : LOOK_AT_IDLE_MS, () => {
       this.#timer = undefined;
       const nowMs = this.#deps.clock.monotonicMs();
+      const isCopying = ({ log }: Candidate) => this.#deps.follower.isCopying(log.table, log.slot);
+      const copiedSources = new Set(this.#candidates.values().filter(isCopying).map(sourceOf));
       for (const candidate of this.#candidates.values()) {
-        this.#followUp(candidate, nowMs);
+        this.#followUp(candidate, nowMs, copiedSources);
         this.#decide(candidate);
       }
       this.#tell();
@@ -402,6 +406,11 @@ export class Candidacies {
     if (this.#waiting.length === 0 || this.#isUnsettled()) return;
     for (const wake of this.#waiting.splice(0)) wake();
   }
+}
+
+/** Names the table of a fetch, and the node that it comes from. */
+function sourceOf({ log, fetch }: Candidate): string {
+  return `${log.table}/${fetch?.other.node}`;
 }
 
 function isSameWish(a: CandidateWish, b: CandidateWish): boolean {

@@ -311,7 +311,7 @@ export class FollowerStream {
       onTaken: (chunkCount) => this.#channel?.send("snapshotAck", stream, { chunkCount }),
       onCommitted: () => {
         this.#wantsSnapshot = false;
-        this.#host.gate.noteSnapshot(this.log);
+        this.#host.gate.noteJump(this.log);
       },
       onInstalled: () => {
         this.#host.logger.info({ table, slot, index: message.position.index }, "snapshot installed");
@@ -425,6 +425,8 @@ export class FollowerStream {
 
   #cut(position: Pick<LogPosition, "index">): void {
     this.#state = "cutting";
+    // The other slots still have their parts of the transactions that are cut here.
+    if (!this.isFetch) this.#host.gate.noteJump(this.log);
     this.#occupy(async () => {
       try {
         const result = await this.log.cutBehind(position);

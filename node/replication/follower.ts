@@ -32,6 +32,8 @@ export interface ReplicationFollowerDeps {
   readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
   /** Absent: the slots of no table lead together. */
   readonly wantsTogether?: (table: TableId) => boolean;
+  /** When a node last answered, monotonic ms. Absent: all answer at any time. */
+  readonly heardMs?: (node: NodeId) => number | undefined;
   /** Absent: no replica is a learner. */
   readonly isLearner?: (log: ReplicaLog) => boolean;
   /** A learner has caught up. */
@@ -100,9 +102,11 @@ export class ReplicationFollower {
 
   constructor(deps: ReplicationFollowerDeps) {
     this.#deps = deps;
+    const { heardMs = () => deps.clock.monotonicMs() } = deps;
     this.gate = new GroupGate({
       wantsTogether: () => false,
       ...deps,
+      leaderHeardMs: ({ table, slot }) => heardMs(this.leaderOf(table, slot) as NodeId) ?? Number.NEGATIVE_INFINITY,
       findStream: (table, slot) => this.streamOf(table, slot),
       streams: () => this.#peers.values().flatMap(({ followed }) => followed.values()),
     });
@@ -229,7 +233,7 @@ export class ReplicationFollower {
           isInSync,
           keepsUp,
           isLearner,
-          isTorn: this.gate.isTorn(stream),
+          isTorn: this.gate.isTorn(stream.log),
           lagEntries,
           wholeMs,
           unledSinceMs,

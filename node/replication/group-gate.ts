@@ -5,7 +5,7 @@
  * Invariants
  * 1. The leader's order is the same in all streams, so the oldest group that is held always gets complete.
  * 2. Where a stream cannot wait, because another slot is being copied, that slot is torn until it has caught up. So are all
- *    slots after a snapshot of one. A node with a torn slot is not promoted.
+ *    slots after a snapshot or a cut of one. A node with a torn slot is not promoted, and no candidate takes its snapshots.
  * 3. A candidate that fetches never appends a part of a group.
  */
 
@@ -17,7 +17,7 @@ import type { ReplicaLog } from "../shard/replica-log.ts";
 import { slotKey } from "./channel.ts";
 import type { HeldEntries, HeldHead } from "./held-entries.ts";
 
-/** How long a slot that has no running stream is waited for. After a broken link all streams open within moments. */
+/** How long a slot without a running stream is waited for while the leader answers. After a broken link all open within moments. */
 const HOLD_MS = 1000;
 const LOOK_AGAIN_MS = 100;
 
@@ -43,6 +43,8 @@ export interface GroupGateDeps {
   readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
   readonly streams: () => Iterable<GatedStream>;
   readonly wantsTogether: (table: TableId) => boolean;
+  /** When the node that the replica follows last answered, monotonic ms. */
+  readonly leaderHeardMs: (log: ReplicaLog) => number;
 }
 
 /** `next`: it is at the head of its stream. `owed`: the group is appended without it. `dead`: no log will ever have it. */
@@ -59,8 +61,8 @@ export class GroupGate {
   readonly #owed = new Map<number, GroupLink>();
   /** The heads of fetches whose groups cannot get complete. */
   readonly #deadEnds = new WeakSet<HeldHead>();
-  readonly #snapshotCounts = new Map<TableId, number>();
-  /** The table's count of snapshots when a stream was opened, and that of the last stream on which a slot has caught up. */
+  readonly #jumpCounts = new Map<TableId, number>();
+  /** The table's count of jumps when a stream was opened, and that of the last stream on which a slot has caught up. */
   readonly #openedAt = new WeakMap<GatedStream, number>();
   readonly #provenAt = new WeakMap<ReplicaLog, number>();
   #timer: Timer | undefined;
@@ -77,10 +79,9 @@ export class GroupGate {
     this.#appendGroups(due);
   }
 
-  /** Whether the stream's slot may lack its part of a transaction that another slot here has. */
-  isTorn(stream: GatedStream): boolean {
-    const { log } = stream;
-    return this.#isOwed(stream) || (this.#provenAt.get(log) ?? 0) < (this.#snapshotCounts.get(log.table) ?? 0);
+  /** Whether the slot may lack its part of a transaction that another slot here has. */
+  isTorn(log: ReplicaLog): boolean {
+    return this.#isOwed(log) || (this.#provenAt.get(log) ?? 0) < (this.#jumpCounts.get(log.table) ?? 0);
   }
 
   /** Whether a fetch has come to a transaction of which another slot has gone on without its part. */
@@ -89,16 +90,17 @@ export class GroupGate {
   }
 
   noteOpened(stream: GatedStream): void {
-    this.#openedAt.set(stream, this.#snapshotCounts.get(stream.log.table) ?? 0);
+    this.#openedAt.set(stream, this.#jumpCounts.get(stream.log.table) ?? 0);
   }
 
   noteCaughtUp(stream: GatedStream): void {
     this.#provenAt.set(stream.log, this.#openedAt.get(stream) ?? 0);
   }
 
-  noteSnapshot({ table }: ReplicaLog): void {
+  /** A snapshot or a cut takes the slot to another moment than the others are at. */
+  noteJump({ table }: ReplicaLog): void {
     if (!this.#deps.wantsTogether(table)) return;
-    this.#snapshotCounts.set(table, (this.#snapshotCounts.get(table) ?? 0) + 1);
+    this.#jumpCounts.set(table, (this.#jumpCounts.get(table) ?? 0) + 1);
     this.#lookLater();
   }
 
@@ -169,16 +171,19 @@ export class GroupGate {
     const log = this.#deps.findLog(first.log.table, link.slot);
     if (log === undefined || hasEntry(log, link)) return "present";
     if (first.isFetch) return log.role === "leader" || log.last.term > link.term ? "dead" : "awaited";
-    const isLate = this.#deps.clock.monotonicMs() >= first.held.sinceMs + HOLD_MS;
+    // A leader that has died sends no other part, and going on then would tear the node that is to take over.
+    const isLate = this.#deps.leaderHeardMs(first.log) >= first.held.sinceMs + HOLD_MS;
     return isLate || other?.state === "copying" || this.#owed.has(slotKey(log.table, log.slot)) ? "owed" : "awaited";
   }
 
-  #isOwed({ log, state, term, isInSync }: GatedStream): boolean {
+  #isOwed(log: ReplicaLog): boolean {
     const key = slotKey(log.table, log.slot);
     const link = this.#owed.get(key);
     if (link === undefined) return false;
-    const isPaid =
-      state === "streaming" && term >= link.term && (log.last.index >= link.index || (term > link.term && isInSync));
+    const stream = this.#deps.findStream(log.table, log.slot);
+    if (stream?.state !== "streaming") return true;
+    const { term, isInSync } = stream;
+    const isPaid = term >= link.term && (log.last.index >= link.index || (term > link.term && isInSync));
     if (isPaid) this.#owed.delete(key);
     return !isPaid;
   }
@@ -208,12 +213,12 @@ export class GroupGate {
 
   /** A stream that is opened after a snapshot learns of an end of its log that is not before the snapshot's moment. */
   #reopenUnproven(): void {
-    if (this.#snapshotCounts.size === 0) return;
+    if (this.#jumpCounts.size === 0) return;
     const streams = [...this.#deps.streams()];
     const copied = new Set(streams.filter(({ state }) => state === "copying").map(({ log }) => log.table));
     for (const stream of streams) {
       const { table } = stream.log;
-      const isStale = (this.#openedAt.get(stream) ?? 0) < (this.#snapshotCounts.get(table) ?? 0);
+      const isStale = (this.#openedAt.get(stream) ?? 0) < (this.#jumpCounts.get(table) ?? 0);
       if (!isStale || stream.isFetch || stream.state === "away") continue;
       if (stream.state === "streaming" && !copied.has(table)) stream.reopen();
       else this.#lookLater();

@@ -6,19 +6,22 @@
  * 1. A promise is durable before it is answered, and so is that the replica follows nobody in an older term.
  * 2. A term is promised to one replica only, and only when it is higher than any seen.
  * 3. An answer counts what was executed or taken before the question came.
+ * 4. A node that may have a part of a transaction offers no snapshot: the asker could not leave that part out.
  */
 
 import { nextTurn } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { type NodeId, type ReplicaId, tableId } from "../meta/ids.ts";
+import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
 import { isBarred } from "../meta/lease-rules.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../wire/positions.ts";
 import type { Channel } from "./channel.ts";
-import { NO_POSITION } from "./core/log-comparison.ts";
+import { isLearnerIn } from "./core/learners.ts";
+import { compareLogs, NO_POSITION } from "./core/log-comparison.ts";
 import type { ReplicationFollower } from "./follower.ts";
+import { viewLog } from "./log-view.ts";
 import type { ReplicaFinder } from "./shown-replicas.ts";
 
 export interface PositionAnswererDeps {
@@ -104,6 +107,7 @@ export class PositionAnswerer {
     // `last` leaves out the turn that is being made.
     await nextTurn();
     const standings: SlotStanding[] = [];
+    const tornTables = [...new Set(slots.map(({ table }) => tableId(table)))].filter((table) => this.#isTorn(table));
     for (const asked of slots) {
       const log = this.#deps.host.find(tableId(asked.table), asked.slot);
       const { table, slot } = asked;
@@ -111,7 +115,8 @@ export class PositionAnswerer {
         standings.push({ table, slot, kind: "absent", term: 0, last: NO_POSITION });
         continue;
       }
-      const kind = this.#kindOf(log, refused.has(asked));
+      const isWithheld = tornTables.includes(log.table) && needsSnapshot(asked, log);
+      const kind = this.#kindOf(log, refused.has(asked), isWithheld);
       const { term, last } = log;
       if (kind !== "standing" || term > asked.term || last.index !== asked.last.index || last.crc !== asked.last.crc) {
         standings.push({ table, slot, kind, term, last });
@@ -120,9 +125,24 @@ export class PositionAnswerer {
     channel.send("positionsAnswer", id, { slots: standings });
   }
 
-  #kindOf(log: ReplicaLog, isRefused: boolean): StandingKind {
+  #kindOf(log: ReplicaLog, isRefused: boolean, isWithheld: boolean): StandingKind {
     if (log.role === "leader") return "leading";
     if (isRefused) return "refusing";
-    return this.#deps.follower.isCopying(log.table, log.slot) ? "copying" : "standing";
+    return isWithheld || this.#deps.follower.isCopying(log.table, log.slot) ? "copying" : "standing";
   }
+
+  /** A learner of only some slots is torn, too: the others lead together without it, and their transactions go on. */
+  #isTorn(table: TableId): boolean {
+    const { host, follower, source } = this.#deps;
+    const topology = source.current();
+    if (topology?.tables.get(table)?.leaders !== "Together") return false;
+    const logs = (topology.assignments.get(table) ?? []).map((_, slot) => host.find(table, slot));
+    const isPartial = logs.includes(undefined);
+    return logs.some((log) => log && (follower.gate.isTorn(log) || (isPartial && isLearnerIn(topology, log))));
+  }
+}
+
+/** An asker that has nothing is left out: any copy is better for it than none. */
+function needsSnapshot({ last }: AskedSlot, log: ReplicaLog): boolean {
+  return last.index > 0 && compareLogs(viewLog(log), last).kind === "snapshot";
 }

@@ -79,6 +79,7 @@ export class Replication {
       onLost: deps.onLostWrites,
       findLog: (table, slot) => host.find(table, slot),
       wantsTogether: (table) => source.current()?.tables.get(table)?.leaders === "Together",
+      heardMs: (node) => this.grants.heardMs(node),
       isLearner: (log) => isLearnerIn(source.current(), log),
       onLearned: () => this.#reportLearners(),
     });

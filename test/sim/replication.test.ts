@@ -7,6 +7,9 @@
 
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { Argv } from "../../node/base/argv.ts";
+import { shapeNamed } from "../../node/calls/command-shape.ts";
+import { ReplyWriter } from "../../node/resp/reply.ts";
 import { budget } from "../support/random-budget.ts";
 import { NODE_COUNT, SimulatedCluster, SLOT_COUNT, TABLE } from "../support/replication-cluster.ts";
 
@@ -206,6 +209,33 @@ it("has it fetch a copy where the follower's log does not reach back", async () 
   expect(cluster.replica(0, 0).last.index).toBe(ENTRY_COUNT);
   expect(cluster.machine(0).watch.copiedSlots).toContain(0);
   await cluster.expectAgreement();
+});
+
+it("has it wait with the other parts of a transaction, however long the copy of one slot takes", async () => {
+  const cluster = await run(10, []);
+  cluster.elect(1, 0);
+  await cluster.heal();
+  await cluster.finish(cluster.machine(0).plane.save());
+  cluster.write(0, 100);
+  await cluster.pass(5);
+  const step = { command: shapeNamed("mset").command, argv: Argv.of("mset", "a", 1, "b", 2) };
+  const reach = { slots: 2, isTogether: true, wantsTogether: true };
+  cluster.replica(0, 0).shard.executeAll([step], new ReplyWriter(), reach);
+  cluster.machine(0).plane.executors.endTurn();
+  await cluster.pass(200);
+  const ends = [0, 1].map((slot) => cluster.replica(slot, 1).last);
+  await cluster.crashNode(2, "powerCut");
+  await cluster.crashNode(0, "powerCut");
+  await cluster.finish(cluster.machine(1).dropLog());
+  await cluster.startNode(0);
+  cluster.connect();
+  await cluster.passUntil(() => cluster.processes[0]?.follower.isCopying(TABLE, 0) === true);
+  const releaseDisk = cluster.machine(0).holdDisk();
+  await cluster.pass(3500);
+  releaseDisk();
+  await cluster.heal();
+  expect(cluster.machine(0).watch.copiedSlots).toEqual([0]);
+  expect(ends.map(({ index }, slot) => cluster.replica(slot, 0).positionAt(index))).toEqual(ends);
 });
 
 /** The entries of slot 0, and the one that slot 2 began with. */

@@ -64,6 +64,7 @@ beforeEach(async () => {
         findLog: () => replica,
         streams: () => [],
         wantsTogether: () => false,
+        leaderHeardMs: () => 0,
       }),
       isLearner: () => false,
       onLearned: () => {},

@@ -12,6 +12,7 @@ import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { TABLE } from "../../support/test-log.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const TERM = 2;
 const channel = { peer: nodeIdOf(1), hasBulkRoom: true, isOpen: true, send() {}, sendUrgent() {} };
@@ -20,6 +21,7 @@ let leader: ReplicaMachine;
 let own: ReplicaMachine;
 let clock: VirtualClock;
 let follower: ReplicationFollower;
+let silentSinceMs: number | undefined;
 
 const streamOf = (slot: number) => follower.streamOf(TABLE, slot) as FollowerStream;
 const indexes = () => [0, 1].map((slot) => own.replica(slot).last.index);
@@ -28,11 +30,13 @@ const torn = () => follower.statuses().map(({ isTorn }) => isTorn);
 async function start(slotCount: number) {
   [leader, own] = [await ReplicaMachine.withReplicas(slotCount), await ReplicaMachine.withReplicas(slotCount, 1001)];
   clock = new VirtualClock();
+  silentSinceMs = undefined;
   const deps = { clock, logger: silentLogger, random: () => 0, epoch: () => 1, defer: queueMicrotask, onLost() {} };
   follower = new ReplicationFollower({
     ...deps,
     findLog: (table, slot) => own.host.find(table, slot),
     wantsTogether: () => true,
+    heardMs: () => silentSinceMs ?? clock.monotonicMs(),
   });
   follower.onOpen(channel);
   for (let slot = 0; slot < slotCount; slot++) await leader.replica(slot).becomeLeader(TERM);
@@ -123,10 +127,31 @@ it("goes on without a slot whose stream does not open, which is torn until it ha
   ]);
 });
 
+it("stays whole where the leader falls silent before the other stream has opened", async () => {
+  await follow([0, 1]);
+  await send(0);
+  silentSinceMs = clock.monotonicMs();
+  await clock.advanceAsync(5000);
+  await nextTurn();
+  expect([indexes(), torn()]).toEqual([
+    [0, 0],
+    [false, false],
+  ]);
+});
+
+it("takes every slot for torn when one is cut back to a new leader's log", async () => {
+  await follow([0, 1]);
+  for (const slot of [0, 1]) await send(slot);
+  streamOf(0).reopen();
+  streamOf(0).onProbe({ term: TERM, positions: [{ term: 0, index: 0, crc: 0 }] });
+  await waitFor(() => indexes()[0] === 0);
+  expect([indexes()[1], torn()]).toEqual([1, [true, true]]);
+});
+
 it("takes every slot for torn after a snapshot, until it has caught up on a later stream", async () => {
   await follow([0, 1]);
   for (const slot of [0, 1]) await send(slot);
-  follower.gate.noteSnapshot(own.replica(0));
+  follower.gate.noteJump(own.replica(0));
   await send(1, false);
   expect(torn()).toEqual([true, true]);
   await clock.advanceAsync(200);

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { type ReplicaId, replicaId, tableId } from "../../../node/meta/ids.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology, TopologyTable } from "../../../node/meta/topology.ts";
 import { ReplicationFollower } from "../../../node/replication/follower.ts";
 import { PositionAnswerer } from "../../../node/replication/position-answerer.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
@@ -47,7 +47,12 @@ beforeEach(async () => {
   topology = ledBy(ASKER, 9);
   const logger = silentLogger;
   const deps = { clock: new VirtualClock(), logger, random: () => 0, epoch: () => 9, defer: queueMicrotask };
-  follower = new ReplicationFollower({ ...deps, onLost: () => {}, findLog: () => undefined });
+  follower = new ReplicationFollower({
+    ...deps,
+    onLost: () => {},
+    findLog: () => undefined,
+    wantsTogether: () => true,
+  });
   answerer = new PositionAnswerer({
     host: machine.host,
     follower,
@@ -95,6 +100,32 @@ it("counts what the turn that is being made has", async () => {
   replica.appendFromLeader(entries);
   expect(replica.last).toEqual(NOTHING);
   expect(await ask(asked(5), false)).toMatchObject({ slots: [{ last: { term: 4, index: 1 } }] });
+});
+
+it.each(["torn", "a learner of only some slots"])("offers its log and no snapshot while it is %s", async (state) => {
+  replica.becomeFollower(4);
+  replica.appendFromLeader(await makeEntries(4, 1));
+  await settle();
+  const old = replica.last;
+  await replica.becomeLeader(5);
+  for (let turn = 0; turn < 10; turn++) {
+    machine.write(0, 10);
+    await settle();
+  }
+  const recent = replica.positionAt(replica.last.index - 1) ?? NOTHING;
+  replica.becomeFollower(5);
+  await machine.dropLog();
+  const kinds = async () => {
+    const answers = [];
+    for (const last of [old, recent, NOTHING]) answers.push(await ask(asked(6, { last }), false));
+    return answers.map((answer) => answer?.slots[0]?.kind);
+  };
+  topology = { ...topology, tables: new Map([[TABLE, { leaders: "Together" } as TopologyTable]]) };
+  expect(await kinds()).toEqual(["standing", "standing", "standing"]);
+  const learned = { term: 5, leader: -1, replicas: [{ id: OWN, node: nodeIdOf(3), isLearner: true as const }] };
+  if (state === "torn") follower.gate.noteJump(replica);
+  else topology = { ...topology, assignments: new Map([[TABLE, [learned, { ...learned, replicas: [] }]]]) };
+  expect(await kinds()).toEqual(["copying", "standing", "standing"]);
 });
 
 it("says that it leads, and that it has no replica", async () => {
