@@ -216,7 +216,7 @@ export type ClusterReply = z.infer<typeof clusterReplySchema>;
 
 export const tableSpecSchema = z.object({
   slots: slotCountSchema,
-  /** null: min(2, nodes of the cluster). */
+  /** null: min(2, nodes of the cluster), and at least one more than `minInSyncReplicas`. */
   replicas: replicaCountSchema.nullable(),
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,

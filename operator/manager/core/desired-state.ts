@@ -127,6 +127,10 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     return refuse("NotSupported", "consistent tables are not built yet; use Asynchronous", "spec.consistency");
   }
   const minInSyncReplicas = spec.minInSyncReplicas || undefined;
+  if (spec.replicas !== null && (minInSyncReplicas ?? 0) >= spec.replicas) {
+    const text = `minInSyncReplicas counts followers, so it must be below replicas, which is ${spec.replicas}`;
+    return refuse("NotSupported", text, "spec.minInSyncReplicas");
+  }
   const leaders = spec.leaders === "Together" ? spec.leaders : undefined;
   const field = findLaterField(state, spec);
   if (field !== undefined && state.assignments.size > 0) {
@@ -165,7 +169,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   if (isSameWish && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
   const record: TableRecord = { ...current, owner, generation, spec, table, credentialsEpoch };
-  const full = (spec.replicas ?? 0) > current.table.replicas ? roomFault(state, record) : undefined;
+  const full = wantedReplicas(record, 1) > current.table.replicas ? roomFault(state, record) : undefined;
   if (full) return { ok: false, fault: full };
   return {
     ok: true,

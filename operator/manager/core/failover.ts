@@ -80,6 +80,20 @@ export function slotsToReplace(state: ClusterState, { node, only }: Replacement)
   );
 }
 
+/**
+ * Transactions run as soon as the replicas that count are on the same nodes, while single slots may still be moving. So the slots
+ * of a table that leads together are one group wherever a follower has them all.
+ */
+function groupsToReplace(state: ClusterState, replacement: Replacement): Group[] {
+  const followersOf = ({ slot }: PlacedSlot) =>
+    slot.replicas.filter(({ node, isLearner }) => node !== replacement.node && !isLearner);
+  return [...Map.groupBy(slotsToReplace(state, replacement), ({ table }) => table)].flatMap(([table, slots]) =>
+    wantsTogether(state, table) && commonNodes(slots, followersOf).length > 0
+      ? [slots as [PlacedSlot, ...PlacedSlot[]]]
+      : groupSlots(state, slots),
+  );
+}
+
 export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeId | undefined {
   return leaderNodeOf(slot) ?? slot.replicas.find(({ node }) => isRetired(state, node))?.node;
 }
@@ -155,7 +169,7 @@ class SuccessorChoice {
     this.#view = view;
     this.#present = new Set(nodes);
     this.#near = new Set(nodes.filter((other) => heardMs(other) >= lastMs - slackMs));
-    for (const slots of groupSlots(state, slotsToReplace(state, replacement))) this.#addGroup(slots);
+    for (const slots of groupsToReplace(state, replacement)) this.#addGroup(slots);
   }
 
   eligible({ slot }: PlacedSlot): readonly NodeId[] {

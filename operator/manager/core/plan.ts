@@ -45,9 +45,9 @@ export function planState(state: ClusterState, context: PlanContext): ClusterSta
   return context.mayPlace ? repairTables(placeTables(resolved, context), context) : resolved;
 }
 
-/** How many replicas a table aims at. */
+/** How many replicas a table aims at. By default it has at least those that its writes wait for. */
 export function wantedReplicas({ spec }: TableRecord, byDefault: number): number {
-  return Math.min(spec.replicas ?? byDefault, MAX_REPLICAS);
+  return Math.min(spec.replicas ?? Math.max(byDefault, 1 + (spec.minInSyncReplicas ?? 0)), MAX_REPLICAS);
 }
 
 /**
@@ -63,7 +63,7 @@ export function defaultReplicas(state: ClusterState): number {
     count += draining.filter(({ id }) => leaders.has(id)).length;
   } else if (draining.length > 0 && count < 2) {
     const isBlocking = (record: TableRecord) =>
-      members.filter((node) => isAllowed(record, node)).length < (record.spec.replicas ?? 1);
+      members.filter((node) => isAllowed(record, node)).length < wantedReplicas(record, 1);
     if (state.tables.values().some(isBlocking)) count = members.length;
   }
   return Math.min(2, Math.max(state.settings.desired?.spec.nodes ?? 1, count));
@@ -171,7 +171,7 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       },
       ids,
       isMember,
-      chooseLeader: isTogether ? onOneNode(chooseLeader, context) : chooseLeader,
+      chooseLeader: isTogether ? onOneNode(slots, chooseLeader, { ...context, isMember }) : chooseLeader,
       reportedTerm,
       isInSync,
       isAlive: context.isAlive,
@@ -186,15 +186,40 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
   return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
 }
 
-/** The node that was chosen for the first slot leads all that it can. It fetches what another replica has more. */
-function onOneNode(choose: (slot: SlotAssignment) => number, observed: Observations): (slot: SlotAssignment) => number {
+type MemberObservations = Observations & { readonly isMember: (node: NodeId) => boolean };
+
+/** One node leads all the slots that it can. It fetches what another replica has more. */
+function onOneNode(
+  slots: readonly SlotAssignment[],
+  choose: (slot: SlotAssignment) => number,
+  observed: MemberObservations,
+): (slot: SlotAssignment) => number {
   let first: NodeId | undefined;
   return (slot) => {
     const best = choose(slot);
-    first ??= slot.replicas[best]?.node;
+    if (best >= 0) first ??= findWholeFollower(slots, observed) ?? slot.replicas[best]?.node;
     const there = best < 0 ? -1 : chooseSuccessor(slot, (node) => node === first, observed);
     return there < 0 ? best : there;
   };
+}
+
+/**
+ * The member that could lead all slots, and has the most entries in all of them. One that is ahead in a single
+ * slot may be in the middle of its copies, and have a part of a transaction.
+ */
+function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObservations): NodeId | undefined {
+  const mayLead = (slot: SlotAssignment, node: NodeId) => {
+    const chosen = slot.replicas[chooseSuccessor(slot, (one) => one === node, observed)];
+    return chosen !== undefined && !chosen.isLearner;
+  };
+  const indexOf = (node: NodeId) =>
+    slots
+      .flatMap((slot) => slot.replicas.filter((one) => one.node === node))
+      .reduce((sum, { id }) => sum + (observed.positionOf(id)?.index ?? 0), 0);
+  return (slots[0]?.replicas ?? [])
+    .map(({ node }) => node)
+    .filter((node) => observed.isMember(node) && slots.every((slot) => mayLead(slot, node)))
+    .toSorted((a, b) => indexOf(b) - indexOf(a))[0];
 }
 
 /**

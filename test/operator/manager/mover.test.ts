@@ -365,6 +365,43 @@ describe("leaders: Together", () => {
     ]);
   });
 
+  test("gives the slots one successor while some still have the learner of an earlier move", async () => {
+    const play = await ScriptedNodes.start(2, {}, MANUAL);
+    await scale(play, 3);
+    play.node(2).copying = { copiedBytes: 1 };
+    await play.pass(1000);
+    await play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved: true });
+    await play.pass(1000);
+    await play.post("/v1/tables/t/slots/3/move", { from: nodeIdOf(0), to: nodeIdOf(2) });
+    await declare(play, { leaders: "Together" });
+    await play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved: false });
+    await play.pass(1000);
+    expect([play.leads[0], play.holds[2]]).toEqual([16, 1]);
+    Object.assign(play.node(2), { copying: undefined, index: 11 });
+    play.node(0).pulse = "gone";
+    await play.pass(1000);
+    expect(play.leads).toEqual([0, 16, 0]);
+  });
+
+  test("gives the slots of a lost disk to the follower, though the target of a move is ahead", async () => {
+    const play = await ScriptedNodes.start(
+      3,
+      { leaders: "Together" },
+      { failover: { mode: "Manual", detectionSeconds: 2 } },
+    );
+    const [leader, target] = [play.leads.indexOf(16), play.holds.indexOf(0)];
+    const follower = 3 - leader - target;
+    Object.assign(play.node(target), { followerState: REPLICA_CATCHING_UP, index: 11 });
+    await drain(play, leader);
+    await play.pass(1000);
+    expect(play.holds).toEqual([16, 16, 16]);
+    play.node(leader).pulse = "gone";
+    await play.pass(8000);
+    await play.join(`demo-nodes-${leader}`);
+    await play.pass(2000);
+    expect(play.leads[follower]).toBe(16);
+  });
+
   test("holds at every moment of a drain, other replica counts, a hand-over, a failover and a lost disk", async () => {
     const play = await ScriptedNodes.start(5, { leaders: "Together", replicas: 2 });
     play.check = () => expect(areTogether(play.slots)).toBe(true);

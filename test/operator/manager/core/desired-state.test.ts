@@ -104,6 +104,11 @@ describe("desired state", () => {
     expect(codeOf(put({ spec: tableSpec({ consistency: "Consistent" }) }))).toBe("NotSupported spec.consistency");
   });
 
+  test("a table whose writes would wait for more followers than it has is refused", () => {
+    const code = (replicas: number) => codeOf(put({ spec: tableSpec({ replicas, minInSyncReplicas: 1 }) }));
+    expect([code(1), code(2)]).toEqual(["NotSupported spec.minInSyncReplicas", "ok"]);
+  });
+
   test("a changed table keeps its id and seed, and takes passwords and routing at once", () => {
     const before = findTable(state, "t");
     const passwordHashes = ["a".repeat(64), "b".repeat(64)];

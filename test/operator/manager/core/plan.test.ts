@@ -46,6 +46,11 @@ describe("planning", () => {
     expect(slotsOf(two).map(({ replicas }) => replicas[0])).toEqual(slotsOf(one).map(({ replicas }) => replicas[0]));
   });
 
+  test("aims at one replica more than the followers that a table's writes wait for", () => {
+    const state = planState(withTable(clusterWith([""]), "t", { minInSyncReplicas: 2 }), planContext());
+    expect([...state.tables.values()][0]?.table.replicas).toBe(3);
+  });
+
   test("keeps the second replicas while a node that is to go cannot, and gives them up once it leads nothing", () => {
     const toOne = (state: ClusterState) => {
       const spec = { nodes: 1, adminPasswordHashes: [] };
