@@ -21,7 +21,11 @@ test(`an autoscaler's changes go unnoticed, from seed ${first} on`, { timeout: h
 });
 
 test(`nobody sees a part of a transaction, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
-  const results = await Array.fromAsync(runJob({ first, count: budget(12), story: "transactions" }));
+  const results = [
+    ...(await Array.fromAsync(runJob({ first, count: budget(10), story: "transactions" }))),
+    ...(await Array.fromAsync(runJob({ first, count: budget(3), story: "deathAmidSnapshots" }))),
+    ...(await Array.fromAsync(runJob({ first, count: budget(2), story: "deathAmidSpreading" }))),
+  ];
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
     expect.arrayContaining(["transactions", "copies"]),

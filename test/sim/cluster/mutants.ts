@@ -75,6 +75,18 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^half a transaction/,
     story: "transactions",
   },
+  "promote-torn-follower": {
+    file: "node/member/node-report.ts",
+    edits: [['status.isTorn && state !== "copying"', "false"]],
+    foundBy: /^(half a transaction|unfinished copy)/,
+    story: "deathAmidSnapshots",
+  },
+  "fetch-snapshot-of-torn": {
+    file: "node/replication/position-answerer.ts",
+    edits: [["isWithheld || ", ""]],
+    foundBy: /^half a transaction/,
+    story: "deathAmidSnapshots",
+  },
   "recover-part-of-group": {
     file: "node/binlog/recovery.ts",
     edits: [["!hasGroupEnd(bytes, view, end)", "false"]],

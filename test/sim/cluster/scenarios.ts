@@ -214,6 +214,69 @@ async function transactions(cluster: Cluster): Promise<void> {
     await world.pass(world.random.nextBelow(3500));
   }
   load.cancel();
+  await finishTransactions(cluster, clients);
+}
+
+/** The leader dies when a follower has installed the first of its snapshots, with transactions that any other one lacks. */
+async function deathAmidSnapshots(cluster: Cluster): Promise<void> {
+  const { world, network, shape } = cluster;
+  const clients = new Transactions(world, shape.slots);
+  const leader = pickLeader(cluster);
+  const [copier, other] = cluster.machines.filter(
+    (one) => one !== leader && replicaOn(present(cluster.slots[0], "a slot"), one.id),
+  );
+  const write = async (count: number) => {
+    for (let done = 0; done < count; done++) {
+      clients.write(present(leader.node, "its process"));
+      await world.pass(2);
+    }
+  };
+  const heal = network.cut(leader.host, present(copier, "a follower").host);
+  await write(20);
+  if (other) cluster.repairAfter(3000, network.cut(leader.host, other.host));
+  await write(10);
+  await inflict(cluster, "dropLog", { machine: leader });
+  await world.pass(100);
+  await inflict(cluster, "resetLinks", { machine: copier });
+  heal();
+  await world.pass(1000, () => copier?.node?.peering?.following().some(({ isTorn }) => isTorn) === true);
+  await inflict(cluster, "kill", { machine: leader, durationMs: 3000 });
+  await world.pass(3000);
+  await finishTransactions(cluster, clients);
+}
+
+/** A table is spread and gathered again under transactions, and one node dies at one of the epochs. */
+async function deathAmidSpreading(cluster: Cluster): Promise<void> {
+  const { world, network, shape, invariants } = cluster;
+  const clients = new Transactions(world, shape.slots);
+  const write = () => {
+    const { node } = pickLeader(cluster);
+    if (node !== undefined) clients.write(node);
+  };
+  const passEpoch = async () => {
+    const { newest } = invariants;
+    await world.pass(1500, () => invariants.newest !== newest);
+  };
+  clients.mayBeSpread = true;
+  network.splitsWrites = true;
+  const load = every(world.clock, 50, write);
+  for (const leaders of (["Spread", "Together"] as const).slice(0, world.pick([1, 2]))) {
+    cluster.putTable(shape.replicas, leaders);
+    for (let count = world.pick([0, 0, 1, 3, 6]); count >= 0; count--) await passEpoch();
+  }
+  for (let count = 0; count < 5; count++) write();
+  await world.pass(world.random.nextFloat() * 3);
+  const machine = pickLeader(cluster);
+  await inflict(cluster, world.pick(["kill", "powerCut"]), { machine, durationMs: world.pick([20, 3000]) });
+  await inflict(cluster, "resetLinks", { machine });
+  await world.pass(3000);
+  load.cancel();
+  cluster.putTable(shape.replicas);
+  await finishTransactions(cluster, clients);
+}
+
+async function finishTransactions(cluster: Cluster, clients: Transactions): Promise<void> {
+  const { world, shape } = cluster;
   await cluster.finish();
   clients.lastRead = undefined;
   clients.read(present(pickLeader(cluster).node, "a leader"));
@@ -237,7 +300,8 @@ const STORIES = [
 ];
 
 /** These take longer, and run only where they are named. */
-const OTHER_STORIES = [managersAwayForHours, autoscaler, transactions];
+const TRANSACTION_STORIES = [transactions, deathAmidSnapshots, deathAmidSpreading];
+const OTHER_STORIES = [managersAwayForHours, autoscaler, ...TRANSACTION_STORIES];
 
 /** @param story without it the seed chooses. */
 export function chooseScenario(
@@ -260,7 +324,7 @@ export function chooseScenario(
       nodes,
       replicas,
       minInSyncReplicas,
-      leaders: play === transactions ? "Together" : world.pick(["Spread", "Spread", "Together"] as const),
+      leaders: TRANSACTION_STORIES.includes(play) ? "Together" : world.pick(["Spread", "Spread", "Together"] as const),
       slots: world.pick([2, 4]),
       fsync: world.pick(["always", "no"] as const),
     },

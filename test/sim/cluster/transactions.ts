@@ -16,6 +16,8 @@ export class Transactions {
   /** The tokens of those that were acknowledged. */
   readonly acknowledged: string[] = [];
   lastRead: string | undefined;
+  /** While it is true, CROSSSLOT is a right answer. */
+  mayBeSpread = false;
   readonly #world: SimulatedWorld;
   readonly #keys: string[] = [];
   readonly #openCounts = new WeakMap<NodeProcess, number>();
@@ -56,7 +58,7 @@ export class Transactions {
       const reply = String(await node.calls?.ask(batchCall({ table, slot, protocol: 2 }, steps, undefined)));
       count(-1);
       this.#world.note(`${node.machine.host} transaction: ${commands[0]?.text(2)} ${reply.split("\r", 1)}`);
-      if (reply.includes("CROSSSLOT")) this.#world.fail(`error reply: ${reply.trim()}`);
+      if (reply.includes("CROSSSLOT") && !this.mayBeSpread) this.#world.fail(`error reply: ${reply.trim()}`);
       if (!reply.startsWith("*")) return;
       this.#world.count("transactions");
       onSuccess(reply);
