@@ -46,12 +46,13 @@ async function pika(...args: string[]): Promise<string> {
 const apply = (options: Parameters<typeof manifest>[0]) => pika("apply", "-f", manifest(options), "--wait");
 
 /** It never connects again, so a broken connection fails the test. */
-function connect(node: number, username = "default"): Redis {
+function connect(node: number, username = "default", protocol: 2 | 3 = 3): Redis {
   const redis = new Redis({
     host: "127.0.0.1",
     port: cluster.clientPort(node),
     username,
     password: "any",
+    protocol,
     retryStrategy: () => null,
   });
   open.push(redis.on("error", () => {}));
@@ -146,6 +147,54 @@ async function straddle(table: keyof typeof FOLLOWERS, tag: string): Promise<() 
   };
 }
 
+/** Sets up what applications keep open, in database 3 and through three nodes. Gives the function that tries it at a node. */
+async function straddleApplication(table: string): Promise<(node: number) => Promise<void>> {
+  // Only in RESP2 are invalidations messages, which ioredis passes on.
+  const [listener, redis] = [connect(0, table, 2), connect(1, table)];
+  const streams = TAGS.map((tag) => `{${tag}}stream`);
+  const inDatabase = async (node: number, database: number) => {
+    const client = connect(node, table);
+    await client.select(database);
+    return client;
+  };
+  const deliver = (client: Redis, key: string) =>
+    client.xreadgroup("GROUP", "g", "c", "COUNT", 1, "BLOCK", 0, "STREAMS", key, ">").catch(String);
+  await redis.select(2);
+  for (const key of streams) {
+    await redis.xgroup("CREATE", key, "g", "$", "MKSTREAM");
+    await redis.xadd(key, "1-0", "f", "v");
+    await deliver(redis, key);
+  }
+  await redis.swapdb(2, 3);
+  await redis.select(3);
+  const body = "return redis.call('xadd', KEYS[1], '2-0', 'f', 'v')";
+  await redis.function("LOAD", "REPLACE", `#!lua name=l\nredis.register_function('add', function(KEYS) ${body} end)`);
+  const sha = String(await redis.script("LOAD", "return redis.call('xpending', KEYS[1], 'g')[1]"));
+  await redis.config("SET", "notify-keyspace-events", "Kt");
+  const consumers = await Promise.all(streams.map(() => inDatabase(2, 3)));
+  const consumed = streams.map((key, at) => deliver(consumers[at] as Redis, key));
+  const read = (await inDatabase(2, 3))
+    .xread("BLOCK", 0, "STREAMS", ...streams, ...TAGS.map(() => "1-0"))
+    .catch(String);
+  const heard = new Set<string>();
+  listener.on("message", (channel, message) => heard.add(`${channel} ${message}`));
+  await redis.call("CLIENT", "TRACKING", "ON", "REDIRECT", await listener.client("ID"));
+  await listener.subscribe("__redis__:invalidate", "news", ...streams.map((key) => `__keyspace@3__:${key}`));
+  return async (node) => {
+    const writer = await inDatabase(node, 3);
+    for (const key of streams) await redis.xlen(key);
+    expect(await writer.publish("news", "hello")).toBe(1);
+    for (const key of streams) await writer.fcall("add", 1, key);
+    expect(await Promise.all(consumed)).toEqual(streams.map((key) => [[key, [["2-0", ["f", "v"]]]]]));
+    expect(await read).toEqual([[streams[0], [["2-0", ["f", "v"]]]]]);
+    for (const key of streams) expect(await writer.evalsha(sha, 1, key)).toBe(2);
+    const due = streams.flatMap((key) => [`__keyspace@3__:${key} xadd`, `__redis__:invalidate ${key}`]);
+    await expect.poll(() => [...heard], PATIENT).toEqual(expect.arrayContaining([...due, "news hello"]));
+    await writer.flushdb();
+    for (const client of [listener, redis]) client.disconnect();
+  };
+}
+
 const rounds: (() => Promise<void>)[] = [];
 
 beforeAll(async () => {
@@ -173,7 +222,9 @@ afterAll(async () => {
 describe("a local cluster", { timeout: 240_000 }, () => {
   test.each([5, 3])("goes to %i nodes without an error, a lost or a doubled write", async (nodes) => {
     const ends = await Promise.all(TAGS.flatMap((tag) => [straddle("default", tag), straddle("single", tag)]));
+    const tryApplication = await straddleApplication("single");
     await during(rounds, async () => void (await apply({ nodes })));
+    await tryApplication(nodes - 1);
     await Promise.all(ends.map((end) => end()));
     for (const table of ["default", "single", "smart"])
       expect(await nodesOf(table)).toEqual([0, 1, 2, 3, 4].slice(0, nodes));
@@ -184,7 +235,9 @@ describe("a local cluster", { timeout: 240_000 }, () => {
   });
 
   test("gathers a table on one leader, gives it one successor after a kill, and spreads it again", async () => {
+    const tryApplication = await straddleApplication("default");
     await during(rounds, async () => void (await apply({ ofDefault: "leaders: Together" })));
+    await tryApplication(2);
     const holders = await holdersOf("default");
     const [leader = -1, follower = -1] = holders[0] ?? [];
     expect(holders).toEqual(TAGS.map(() => [leader, follower]));

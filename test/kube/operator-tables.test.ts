@@ -1,13 +1,24 @@
 /** The operator on a real API server: tables in any order, changed, in conflict, deleted with or without their data. */
 
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm, statfs, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
+import { freePort } from "../support/free-port.ts";
+import { NodeProcess } from "../support/node-process.ts";
+import { canRun } from "../support/not-run.ts";
 import { waitFor } from "../support/wait-for.ts";
+import type { KubeObject } from "./kube-api.ts";
 import { type Custom, conditionOf, type Manifest, OperatorGround, type RunningOperator } from "./operator-ground.ts";
 import { hasControlPlane } from "./shared-control-plane.ts";
 
 const apiVersion = "pika.io/v1alpha1";
+/** The highest that a node takes. With it, no smaller disk has room left. */
+const WATERMARK_BYTES = 2 ** 40;
 const table = (name: string, spec: object = {}): Manifest => ({
   apiVersion,
   kind: "PikaTable",
@@ -105,6 +116,38 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     await place.ready("pikatables", "second");
     expect(await tablesOf()).toEqual(["t", "wide"]);
   }, 90_000);
+
+  test("that lead together tell by an event when a real node's disk is nearly full", async ({ skip }) => {
+    const { bavail, bsize } = await statfs(tmpdir());
+    skip(!canRun("a node without room", bavail * bsize < WATERMARK_BYTES ? "" : "set TMPDIR to a disk below 1 TiB"));
+    place.kubelet.hold("demo-nodes-0");
+    await place.apply([{ ...cluster, spec: { nodes: { replicas: 1 } } }, table("default", { leaders: "Together" })]);
+    const manager = await waitFor(() => place.kubelet.manager("demo"), { timeoutMs: 60_000 });
+    const { data } = await place.api.get<{ data: { secret: string } }>(place.path("v1", "secrets", "demo-secret"));
+    const directory = await mkdtemp(join(tmpdir(), "pika-full-"));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    const secretFile = join(directory, "secret");
+    await writeFile(secretFile, Buffer.from(data.secret, "base64"));
+    const member = { name: "demo-nodes-0", managers: [manager.url], secretFile };
+    const ports = { port: await freePort(), peerPort: await freePort() };
+    const node = new NodeProcess({ ...member, ...ports, dataDir: join(directory, "data") });
+    onTestFinished(() => node.end("SIGKILL"));
+    await node.start();
+    await place.ready("pikatables", "default");
+    const redis = new Redis(node.port, "127.0.0.1");
+    onTestFinished(() => redis.disconnect());
+    await redis.set("key", randomBytes(1024 * 1024));
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { config: { diskWatermarkBytes: WATERMARK_BYTES } } } });
+    await until("default", "NodeNearlyFull", "DiskNearlyFull");
+    const events = () => place.list<KubeObject & { reason: string }>("events.k8s.io/v1", "events");
+    expect(await waitFor(async () => (await events()).find(({ reason }) => reason === "DiskNearlyFull"))).toMatchObject(
+      {
+        type: "Warning",
+        regarding: { kind: "PikaTable", name: "default" },
+        note: expect.stringMatching(/^demo-nodes-0 leads all slots, and has used 100 % .*leaders: Spread$/),
+      },
+    );
+  }, 120_000);
 
   test("follow their spec: fewer and more replicas, another routing", async () => {
     await place.apply([cluster, table("t", { replicas: 1 })]);
