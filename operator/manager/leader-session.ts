@@ -45,6 +45,7 @@ import { Setbacks } from "./setbacks.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
 import type { StoreMembers } from "./store/store-members.ts";
+import { TableLoadBook } from "./table-load-book.ts";
 import { TopologyFeed } from "./topology-feed.ts";
 
 export interface SessionOptions {
@@ -108,6 +109,7 @@ export class LeaderSession {
   /** What is observed, as the status shows it. */
   readonly shown: HandOverGrace;
   readonly clock: Clock;
+  readonly #tableLoads = new TableLoadBook(this.heartbeats);
   readonly #deps: SessionDeps;
   readonly #executor: Executor;
   readonly #level: LevelRaiser;
@@ -379,6 +381,7 @@ export class LeaderSession {
           disks: this.mover.disksOf(state),
         });
         const next = this.mover.plan(state, placed, isSettled);
+        this.#tableLoads.read(state, this.leadership.viewOf(state));
         this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
         return next;
       });
@@ -458,13 +461,6 @@ export class LeaderSession {
 
   /** What nodes said of the tables that they lead slots of. */
   loads(): ReadonlyMap<TableId, TableLoad> {
-    const loads = new Map<TableId, TableLoad>();
-    for (const node of this.#loaded.nodes.keys()) {
-      for (const [table, keys, bytes] of this.heartbeats.of(node)?.load?.tables ?? []) {
-        const before = loads.get(table);
-        loads.set(table, { keys: keys + (before?.keys ?? 0), bytes: bytes + (before?.bytes ?? 0) });
-      }
-    }
-    return loads;
+    return this.#tableLoads.read(this.#loaded, this.leadership.viewOf(this.#loaded));
   }
 }

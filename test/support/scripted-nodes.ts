@@ -3,7 +3,7 @@
 import { present } from "../../node/base/assert.ts";
 import { nextTurn } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
-import type { NodeId } from "../../node/meta/ids.ts";
+import type { NodeId, TableId } from "../../node/meta/ids.ts";
 import { BOUND_MS, isBarred } from "../../node/meta/lease-rules.ts";
 import {
   type ClusterSpec,
@@ -58,6 +58,7 @@ class ScriptedNode {
 }
 
 export class ScriptedNodes {
+  keysPerSlot = 0;
   readonly clock = new VirtualClock();
   slotBytes = 0;
   /** Runs after each step of time. */
@@ -223,7 +224,7 @@ export class ScriptedNodes {
         connectedClients: 0,
         memoryBytes: 0,
         diskBytes: 0,
-        tables: [],
+        tables: this.#tableLoads(node),
         roomBytes: node.roomBytes,
       },
       slotLoads: own.map(({ id }) => [id, this.slotBytes, 0]),
@@ -245,6 +246,11 @@ export class ScriptedNodes {
       startId,
       slots: marked.map(({ table, index, slot }) => [table, index, slot.term]),
     });
+  }
+
+  #tableLoads({ nodeId }: ScriptedNode): [TableId, number, number][] {
+    const byTable = Map.groupBy(slotsLedBy(this.state, nodeId), ({ table }) => table);
+    return [...byTable].map(([table, { length }]) => [table, length * this.keysPerSlot, length * this.slotBytes]);
   }
 
   #positions(node: ScriptedNode, slots = this.slots): ReplicaPosition[] {

@@ -6,17 +6,10 @@ import type { ClusterReply, NodeReply, SlotCounts, StatusReply, TableReply } fro
 import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findNode, findTable, type NodeRecord, type TableRecord } from "../core/cluster-state.ts";
 import { holdingsOf } from "../core/holdings.ts";
-import {
-  countNodes,
-  countSlots,
-  describeTable,
-  judgeRestart,
-  type KnownEpochs,
-  listBehind,
-  type TableLoad,
-} from "../core/status.ts";
+import { countNodes, countSlots, describeTable, judgeRestart, type KnownEpochs, listBehind } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
 import type { LeaderSession } from "../leader-session.ts";
+import { NO_LOAD } from "../table-load-book.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 
 /** Notes in one status; each table has its own in its answer. */
@@ -42,8 +35,6 @@ function settling(isSettling: boolean): Pick<StatusReply, "isSettling"> {
 function knownEpochs(session: LeaderSession): KnownEpochs {
   return (node) => session.heartbeats.of(node)?.knownEpoch ?? 0;
 }
-
-const NO_LOAD: TableLoad = { keys: 0, bytes: 0 };
 
 function tableOf(question: Question, record: TableRecord, loads = question.session.loads()): TableReply {
   const { session, state, wallMs } = question;
