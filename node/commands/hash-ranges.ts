@@ -36,7 +36,7 @@ export const hashRangeCommands = defineCommands(
   [
     ["hscanx", -3, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "hscanx")],
     ["pkhscanrange", -4, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "forward")],
-    ["pkhrscanrange", -4, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "reverse")],
+    ["pkhrscanrange", -4, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "hashReverse")],
   ],
   NEW_COMMANDS_LEVEL,
 );

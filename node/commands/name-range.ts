@@ -20,7 +20,7 @@ const LIMIT = optionWord("limit");
 const DEFAULT_LIMIT = 10;
 
 /** `start [MATCH …] [COUNT …]`, or `start end [MATCH …] [LIMIT …]` in either direction. HSCANX takes a count of 0, too. */
-export type RangeSyntax = "scanx" | "hscanx" | "forward" | "reverse";
+export type RangeSyntax = "scanx" | "hscanx" | "forward" | "reverse" | "hashReverse";
 
 export interface NameRange {
   readonly isReverse: boolean;
@@ -35,7 +35,8 @@ export interface NameRange {
 /** Reads from argument 2 on; a text is the error. The bytes lie in the arguments' buffer. */
 export function readNameRange(argv: Argv, syntax: RangeSyntax): NameRange | string {
   const bytesAt = (index: number) => ({ buf: argv.buf, start: argv.start(index), end: argv.end(index) });
-  const hasEnd = syntax === "forward" || syntax === "reverse";
+  const isReverse = syntax === "reverse" || syntax === "hashReverse";
+  const hasEnd = syntax === "forward" || isReverse;
   let pattern: Bytes | undefined;
   let limit = DEFAULT_LIMIT;
   for (let at = hasEnd ? 4 : 3; at < argv.count; at += 2) {
@@ -49,9 +50,10 @@ export function readNameRange(argv: Argv, syntax: RangeSyntax): NameRange | stri
   }
   if (limit < 0) return ERRORS.syntax;
   const [start, end] = [bytesAt(2), hasEnd ? bytesAt(3) : NO_BYTES];
-  const range = { isReverse: syntax === "reverse", start, end, pattern, limit };
+  const range = { isReverse, start, end, pattern, limit };
   const isInverted = !isEmpty(start) && !isEmpty(end) && compareInOrder(range, start, end) > 0;
-  return isInverted ? "ERR Invalid argument: error in given range" : range;
+  // Pika answers an empty page where the bounds of PKHRSCANRANGE are the wrong way round.
+  return isInverted && syntax !== "hashReverse" ? "ERR Invalid argument: error in given range" : range;
 }
 
 /** A list for one page: it has room for the name that starts the next one. */

@@ -25,7 +25,6 @@ test.each([0, 30, 900])("a hash of %i fields gives the pages of its sorted field
 
 test.each([
   ["PKHSCANRANGE k b a", BAD_RANGE],
-  ["PKHRSCANRANGE k a b", BAD_RANGE],
   ["PKHSCANRANGE k a b LIMIT 0", NOT_INTEGER],
   ["PKHSCANRANGE k a b COUNT 1", "ERR syntax error"],
   ["PKHSCANRANGE k a b MATCH", "ERR syntax error"],
@@ -36,6 +35,12 @@ test.each([
   const runner = new CommandRunner(dataCommands);
   runner.call("SET", "text", "v");
   expect(runner.call(...(line.split(" ") as [string]))).toEqual({ error });
+});
+
+test("PKHRSCANRANGE with its bounds the wrong way round gives an empty page", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("HSET", "k", "a", 1, "b", 2);
+  expect(runner.call("PKHRSCANRANGE", "k", "a", "b")).toEqual(["", []]);
 });
 
 test("HSCANX with COUNT 0 only tells the next field", () => {
