@@ -16,7 +16,7 @@ const positionSchema = z.object({
   /** Identities of the source's masters that this pass has been through, and of the one that `cursor` belongs to. */
   doneMasters: z.array(z.string()).readonly(),
   master: z.string(),
-  cursor: z.string().regex(/^\d+$/),
+  cursor: z.string().regex(/^(\d+|x[0-9a-f]+)$/),
   /** Keys of this pass. */
   seen: count,
   copied: count,

@@ -4,13 +4,14 @@
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
-import { codeOf } from "../../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { RDB_TYPE } from "../../../node/base/rdb-payload.ts";
 import { ByteBudget } from "./byte-budget.ts";
 import { PieceWriter, workKeyOf } from "./piece-writer.ts";
 import type { Ends, Plan } from "./preflight.ts";
-import { errorReplyOf } from "./server.ts";
+import { errorReplyOf, unlessRefused } from "./server.ts";
 import { readStreamCommands } from "./stream-commands.ts";
+import { cutsKeysAtZero, isPikaBefore4 } from "./survey.ts";
 import { type Elements, PIECE_BYTES, type SourceValue, toPayload, ValueReader } from "./value-reader.ts";
 
 /** `kept`: the target had the key already. `gone`: it has expired or was deleted since SCAN named it. */
@@ -34,6 +35,8 @@ const SPARE_BYTES = 64 * 1024;
 const SMALL_COLLECTION_BYTES = 256 * 1024;
 /** MEMORY USAGE is exact up to this many elements. */
 const SAMPLES = 1000;
+/** Pika 3 keeps an expiry as seconds in 32 bits. */
+const PIKA_3_LAST_END_MS = (2 ** 31 - 2) * 1000;
 
 /** The heads of a listpack's strings of 16,378 and 2,097,146 bytes. */
 const DISPUTED_HEADS = [Buffer.from("f0fa3f0000", "hex"), Buffer.from("f0faff1f00", "hex")];
@@ -59,7 +62,13 @@ export class KeyCopier {
     const dumped = this.#plan.whyByType === undefined ? await this.#copyByDump(task) : undefined;
     if (dumped !== undefined) return dumped;
     const value = await this.#reader.describe(task.key);
-    if (value === undefined) return "gone";
+    if (value === undefined) {
+      if (!cutsKeysAtZero(this.#plan.source) || task.key.at(-1) !== 0) return "gone";
+      throw new OperatingError("Refused", "this Pika lists a key without what follows its last zero byte");
+    }
+    if (cutsKeysAtZero(this.#plan.target) && task.key.includes(0) && task.key.at(-1) !== 0) {
+      throw new OperatingError("Refused", "this Pika would lose what follows the key's last zero byte");
+    }
     return (
       (await this.#copyWhole(task, value)) ??
       (await this.#budget.within(4 * PIECE_BYTES, () => this.#copyPieces(task, value, this.#reader.readPieces(value))))
@@ -69,7 +78,9 @@ export class KeyCopier {
   /** Whether the target has the key, and all of it. */
   async isInTarget(key: Buffer): Promise<boolean> {
     const { target } = this.#ends;
-    if ((await target.call(["EXISTS", key])) === 0) return false;
+    const isStream = async () =>
+      isPikaBefore4(this.#plan.target) && Number(await unlessRefused(target.call(["XLEN", key]))) > 0;
+    if ((await target.call(["EXISTS", key])) === 0 && !(await isStream())) return false;
     return this.#plan.canRename || (await target.call(["EXISTS", workKeyOf(key)])) === 0;
   }
 
@@ -136,11 +147,14 @@ export class KeyCopier {
           this.#countSent(elements);
         }
       }
-      const leftMs = this.#leftMs(await this.#readEnd(key));
+      // A stream of Pika cannot expire, and its PTTL says that there is no such key.
+      const isLasting = value.type === "stream" && this.#plan.source.product === "Pika";
+      const leftMs = isLasting ? undefined : this.#leftMs(await this.#readEnd(key));
       if (leftMs === 0 || writer.isEmpty) {
         await writer.discard();
         return "gone";
       }
+      if (leftMs !== undefined) this.#refuseUnkeptExpiry(leftMs, value);
       const onNaming = () => {
         task.mayBeWritten = true;
       };
@@ -148,6 +162,17 @@ export class KeyCopier {
     } catch (error) {
       if (codeOf(error) !== "Interrupted") await writer.discard();
       throw error;
+    }
+  }
+
+  /** Pika would take these, and then lose the expiry or the key. */
+  #refuseUnkeptExpiry(leftMs: number, { type }: SourceValue): void {
+    const { target } = this.#plan;
+    if (target.product === "Pika" && type === "stream") {
+      throw new OperatingError("Refused", "a stream of Pika cannot expire");
+    }
+    if (isPikaBefore4(target) && this.#clock.wallMs() + leftMs > PIKA_3_LAST_END_MS) {
+      throw new OperatingError("Refused", "this Pika keeps no expiry that ends after January 2038");
     }
   }
 

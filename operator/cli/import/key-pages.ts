@@ -3,8 +3,10 @@
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Position } from "./journal.ts";
 import { WORK_KEY_PREFIX } from "./piece-writer.ts";
+import { type Names, PikaKeys, typesToList } from "./pika-keys.ts";
 import { itemsOf, type Server, stringsOf } from "./server.ts";
 import { findMasters, type Master, type ServerFacts } from "./survey.ts";
+import type { ValueType } from "./value-reader.ts";
 
 export type ScanPosition = Pick<Position, "doneMasters" | "master" | "cursor">;
 
@@ -14,6 +16,11 @@ export interface KeyPage {
   readonly next: ScanPosition;
 }
 
+/** Each type of a Pika counts as a master of its own. */
+interface Listing extends Master {
+  readonly type?: ValueType;
+}
+
 const PAGE_KEYS = 1000;
 /** Room for a page of the longest keys that a node takes. */
 const PAGE_BYTES = 128 * 1024 * 1024;
@@ -21,12 +28,14 @@ const PAGE_BYTES = 128 * 1024 * 1024;
 export class KeyPages {
   readonly #source: Server;
   readonly #facts: ServerFacts;
-  #masters: readonly Master[] = [];
+  readonly #pikaKeys: PikaKeys;
+  #masters: readonly Listing[] = [];
   #interruptionCount = -1;
 
   constructor(source: Server, facts: ServerFacts) {
     this.#source = source;
     this.#facts = facts;
+    this.#pikaKeys = new PikaKeys(source, facts, { keyCount: PAGE_KEYS, sizeBytes: PAGE_BYTES });
   }
 
   /** Undefined behind the last page. A master that has restarted or was replaced is listed from its beginning. */
@@ -36,21 +45,33 @@ export class KeyPages {
     const findOpen = () => this.#masters.filter(({ identity }) => !doneMasters.includes(identity));
     // A cluster may have got another master meanwhile, so the end is believed only of a fresh list.
     if (this.#interruptionCount !== source.interruptionCount || findOpen().length === 0) {
-      this.#masters = await findMasters(source, this.#facts);
+      this.#masters = await this.#findListings();
       this.#interruptionCount = source.interruptionCount;
     }
     const open = findOpen();
     const master = open.find(({ identity }) => identity === position.master) ?? open[0];
     if (master === undefined) return undefined;
     const from = master.identity === position.master ? position.cursor : "0";
-    const [next, names] = itemsOf(await source.callAt(master.node, ["SCAN", from, "COUNT", PAGE_KEYS], PAGE_BYTES));
+    const { names, cursor } = await this.#readNames(master, from);
     if (this.#interruptionCount !== source.interruptionCount) {
       throw new OperatingError("Interrupted", "the connection to the source was broken");
     }
-    const byName = new Map(stringsOf(names).map((key) => [key.toString("latin1"), key]));
+    const byName = new Map(names.map((key) => [key.toString("latin1"), key]));
     const keys = [...byName].filter(([name]) => !name.startsWith(WORK_KEY_PREFIX)).map(([, key]) => key);
-    const cursor = String(next);
     const done = cursor === "0" ? [...doneMasters, master.identity] : doneMasters;
     return { keys, next: { doneMasters: done, master: master.identity, cursor } };
+  }
+
+  async #findListings(): Promise<readonly Listing[]> {
+    const masters = await findMasters(this.#source, this.#facts);
+    const types = typesToList(this.#facts);
+    if (types.length === 0) return masters;
+    return masters.flatMap(({ node, identity }) => types.map((type) => ({ node, identity: identity + type, type })));
+  }
+
+  async #readNames({ node, type }: Listing, cursor: string): Promise<Names> {
+    if (type !== undefined) return await this.#pikaKeys.read(type, cursor);
+    const [next, names] = itemsOf(await this.#source.callAt(node, ["SCAN", cursor, "COUNT", PAGE_KEYS], PAGE_BYTES));
+    return { names: stringsOf(names), cursor: String(next) };
   }
 }

@@ -69,7 +69,9 @@ export class PieceWriter {
   addElements(elements: Elements): Promise<void> {
     const { target } = this.#plan;
     const hasLongHset = target.product === "Pika cluster" || (target.product !== "Pika" && isAtLeast(target, 4));
-    const names = { string: "APPEND", list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
+    // The replicas of a Pika get an empty string for an APPEND that makes the key.
+    const string = target.product === "Pika" && !this.#isMade ? "SET" : "APPEND";
+    const names = { string, list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
     const parts = this.#type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
     return this.add([[names[this.#type as keyof typeof names], this.into, ...parts]]);
   }
@@ -94,7 +96,7 @@ export class PieceWriter {
     const target = this.#target;
     const { leftMs, isReplacing } = options;
     const prepare = async () => {
-      const expiry = leftMs === undefined ? ["PERSIST", this.into] : ["PEXPIRE", this.into, leftMs];
+      const expiry = leftMs === undefined ? ["PERSIST", this.into] : this.#expiryAfter(leftMs);
       const [length] = await Promise.all([target.call([LENGTH_COMMANDS[this.#type], this.into]), target.call(expiry)]);
       return length === this.#length || Number.isNaN(this.#length);
     };
@@ -123,6 +125,12 @@ export class PieceWriter {
     await this.#target.call(["DEL", this.into]);
     if (!this.#plan.canRename) await this.#target.call(["DEL", this.#workKey]);
   }
+
+  /** Pika 3 rounds a PEXPIRE down to seconds, which may delete the key, and the replicas of Pika 4.0 always delete it. */
+  #expiryAfter(leftMs: number): Command {
+    const isInSeconds = this.#plan.target.product === "Pika";
+    return isInSeconds ? ["EXPIRE", this.into, Math.ceil(leftMs / 1000)] : ["PEXPIRE", this.into, leftMs];
+  }
 }
 
 function lostPieces(): OperatingError {
@@ -136,7 +144,7 @@ function findCause(results: readonly PromiseSettledResult<unknown>[]): unknown {
 }
 
 function growthBy([name, , ...parts]: Command, reply: number): number {
-  if (name === "APPEND") return (parts[0] as Buffer).length;
+  if (name === "APPEND" || name === "SET") return (parts[0] as Buffer).length;
   if (name === "RPUSH") return parts.length;
   if (name === "XADD") return 1;
   return String(name).startsWith("X") ? 0 : reply;

@@ -3,6 +3,7 @@
  * a consumer was last seen, or make an entry pending that was deleted, so these two are not copied.
  */
 
+import { OperatingError } from "../../../node/base/errors.ts";
 import type { Command } from "./connection.ts";
 import type { Ends, Plan } from "./preflight.ts";
 import type { Reply } from "./reply-parser.ts";
@@ -22,6 +23,9 @@ export async function* readStreamCommands(copy: StreamCopy): AsyncGenerator<read
   const { source, plan, key, targetKey } = copy;
   const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
   const lastId = String(info.get("last-generated-id"));
+  const hasGroups = Number(info.get("groups")) > 0;
+  const isForPika = plan.target.product === "Pika";
+  if (isForPika && hasGroups) throw new OperatingError("Refused", "a stream of Pika cannot have consumer groups");
   let isEmpty = true;
   const entries = readByIds(source, lastId, (from, count) => ["XRANGE", key, from, lastId, "COUNT", count]);
   for await (const piece of entries) {
@@ -29,11 +33,12 @@ export async function* readStreamCommands(copy: StreamCopy): AsyncGenerator<read
     yield piece.map(([id, fields]) => ["XADD", targetKey, String(id), ...stringsOf(fields)]);
   }
   if (isEmpty) {
+    if (isForPika) throw new OperatingError("Refused", "a stream of Pika cannot be empty");
     yield [["XGROUP", "CREATE", targetKey, "pika-import", 0, "MKSTREAM"]];
     yield [["XGROUP", "DESTROY", targetKey, "pika-import"]];
   }
-  // Pika has neither groups nor XSETID.
-  if (plan.source.product === "Pika" && plan.target.product === "Pika") return;
+  // Pika has no XSETID.
+  if (isForPika) return;
   const hasCounters =
     info.has("entries-added") && (plan.target.product === "Pika cluster" || isAtLeast(plan.target, 7));
   const counters = [
@@ -42,8 +47,8 @@ export async function* readStreamCommands(copy: StreamCopy): AsyncGenerator<read
     "MAXDELETEDID",
     String(info.get("max-deleted-entry-id")),
   ];
-  if (plan.target.product !== "Pika") yield [["XSETID", targetKey, lastId, ...(hasCounters ? counters : [])]];
-  if (!(Number(info.get("groups")) > 0)) return;
+  yield [["XSETID", targetKey, lastId, ...(hasCounters ? counters : [])]];
+  if (!hasGroups) return;
   for (const reply of itemsOf(await source.call(["XINFO", "GROUPS", key], LARGEST_REPLY_BYTES))) {
     const group = fieldsOf(reply);
     const name = group.get("name") as Buffer;

@@ -55,6 +55,16 @@ export function isAtLeast({ version }: ServerFacts, major: number, minor = 0): b
   return first > major || (first === major && second >= minor);
 }
 
+/** Such a Pika keeps each type in a database of its own, and expiries in seconds. TYPE and EXISTS overlook its streams. */
+export function isPikaBefore4(facts: ServerFacts): boolean {
+  return facts.product === "Pika" && !isAtLeast(facts, 4);
+}
+
+/** Pika 4.0 stores a key that has zero bytes without what follows the last of them. */
+export function cutsKeysAtZero(facts: ServerFacts): boolean {
+  return facts.product === "Pika" && isAtLeast(facts, 4) && !isAtLeast(facts, 4, 1);
+}
+
 export async function isReplica(server: Server): Promise<boolean> {
   return (await readInfo(server, server.entry, "replication")).get("role") === "slave";
 }

@@ -9,7 +9,7 @@ import type { Command } from "./connection.ts";
 import { OLDEST_RDB_VERSION } from "./preflight.ts";
 import type { Reply } from "./reply-parser.ts";
 import { itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
-import { isAtLeast, type ServerFacts } from "./survey.ts";
+import { isAtLeast, isPikaBefore4, type ServerFacts } from "./survey.ts";
 
 /** The commands that ask for the length of each type. */
 export const LENGTH_COMMANDS = {
@@ -78,11 +78,10 @@ export class ValueReader {
 
   /** Undefined where the key is gone. */
   async describe(key: Buffer): Promise<SourceValue | undefined> {
-    const type = String(await this.#source.call(["TYPE", key]));
+    const type = await this.#readType(key);
     if (type === "none") return undefined;
     if (!Object.hasOwn(LENGTH_COMMANDS, type))
       throw new OperatingError("Refused", `the type '${type}' is not supported`);
-    if (this.#facts.product === "Pika" && !isAtLeast(this.#facts, 4)) await this.#refuseSeveralTypes(key);
     const known = type as ValueType;
     return { key, type: known, length: Number(await this.#source.call([LENGTH_COMMANDS[known], key])) };
   }
@@ -98,6 +97,7 @@ export class ValueReader {
       zset: ["ZRANGE", key, 0, -1, "WITHSCORES"],
     };
     try {
+      if (type === "zset" && this.#facts.product === "Pika") return await this.#scanWhole(key, maxBytes);
       const reply = await this.#source.call(commands[type], maxBytes);
       const elements = reply === null ? [] : stringsOf(type === "string" ? [reply] : reply);
       if (type === "hash") await this.#refuseFieldExpiries(key, elements);
@@ -123,6 +123,12 @@ export class ValueReader {
     } while (cursor !== "0");
   }
 
+  /** Pika's ZRANGE skips members whose score is -inf, and makes up the number with members of the next sorted set. */
+  async #scanWhole(key: Buffer, maxBytes: number): Promise<Elements | undefined> {
+    const [next, items] = itemsOf(await this.#source.call(["ZSCAN", key, 0, "COUNT", MAX_PIECE_ELEMENTS], maxBytes));
+    return String(next) === "0" ? stringsOf(items) : undefined;
+  }
+
   /** Positions shift when a list is pushed or popped, which its length mostly shows. */
   async *#readRanges({ key, type, length }: SourceValue): AsyncGenerator<Elements> {
     const pacer = new Pacer(this.#source);
@@ -138,12 +144,18 @@ export class ValueReader {
     }
   }
 
-  /** Before version 4, Pika lets one key have a value of each type, and TYPE tells only the first. */
-  async #refuseSeveralTypes(key: Buffer): Promise<void> {
-    const commands = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "stream");
-    const lengths = await Promise.all(commands.map(([, name]) => unlessRefused(this.#source.call([name, key]))));
-    const types = commands.filter((_, index) => Number(lengths[index]) > 0).map(([type]) => type);
+  /** Before version 4, Pika lets one key have a value of each type. TYPE tells only the first, and never a stream. */
+  async #readType(key: Buffer): Promise<string> {
+    const told = String(await this.#source.call(["TYPE", key]));
+    // Pika 4 says it in the plural.
+    if (!isPikaBefore4(this.#facts)) return told === "streams" ? "stream" : told;
+    // A string is always the first, and may be empty.
+    const others = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "string" && type !== told);
+    const lengths = await Promise.all(others.map(([, name]) => unlessRefused(this.#source.call([name, key]))));
+    const found = others.filter((_, index) => Number(lengths[index]) > 0).map(([type]) => type);
+    const types = told === "none" ? found : [told, ...found];
     if (types.length > 1) throw new OperatingError("Refused", `it has several types at once: ${types.join(", ")}`);
+    return types[0] ?? "none";
   }
 
   /** No command that lists fields shows their expiries, which would be lost without a word. */

@@ -13,6 +13,7 @@ import {
   startTable,
   type TestEnd,
 } from "../../../support/import-bench.ts";
+import { asPika } from "../../../support/pika-stand-in.ts";
 import { seedOr } from "../../../support/random-budget.ts";
 import { drawValue } from "../../../support/random-values.ts";
 import { waitFor } from "../../../support/wait-for.ts";
@@ -37,15 +38,6 @@ async function fill(end: TestEnd): Promise<void> {
     ["XREADGROUP", "GROUP", "group", "consumer", "COUNT", "200", "STREAMS", "long stream", ">"],
     ["XADD", "empty stream", "MAXLEN", "0", "*", "f", "v"],
   ]);
-}
-
-/** Makes a redis-server look like Pika, which has none of these commands. */
-function asPika(version: string): Rewrite {
-  return ([name = "", ...rest]) => {
-    if (name === "INFO" && rest[0] === "server") return ["ECHO", `pika_version:${version}\r\n`];
-    if (name === "DBSIZE") return ["EXISTS", "never counted"];
-    return [/^(DUMP|RESTORE|MEMORY|RENAME|RENAMENX)$/.test(name) ? `NO-${name}` : name, ...rest];
-  };
 }
 
 test(`from Redis into a table and back, seed ${SEED}`, async () => {
@@ -83,21 +75,6 @@ test(`from Pika into a table and back, by type, seed ${SEED}`, async () => {
   const expected = await readAll(pika);
   expect([await readAll(table), await readAll(back)]).toEqual([expected, expected]);
   expect(await back.ask("TTL", "long zset")).toBeCloseTo(1000, -3);
-});
-
-test("a key that has two types in an old Pika is named, and not copied by halves", async () => {
-  const [pika, table] = await Promise.all([startRedis(), startTable()]);
-  await pika.send([
-    ["SET", "both", "v"],
-    ["SET", "plain", "v"],
-  ]);
-  const twoTypes: Rewrite = (command) =>
-    command.join() === "HLEN,both" ? ["EXISTS", "both"] : asPika("3.3.6")(command);
-  const { result, text } = await importBetween(await startProxy(pika, twoTypes), table.url);
-  expect(text).toContain(
-    'the target has 1 of them, and 1 in all\nnot copied: "both": it has several types at once: string, hash\n',
-  );
-  expect([result, await table.ask("KEYS", "*")]).toEqual([false, ["plain"]]);
 });
 
 test("large values go in pieces, also where the source's estimate is far too low", async () => {
