@@ -112,7 +112,8 @@ export class PromptNodes {
       });
     }
     this.#clock.advance(HEARTBEAT_MS);
-    // These calls wait in line behind the manager's plans, so all is written once they are answered.
+    // A step waits in line behind the manager's plans, so all is written once it is answered. One that is refused begins no plan.
+    await this.session.step(() => ({ ok: false, fault: { code: "NotFound", message: "" } }));
     for (const nodeId of this.#nodes) {
       const marked = changed.filter(({ slot }) => slot.successor !== undefined && leaderNodeOf(slot) === nodeId);
       const slots = marked.map(({ table, index, slot }): [typeof table, number, number] => [table, index, slot.term]);
