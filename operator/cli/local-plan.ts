@@ -18,6 +18,7 @@ import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.
 import { findPasswordFault, secretValue } from "../api/v1alpha1/secret.ts";
 import { findUnbuiltOfCluster, findUnbuiltOfTable, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
 import { type LocalTls, planLocalTls } from "./local-tls.ts";
+import { formatCount } from "./output.ts";
 
 export interface LocalNode {
   readonly index: number;
@@ -144,7 +145,9 @@ function assemble(
       nodes === all
         ? "all of them run, since nothing moves at feature level 1"
         : "the last ones leave once their replicas have moved";
-    notices.push(`spec.nodes.replicas is ${wantedCount}, and the cluster has ${nodeCount} nodes: ${fate}`);
+    notices.push(
+      `spec.nodes.replicas is ${wantedCount}, and the cluster has ${formatCount(nodeCount, "node")}: ${fate}`,
+    );
   }
   notices.push(...kubernetesOnly(cluster).map((field) => `${field} means nothing outside Kubernetes and is left out`));
   return {
@@ -243,7 +246,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   if (replicas > cluster.spec.nodes.replicas) {
     report(
       ["replicas"],
-      `is ${replicas}; the cluster has ${cluster.spec.nodes.replicas} nodes, one replica each at most`,
+      `is ${replicas}; the cluster has ${formatCount(cluster.spec.nodes.replicas, "node")}, one replica each at most`,
     );
   }
   const placed = tablePlacementOf(spec);
