@@ -70,8 +70,6 @@ export interface DataPlaneDeps {
   readonly files: FileSystem;
   /** See ShardNodeDeps. */
   readonly coreWaitMs?: () => number;
-  /** See SlotCopiesDeps. */
-  readonly onCopied?: (sizeBytes: number) => void;
   /** Seeds of random commands. */
   readonly seeds: Prng;
   /** The command registry. */
@@ -313,7 +311,6 @@ export class DataPlane implements Service {
       node,
       shards,
       room,
-      onCopied: this.#deps.onCopied,
     });
     const host = new SlotHost({
       engine,

@@ -26,6 +26,7 @@ import { DataDirectory } from "./engine/data-directory.ts";
 import { openTablesWithin } from "./engine/engine-options.ts";
 import { LevelStore } from "./engine/leveldb-store.ts";
 import { BufferSweeper } from "./limits/buffer-sweeper.ts";
+import { CollectionLog } from "./limits/collection-log.ts";
 import { DiskUse } from "./limits/disk-use.ts";
 import { collectInSteps, heapCollector } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
@@ -241,7 +242,13 @@ class PikaNode implements RunningNode {
     const { fsync, segmentBytes, followerLogBytes, copyLogBytes, diskWatermarkBytes } = this.#options;
     const registry = new CommandRegistry<never>(dataCommands);
     const { node } = directory.identity;
-    const sweeper = new BufferSweeper(heapCollector("young"), collectInSteps);
+    const sweeper = new BufferSweeper({
+      clock: this.#clock,
+      log: new CollectionLog(),
+      collectYoung: heapCollector("young"),
+      collectAll: collectInSteps,
+    });
+    await this.#run(sweeper);
     const plane = new DataPlane(
       {
         paths: { root: directory.path, binlog: directory.binlogPath, lostWrites: directory.lostWritesPath },
@@ -264,12 +271,11 @@ class PikaNode implements RunningNode {
           writeBufferBytes,
           blockCacheBytes,
           maxOpenFiles: openTablesWithin(indexBytes),
-          onIterated: sweeper.note,
+          onIterated: sweeper.noteEntries,
           onAbandoned: sweeper.noteAbandoned,
         }),
         files: new NodeFileSystem(),
         coreWaitMs: measureCoreWaitMs,
-        onCopied: (sizeBytes) => sweeper.note(0, sizeBytes),
         seeds: new Prng(randomBytes(4).readUInt32LE()),
         resolve: (argv) => registry.resolve(argv),
         logger: this.#log,

@@ -10,6 +10,7 @@
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
+import { noteChunk } from "../base/large-reads.ts";
 import type { Logger } from "../base/log.ts";
 import { type Backlog, SLICE_MS } from "../calls/backlog.ts";
 import { NO_CLAIM } from "../calls/claims.ts";
@@ -294,6 +295,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       this.#input.adjust();
     }
     this.#input.noteRead(chunk.length);
+    noteChunk(chunk);
   }
 
   /** Runs the commands that are there, as far as their order allows. */

@@ -1,24 +1,52 @@
 /**
- * Frees the buffers of a stream of data soon after their use. A copy of a slot makes thousands of buffers for each megabyte of
- * heap, and V8 goes by the heap. Left to itself it frees 64 MiB of them at once, by a full collection of 10 to 30 ms.
- * Collecting only the young objects after every few MiB takes about a millisecond.
+ * Frees the buffers of a stream of data soon after their use. A copy of a slot or a run of large values makes many megabytes of
+ * buffers for each megabyte of heap, and V8 goes by the heap. Left to itself it frees them by full collections, each of which
+ * costs the thread 50 ms or more. Collecting only the young objects after every few MiB takes about a millisecond.
+ * Invariant: it never asks for that while a full collection is under way, because V8 would finish that one in a single pause.
  */
+
+import { type Clock, every, type Timer } from "../base/clock.ts";
+import { largeReads } from "../base/large-reads.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { CollectionLog } from "./collection-log.ts";
 
 const SWEEP_EVERY_BYTES = 3 * 1024 * 1024;
 /** Freeing an entry's buffers takes as long as freeing so many bytes does. */
 const ENTRY_BYTES = 1024;
 /** Memory outside the heap that may wait for a full collection. */
 const MAX_ABANDONED_BYTES = 32 * 1024 * 1024;
+/** The log of collections is emptied this often. */
+const READ_LOG_MS = 1000;
 
-export class BufferSweeper {
-  readonly #collectYoung: () => void;
-  readonly #collectAll: () => void;
+export interface BufferSweeperDeps {
+  readonly clock: Clock;
+  readonly log: Pick<CollectionLog, "start" | "stop" | "read">;
+  readonly collectYoung: () => void;
+  readonly collectAll: () => void;
+}
+
+export class BufferSweeper implements Service {
+  readonly #deps: BufferSweeperDeps;
+  #timer: Timer | undefined;
   #unsweptBytes = 0;
   #abandonedBytes = 0;
 
-  constructor(collectYoung: () => void, collectAll: () => void) {
-    this.#collectYoung = collectYoung;
-    this.#collectAll = collectAll;
+  constructor(deps: BufferSweeperDeps) {
+    this.#deps = deps;
+  }
+
+  async start(): Promise<void> {
+    const { clock, log } = this.#deps;
+    log.start();
+    this.#timer = every(clock, READ_LOG_MS, () => log.read());
+    largeReads.listener = this.#noteBytes;
+  }
+
+  async stop(): Promise<void> {
+    if (largeReads.listener === this.#noteBytes) largeReads.listener = undefined;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#deps.log.stop();
   }
 
   /** A library holds so many bytes that V8 does not know of, and that only a full collection frees. */
@@ -26,14 +54,21 @@ export class BufferSweeper {
     this.#abandonedBytes += sizeBytes;
     if (this.#abandonedBytes < MAX_ABANDONED_BYTES) return;
     this.#abandonedBytes = 0;
-    this.#collectAll();
+    this.#deps.collectAll();
   };
 
-  /** So many entries, with so many bytes together, were given buffers that will be garbage soon. */
-  readonly note = (count: number, sizeBytes: number): void => {
-    this.#unsweptBytes += sizeBytes + count * ENTRY_BYTES;
-    if (this.#unsweptBytes < SWEEP_EVERY_BYTES) return;
+  /** The database has given out so many entries, with so many bytes together. Their buffers will be garbage soon. */
+  readonly noteEntries = (count: number, sizeBytes: number): void => this.#noteBytes(sizeBytes + count * ENTRY_BYTES);
+
+  readonly #noteBytes = (sizeBytes: number): void => {
+    this.#unsweptBytes += sizeBytes;
+    if (this.#unsweptBytes < SWEEP_EVERY_BYTES || this.#timer === undefined) return;
     this.#unsweptBytes = 0;
-    this.#collectYoung();
+    const { log, collectYoung } = this.#deps;
+    const { isMarking, endedCount } = log.read();
+    if (isMarking || endedCount > 0) return;
+    collectYoung();
+    // Next time, only V8's own collections must count.
+    log.read();
   };
 }

@@ -67,13 +67,13 @@ export class IncomingCopy {
     return { isWanted, hasMore: !this.#isAllRead, keptCount, keptBytes };
   }
 
-  /** Durable when it resolves, with the bytes that were written. It walks `entries` once. */
-  async write(entries: Iterable<SnapshotEntry>): Promise<number> {
+  /** Durable when it resolves. It walks `entries` once. */
+  async write(entries: Iterable<SnapshotEntry>): Promise<void> {
     if (this.#isAllRead) return await this.#writeBatch(entries);
     const all = [...entries];
     const last = all.at(-1);
     if (last !== undefined) this.#markStale(await this.#takeThrough(last.key));
-    return await this.#writeBatch(all);
+    await this.#writeBatch(all);
   }
 
   /** Deletes what was left behind the snapshot's last key. */
@@ -118,7 +118,7 @@ export class IncomingCopy {
     for (const { key } of entries) this.#staleKeys.push(key);
   }
 
-  async #writeBatch(entries: Iterable<SnapshotEntry>): Promise<number> {
+  async #writeBatch(entries: Iterable<SnapshotEntry>): Promise<void> {
     const batch = this.#deps.store.newBatch();
     for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key));
     let sliceEndBytes = SLICE_BYTES;
@@ -131,7 +131,6 @@ export class IncomingCopy {
     }
     // LevelDB's later synced batches do not cover it (docs/decisions/0010): it must be durable before the switch.
     await this.#deps.write(batch, { sync: true });
-    return batch.sizeBytes;
   }
 
   #storeKey(key: Buffer): Buffer {

@@ -50,8 +50,6 @@ export interface SlotCopiesDeps {
   readonly node: ShardNode;
   readonly shards: Shards;
   readonly room: DiskRoom;
-  /** Is told how many bytes of a snapshot were written. The buffers that they came in are garbage then. */
-  readonly onCopied?: ((sizeBytes: number) => void) | undefined;
 }
 
 export class EngineSlotCopies implements SlotCopies {
@@ -172,8 +170,7 @@ class EngineSnapshotSink implements SnapshotSink {
 
   async write(entries: Iterable<SnapshotEntry>): Promise<void> {
     assert(!this.#isEnded, "a snapshot that has ended takes no more");
-    const sizeBytes = await this.#copy.write(entries);
-    this.#deps.onCopied?.(sizeBytes);
+    await this.#copy.write(entries);
   }
 
   async commit(): Promise<void> {

@@ -1,20 +1,75 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { noteChunk } from "../../../node/base/large-reads.ts";
 import { BufferSweeper } from "../../../node/limits/buffer-sweeper.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+const MIB = 1024 * 1024;
+
+async function start() {
+  const heap = { isMarking: false, endedCount: 0, youngCount: 0, fullCount: 0 };
+  const clock = new VirtualClock();
+  const read = () => {
+    const { isMarking, endedCount } = heap;
+    heap.endedCount = 0;
+    return { isMarking, endedCount };
+  };
+  const sweeper = new BufferSweeper({
+    clock,
+    log: { start() {}, stop() {}, read },
+    collectYoung: () => {
+      heap.youngCount++;
+      heap.endedCount++;
+    },
+    collectAll: () => heap.fullCount++,
+  });
+  await sweeper.start();
+  onTestFinished(() => sweeper.stop());
+  return { heap, sweeper, clock };
+}
 
 test.each([
-  ["pages", 256, 1024 * 1024, 4],
+  ["pages", 256, MIB, 4],
   ["tiny entries, by their number", 1024, 1024, 4],
   ["a trickle", 1, 100, 0],
-])("twelve slices of %s", (_, count, sizeBytes, sweeps) => {
-  let collected = 0;
-  const sweeper = new BufferSweeper(() => collected++, expect.unreachable);
-  for (let slice = 0; slice < 12; slice++) sweeper.note(count, sizeBytes);
-  expect(collected).toBe(sweeps);
+])("twelve slices of %s", async (_, count, sizeBytes, youngCount) => {
+  const { heap, sweeper } = await start();
+  for (let slice = 0; slice < 12; slice++) sweeper.noteEntries(count, sizeBytes);
+  expect(heap).toMatchObject({ youngCount, fullCount: 0 });
 });
 
-test("what only a full collection frees asks for one after each 32 MiB", () => {
-  let collected = 0;
-  const sweeper = new BufferSweeper(expect.unreachable, () => collected++);
-  for (let count = 0; count < 80; count++) sweeper.noteAbandoned(1024 * 1024);
-  expect(collected).toBe(2);
+test.each([
+  [64 * 1024, 4],
+  [1024, 0],
+])("12 MiB from sockets in chunks of %i bytes are swept %i times", async (chunkBytes, youngCount) => {
+  const { heap } = await start();
+  const chunk = Buffer.alloc(chunkBytes);
+  for (let sizeBytes = 0; sizeBytes < 12 * MIB; sizeBytes += chunkBytes) noteChunk(chunk);
+  expect(heap.youngCount).toBe(youngCount);
+});
+
+test("nothing is swept while a full collection is under way, or where V8 has collected by itself", async () => {
+  const { heap, sweeper } = await start();
+  heap.isMarking = true;
+  sweeper.noteEntries(1, 3 * MIB);
+  Object.assign(heap, { isMarking: false, endedCount: 1 });
+  sweeper.noteEntries(1, 3 * MIB);
+  expect(heap.youngCount).toBe(0);
+  sweeper.noteEntries(1, 3 * MIB);
+  expect(heap.youngCount).toBe(1);
+});
+
+test("the log of collections is emptied while nothing streams, until the sweeper stops", async () => {
+  const { heap, sweeper, clock } = await start();
+  heap.endedCount = 5;
+  clock.advance(1000);
+  expect(heap.endedCount).toBe(0);
+  await sweeper.stop();
+  sweeper.noteEntries(1, 3 * MIB);
+  expect([clock.pendingCount, heap.youngCount]).toEqual([0, 0]);
+});
+
+test("what only a full collection frees asks for one after each 32 MiB", async () => {
+  const { heap, sweeper } = await start();
+  for (let count = 0; count < 80; count++) sweeper.noteAbandoned(MIB);
+  expect(heap).toMatchObject({ youngCount: 0, fullCount: 2 });
 });
