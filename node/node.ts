@@ -24,6 +24,7 @@ import { CommandRegistry, dataCommands } from "./commands/registry.ts";
 import { DataPlane } from "./data-plane.ts";
 import { DataDirectory } from "./engine/data-directory.ts";
 import { openTablesWithin } from "./engine/engine-options.ts";
+import { HeldFiles } from "./engine/held-files.ts";
 import { LevelStore } from "./engine/leveldb-store.ts";
 import { BufferSweeper } from "./limits/buffer-sweeper.ts";
 import { CollectionLog } from "./limits/collection-log.ts";
@@ -31,6 +32,7 @@ import { DiskUse } from "./limits/disk-use.ts";
 import { collectInSteps, heapCollector } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
+import { DATABASE_FILES } from "./limits/open-files.ts";
 import { hashKeyOf } from "./member/known-topology.ts";
 import { Member } from "./member/member.ts";
 import { describeSelf, nameOf } from "./member/node-description.ts";
@@ -287,6 +289,8 @@ class PikaNode implements RunningNode {
     this.#plane = plane;
     this.#disk = new DiskUse(directory.path, this.#clock, { openTables: openTablesWithin(indexBytes), log: this.#log });
     await this.#run(this.#disk);
+    const tableDescriptors = this.#limits.openFiles.database - DATABASE_FILES;
+    await this.#run(new HeldFiles({ directory: directory.databasePath, tableDescriptors }, this.#clock));
     await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane }));
     return plane;
   }

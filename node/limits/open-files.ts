@@ -9,7 +9,8 @@ export interface OpenFileBudget {
   readonly clients: number;
   /**
    * Files of the database. Its option `maxOpenFiles` is another number: LevelDB 1.20 maps its first thousand tables and closes
-   * their files, keeps a fifth of the limit open for others, and opens those beyond anew for each read.
+   * their files, keeps a fifth of the limit open for others, and opens those beyond anew for each read. What it leaves of
+   * that fifth holds its newest files open (engine/held-files.ts).
    */
   readonly database: number;
   /** Files of the binlog: the one that is written, and those that recovery and followers read. */
@@ -26,7 +27,7 @@ const RUNTIME_FILES = 40;
 const REFUSED_SOCKETS = 48;
 const LOG_FILES = 16;
 /** LevelDB's own log, manifest and lock, the tables that a compaction writes, and what its readers open for a moment. */
-const DATABASE_FILES = 16;
+export const DATABASE_FILES = 16;
 /** The share of the limit that LevelDB 1.20 takes for tables: it reads the limit itself. */
 const DATABASE_SHARE = 1 / 5;
 /** A link to and one from each of the most nodes that a cluster has, and as many that have not proved themselves. */
