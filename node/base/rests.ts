@@ -9,7 +9,7 @@ import type { Clock } from "./clock.ts";
 /** Rest for each millisecond that this thread has waited for a core. */
 const REST_FACTOR = 4;
 /** A rest is at most so many times its step, which bounds how much longer a command takes. */
-const MAX_REST_STEPS = 4;
+const MAX_REST_STEPS = 8;
 /** Waits beyond this are forgotten. */
 const MAX_OWED_MS = 100;
 /** What the thread has waited in a longer time without a step was not for the steps' sake. */
