@@ -1,7 +1,7 @@
 /**
  * What small commands wait while others move large values: three nodes with default options and two replicas, beside
  * redis-server under the same load. Each scenario gets new servers, so that none pays for the one before.
- * `node test/bench/large-values.ts [scenario …] [--root checkout] [--memory 640Mi] [--no-redis]`
+ * `node test/bench/large-values.ts [scenario …] [--root checkout] [--memory 640Mi] [--rounds 3] [--no-redis]`
  * prints rows and writes no document.
  */
 
@@ -16,6 +16,7 @@ import type { ProbePlan, ProbeResult } from "./large-values-probe.ts";
 import { LARGE_KEY, SCENARIOS, type Scenario } from "./large-values-scenarios.ts";
 import { RespClient } from "./resp-client.ts";
 import { cpuSecondsOf, findFreePorts, pause, REDIS, ServerProcess } from "./server-process.ts";
+import { formatSpread, spreadOf } from "./statistics.ts";
 
 const SLOT_COUNT = 16;
 /** Followers and the database work on behind the last reply, so the measuring does, too. */
@@ -27,7 +28,8 @@ const HEAD = `| load | server | GET p99 ms | GET max ms | load s | CPU s | peak 
 |---|---|---|---|---|---|---|---|---|`;
 const LEGEND = `Another process sends one small GET every 10 ms to each node, from the start of the load until a second behind its
 last reply (DEL: two, EXPIRE: three). Every other GET is of the large keys' slot, and the rest go round all ${SLOT_COUNT} slots.
-Latency and memory are those of the worst node; CPU is that of all three.`;
+Latency and memory are those of the worst node; CPU is that of all three. Figures are medians of the runs, each with
+new servers, with the p99's spread in brackets. Errors and links are those of all runs.`;
 
 /** Servers under measurement. */
 interface Target {
@@ -38,14 +40,27 @@ interface Target {
   endedLinkCount(): number;
 }
 
+/** What one run of a scenario gave. */
+interface Sample {
+  readonly server: string;
+  readonly p99Ms: number;
+  readonly longestMs: number;
+  readonly loadSeconds: number;
+  readonly cpuSeconds: number;
+  readonly peakMb: number;
+  readonly errors: readonly string[];
+  readonly endedLinkCount: number;
+}
+
 interface Choice {
+  readonly rounds: number;
   readonly names?: readonly string[] | undefined;
   readonly root?: string | undefined;
   readonly memory?: string | undefined;
   readonly skipsRedis?: boolean | undefined;
 }
 
-export async function benchLargeValues(choice: Choice = {}): Promise<string> {
+export async function benchLargeValues(choice: Choice): Promise<string> {
   const rows: string[] = [];
   const add = (row: string) => {
     rows.push(row);
@@ -56,13 +71,32 @@ export async function benchLargeValues(choice: Choice = {}): Promise<string> {
     const scenario = SCENARIOS[name];
     if (!scenario) throw new Error(`no scenario ${name}; there are ${Object.keys(SCENARIOS).join(", ")}`);
     if (scenario.isOptional && choice.names === undefined) continue;
-    if (!choice.skipsRedis) add(await onRedis(scenario));
-    add(await onCluster(scenario, choice));
+    const [theirs, ours]: [Sample[], Sample[]] = [[], []];
+    while (ours.length < choice.rounds) {
+      if (!choice.skipsRedis) theirs.push(await onRedis(scenario));
+      ours.push(await onCluster(scenario, choice));
+    }
+    for (const samples of [theirs, ours]) if (samples.length > 0) add(rowOf(scenario, samples));
   }
   return `${LEGEND}\n\n${rows.join("\n")}`;
 }
 
-async function onRedis(scenario: Scenario): Promise<string> {
+function rowOf(scenario: Scenario, samples: readonly Sample[]): string {
+  const spread = (figure: Exclude<keyof Sample, "server" | "errors">) => spreadOf(samples.map((one) => one[figure]));
+  const errors = samples.flatMap((one) => one.errors);
+  const cells = [
+    scenario.title,
+    samples[0]?.server,
+    formatSpread(spread("p99Ms"), 1),
+    ...(["longestMs", "loadSeconds", "cpuSeconds"] as const).map((figure) => spread(figure).median.toFixed(1)),
+    spread("peakMb").median.toFixed(0),
+    errors.length === 0 ? 0 : `${errors.length} (${errors[0]?.slice(0, 70)})`,
+    samples.reduce((sum, one) => sum + one.endedLinkCount, 0),
+  ];
+  return `| ${cells.join(" | ")} |`;
+}
+
+async function onRedis(scenario: Scenario): Promise<Sample> {
   const server = await ServerProcess.start(REDIS);
   return await removingAfter(server, () =>
     run(scenario, {
@@ -75,7 +109,7 @@ async function onRedis(scenario: Scenario): Promise<string> {
   );
 }
 
-async function onCluster(scenario: Scenario, { root, memory }: Choice): Promise<string> {
+async function onCluster(scenario: Scenario, { root, memory }: Choice): Promise<Sample> {
   const cluster = new BenchCluster({ nodeCount: 3, slotCount: SLOT_COUNT, replicaCount: 2, root, memory });
   const portBase = await findFreePorts(50);
   return await removingAfter(cluster, async () => {
@@ -91,7 +125,7 @@ async function onCluster(scenario: Scenario, { root, memory }: Choice): Promise<
 }
 
 /** Removes the servers after the work, and also when this process is told to end: a cluster runs detached. */
-async function removingAfter(servers: { remove(): Promise<void> }, work: () => Promise<string>): Promise<string> {
+async function removingAfter(servers: { remove(): Promise<void> }, work: () => Promise<Sample>): Promise<Sample> {
   const ended = Promise.withResolvers<never>();
   const end = (signal: string) => ended.reject(new Error(`ended by ${signal}`));
   process.on("SIGTERM", end).on("SIGINT", end);
@@ -144,8 +178,7 @@ async function sendLoad(port: number, load: readonly Request[][]): Promise<strin
   return clients.flatMap((client) => client.errors);
 }
 
-/** One row of the table. */
-async function run(scenario: Scenario, target: Target): Promise<string> {
+async function run(scenario: Scenario, target: Target): Promise<Sample> {
   const keys = smallKeys();
   await fill(await target.portOf("leader"), [
     ...keys.map((key) => request(["SET", key, "v"])),
@@ -169,23 +202,29 @@ async function run(scenario: Scenario, target: Target): Promise<string> {
     errors.push(...result.errors);
     const worstMs = (share: number) =>
       Math.max(...result.latenciesMs.map((sorted) => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN));
-    const cells = [
-      scenario.title,
-      target.name,
-      ...[worstMs(0.99), worstMs(1), loadSeconds, cpuSeconds() - before.cpuSeconds].map((value) => value.toFixed(1)),
-      (result.peakRssAnonBytes / 1e6).toFixed(0),
-      errors.length === 0 ? 0 : `${errors.length} (${errors[0]?.slice(0, 70)})`,
-      target.endedLinkCount() - before.linkCount,
-    ];
-    return `| ${cells.join(" | ")} |`;
+    return {
+      server: target.name,
+      p99Ms: worstMs(0.99),
+      longestMs: worstMs(1),
+      loadSeconds,
+      cpuSeconds: cpuSeconds() - before.cpuSeconds,
+      peakMb: result.peakRssAnonBytes / 1e6,
+      errors,
+      endedLinkCount: target.endedLinkCount() - before.linkCount,
+    };
   } finally {
     probe.kill();
   }
 }
 
 if (import.meta.main) {
-  const options = { root: { type: "string" }, memory: { type: "string" }, "no-redis": { type: "boolean" } } as const;
+  const options = {
+    root: { type: "string" },
+    memory: { type: "string" },
+    rounds: { type: "string", default: "1" },
+    "no-redis": { type: "boolean" },
+  } as const;
   const { values, positionals } = parseArgs({ allowPositionals: true, options });
   const names = positionals.length > 0 ? positionals : undefined;
-  await benchLargeValues({ names, ...values, skipsRedis: values["no-redis"] });
+  await benchLargeValues({ names, ...values, rounds: Number(values.rounds), skipsRedis: values["no-redis"] });
 }

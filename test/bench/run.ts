@@ -63,7 +63,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   scripts: ["Scripts", benchScripts],
   "many-clients": ["Many clients", benchManyClients],
   collections: ["Large collections", benchCollections],
-  "large-values": ["Small commands beside large values", () => benchLargeValues()],
+  "large-values": ["Small commands beside large values", ({ rounds }) => benchLargeValues({ rounds })],
   "larger-than-cache": ["Random writes over ten times the cache", benchLargerThanCache],
   "table-files": ["Tables of the database", benchTableFiles],
   "large-database": ["A database of 100 GB", benchLargeDatabase],
