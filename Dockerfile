@@ -41,4 +41,4 @@ ENV PATH=/usr/local/bin:/usr/bin:/bin \
     PIKA_PROTECTED_MODE=false
 WORKDIR /
 USER 65532:65532
-ENTRYPOINT ["/usr/local/bin/node", "--max-semi-space-size=16", "--no-parallel-scavenge", "--no-parallel-compaction", "--no-parallel-marking", "--no-parallel-pointer-update", "--no-concurrent-array-buffer-sweeping", "/app/bin/pika-start.js"]
+ENTRYPOINT ["/usr/local/bin/node", "--max-semi-space-size=16", "--no-parallel-scavenge", "--no-parallel-compaction", "--concurrent-marking-max-worker-num=1", "--no-parallel-pointer-update", "--no-concurrent-array-buffer-sweeping", "/app/bin/pika-start.js"]

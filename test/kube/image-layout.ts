@@ -12,7 +12,7 @@ const ENTRYPOINT = [
   "--max-semi-space-size=16",
   "--no-parallel-scavenge",
   "--no-parallel-compaction",
-  "--no-parallel-marking",
+  "--concurrent-marking-max-worker-num=1",
   "--no-parallel-pointer-update",
   "--no-concurrent-array-buffer-sweeping",
   MAIN,
