@@ -9,8 +9,8 @@ import type { FileSystem } from "./file-system.ts";
 import type { Segment } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 
-/** Bytes that are read and checked in one turn: two or three milliseconds. */
-const LOAD_STEP_BYTES = 2 * 1024 * 1024;
+/** Bytes that are read and checked in one turn: one or two milliseconds, most of them for the first touch of the memory. */
+const LOAD_STEP_BYTES = 512 * 1024;
 
 /** Where a record lies. */
 export interface RecordPlace {
