@@ -105,6 +105,7 @@ export class DirtyTracker {
   /** Takes all that is dirty of a slot now, as of its applied index, for the flusher. */
   freeze(space: SlotSpace): FrozenSet {
     assert(space.frozen === undefined, "a slot has at most one frozen set");
+    space.arriving?.finish();
     const list = space.dirty ?? new DirtyList();
     const frozen: FrozenSet = {
       list,
@@ -177,6 +178,7 @@ export class DirtyTracker {
    * lists with the entries, which are not touched.
    */
   abandon(space: SlotSpace): readonly DirtyList[] {
+    space.arriving?.finish();
     const lists: DirtyList[] = [];
     if (space.dirty !== undefined) lists.push(space.dirty);
     this.sizeBytes -= space.dirtyBytes;

@@ -349,7 +349,8 @@ export class Flusher {
   }
 
   #isDue(space: SlotSpace): boolean {
-    if (space.frozen !== undefined) return false;
+    // A freeze would take all arriving pages in one turn.
+    if (space.frozen !== undefined || space.arriving !== undefined) return false;
     const { dirty } = this.#deps.cache;
     if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
     if (dirty.sizeBytes > PRESSURE * this.#options.dirtyLimitBytes) return true;

@@ -411,8 +411,10 @@ export class OverlayTransaction implements Transaction {
 
   #findPage(tree: TreeId, page: PageNumber, lookBeforeEnd: number): Ref {
     if (this.#databases.isEmptied) return 0;
+    const space = this.#activeSpace();
+    space.completeTree(tree);
     this.#pageKey.set(tree, page);
-    return this.#cache.index.findPage(this.#activeSpace().generation, this.#pageKey, lookBeforeEnd);
+    return this.#cache.index.findPage(space.generation, this.#pageKey, lookBeforeEnd);
   }
 
   #loadPage(tree: TreeId, page: PageNumber): OverlayEntry {
@@ -429,6 +431,7 @@ export class OverlayTransaction implements Transaction {
 
   #cachedPage(space: SlotSpace, tree: TreeId, page: PageNumber): Buffer | undefined {
     const view = this.#view;
+    space.completeTree(tree);
     this.#pageKey.set(tree, page);
     const ref = this.#cache.index.findPage(space.generation, this.#pageKey, 0);
     return ref !== 0 && this.#cache.view(ref, view) ? view.buf.subarray(view.start, view.end) : undefined;

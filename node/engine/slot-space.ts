@@ -43,6 +43,13 @@ export interface FrozenSet {
   isAbandoned: boolean;
 }
 
+/** Pages of a committed value that the cache does not know under the slot's generation yet (value-draft.ts). */
+export interface ArrivingPages {
+  readonly trees: readonly TreeId[];
+  /** Makes them all dirty pages of the slot, now. */
+  finish(): void;
+}
+
 export interface SlotIdentity {
   readonly table: number;
   readonly slot: number;
@@ -105,6 +112,7 @@ export class SlotSpace {
   markedGenerations: ReadonlySet<Generation> | undefined;
   /** In the space of a draft (value-draft.ts): the slot from which it reads the pages that it has not changed. */
   origin: SlotSpace | undefined;
+  arriving: ArrivingPages | undefined;
 
   constructor(identity: SlotIdentity, record: SlotRecord, isComplete: boolean) {
     this.table = identity.table;
@@ -145,6 +153,11 @@ export class SlotSpace {
     this.appliedIndex = index;
     this.appliedTerm = term;
     this.appliedCrc = crc;
+  }
+
+  /** Must be called before pages of a tree are looked for in the cache. */
+  completeTree(tree: TreeId): void {
+    if (this.arriving?.trees.includes(tree)) this.arriving.finish();
   }
 
   /** The entry that is applied next is of a later term. */

@@ -6,9 +6,12 @@
  * Invariants
  * 1. Pages that the draft has not changed are read from the slot, so its owner gives it up once the key changes there.
  * 2. New trees get their ids from the transaction that commits the draft: the ids that the command would get in one go.
+ * 3. The pages of a new value may change their keys over several turns behind the commit. Until then they are the slot's
+ *    `arriving` pages, and whatever reads, changes, freezes or drops them has the rest moved first. So nobody sees a difference.
  */
 
 import { readU32, readU48, writeU48 } from "../base/bytes.ts";
+import { nextTurn } from "../base/clock.ts";
 import { FLAG_PAGE, PageKey } from "./cache-entry.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
 import type { RecordCache } from "./record-cache.ts";
@@ -19,6 +22,8 @@ import { DESCRIPTOR_BYTES } from "./tree-pages.ts";
 
 /** Trees that a draft makes count from here, far above the ids of any slot. */
 export const FIRST_DRAFT_TREE = 2 ** 47;
+/** Pages that change their keys in one turn. Each takes about a microsecond, and a value of 100 MB has 25,000. */
+const STEP_PAGES = 256;
 
 export interface ValueDraftDeps {
   readonly cache: RecordCache;
@@ -35,6 +40,9 @@ export class ValueDraft {
   readonly #deps: ValueDraftDeps;
   /** The slot's ids for the trees that were made here. */
   #trees: TreeId[] = [];
+  /** Entries of the draft's dirty list that are the slot's by now. */
+  #movedCount = 0;
+  #isArriving = false;
   readonly #view = new View();
   readonly #key = new PageKey();
 
@@ -64,25 +72,52 @@ export class ValueDraft {
   /**
    * Gives the pages to the slot, right before the transaction of `claimTrees` commits. The draft's record must have been
    * deleted, so that its size is that of its pages.
+   * @param isNewValue the draft has no pages of the slot's own trees, so the slot has no older form of any of them.
    */
-  moveToSlot(): void {
-    try {
-      for (const { refs, count } of this.#deps.cache.dirty.abandon(this.#space)) {
-        for (let i = 0; i < count; i++) this.#move(refs[i] as Ref);
-      }
-      this.#origin.sizeBytes += this.#space.sizeBytes;
-    } catch (error) {
-      this.#deps.fail(error);
-      throw error;
-    }
+  moveToSlot(isNewValue: boolean): void {
+    const origin = this.#origin;
+    origin.arriving?.finish();
+    origin.sizeBytes += this.#space.sizeBytes;
+    origin.arriving = { trees: this.#trees, finish: () => this.#moveSome(Number.POSITIVE_INFINITY) };
+    this.#isArriving = true;
+    this.#moveSome(isNewValue ? STEP_PAGES : Number.POSITIVE_INFINITY);
+    // A failure has ended the node already.
+    if (this.#isArriving) this.#moveInTurns().catch(() => undefined);
   }
 
-  /** Frees what was not moved to the slot. */
+  /** Frees what was not given to the slot. A draft whose pages are arriving there closes itself behind the last of them. */
   close(): void {
+    if (this.#isArriving || this.#space.isDropped) return;
     const { cache, forget } = this.#deps;
     cache.dropListed(cache.dirty.abandon(this.#space));
     this.#space.isDropped = true;
     forget();
+  }
+
+  async #moveInTurns(): Promise<void> {
+    for (await nextTurn(); this.#isArriving; await nextTurn()) this.#moveSome(STEP_PAGES);
+  }
+
+  /** The entries that wait stay in the draft's dirty list, where the cache neither evicts nor loses them. */
+  #moveSome(count: number): void {
+    const { cache, fail } = this.#deps;
+    const list = this.#space.dirty;
+    const end = Math.min(list?.count ?? 0, this.#movedCount + count);
+    try {
+      for (; list !== undefined && this.#movedCount < end; this.#movedCount++) {
+        const ref = list.refs[this.#movedCount] as Ref;
+        cache.dirty.beforeChange(this.#space, ref);
+        list.refs[this.#movedCount] = 0;
+        this.#move(ref);
+      }
+    } catch (error) {
+      fail(error);
+      throw error;
+    }
+    if (end < (list?.count ?? 0)) return;
+    this.#origin.arriving = undefined;
+    this.#isArriving = false;
+    this.close();
   }
 
   #move(ref: Ref): void {

@@ -71,6 +71,7 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     this.#value = record.value;
     this.generation = space.generation;
     this.trees = record.value ? recordTreeIds(record.value, 0, record.value.length) : [];
+    for (const tree of this.trees) space.completeTree(tree);
     deps.cache.readers.add(this);
   }
 

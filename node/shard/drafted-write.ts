@@ -83,7 +83,7 @@ export class DraftedWrite {
 
   /** The transaction of `execute` is about to commit. */
   beforeCommit(): void {
-    if (this.#isClaimed) this.#draft?.moveToSlot();
+    if (this.#isClaimed) this.#draft?.moveToSlot(this.#oldValue === undefined);
   }
 
   /** Gives the draft up, because the write has ended or the key has changed under it. Not within a transaction. */

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { present } from "../../../node/base/assert.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { ReadPath } from "../../../node/engine/read-path.ts";
@@ -186,4 +187,45 @@ test("a draft over a slow disk waits for the pages that it lacks", async () => {
   const run = new TestRun(shard, ["SADD", "k", ...members(700)]);
   expect([await run.finish(), await node.run(0, "SCARD", "k")]).toEqual([":700\r\n", ":2800\r\n"]);
   expect(run.parts.length).toBeGreaterThan(10);
+});
+
+const SIX_STEPS = longText(6_000_000);
+const AT_ONCE: Record<string, readonly Parts[]> = {
+  nothing: [],
+  "a read of its end": [["GETRANGE", "k", -20, -1]],
+  "a change of its end": [["SETRANGE", "k", 5_999_990, "changed"]],
+  "its deletion": [["DEL", "k"]],
+  "a copy": [["COPY", "k", "other"]],
+  "a new generation": [["FLUSHDB"], ["SET", "k", longText(20_000)]],
+  "other trees": OTHERS,
+};
+
+test.each(Object.entries(AT_ONCE))("pages that arrive behind the commit are all there for %s", async (_, commands) => {
+  const [stepped, whole] = [await start(), await start()];
+  const set = ["SET", "k", SIX_STEPS];
+  expect(await new TestRun(stepped.shard, set).finish()).toEqual(await runWhole(whole.shard, set));
+  expect(stepped.engine.slot(TABLE, 0)?.arriving).toBeDefined();
+  const [got, expected] = [stepped, whole].map(({ shard }) => Promise.all(commands.map((one) => runWhole(shard, one))));
+  expect(await got).toEqual(await expected);
+  expect(await stateOf(stepped)).toEqual(await stateOf(whole));
+});
+
+test("arriving pages take several turns by themselves, and a long read does not wait for that", async () => {
+  const { shard, engine } = await start();
+  const space = engine.slot(TABLE, 0);
+  await new TestRun(shard, ["SET", "k", SIX_STEPS]).finish();
+  let turnCount = 0;
+  for (; space?.arriving !== undefined; turnCount++) await nextTurn();
+  expect([turnCount >= 4, engine.stats.openValues]).toEqual([true, 0]);
+  await new TestRun(shard, ["SET", "other", SIX_STEPS]).finish();
+  expect(await new TestRun(shard, ["GET", "other"]).finish()).toEqual(await runWhole(shard, ["GET", "k"]));
+});
+
+test("a slot that goes back to what was flushed keeps none of its arriving pages", async () => {
+  const { shard, engine } = await start();
+  const space = present(engine.slot(TABLE, 0), "the slot");
+  await new TestRun(shard, ["SET", "k", SIX_STEPS]).finish();
+  await engine.revert(space);
+  await nextTurn();
+  expect(engine.stats).toMatchObject({ dirtyBytes: 0, cacheEntries: 0, openValues: 0 });
 });
