@@ -35,8 +35,8 @@ export interface MoveView {
 }
 
 export const NO_NODE = -1;
-/** So many bytes, or commands a second, weigh as much as an empty slot. Differences below that are noise. */
-const UNIT_BYTES = 16 * 1024 * 1024;
+/** So many bytes, or commands a second, weigh as much as an empty slot. Evening out less would disturb clients for no gain. */
+const UNIT_BYTES = 256 * 1024 * 1024;
 const UNIT_OPS = 1000;
 /** A slot weighs more than the others of its table from this multiple of their mean on. */
 const HEAVY_FROM = 1.5;

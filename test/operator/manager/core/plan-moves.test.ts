@@ -59,6 +59,13 @@ test("tables that move as one are shared out among new nodes", () => {
   expect(holdsOf(settled(withNodes(state, plain(2))))).toEqual([16, 16, 16, 16]);
 });
 
+test("a slot that is alone in having some hundred MiB moves nothing, and one with some GiB does", () => {
+  const state = placedCluster(plain(3), [{ slots: 16, replicas: 2 }]);
+  const movesAt = (bytes: number) => planMoves(state, weighing("bytes", [bytes, ...Array(15).fill(0)])).moves;
+  expect(movesAt(0.3 * GiB)).toEqual([]);
+  expect(movesAt(3 * GiB)).not.toEqual([]);
+});
+
 test.each([
   ["bytes", GiB],
   ["opsPerSecond", 2000],
