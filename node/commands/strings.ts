@@ -215,7 +215,8 @@ function executeGetex({ argv, reply, tx }: DataContext): void {
     expireAtMs = read;
   } else if (options.persist) expireAtMs = 0;
   replyString(tx, reply, record);
-  if (expireAtMs === record.expireAtMs) return;
+  // Giving a key the expiry that it has is a write too, for WATCH and for notifications.
+  if (options.unit === undefined && expireAtMs === record.expireAtMs) return;
   if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
   else record.writeExpiry(tx, expireAtMs);
 }

@@ -8,6 +8,8 @@ import { Comparison } from "./comparison.ts";
 import { findDifference } from "./same-reply.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
+/** In this round GETEX gives a watched key the expiry that it has. */
+const WATCHED_GETEX_SEED = 500_270;
 const hasClock = canRun("differential rounds", FAKETIME_LIBRARY ? "" : "libfaketime is not there: make redis-tools");
 
 describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => {
@@ -17,10 +19,13 @@ describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => 
   });
   afterAll(() => comparison.stop());
 
-  it.each(seeds({ first: 1, count: 4 }))("all replies and keys are the same, seed %i", async (seed) => {
-    await comparison.run(seed);
-    expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
-  });
+  it.each([...seeds({ first: 1, count: 4 }), WATCHED_GETEX_SEED])(
+    "all replies and keys are the same, seed %i",
+    async (seed) => {
+      await comparison.run(seed);
+      expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
+    },
+  );
 });
 
 it("forgives the order of a hash's fields inside a transaction, and no exchange of values", () => {

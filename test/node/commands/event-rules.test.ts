@@ -152,6 +152,7 @@ describe.runIf(hasRedis)("keyspace events beside redis-server", () => {
       "sadd s 1 2 3|spop s 0|spop s|spop s 5|spop s",
       `sadd large ${many}|sadd large ${many}|srem large ${many}|set long ${"x".repeat(600_000)}`,
       "set a 1|expire a 0|set a 1 exat 99999999999|getex a pxat 1|psetex a 999999 v|persist a",
+      "set e 1|getex e exat 99999999999|getex e exat 99999999999|getex e|getex e persist|getex e persist",
       "multi|set x 1|rpush y 1|rename y z|lpop z|del x|exec",
     ];
     const script = "redis.call('set', 'p', 1) redis.call('rpush', 'q', 1) redis.call('del', 'q', 'p')";
