@@ -299,13 +299,13 @@ test("who does not read what it asked for is read no further, and let go", async
       watchId: undefined,
     });
   attacker.socket.write(asked(1, [Argv.of("SET", "large", "v".repeat(VALUE_BYTES))]));
-  // One is as long as half of what is read at once.
-  const pads = Array.from({ length: 10 }, (_, i) =>
+  // One is as long as half of what is read at once. Each has an id of its own, since a slow machine has several open at a time.
+  const pads = Array.from({ length: 2000 }, (_, i) =>
     asked(2 + i, [Argv.of("GET", "large"), Argv.of("EXISTS", "k".repeat(30_000))]),
   );
   attacker.socket.pause();
   const before = process.memoryUsage().arrayBuffers;
-  for (let i = 0; i < 2000; i++) attacker.socket.write(pads[i % pads.length] as Buffer);
+  for (const pad of pads) attacker.socket.write(pad);
   const reason = await waitFor(
     async () => {
       await expectUnharmed();
