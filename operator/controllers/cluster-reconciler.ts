@@ -176,7 +176,10 @@ export class ClusterReconciler implements Reconciler {
     const call = { writer: runtime.children, caches: caches.of(live.metadata.namespace ?? ""), signal };
     const isOwnerThere = async (): Promise<boolean> => (await readNow(live, runtime, signal)) !== undefined;
     // A cache may know that the children of a deleted cluster are gone, and not yet that the cluster is.
-    if (isAnyMissing(plan.children, call.caches) && !(await isOwnerThere())) return OWNER_GONE;
+    // The Secrets of certificates are not among the plan's children, and may be the first to go.
+    const hasCertificateWork = plan.certificates?.authority !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
+    const mayCreate = hasCertificateWork || isAnyMissing(plan.children, call.caches);
+    if (mayCreate && !(await isOwnerThere())) return OWNER_GONE;
     const certificates = await this.#makeCertificates(observation, plan, signal);
     const children = [...certificates, ...plan.children];
     const applied = await applyChildren(children, { ...call, owner: ownerOf(live), isOwnerThere });
