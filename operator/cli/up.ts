@@ -18,7 +18,7 @@ import { refuseBusyPorts } from "./local-ports.ts";
 import { specifyProcesses } from "./local-processes.ts";
 import { writeBindings, writeCertificate } from "./local-secrets.ts";
 import { readFiles } from "./manifest-files.ts";
-import { formatCount, type Output } from "./output.ts";
+import type { Output } from "./output.ts";
 import { type ClusterRecord, quote, StateDirectory } from "./state-directory.ts";
 import { type Launch, Supervisor } from "./supervisor.ts";
 
@@ -332,7 +332,7 @@ export function describeReady(plan: LocalPlan, state: StateDirectory): string[] 
   if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);
   for (const table of plan.tables) {
     const { name, slots, replicas, connectionSecret } = table;
-    lines.push(`  table ${name}: ${formatCount(slots, "slot")} × ${replicas}   ${client}${describeLogin(table)}`);
+    lines.push(`  table ${name}: ${slots} slots × ${replicas}   ${client}${describeLogin(table)}`);
     if (connectionSecret) lines.push(`    its connection Secret: ${join(state.bindingsDirectory, connectionSecret)}/`);
   }
   return lines;
