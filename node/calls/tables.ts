@@ -89,6 +89,18 @@ export class Tables {
     this.#listeners.push(listener);
   }
 
+  /** Calls `listener` after each topology in which a table has come or gone, or has got or lost its password. */
+  onEntryChange(listener: () => void): void {
+    let known = "";
+    this.onUpdate(() => {
+      const before = known;
+      known = this.all()
+        .map(({ id, isOpen }) => (isOpen ? id : -id))
+        .join();
+      if (known !== before) listener();
+    });
+  }
+
   /** All that exist, in no order. */
   all(): readonly TableView[] {
     return [...this.#byName.values()];

@@ -36,6 +36,7 @@ import { ClientSession, type SessionServices } from "./session.ts";
 import { createSessionScripts, describeScripts } from "./session-scripts.ts";
 import { SlowLog } from "./slow-log.ts";
 import { Statistics } from "./statistics.ts";
+import { Visitors } from "./visits.ts";
 
 export interface ClientServerOptions {
   readonly host: string;
@@ -185,6 +186,7 @@ export class ClientServer implements Service {
     calls.scripting.runner.directory = createCommandDirectory({ registry, info, announcer: this.pubsub, newSession });
     const services: SessionServices = {
       tables: calls.tables,
+      visitors: new Visitors(calls.tables),
       newLane: () => calls.newLane(),
       config: this.config,
       commands: { list: () => registry.all, named: (name) => registry.named(name.toLowerCase()) },

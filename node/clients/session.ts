@@ -26,6 +26,7 @@ import type {
 import type { SessionMonitor, SessionTracking } from "./commands/tracking-port.ts";
 import type { Subscriber } from "./pubsub/subscriber.ts";
 import { Transaction } from "./transactions.ts";
+import { Visitor, type Visitors } from "./visits.ts";
 import { WrittenSlots } from "./written-slots.ts";
 
 /** In place of a name in the records of a login whose password is the name of a user. */
@@ -34,6 +35,7 @@ const SWAPPED = "(the password in place of the name)";
 /** What is the same for all connections, or made for each by a function of the session. */
 export interface SessionServices {
   readonly tables: Tables;
+  readonly visitors: Visitors;
   readonly newLane: () => Lane;
   readonly config: ConfigParameters;
   readonly commands: CommandCatalog;
@@ -79,6 +81,7 @@ export class ClientSession implements Session {
   isNoEvict = false;
   readonly #services: SessionServices;
   #subscriber: Subscriber | undefined;
+  #visitor: Visitor | undefined;
   #clients: ClientDirectory | undefined;
   #slowLog: SlowLogView | undefined;
   #tracking: SessionTracking | undefined;
@@ -107,6 +110,11 @@ export class ClientSession implements Session {
   get pubsub(): Subscriber {
     this.#subscriber ??= this.#services.subscriberOf(this);
     return this.#subscriber;
+  }
+
+  get visitor(): Visitor {
+    this.#visitor ??= new Visitor(this, this.#services.visitors);
+    return this.#visitor;
   }
 
   get clients(): ClientDirectory {
@@ -178,6 +186,7 @@ export class ClientSession implements Session {
     const { userName } = this.access;
     const error = this.access.authenticate(user, password);
     if (this.access.userName !== userName && !this.access.isAdmin) this.#subscriber?.revoke();
+    if (error === undefined) this.#visitor?.follow();
     if (error === undefined || !isRefusal(error)) return error;
     const { tables } = this.#services;
     const name = user ?? DEFAULT_TABLE;

@@ -2,6 +2,7 @@
 
 import { connect } from "node:net";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { putTableRequest } from "../support/managers.ts";
 import { type ClusterMember, ProcessCluster } from "../support/process-cluster.ts";
 import { budget, hangLimitMs } from "../support/random-budget.ts";
 import { command, RawClient } from "../support/server-harness.ts";
@@ -70,6 +71,19 @@ it("a setting made at one node brings each event of all leaders once", async () 
     () => subscriber.received,
   );
   expect(heard().sort()).toEqual(keys.map((key) => command("message", channel, key)));
+});
+
+it("a subscription that names another table hears the events of all its leaders", async () => {
+  const subscriber = await listen(1, "__keyevent@orders:0__:set");
+  await cluster.ask((client) => client.putTable("orders", putTableRequest({ slots: 8, replicas: 2 })));
+  await cluster.whenReady(3);
+  const writer = open(2);
+  await ask(writer, "select orders", "+OK\r\n");
+  await ask(writer, "config set notify-keyspace-events E$", "+OK\r\n");
+  for (const key of "abcdefghijkl") {
+    await ask(writer, `set ${key} v`, "+OK\r\n");
+    await subscriber.expect(command("message", "__keyevent@orders:0__:set", key), DEADLINE_MS);
+  }
 });
 
 it("a hung node is not waited for, and its next start knows all before its first client", async () => {

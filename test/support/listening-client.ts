@@ -5,7 +5,7 @@ import { type Decoded, decodeReplies } from "./reply-decoder.ts";
 import { encode } from "./resp-client.ts";
 import { waitFor } from "./wait-for.ts";
 
-const PUSHES: readonly Decoded[] = ["invalidate", "message", "tracking-redir-broken"];
+const PUSHES: readonly Decoded[] = ["invalidate", "message", "pmessage", "tracking-redir-broken"];
 const MONITOR_LINE = /^\d+\.\d{6} (\[.*)$/;
 
 export class ListeningClient {

@@ -9,6 +9,7 @@ import type { Turn } from "../../calls/turn.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { type Interest, interestsCodec, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/pubsub.ts";
 import type { Audience, Hearer } from "./audience.ts";
+import { isOfVisitors } from "./event-channels.ts";
 import { TableChannels } from "./table-channels.ts";
 
 /** What a subscription is counted as beside its name: its entries in the tables of its node. */
@@ -74,7 +75,8 @@ export class Interests {
   #noteLocal(audience: Audience, change: 1 | -1): void {
     const channels = this.#tables.get(audience.table) as TableChannels;
     channels.subscribedBytes += change * (audience.name.length + SUBSCRIPTION_BYTES);
-    if (audience.localCount === (change === 1 ? 1 : 0)) this.localCounts[audience.kind] += change;
+    const isFirstOrLast = audience.localCount === (change === 1 ? 1 : 0);
+    if (isFirstOrLast && !isOfVisitors(audience.table)) this.localCounts[audience.kind] += change;
     if (!this.#bus.hasPeers) return;
     if (this.#changed.size === 0) this.#tellAtTurnEnd();
     this.#changed.add(audience);

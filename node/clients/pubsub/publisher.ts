@@ -11,11 +11,11 @@ import type { Backlog } from "../../calls/backlog.ts";
 import type { Bus } from "../../calls/bus.ts";
 import type { Turn } from "../../calls/turn.ts";
 import type { KeyEvent } from "../../commands/key-events.ts";
-import { hasClass } from "../../meta/event-classes.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/announcer.ts";
 import { MAX_NAME_BYTES, type SentPublication } from "../../wire/pubsub.ts";
 import type { Audience } from "./audience.ts";
+import { publicationsOf, visitorsOf } from "./event-channels.ts";
 import type { Interests } from "./interests.ts";
 import { LocalDelivery } from "./local-delivery.ts";
 import { Outbox } from "./outbox.ts";
@@ -33,6 +33,7 @@ export interface PublisherDeps {
   readonly turn: Turn;
   readonly backlog: Backlog;
   readonly classesOf: (table: TableId) => number;
+  readonly nameOf: (table: TableId) => string | undefined;
 }
 
 /** The number of listeners, or the error. */
@@ -77,7 +78,12 @@ export class Publisher {
   }
 
   announce(table: TableId, what: Publication | KeyEvent): void {
-    if (this.#interests.of(table) !== undefined) this.#outboxOf(table).add(what);
+    if (this.isHeard(table)) this.#outboxOf(table).add(what);
+  }
+
+  /** Whether anybody listens to anything of the table. */
+  isHeard(table: TableId): boolean {
+    return this.#interests.of(table) !== undefined || this.#interests.of(visitorsOf(table)) !== undefined;
   }
 
   /** Lets go of what is kept for tables that are gone. */
@@ -101,11 +107,27 @@ export class Publisher {
   }
 
   /** Counts the work of matching and of delivering. Undefined where matching was given up; then nobody gets the message. */
-  #findAudiences(table: TableId, publication: Publication): readonly Audience[] | undefined {
-    const audiences = this.#match(table, publication);
+  #findAudiences(table: TableId, publication: Publication, space = table): readonly Audience[] | undefined {
+    const audiences = this.#match(space, publication);
     const matchSteps = MAX_MATCH_STEPS - this.#work.leftSteps;
     this.#outboxOf(table).spend(MESSAGE_STEPS + matchSteps + DELIVERY_STEPS * countOf(audiences ?? []));
     return audiences;
+  }
+
+  #sendEvent(table: TableId, event: KeyEvent): void {
+    const classes = this.#deps.classesOf(table);
+    this.#sendAll(table, publicationsOf(event, classes));
+    const space = visitorsOf(table);
+    const name = this.#interests.of(space) && this.#deps.nameOf(table);
+    if (name !== undefined) this.#sendAll(table, publicationsOf(event, classes, name), space);
+  }
+
+  #sendAll(table: TableId, publications: readonly Publication[], space = table): void {
+    for (const publication of publications) {
+      const audiences = this.#findAudiences(table, publication, space);
+      if (audiences === undefined) this.#droppedCount++;
+      else this.#send(audiences, publication);
+    }
   }
 
   #send(audiences: readonly Audience[], publication: Publication): void {
@@ -144,14 +166,7 @@ export class Publisher {
     outbox = new Outbox({
       turn: this.#deps.turn,
       backlog: this.#deps.backlog,
-      send: (what) => {
-        const publications = "key" in what ? publicationsOf(what, this.#deps.classesOf(table)) : [what];
-        for (const publication of publications) {
-          const audiences = this.#findAudiences(table, publication);
-          if (audiences === undefined) this.#droppedCount++;
-          else this.#send(audiences, publication);
-        }
-      },
+      send: (what) => ("key" in what ? this.#sendEvent(table, what) : this.#sendAll(table, [what])),
       onSent: () => {
         this.#local.flush();
         this.#remote.flush();
@@ -161,19 +176,6 @@ export class Publisher {
     this.#outboxes.set(table, outbox);
     return outbox;
   }
-}
-
-function publicationsOf({ event, database, key }: KeyEvent, classes: number): Publication[] {
-  const publications: Publication[] = [];
-  const add = (channel: string, message: string) =>
-    publications.push({
-      isSharded: false,
-      channel: Buffer.from(channel, "latin1"),
-      message: Buffer.from(message, "latin1"),
-    });
-  if (hasClass(classes, "K")) add(`__keyspace@${database}__:${key}`, event);
-  if (hasClass(classes, "E")) add(`__keyevent@${database}__:${event}`, key);
-  return publications;
 }
 
 function countOf(audiences: readonly Audience[]): number {

@@ -28,7 +28,8 @@ export class PubSub implements Announcer {
     this.settings = new EventSettings({ bus, clock, file: this.#file });
     this.interests = new Interests(calls);
     const classesOf = (table: TableId) => this.settings.classesOf(table);
-    this.publisher = new Publisher(this.interests, { bus, turn, backlog, classesOf });
+    const nameOf = (table: TableId) => tables.get(table)?.name;
+    this.publisher = new Publisher(this.interests, { bus, turn, backlog, classesOf, nameOf });
     calls.useAnnouncer(this);
     tables.onUpdate(() => {
       for (const subscriber of this.active) subscriber.closeIfTableIsGone();
@@ -57,7 +58,7 @@ export class PubSub implements Announcer {
   }
 
   heardClassesOf(table: TableId): number {
-    return this.interests.of(table) === undefined ? 0 : this.settings.classesOf(table);
+    return this.publisher.isHeard(table) ? this.settings.classesOf(table) : 0;
   }
 
   /** Resolves when nothing is being written to the data directory. */

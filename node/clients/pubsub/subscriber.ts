@@ -14,7 +14,9 @@ import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { Publication } from "../../shard/announcer.ts";
 import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/pubsub.ts";
 import type { SessionPubSub } from "../commands/pubsub-port.ts";
+import { TOO_MANY_VISITS, type Visitor, type Wish } from "../visits.ts";
 import type { Audience, Hearer } from "./audience.ts";
+import { findReach, visitorsOf } from "./event-channels.ts";
 import type { EventSettings } from "./event-settings.ts";
 import { type Interests, SUBSCRIPTION_BYTES } from "./interests.ts";
 import { MAX_MATCH_STEPS, type Published, type Publisher, TOO_DEAR } from "./publisher.ts";
@@ -37,6 +39,7 @@ export interface SubscriberSession {
   readonly replyMode: string;
   readonly access: { readonly table: TableView };
   readonly receiver: { push(bytes: Buffer): void; close(why?: string): void } | undefined;
+  readonly visitor: Visitor;
   isSubscribed: boolean;
 }
 
@@ -55,6 +58,8 @@ export class Subscriber implements SessionPubSub, Hearer {
   readonly #session: SubscriberSession;
   readonly #deps: SubscriberDeps;
   readonly #held: Partial<Record<SubscriptionKind, Map<string, Audience>>> = {};
+  /** Of those subscriptions that may hear the keyspace events of other tables. */
+  #wishes: Map<Audience, Wish> | undefined;
   /** Of its subscriptions. */
   #table: TableView | undefined;
   #isReleased = false;
@@ -81,14 +86,21 @@ export class Subscriber implements SessionPubSub, Hearer {
     const error = this.#refusal(table, names);
     if (error !== undefined) return reply.error(error);
     const held = this.#held[kind] ?? new Map<string, Audience>();
+    const texts = names.map((name) => name.toString("latin1"));
+    const wishes = this.#wishesOf(table, kind, texts);
+    if (wishes.size > 0 && !this.#session.visitor.hasRoomFor([...wishes.values()])) return reply.error(TOO_MANY_VISITS);
     this.#held[kind] = held;
-    const confirmations = names.map((bytes): Confirmation => {
-      const name = bytes.toString("latin1");
+    const confirmations = texts.map((name): Confirmation => {
       if (!held.has(name)) held.set(name, this.#deps.interests.join(this, { table: table.id, kind, name }));
       return [name, this.#countBeside(kind)];
     });
     this.#table = table;
     this.#noteChange();
+    if (wishes.size > 0) {
+      this.#wishes ??= new Map();
+      for (const [name, wish] of wishes) this.#wishes.set(held.get(name) as Audience, wish);
+      this.#session.visitor.add([...wishes.values()]);
+    }
     return this.#confirm(`${PREFIXES[kind]}subscribe`, confirmations, reply);
   }
 
@@ -183,12 +195,36 @@ export class Subscriber implements SessionPubSub, Hearer {
     const held = this.#held[kind];
     const confirmations = names.map((name): Confirmation => {
       const audience = held?.get(name);
-      if (audience !== undefined) this.#deps.interests.leave(this, audience);
+      if (audience !== undefined) this.#leaveAudience(audience);
       held?.delete(name);
       return [name, this.#countBeside(kind)];
     });
     this.#noteChange();
     return confirmations;
+  }
+
+  #leaveAudience(audience: Audience): void {
+    this.#deps.interests.leave(this, audience);
+    const wish = this.#wishes?.get(audience);
+    if (wish === undefined) return;
+    this.#wishes?.delete(audience);
+    this.#session.visitor.remove(wish);
+  }
+
+  /** By the names that are new to the connection, and may hear other tables. */
+  #wishesOf(home: TableView, kind: SubscriptionKind, names: readonly string[]): Map<string, Wish> {
+    const { interests } = this.#deps;
+    const wishes = new Map<string, Wish>();
+    for (const name of names) {
+      const reach = findReach(kind, name);
+      if (reach === undefined || this.#held[kind]?.has(name)) continue;
+      const visit = ({ id }: TableView) => {
+        const audience = interests.join(this, { table: visitorsOf(id), kind, name });
+        return () => interests.leave(this, audience);
+      };
+      wishes.set(name, { ...reach, home, nameBytes: name.length, visit });
+    }
+    return wishes;
   }
 
   /** Channels and patterns are counted together, and shard channels by themselves. */

@@ -85,7 +85,8 @@ export function rangeOf(name: string): ByteRange {
   return { buf, start: 0, end: buf.length };
 }
 
-function prefixOf(pattern: string): string {
+/** The plain bytes that a pattern begins with. */
+export function prefixOf(pattern: string): string {
   const head = pattern.slice(0, MAX_PREFIX_BYTES);
   const special = head.search(/[*?[\\]/);
   return special < 0 ? head : head.slice(0, special);

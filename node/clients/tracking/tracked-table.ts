@@ -5,6 +5,7 @@
 
 import type { RouteTable } from "../../calls/core/route.ts";
 import type { TableView } from "../../calls/tables.ts";
+import { Guest } from "./guest.ts";
 import { KEY_BYTES } from "./invalidation.ts";
 import { PrefixIndex } from "./prefix-index.ts";
 import type { Tracker } from "./tracker.ts";
@@ -15,10 +16,12 @@ const READER_BYTES = 96;
 /** Most keys have one reader. Trackers that have ended stay until the key leaves. */
 type Readers = Tracker | Set<Tracker>;
 
+export type Listener = Tracker | Guest;
+
 export class TrackedTable {
   readonly view: TableView;
-  readonly trackers = new Set<Tracker>();
-  readonly prefixes = new PrefixIndex<Set<Tracker>>();
+  readonly trackers = new Set<Listener>();
+  readonly prefixes = new PrefixIndex<Set<Listener>>();
   /** The routes by which the leaders were told of the keys. */
   routes: RouteTable | undefined;
   /** Resolves when the peers know the prefixes. */
@@ -54,15 +57,15 @@ export class TrackedTable {
   }
 
   /** True where the prefix is new to the table. */
-  listen(prefix: string, tracker: Tracker): boolean {
+  listen(prefix: string, tracker: Listener): boolean {
     const listeners = this.prefixes.get(prefix);
-    this.prefixes.set(prefix, (listeners ?? new Set<Tracker>()).add(tracker));
+    this.prefixes.set(prefix, (listeners ?? new Set<Listener>()).add(tracker));
     if (listeners === undefined) this.prefixBytes += prefix.length + KEY_BYTES;
     return listeners === undefined;
   }
 
   /** True where a prefix has lost its last listener. */
-  remove(tracker: Tracker): boolean {
+  remove(tracker: Listener): boolean {
     const countBefore = this.prefixes.size;
     this.trackers.delete(tracker);
     for (const prefix of tracker.prefixes) {
@@ -79,7 +82,7 @@ export class TrackedTable {
     const spared = writer?.isNoLoop ? writer : undefined;
     for (const name of names) this.invalidate(name, spared);
     if (this.prefixes.size === 0) return;
-    const byPrefix = new Map<Set<Tracker>, string[]>();
+    const byPrefix = new Map<Set<Listener>, string[]>();
     for (const name of [...new Set(names)].sort()) {
       for (const listeners of this.prefixes.matching(name)) {
         const keys = byPrefix.get(listeners);
@@ -87,7 +90,9 @@ export class TrackedTable {
         else keys.push(name);
       }
     }
-    for (const [listeners, keys] of byPrefix) for (const one of listeners) if (one !== spared) one.invalidate(keys);
+    for (const [listeners, keys] of byPrefix) {
+      for (const one of listeners) if ((one instanceof Guest ? one.owner : one) !== spared) one.invalidate(keys);
+    }
   }
 
   /** Tells the readers of a key to forget it. @param spared keeps the key: it may have read it again behind its write. */
@@ -115,7 +120,12 @@ export class TrackedTable {
     this.sizeBytes = 0;
     for (const tracker of this.trackers) {
       // A flush comes from each slot, and one word of it is enough for a client that has read nothing in between.
-      if (tracker.isBroadcast || tracker.mayCache || (why === "flushed" && tracker.hasSpoken))
+      if (
+        tracker instanceof Guest ||
+        tracker.isBroadcast ||
+        tracker.mayCache ||
+        (why === "flushed" && tracker.hasSpoken)
+      )
         tracker.invalidate("all");
     }
   }

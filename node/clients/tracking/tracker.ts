@@ -9,6 +9,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { Client } from "../client.ts";
 import type { RedirectTarget, TrackingOptions, TrackingState } from "../commands/tracking-port.ts";
+import type { Wish } from "../visits.ts";
 import { type Invalidation, KEY_BYTES, pushBrokenRedirect, pushInvalidation } from "./invalidation.ts";
 
 /** What may wait for the replies of one connection. A connection whose replies never leave is closed beyond it. */
@@ -42,6 +43,8 @@ export class Tracker implements TrackingState {
   isOptOut = false;
   isNoLoop = false;
   prefixes: readonly string[] = [];
+  /** For those of its prefixes that are about other tables. */
+  readonly wishes: Wish[] = [];
   target: RedirectTarget | undefined;
   isRedirectBroken = false;
   isCachingSaid = false;

@@ -1,6 +1,7 @@
 /** The connections that have tracking on: how they turn it on and off, and which of their commands are tracked reads. */
 
 import type { Argv } from "../../base/argv.ts";
+import type { TableView } from "../../calls/tables.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { Client } from "../client.ts";
@@ -14,6 +15,8 @@ import {
   type TrackingOptions,
 } from "../commands/tracking-port.ts";
 import type { ClientSession } from "../session.ts";
+import { TOO_MANY_VISITS, type Wish } from "../visits.ts";
+import { Guest, groupByTable } from "./guest.ts";
 import { KEY_BYTES } from "./invalidation.ts";
 import { Tracker } from "./tracker.ts";
 import type { Tracking } from "./tracking.ts";
@@ -92,7 +95,40 @@ export class Trackers {
     tracker.setOptions(former);
     // The target is in the former table, so the next invalidation finds the redirection broken.
     tracker.target = target && { id: target.id, peer: undefined };
-    void this.#tracking.add(tracker, this.#hasRoomFor(session, prefixes) ? prefixes : [""]);
+    void this.#listen(session, tracker, prefixes);
+  }
+
+  /** Resolves when the peers know of the prefixes, in whichever tables they are. */
+  #listen(session: ClientSession, tracker: Tracker, prefixes: readonly string[]): Promise<unknown> {
+    const wishes = this.#wishesOf(session, prefixes);
+    const announced = this.#add(tracker, prefixes);
+    if (wishes.length === 0) return announced;
+    tracker.wishes.push(...wishes);
+    session.visitor.add(wishes);
+    return this.#tracking.announced();
+  }
+
+  /** A table that has no room for the prefixes tells of all its keys. */
+  #add(listener: Tracker | Guest, prefixes: readonly string[]): Promise<unknown> {
+    return this.#tracking.add(listener, this.#hasRoomFor(listener.table, prefixes) ? prefixes : [""]);
+  }
+
+  #wishesOf(session: ClientSession, prefixes: readonly string[]): Wish[] {
+    const known = this.#bySession.get(session)?.prefixes ?? [];
+    return [...groupByTable(prefixes.filter((prefix) => !known.includes(prefix)))].map(([tableName, within]) => ({
+      home: session.access.table,
+      tableName,
+      nameBytes: within.reduce((sum, prefix) => sum + prefix.length + KEY_BYTES, 0),
+      visit: (table) => {
+        const guest = new Guest(this.#bySession.get(session) as Tracker, table);
+        void this.#add(guest, within);
+        return () => {
+          this.#tracking.remove(guest);
+          // Changes of that table go unheard from now on. A login ends a visit before its reply has a place.
+          queueMicrotask(() => guest.invalidate("all"));
+        };
+      },
+    }));
   }
 
   #noteReads(tracker: Tracker, { command, shape }: CommandPlan, argv: Argv): void {
@@ -111,7 +147,8 @@ export class Trackers {
     const { table } = session.access;
     if (table.featureLevel < NEW_COMMANDS_LEVEL) return levelTooLowText("client|tracking", NEW_COMMANDS_LEVEL);
     const prefixes = options.isBroadcast && options.prefixes.length === 0 ? [""] : options.prefixes;
-    if (!this.#hasRoomFor(session, prefixes)) return TOO_MANY_PREFIXES;
+    if (!this.#hasRoomFor(table, prefixes)) return TOO_MANY_PREFIXES;
+    if (options.isBroadcast && !session.visitor.hasRoomFor(this.#wishesOf(session, prefixes))) return TOO_MANY_VISITS;
     const isNew = !this.#bySession.has(session);
     const tracker = this.#bySession.get(session) ?? this.#begin(session, options);
     if (tracker === undefined) return undefined;
@@ -119,7 +156,7 @@ export class Trackers {
     redirects.detach(table.id, tracker.target);
     tracker.setOptions(options);
     tracker.target = target;
-    const announced = this.#tracking.add(tracker, prefixes);
+    const announced = this.#listen(session, tracker, prefixes);
     // The reads of its transaction have run before it, also those that were queued behind it.
     if (session.transaction.isExecuting && isNew) queueMicrotask(() => tracker.invalidate("all"));
     if (target?.peer === undefined) return options.isBroadcast ? announced.then(() => undefined) : undefined;
@@ -129,8 +166,8 @@ export class Trackers {
     });
   }
 
-  #hasRoomFor(session: ClientSession, prefixes: readonly string[]): boolean {
-    const usedBytes = prefixes.length === 0 ? 0 : this.#tracking.prefixBytesOf(session.access.table);
+  #hasRoomFor(table: TableView, prefixes: readonly string[]): boolean {
+    const usedBytes = prefixes.length === 0 ? 0 : this.#tracking.prefixBytesOf(table);
     return prefixes.reduce((sum, prefix) => sum + prefix.length + KEY_BYTES, usedBytes) <= MAX_PREFIX_BYTES;
   }
 
@@ -149,6 +186,7 @@ export class Trackers {
     if (tracker === undefined) return;
     this.#bySession.delete(session);
     tracker.end();
+    for (const wish of tracker.wishes.splice(0)) session.visitor.remove(wish);
     this.#tracking.redirects.detach(tracker.table.id, tracker.target);
     this.#tracking.remove(tracker);
     this.#onChange();

@@ -20,8 +20,8 @@ import { FIRST_TRACKED_LANE, type TrackingMessage, trackingCodec } from "../../w
 import type { ClientList } from "../client-list.ts";
 import { type Notice, Notices } from "./notices.ts";
 import { Redirects } from "./redirects.ts";
-import { TrackedTable } from "./tracked-table.ts";
-import type { Tracker, TrackerDeps } from "./tracker.ts";
+import { type Listener, TrackedTable } from "./tracked-table.ts";
+import { Tracker, type TrackerDeps } from "./tracker.ts";
 import { type PeerTable, TrackingPeers } from "./tracking-peers.ts";
 
 /** Redis's default of `tracking-table-max-keys`. */
@@ -100,7 +100,7 @@ export class Tracking implements KeyListener {
   }
 
   /** Takes a tracker, or more prefixes of one. Resolves when the peers know of them. */
-  add(tracker: Tracker, prefixes: readonly string[]): Promise<unknown> {
+  add(tracker: Listener, prefixes: readonly string[]): Promise<unknown> {
     const { id } = tracker.table;
     const known = this.#tables.get(id);
     const table = known ?? new TrackedTable(tracker.table, this.#deps.calls.routes.table);
@@ -113,7 +113,12 @@ export class Tracking implements KeyListener {
     return table.announced;
   }
 
-  remove(tracker: Tracker): void {
+  /** Resolves when the peers know the prefixes of all tables. */
+  announced(): Promise<unknown> {
+    return Promise.all(this.#tables.values().map((table) => table.announced));
+  }
+
+  remove(tracker: Listener): void {
     const { id } = tracker.table;
     const table = this.#tables.get(id) as TrackedTable;
     const hasFewerPrefixes = table.remove(tracker);
@@ -216,8 +221,11 @@ export class Tracking implements KeyListener {
   #takeBack(from: NodeId, { kind, table: tableId, id, names }: TrackingMessage): void {
     const table = this.#tables.get(tableId);
     if (table === undefined) return;
-    if (kind !== "gone") this.#apply(table, { kind, by: this.trackerDeps.lanes.get(id), names: [...names] });
-    else for (const one of table.trackers) if (one.target?.peer === from && one.redirectId === id) one.breakRedirect();
+    if (kind === "gone") {
+      for (const one of table.trackers) {
+        if (one instanceof Tracker && one.target?.peer === from && one.redirectId === id) one.breakRedirect();
+      }
+    } else this.#apply(table, { kind, by: this.trackerDeps.lanes.get(id), names: [...names] });
   }
 
   #greet(peer: NodeId): void {

@@ -1,0 +1,48 @@
+/**
+ * The channels of keyspace notifications. A table's own clients hear `__keyevent@0__:del`. Its visitors hear
+ * `__keyevent@orders:0__:del`, in a space of channels in which nobody can publish.
+ */
+
+import type { KeyEvent } from "../../commands/key-events.ts";
+import { hasClass } from "../../meta/event-classes.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { Publication } from "../../shard/announcer.ts";
+import type { SubscriptionKind } from "../../wire/pubsub.ts";
+import { prefixOf } from "./table-channels.ts";
+
+const VISITORS_FROM = 2 ** 31;
+const HEAD = "__key";
+const NAMES_A_TABLE = /^__key[^@:]{1,5}@([^_:]+):[^_:]+__:/;
+
+/** What stands in place of a table's id for the channels of its visitors (docs/formats/peer-wire.md). */
+export function visitorsOf(table: TableId): TableId {
+  return (table + VISITORS_FROM) as TableId;
+}
+
+export function isOfVisitors(table: TableId): boolean {
+  return table >= VISITORS_FROM;
+}
+
+/** Undefined where a subscription can hear nothing of other tables. Otherwise the table that it names, if it names one. */
+export function findReach(kind: SubscriptionKind, name: string): { tableName: string | undefined } | undefined {
+  if (kind === "shard") return undefined;
+  const tableName = NAMES_A_TABLE.exec(name)?.[1];
+  if (kind === "channel") return tableName === undefined || tableName === "*" ? undefined : { tableName };
+  const prefix = prefixOf(name);
+  return prefix.startsWith(HEAD) || HEAD.startsWith(prefix) ? { tableName } : undefined;
+}
+
+/** @param tableName is given for the table's visitors. */
+export function publicationsOf({ event, database, key }: KeyEvent, classes: number, tableName?: string): Publication[] {
+  const place = tableName === undefined ? database : `${tableName}:${database}`;
+  const publications: Publication[] = [];
+  const add = (channel: string, message: string) =>
+    publications.push({
+      isSharded: false,
+      channel: Buffer.from(channel, "latin1"),
+      message: Buffer.from(message, "latin1"),
+    });
+  if (hasClass(classes, "K")) add(`__keyspace@${place}__:${key}`, event);
+  if (hasClass(classes, "E")) add(`__keyevent@${place}__:${event}`, key);
+  return publications;
+}

@@ -1,0 +1,33 @@
+/** A connection with BCAST as another table than its own sees it. It hears of that table's keys as `__table@orders__:key`. */
+
+import type { TableView } from "../../calls/tables.ts";
+import type { Invalidation } from "./invalidation.ts";
+import type { Tracker } from "./tracker.ts";
+
+const NAMES_A_TABLE = /^__table@([^_:]+)__:/;
+
+export class Guest {
+  readonly owner: Tracker;
+  readonly table: TableView;
+  prefixes: readonly string[] = [];
+
+  constructor(owner: Tracker, table: TableView) {
+    this.owner = owner;
+    this.table = table;
+  }
+
+  invalidate(keys: Invalidation): void {
+    this.owner.invalidate(keys === "all" ? keys : keys.map((key) => `__table@${this.table.name}__:${key}`));
+  }
+}
+
+/** The prefixes that are about other tables, by the table that they name and without that name. The empty one names none. */
+export function groupByTable(prefixes: readonly string[]): Map<string | undefined, string[]> {
+  const groups = new Map<string | undefined, string[]>();
+  for (const prefix of prefixes) {
+    const [head = "", tableName] = NAMES_A_TABLE.exec(prefix) ?? [];
+    if (tableName === undefined && prefix !== "") continue;
+    groups.set(tableName, [...(groups.get(tableName) ?? []), prefix.slice(head.length)]);
+  }
+  return groups;
+}
