@@ -245,7 +245,6 @@ class PikaNode implements RunningNode {
     const registry = new CommandRegistry<never>(dataCommands);
     const { node } = directory.identity;
     const sweeper = new BufferSweeper({
-      clock: this.#clock,
       log: new CollectionLog(),
       collectYoung: heapCollector("young"),
       collectAll: collectInSteps,

@@ -5,7 +5,6 @@
  * Invariant: it never asks for that while a full collection is under way, because V8 would finish that one in a single pause.
  */
 
-import { type Clock, every, type Timer } from "../base/clock.ts";
 import { largeReads } from "../base/large-reads.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { CollectionLog } from "./collection-log.ts";
@@ -15,19 +14,19 @@ const SWEEP_EVERY_BYTES = 3 * 1024 * 1024;
 const ENTRY_BYTES = 1024;
 /** Memory outside the heap that may wait for a full collection. */
 const MAX_ABANDONED_BYTES = 32 * 1024 * 1024;
-/** The log of collections is emptied this often. */
-const READ_LOG_MS = 1000;
 
 export interface BufferSweeperDeps {
-  readonly clock: Clock;
-  readonly log: Pick<CollectionLog, "start" | "stop" | "read">;
+  readonly log: Pick<CollectionLog, "start" | "stop" | "endedCount" | "askIfMarking">;
   readonly collectYoung: () => void;
   readonly collectAll: () => void;
 }
 
 export class BufferSweeper implements Service {
   readonly #deps: BufferSweeperDeps;
-  #timer: Timer | undefined;
+  #isRunning = false;
+  #isAsking = false;
+  /** The collections that it has seen or made. The log counts its own a turn later. */
+  #knownCount = 0;
   #unsweptBytes = 0;
   #abandonedBytes = 0;
 
@@ -36,16 +35,14 @@ export class BufferSweeper implements Service {
   }
 
   async start(): Promise<void> {
-    const { clock, log } = this.#deps;
-    log.start();
-    this.#timer = every(clock, READ_LOG_MS, () => log.read());
+    this.#deps.log.start();
+    this.#isRunning = true;
     largeReads.listener = this.#noteBytes;
   }
 
   async stop(): Promise<void> {
     if (largeReads.listener === this.#noteBytes) largeReads.listener = undefined;
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#isRunning = false;
     this.#deps.log.stop();
   }
 
@@ -62,13 +59,24 @@ export class BufferSweeper implements Service {
 
   readonly #noteBytes = (sizeBytes: number): void => {
     this.#unsweptBytes += sizeBytes;
-    if (this.#unsweptBytes < SWEEP_EVERY_BYTES || this.#timer === undefined) return;
-    this.#unsweptBytes = 0;
-    const { log, collectYoung } = this.#deps;
-    const { isMarking, endedCount } = log.read();
-    if (isMarking || endedCount > 0) return;
-    collectYoung();
-    // Next time, only V8's own collections must count.
-    log.read();
+    if (this.#unsweptBytes < SWEEP_EVERY_BYTES || !this.#isRunning || this.#isAsking) return;
+    if (this.#takeOthers()) return;
+    this.#isAsking = true;
+    this.#deps.log.askIfMarking((isMarking) => {
+      this.#isAsking = false;
+      this.#unsweptBytes = 0;
+      if (this.#takeOthers() || isMarking || !this.#isRunning) return;
+      this.#deps.collectYoung();
+      this.#knownCount++;
+    });
   };
+
+  /** Whether V8 has collected by itself since the last look, which counts as a sweep. */
+  #takeOthers(): boolean {
+    const { endedCount } = this.#deps.log;
+    if (endedCount <= this.#knownCount) return false;
+    this.#knownCount = endedCount;
+    this.#unsweptBytes = 0;
+    return true;
+  }
 }

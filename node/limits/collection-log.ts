@@ -1,36 +1,49 @@
-/** What V8's collector has done on this thread. Its profiler is asked, because a PerformanceObserver is told a turn too late. */
+/**
+ * What V8's collector has done on this thread. A PerformanceObserver is told of it up to a turn late, and a GCProfiler at once.
+ * Invariant: a profiler runs for one turn at most. A stopped one goes on recording until it is collected itself, and one that
+ * has grown old would so add some 60 µs and 10 KiB to each young collection until the next full one.
+ */
 
+import { constants, type PerformanceEntry, PerformanceObserver } from "node:perf_hooks";
 import { GCProfiler } from "node:v8";
 
-export interface Collections {
-  /** Whether a full collection is under way in steps. */
-  readonly isMarking: boolean;
-  /** Collections of either kind that have ended since the log was last read. */
-  readonly endedCount: number;
-}
-
 export class CollectionLog {
-  readonly #profiler = new GCProfiler();
+  /** Collections of either kind that have ended, without those of the present turn. */
+  endedCount = 0;
+  readonly #observer = new PerformanceObserver((list) => this.#take(list.getEntries()));
   #isMarking = false;
 
-  /** The log grows with each collection until it is read. */
   start(): void {
-    this.#profiler.start();
+    this.#observer.observe({ entryTypes: ["gc"] });
   }
 
   stop(): void {
-    this.#profiler.stop();
+    this.#observer.disconnect();
   }
 
-  read(): Collections {
-    const events = this.#profiler.stop()?.statistics ?? [];
-    this.#profiler.start();
-    let endedCount = 0;
-    for (const { gcType } of events) {
-      if (gcType === "IncrementalMarking") this.#isMarking = true;
-      if (gcType === "MarkSweepCompact") this.#isMarking = false;
-      if (gcType === "MarkSweepCompact" || gcType === "Scavenge") endedCount++;
+  /** Tells at the end of the turn whether a full collection is under way in steps at that very moment. */
+  askIfMarking(then: (isMarking: boolean) => void): void {
+    const profiler = new GCProfiler();
+    profiler.start();
+    setImmediate(() => {
+      // The observer has by now all that happened before the profiler began.
+      this.#take(this.#observer.takeRecords());
+      let isMarking = this.#isMarking;
+      for (const { gcType } of profiler.stop()?.statistics ?? []) {
+        if (gcType === "IncrementalMarking") isMarking = true;
+        if (gcType === "MarkSweepCompact") isMarking = false;
+      }
+      then(isMarking);
+    });
+  }
+
+  #take(entries: readonly PerformanceEntry[]): void {
+    for (const entry of entries) {
+      const { kind } = (entry as PerformanceEntry & { readonly detail: { readonly kind: number } }).detail;
+      if (kind === constants.NODE_PERFORMANCE_GC_INCREMENTAL) this.#isMarking = true;
+      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) this.#isMarking = false;
+      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR || kind === constants.NODE_PERFORMANCE_GC_MINOR)
+        this.endedCount++;
     }
-    return { isMarking: this.#isMarking, endedCount };
   }
 }

@@ -1,21 +1,17 @@
 import { expect, onTestFinished, test } from "vitest";
 import { noteChunk } from "../../../node/base/large-reads.ts";
 import { BufferSweeper } from "../../../node/limits/buffer-sweeper.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const MIB = 1024 * 1024;
 
 async function start() {
-  const heap = { isMarking: false, endedCount: 0, youngCount: 0, fullCount: 0 };
-  const clock = new VirtualClock();
-  const read = () => {
-    const { isMarking, endedCount } = heap;
-    heap.endedCount = 0;
-    return { isMarking, endedCount };
+  const heap = { isMarking: false, endedCount: 0, askedCount: 0, youngCount: 0, fullCount: 0 };
+  const askIfMarking = (then: (isMarking: boolean) => void) => {
+    heap.askedCount++;
+    then(heap.isMarking);
   };
   const sweeper = new BufferSweeper({
-    clock,
-    log: { start() {}, stop() {}, read },
+    log: Object.assign(heap, { start() {}, stop() {}, askIfMarking }),
     collectYoung: () => {
       heap.youngCount++;
       heap.endedCount++;
@@ -24,7 +20,7 @@ async function start() {
   });
   await sweeper.start();
   onTestFinished(() => sweeper.stop());
-  return { heap, sweeper, clock };
+  return { heap, sweeper };
 }
 
 test.each([
@@ -58,14 +54,15 @@ test("nothing is swept while a full collection is under way, or where V8 has col
   expect(heap.youngCount).toBe(1);
 });
 
-test("the log of collections is emptied while nothing streams, until the sweeper stops", async () => {
-  const { heap, sweeper, clock } = await start();
-  heap.endedCount = 5;
-  clock.advance(1000);
-  expect(heap.endedCount).toBe(0);
+test("the collector is not asked while V8 collects by itself, nor after the sweeper has stopped", async () => {
+  const { heap, sweeper } = await start();
+  for (let count = 0; count < 10; count++) {
+    heap.endedCount++;
+    sweeper.noteEntries(1, 3 * MIB);
+  }
   await sweeper.stop();
   sweeper.noteEntries(1, 3 * MIB);
-  expect([clock.pendingCount, heap.youngCount]).toEqual([0, 0]);
+  expect(heap).toMatchObject({ askedCount: 0, youngCount: 0 });
 });
 
 test("what only a full collection frees asks for one after each 32 MiB", async () => {

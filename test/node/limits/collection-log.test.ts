@@ -1,23 +1,78 @@
-import { expect, onTestFinished, test } from "vitest";
+import { GCProfiler } from "node:v8";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { CollectionLog } from "../../../node/limits/collection-log.ts";
 import { heapCollector } from "../../../node/limits/garbage-watch.ts";
 
-test("tells at once that V8 has begun a full collection, and that collections have ended", () => {
-  const [collectAll, collectYoung] = [heapCollector(), heapCollector("young")];
+const [collectAll, collectYoung] = [heapCollector(), heapCollector("young")];
+
+function start() {
   const log = new CollectionLog();
   log.start();
   onTestFinished(() => log.stop());
+  return { log, ask: () => new Promise<boolean>((resolve) => log.askIfMarking(resolve)) };
+}
+
+/** V8 begins to mark when buffers have grown by some 64 MiB. These are never written to, so they take no memory. */
+const newBuffer = () => Buffer.allocUnsafeSlow(8 * 1024 * 1024);
+
+test("counts the collections that have ended", async () => {
+  const { log, ask } = start();
   for (const collect of [collectAll, collectYoung]) {
+    const before = log.endedCount;
     collect();
-    expect(log.read().endedCount).toBeGreaterThan(0);
+    await ask();
+    expect(log.endedCount).toBeGreaterThan(before);
   }
-  // V8 begins to mark when buffers have grown by some 64 MiB. These are never written to, so they take no memory.
-  const held = [];
-  while (!log.read().isMarking) {
-    expect(held.length).toBeLessThan(256);
-    held.push(Buffer.allocUnsafeSlow(8 * 1024 * 1024));
-  }
-  expect(log.read().isMarking).toBe(true);
+});
+
+/** Has V8 begin a full collection. The function that it returns says whether that is still under way. */
+function beginMarking(): () => boolean {
+  const witness = new GCProfiler();
+  const held: Buffer[] = [];
+  const seen: string[] = [];
+  const isMarking = () => {
+    seen.push(...witness.stop().statistics.map(({ gcType }) => gcType));
+    witness.start();
+    return seen.lastIndexOf("IncrementalMarking") > seen.lastIndexOf("MarkSweepCompact");
+  };
+  witness.start();
   collectAll();
-  expect(log.read().isMarking).toBe(false);
+  collectYoung();
+  for (; !isMarking(); held.push(newBuffer())) expect(held.length).toBeLessThan(256);
+  return () => {
+    const result = isMarking();
+    witness.stop();
+    return result;
+  };
+}
+
+test.each(["before the question", "just before the answer"])(
+  "knows of a full collection that began %s",
+  async (when) => {
+    const { log, ask } = start();
+    // V8 may finish before the answer, and then that round shows only the other case.
+    for (let round = 0, wasMarking = false; !wasMarking; round++) {
+      expect(round).toBeLessThan(100);
+      let isUnderWay = when === "before the question" ? beginMarking() : undefined;
+      setImmediate(() => {
+        isUnderWay ??= beginMarking();
+      });
+      const [told, truth] = await new Promise<unknown[]>((resolve) =>
+        log.askIfMarking((isMarking) => resolve([isMarking, isUnderWay?.()])),
+      );
+      expect(told).toBe(truth);
+      wasMarking = told === true;
+    }
+    collectAll();
+    expect(await ask()).toBe(false);
+  },
+);
+
+test("has a profiler running only until it has answered", async () => {
+  const [started, stopped] = [vi.spyOn(GCProfiler.prototype, "start"), vi.spyOn(GCProfiler.prototype, "stop")];
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { ask } = start();
+  expect(started).toHaveBeenCalledTimes(0);
+  await ask();
+  expect([started.mock.calls.length, stopped.mock.calls.length]).toEqual([1, 1]);
 });
