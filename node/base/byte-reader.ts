@@ -52,6 +52,13 @@ export class ByteReader {
   }
 
   varint(): number {
+    const first = this.at < this.end ? (this.buf[this.at] as number) : 128;
+    if (first >= 128) return this.#longVarint();
+    this.at++;
+    return first;
+  }
+
+  #longVarint(): number {
     let value = 0;
     for (let scale = 1; ; scale *= 128) {
       const byte = this.u8();

@@ -8,6 +8,8 @@
 import { assert } from "./assert.ts";
 
 const HEX_128_DIGITS = 32;
+/** Up to this size a loop is faster than the call of the native copy. */
+const LOOPED_BYTES = 24;
 
 export class ByteWriter {
   /** What was written lies in `buf[0, length)`. */
@@ -62,7 +64,7 @@ export class ByteWriter {
   raw(buf: Buffer, start: number, end: number): void {
     const size = end - start;
     this.reserve(size);
-    if (size <= 24) {
+    if (size <= LOOPED_BYTES) {
       const out = this.buf;
       let at = this.length;
       for (let i = start; i < end; i++) out[at++] = buf[i] as number;
@@ -74,8 +76,16 @@ export class ByteWriter {
 
   /** Length as a varint, then `buf[start, end)`. */
   bytes(buf: Buffer, start: number, end: number): void {
-    this.varint(end - start);
-    this.raw(buf, start, end);
+    const out = this.buf;
+    let at = this.length;
+    if (end - start > LOOPED_BYTES || at + LOOPED_BYTES >= out.length) {
+      this.varint(end - start);
+      this.raw(buf, start, end);
+      return;
+    }
+    out[at++] = end - start;
+    for (let i = start; i < end; i++) out[at++] = buf[i] as number;
+    this.length = at;
   }
 
   text(value: string): void {

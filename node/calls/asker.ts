@@ -11,6 +11,7 @@ import type { ForwardReply } from "../wire/forward-reply.ts";
 import type { ForwardRunReply } from "../wire/forward-run.ts";
 import type { WatchMade, WatchReply } from "../wire/watch.ts";
 import { AskedPeer } from "./asked-peer.ts";
+import type { Turn } from "./turn.ts";
 import { Waiters } from "./waiters.ts";
 
 /** Calls that wait for a link look at their deadline so often. */
@@ -18,19 +19,24 @@ const LOOK_AGAIN_MS = 100;
 /** Lane numbers stay small integers to V8. They come round long after a peer has forgotten them. */
 const MAX_LANE_NUMBER = 2 ** 30 - 1;
 
+/** Copying a reply of up to this size costs less than the call that does it. */
+const SMALL_REPLY_BYTES = 1024;
+
 export class Asker implements PeerLinkEvents {
   readonly #peers = new Map<NodeId | undefined, AskedPeer>();
   readonly #waiters: Waiters;
+  readonly #turn: Turn;
   #laneNumber = 0;
   #leases: LeaseRules | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, turn: Turn) {
+    this.#turn = turn;
     this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
   }
 
   readonly handlers = {
     forwardReply: (link: PeerLink, id: number, reply: ForwardReply) => this.#peerOf(link)?.onReply(id, reply),
-    forwardRunReply: (link: PeerLink, id: number, reply: ForwardRunReply) => this.#peerOf(link)?.onRunReply(id, reply),
+    forwardRunReply: (link: PeerLink, id: number, reply: ForwardRunReply) => this.#onRunReply(link, id, reply),
     forwardRunLargeReply: (link: PeerLink, id: number, reply: ForwardRunReply) =>
       this.#peerOf(link)?.onRunReply(id, reply),
     watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
@@ -102,6 +108,15 @@ export class Asker implements PeerLinkEvents {
 
   onDrain(): void {
     this.wake();
+  }
+
+  #onRunReply(link: PeerLink, id: number, reply: ForwardRunReply): void {
+    const peer = this.#peerOf(link);
+    const { buf, start, count, lengths } = reply;
+    let end = start;
+    for (let i = 0; i < count; i++) end += lengths[i] as number;
+    if (count === 1 || end - start > count * SMALL_REPLY_BYTES) peer?.onRunReply(id, reply);
+    else this.#turn.copyAhead({ buf, start, end }, () => peer?.onRunReply(id, reply));
   }
 
   #peerOf(link: PeerLink): AskedPeer | undefined {

@@ -49,6 +49,8 @@ export class Turn {
   #isEnding = false;
   #fullBytes = FULL_BYTES;
   #besideBytes = 0;
+  /** What `copyAhead` has copied, and where the copy begins. */
+  #ahead: { readonly buf: Buffer; readonly start: number; readonly end: number; readonly at: number } | undefined;
 
   /** @param append ends the turn in the log; @param fail is told what was thrown: the node must stop. */
   constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: LeaseGate) {
@@ -92,6 +94,28 @@ export class Turn {
   /** Counts a reply of this turn that lies in memory of its own. */
   noteReplyBeside(sizeBytes: number): void {
     this.#besideBytes += sizeBytes;
+  }
+
+  /** Puts a reply that lies elsewhere into the turn's buffer, and returns where it begins there. */
+  place(buf: Buffer, start: number, end: number): number {
+    const ahead = this.#ahead;
+    if (ahead?.buf === buf && start >= ahead.start && end <= ahead.end) return ahead.at + start - ahead.start;
+    const at = this.reply.length;
+    this.reply.raw(buf, start, end);
+    return at;
+  }
+
+  /** Copies many small replies at once, which costs little more than copying one. `place` finds them while `take` runs. */
+  copyAhead({ buf, start, end }: { buf: Buffer; start: number; end: number }, take: () => void): void {
+    if (!this.isBusy) {
+      this.#ahead = { buf, start, end, at: this.place(buf, start, end) };
+      this.schedule();
+    }
+    try {
+      take();
+    } finally {
+      this.#ahead = undefined;
+    }
   }
 
   /** Takes part in the current turn. To be called once a turn. */

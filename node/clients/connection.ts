@@ -215,11 +215,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   }
 
   #addReply(buf: Buffer, start: number, end: number): void {
-    const { reply } = this.#deps.turn;
-    const at = reply.length;
+    const at = this.#deps.turn.place(buf, start, end);
     this.#memory.noteReply(end - start);
-    reply.raw(buf, start, end);
-    this.#output.addRange(at, reply.length, 0);
+    this.#output.addRange(at, at + end - start, 0);
   }
 
   /** Moves the replies that are known now to the turn. */

@@ -69,3 +69,25 @@ it("puts off what would write between a participant's replies", async () => {
   await Promise.resolve();
   expect(events).toEqual(["now", "at once", "later"]);
 });
+
+it("places replies that were copied ahead without another copy, and all others at its end", () => {
+  const turn = new Turn(
+    () => undefined,
+    () => {},
+  );
+  const [run, other] = [Buffer.from("..:1\r\n:2\r\n.."), Buffer.from("..:3\r\n")];
+  const placed = (buf: Buffer, start: number) => {
+    const at = turn.place(buf, start, start + 4);
+    return turn.reply.buf.toString("latin1", at, at + 4);
+  };
+  turn.reply.ok();
+  turn.copyAhead({ buf: run, start: 2, end: 10 }, () => {
+    expect([placed(run, 6), placed(other, 2), placed(run, 2)]).toEqual([":2\r\n", ":3\r\n", ":1\r\n"]);
+  });
+  expect(turn.reply.length).toBe(5 + 8 + 4);
+  // The link's buffer has other bytes by now.
+  run.write(":9", 2);
+  expect(placed(run, 2)).toBe(":9\r\n");
+  turn.isWriting = true;
+  turn.copyAhead({ buf: run, start: 2, end: 10 }, () => expect(turn.reply.length).toBe(5 + 8 + 4 + 4));
+});
