@@ -23,13 +23,14 @@ export function isOfVisitors(table: TableId): boolean {
   return table >= VISITORS_FROM;
 }
 
-/** Undefined where a subscription can hear nothing of other tables. Otherwise the table that it names, if it names one. */
+/** Undefined where a subscription can hear nothing of other tables. Otherwise the table that it names, if any: `*` for a pattern of names. */
 export function findReach(kind: SubscriptionKind, name: string): { tableName: string | undefined } | undefined {
   if (kind === "shard") return undefined;
   const tableName = NAMES_A_TABLE.exec(name)?.[1];
-  if (kind === "channel") return tableName === undefined || tableName === "*" ? undefined : { tableName };
+  const isWild = tableName !== undefined && prefixOf(tableName) !== tableName;
+  if (kind === "channel") return tableName === undefined || isWild ? undefined : { tableName };
   const prefix = prefixOf(name);
-  return prefix.startsWith(HEAD) || HEAD.startsWith(prefix) ? { tableName } : undefined;
+  return prefix.startsWith(HEAD) || HEAD.startsWith(prefix) ? { tableName: isWild ? "*" : tableName } : undefined;
 }
 
 /** @param tableName is given for the table's visitors. */

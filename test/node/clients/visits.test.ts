@@ -57,6 +57,7 @@ describe("keyspace notifications of other tables", () => {
     ["the administrator's pattern", [ADMIN], "PSUBSCRIBE __key*__:*", [own, ...of("orders", "open")]],
     ["a pattern for all tables", [], "PSUBSCRIBE __key*@*:*__:*", of("default", "open")],
     ["the same after a login", ["AUTH orders pw"], "PSUBSCRIBE __key*@*:*__:*", of(...TABLES)],
+    ["a pattern for some tables", [], "PSUBSCRIBE __keyevent@o*:2__:del", of("open")],
     ["a channel of an open table", [], "SUBSCRIBE __keyevent@open:2__:del", of("open")],
     ["a channel of a table with a password", [], "SUBSCRIBE __keyevent@orders:2__:del", []],
     ["the same of the administrator", [ADMIN], "SUBSCRIBE __keyevent@orders:2__:del", of("orders")],
