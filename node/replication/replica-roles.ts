@@ -96,9 +96,7 @@ export class ReplicaRoles {
     this.#isWanted = true;
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#running ??= this.#run().finally(() => {
-      this.#running = undefined;
-    });
+    this.#running ??= this.#run();
   }
 
   async #run(): Promise<void> {
@@ -111,6 +109,8 @@ export class ReplicaRoles {
         this.#tryAgain(error, this.#attempts++);
       }
     }
+    // This must happen in the same step as the last look at the flag, or a topology that comes in between would be left lying.
+    this.#running = undefined;
   }
 
   #tryAgain(error: unknown, failedCount: number): void {

@@ -350,12 +350,12 @@ export class SlotReplica implements ReplicaLog {
   #execute(): void {
     if (this.shard.role !== "follower" || this.#isExecuting) return;
     this.#isExecuting = true;
-    this.shard
-      .replayRest()
-      .finally(() => {
-        this.#isExecuting = false;
-      })
-      .catch(this.#deps.node.deps.fatal);
+    const end = (): void => {
+      this.#isExecuting = false;
+      // A turn may have ended since the replay last looked at the log.
+      if (this.shard.hasRestToReplay) this.#execute();
+    };
+    this.shard.replayRest().then(end, this.#deps.node.deps.fatal);
   }
 
   /** Waits until nothing of this slot is in a turn that is being made. */

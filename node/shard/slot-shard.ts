@@ -297,9 +297,13 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   async replayRest(): Promise<void> {
     for (;;) {
       if (this.#replays.held) await this.#replays.held;
-      else if (this.isClosed || this.state.index >= this.#node.log.writer.writtenIndex(this.log)) return;
+      else if (!this.hasRestToReplay) return;
       else await this.#replays.hold(replayUpTo(this.#node, this, Number.POSITIVE_INFINITY));
     }
+  }
+
+  get hasRestToReplay(): boolean {
+    return !this.isClosed && this.state.index < this.#node.log.writer.writtenIndex(this.log);
   }
 
   /**

@@ -1,4 +1,4 @@
-/** What a node does with later topologies while the data of a dropped replica are still being removed. */
+/** What a node does with later topologies while it carries one out, or still removes the data of a dropped replica. */
 
 import { expect, test } from "vitest";
 import { replicaId } from "../../../node/meta/ids.ts";
@@ -41,4 +41,17 @@ test("a slot that comes back gets its new replica once the old one is gone", asy
   await cluster.heal();
   expect(cluster.replica(0, 2).replica).toBe(again.id);
   await cluster.expectAgreement();
+});
+
+test("a topology is carried out however shortly after the one before it comes", async () => {
+  const cluster = new SimulatedCluster(1);
+  await cluster.heal();
+  for (let microtasks = 0; microtasks < 60; microtasks++) {
+    cluster.publish();
+    for (let count = 0; count < microtasks; count++) await Promise.resolve();
+    cluster.elect(0, 0);
+    await cluster.pass(100);
+    const terms = [0, 1, 2].map((node) => cluster.replica(0, node).term);
+    expect(terms, `after ${microtasks} microtasks`).toEqual(new Array(3).fill(cluster.assignments[0]?.term));
+  }
 });

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { nextTurn } from "../../../node/base/clock.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import { TABLE } from "../../support/test-log.ts";
@@ -34,6 +35,20 @@ test("a follower that takes the leader's entries has the leader's state and posi
   expect(to.applied).toEqual(from.last);
   expect(follower.contents(0)).toEqual(leader.contents(0));
   expect(follower.run(0, "GET", "key1").outcome).toBe("refused");
+});
+
+test("a follower executes entries however shortly after the ones before they come", async () => {
+  const { follower, from, to, set, copy } = await pair();
+  for (let microtasks = 0; microtasks < 20; microtasks++) {
+    for (const value of [1, 2]) {
+      set(value);
+      copy(from.last.index);
+      follower.shards.endTurn();
+      if (value === 1) for (let count = 0; count < microtasks; count++) await Promise.resolve();
+    }
+    await nextTurn();
+    expect(to.applied, `after ${microtasks} microtasks`).toEqual(from.last);
+  }
 });
 
 test("a follower that was away executes what it had once that is known to be the leader's", async () => {
