@@ -5,7 +5,7 @@
  * Limits: bodies (body-reader.ts), 16 KiB of headers (Node's limit), requests of 60 s, 2,048 connections.
  */
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -14,6 +14,7 @@ import type { Service } from "../../../node/base/lifecycle.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { sha256 } from "../../../node/base/mac.ts";
 import type { Metrics } from "../../../node/base/metrics.ts";
+import { createServer } from "../../../node/base/node-http.ts";
 import {
   type CallIdentity,
   ChallengeBook,
@@ -222,7 +223,8 @@ export class ApiServer implements Service {
       book: this.#book,
     });
     const gone = new AbortController();
-    outgoing.once("close", () => gone.abort());
+    // Behind a whole reply nobody listens, and an abort makes an error with a stack for each heartbeat.
+    outgoing.once("close", () => outgoing.writableEnded || gone.abort());
     const isPoll = path === "/v1/topology" && incoming.method === "GET";
     const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;
     const reply = checked.ok
