@@ -6,12 +6,13 @@
  * closed, so that silent ones keep no probe out.
  */
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { codeOf, messageOf, OperatingError } from "./errors.ts";
 import type { Service } from "./lifecycle.ts";
 import type { Logger } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
+import { createServer } from "./node-http.ts";
 
 /** Probes and a few scrapers; whoever holds more is a stranger. */
 const MAX_CONNECTIONS = 256;

@@ -5,10 +5,11 @@
  * what is current, those that are open live on.
  */
 
-import { Agent, request } from "node:http";
+import type { Agent as AnyAgent } from "node:http";
 import { Agent as TlsAgent } from "node:https";
 import type { Clock } from "./clock.ts";
 import { OperatingError } from "./errors.ts";
+import { Agent, request } from "./node-http.ts";
 import type { TlsCredentials, TlsSource } from "./tls-credentials.ts";
 import { explainFailure } from "./tls-failures.ts";
 
@@ -41,7 +42,7 @@ const AGENT_OPTIONS = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS };
 export class HttpClient {
   readonly #clock: Clock;
   readonly #tls: TlsSource | undefined;
-  #agent: Agent | undefined;
+  #agent: AnyAgent | undefined;
   /** What the agent's connections are made with. */
   #credentials: TlsCredentials | undefined;
 
@@ -98,7 +99,7 @@ export class HttpClient {
   }
 
   /** An agent whose credentials were renewed is left to itself: its exchanges end, and idle connections run out. */
-  #currentAgent(): Agent {
+  #currentAgent(): AnyAgent {
     const credentials = this.#tls?.current;
     if (this.#agent === undefined || this.#credentials !== credentials) {
       this.#credentials = credentials;

@@ -1,5 +1,6 @@
 /**
  * The command line: verbs, their options and help (commander). What a verb does is injected or in its own file.
+ * Verbs that read or write YAML are loaded when they run, so that the start of a node does not pay for them.
  * Exit codes: 0 done, 1 the verb failed (one message on standard error), 2 wrong usage, 3 an import left keys out.
  */
 
@@ -8,9 +9,6 @@ import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { environmentName, flagName, type OptionLayer, type OptionTable } from "../../node/base/options.ts";
 import { isEtcdEndpoint } from "../manager/store/etcd-credentials.ts";
 import { type LossSource, runAcceptLoss } from "./accept-loss.ts";
-import { runApply } from "./apply.ts";
-import { crdDocuments } from "./crds.ts";
-import { startDetached } from "./detach.ts";
 import { runDown } from "./down.ts";
 import { addImport, type ImportVerbDeps } from "./import-verb.ts";
 import { type LeaderStepSource, runFailover, runHandOver } from "./leader-steps.ts";
@@ -21,7 +19,7 @@ import { type NodeStepSource, runDrain, runRetire } from "./node-steps.ts";
 import type { Output } from "./output.ts";
 import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./state-directory.ts";
 import { runStatus, type StatusSource } from "./status.ts";
-import { runUp, type UpDeps } from "./up.ts";
+import type { UpDeps } from "./up.ts";
 
 /** A long-running process of the program: `pika node`, `pika manager`. */
 export interface ProcessVerb {
@@ -133,7 +131,8 @@ function addUp(program: Command, deps: ProgramDeps): void {
     .option("-d, --detach", "return when the cluster is ready; stop it with `pika down`")
     .action(async (flags: UpFlags) => {
       const options = { files: flags.file, dataDir: flags.dataDir, portBase: flags.portBase, etcd: flags.etcd };
-      await (flags.detach ? startDetached(options, deps) : runUp(options, deps));
+      if (flags.detach) await (await import("./detach.ts")).startDetached(options, deps);
+      else await (await import("./up.ts")).runUp(options, deps);
     });
 }
 
@@ -144,9 +143,10 @@ function addApply(program: Command, deps: ProgramDeps): void {
     .addOption(files())
     .addOption(dataDir())
     .addOption(wait())
-    .action((flags: { file: string[]; dataDir: string; wait: boolean }) =>
-      runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait }, deps),
-    );
+    .action(async (flags: { file: string[]; dataDir: string; wait: boolean }) => {
+      const { runApply } = await import("./apply.ts");
+      await runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait }, deps);
+    });
 }
 
 function addDown(program: Command, deps: ProgramDeps): void {
@@ -376,7 +376,10 @@ function addCrds(program: Command, deps: ProgramDeps): void {
   program
     .command("crds")
     .description("print the CustomResourceDefinitions for Kubernetes: pika crds | kubectl apply --server-side -f -")
-    .action(() => deps.output.line([...crdDocuments(deps.version).values()].join("---\n").trimEnd()));
+    .action(async () => {
+      const { crdDocuments } = await import("./crds.ts");
+      deps.output.line([...crdDocuments(deps.version).values()].join("---\n").trimEnd());
+    });
 }
 
 function addLostWrites(program: Command, deps: ProgramDeps): void {

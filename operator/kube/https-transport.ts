@@ -6,10 +6,11 @@
  * It refuses replies above a limit, and follows no redirects.
  */
 
-import { Agent as HttpAgent, type IncomingMessage, request as requestHttp } from "node:http";
+import type { Agent, IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, type RequestOptions, request as requestHttps } from "node:https";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { Agent as HttpAgent, request as requestHttp } from "../../node/base/node-http.ts";
 import { readApiError } from "./api-error.ts";
 import type { ApiMetrics } from "./api-metrics.ts";
 import { type RequestOutcome, RetryBudget, retryDelayMs } from "./core/retry-policy.ts";
@@ -59,7 +60,7 @@ export class HttpsTransport implements Transport {
   readonly #options: HttpsTransportOptions;
   readonly #deps: HttpsTransportDeps;
   readonly #budget = new RetryBudget();
-  readonly #agents = new Map<string, HttpAgent>();
+  readonly #agents = new Map<string, Agent>();
   readonly #closed = new AbortController();
 
   constructor(options: HttpsTransportOptions, deps: HttpsTransportDeps) {
@@ -213,7 +214,7 @@ export class HttpsTransport implements Transport {
     return request.signal ? AbortSignal.any([request.signal, this.#closed.signal]) : this.#closed.signal;
   }
 
-  #agent(use: "exchange" | "watch", isHttps: boolean, proxy: string | undefined): HttpAgent {
+  #agent(use: "exchange" | "watch", isHttps: boolean, proxy: string | undefined): Agent {
     const name = `${use} ${isHttps} ${proxy}`;
     let agent = this.#agents.get(name);
     if (!agent) {
