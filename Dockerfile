@@ -12,18 +12,18 @@ FROM ${BUILD_IMAGE} AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --no-audit --no-fund --loglevel=error && test -x node_modules/node/bin/node
-COPY tsconfig.json tsconfig.build.json ./
+COPY tsconfig.json rolldown.config.ts ./
 COPY bin bin
 COPY node node
 COPY operator operator
 RUN set -eu; \
-    node_modules/.bin/tsc -p tsconfig.build.json; \
+    npm run --silent build; \
     mkdir -p /image/usr/local/bin /image/app; \
     cp node_modules/node/bin/node /image/usr/local/bin/node; \
     for library in $(ldd node_modules/node/bin/node | grep -oE '/[^ ]*/lib(atomic|stdc\+\+|gcc_s)\.so\.[0-9]+'); do \
       folder=$(dirname "$library"); mkdir -p "/image/usr/${folder#/usr/}"; cp -L "$library" "/image/usr/${folder#/usr/}/"; \
     done; \
-    cp -R dist/. package.json /image/app/; \
+    cp -R dist/. /image/app/; \
     printf '#!/usr/local/bin/node --max-semi-space-size=16\nimport("/app/bin/pika-start.js");\n' > /image/usr/local/bin/pika; \
     chmod 755 /image/usr/local/bin/pika; \
     npm prune --omit=dev --ignore-scripts --no-audit --no-fund --loglevel=error; \

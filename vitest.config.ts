@@ -1,6 +1,7 @@
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
+import { BUILT_PIKA } from "./test/support/built-program.ts";
 import { ClosingLine } from "./test/support/closing-line.ts";
 import { hangLimitMs, seedOr } from "./test/support/random-budget.ts";
 import { SlowFirst } from "./test/support/slow-first.ts";
@@ -15,7 +16,7 @@ const E2E = "test/e2e/**/*.test.ts";
 const CLUSTER = "test/cluster/**/*.test.ts";
 
 /** Of these what becomes of data, and of large examples: `make kube-more`, which continuous integration runs after `make test`. */
-const CLUSTER_MORE = "test/cluster/{data,examples}.test.ts";
+const CLUSTER_MORE = "test/cluster/data.test.ts";
 
 /** And the ones that take minutes each: run by `make kube-long`. */
 const CLUSTER_LONG = "test/cluster/{certificates,client-load,external-etcd,faults,outages,refusals,rollout}.test.ts";
@@ -38,6 +39,8 @@ const ON_WHOLE_KUBERNETES = { testTimeout: 480_000, hookTimeout: 480_000, filePa
 /** These workers hold operators and their clients, which parse the API server's JSON all the time. */
 const FEWER_COLLECTIONS = ["--max-semi-space-size=64"];
 
+const ON_BUILT_PROGRAM = { globalSetup: ["test/support/built-program.ts"], env: { TEST_PROGRAM: BUILT_PIKA } };
+
 function project(name: string, options: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration {
   // Node runs the sources itself, as it does in a checkout. Vite would transform each file and turn each use of an import into a call.
   const experimental = { viteModuleRunner: false, nodeLoader: false };
@@ -57,7 +60,7 @@ export default defineConfig({
         testTimeout: hangLimitMs(),
       }),
       project("kube", { include: [CONTROL_PLANE], execArgv: FEWER_COLLECTIONS }),
-      project("e2e", { include: [E2E] }),
+      project("e2e", { include: [E2E], ...ON_BUILT_PROGRAM }),
       project("sweep", { include: [SWEEP], execArgv: FEWER_COLLECTIONS, testTimeout: 120_000 }),
       project("cluster", { include: [CLUSTER], exclude: [CLUSTER_MORE, CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
       project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),

@@ -105,6 +105,8 @@ const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: re
     specifier: "etcd3",
     owners: ["client", "store", "members"].map((what) => `operator/manager/store/etcd-${what}.ts`),
   },
+  // node/base/node-http.ts has it without what an import loads beside it.
+  { specifier: "node:http", owners: [] },
   // Its types are free; its code takes 80 MB.
   { specifier: "@kubernetes/client-node", owners: ["operator/kube/kubeconfig-credentials.ts"] },
 ];
@@ -118,6 +120,7 @@ const sources = readSources(["node", "operator", "bin"]);
 const tests = readSources(["test"]);
 /** What may use test support: the tests, and the configuration that runs them. */
 const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
+const BUILD = "rolldown.config.ts";
 const byPath = new Map([...sources, ...tests].map((file) => [file.path, file]));
 
 function partOf(path: string): string {
@@ -151,7 +154,7 @@ describe("imports", () => {
     const wrong = [...sources, ...tests].flatMap((file) =>
       file.imports
         .filter(({ target }) => target?.endsWith(".ts") === false || (target !== undefined && !byPath.has(target)))
-        .filter(({ target }) => !target?.endsWith(".json"))
+        .filter(({ target }) => !target?.endsWith(".json") && target !== BUILD)
         .map(({ specifier }) => `${file.path}: ${specifier}`),
     );
     expect(wrong).toEqual([]);

@@ -55,12 +55,7 @@ describe.runIf(canRun("the installed program", lacks))("installed", () => {
     shell("npm", ["install", "--prefer-offline", "--no-audit", "--no-fund", source()], home);
     const installed = readdirSync(join(home, "node_modules/pika-cluster")).toSorted();
     expect(installed).toEqual(["LICENSE", "README.md", "bin", "dist", "examples", "package.json"]);
-    expect(readdirSync(join(home, "node_modules/pika-cluster/dist")).toSorted()).toEqual([
-      "bin",
-      "node",
-      "operator",
-      "package.json",
-    ]);
+    expect(readdirSync(join(home, "node_modules/pika-cluster/dist")).toSorted()).toEqual(["bin", "package.json"]);
 
     copyFileSync(join(ROOT, "examples/quickstart.yaml"), join(home, "quickstart.yaml"));
     const portBase = await findPortBase(3);

@@ -10,13 +10,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
 import { LoadClient } from "../support/load-client.ts";
+import { PIKA } from "../support/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const LAUNCHER = fileURLToPath(new URL("../../bin/pika", import.meta.url));
 const MIB = 1024 * 1024;
 const CACHE_BYTES = 32 * MIB;
 /** Node itself about 70, LevelDB about 60, young objects 48, the cache, and what a turn needs. */
@@ -49,7 +48,7 @@ afterAll(async () => {
 async function launch(): Promise<{ node: ChildProcess; port: number }> {
   const flags = ["--host", "127.0.0.1", "--port", "0", "--peer-port", "0", "--http-port", "0", "--data-dir", root];
   const sizes = ["--standalone-slots", "16", "--cache-bytes", String(CACHE_BYTES), "--fsync", "no"];
-  const launched = spawn(LAUNCHER, ["node", ...flags, ...sizes], { stdio: ["ignore", "ignore", "pipe"] });
+  const launched = spawn(PIKA, ["node", ...flags, ...sizes], { stdio: ["ignore", "ignore", "pipe"] });
   let said = "";
   launched.stderr.on("data", (chunk: Buffer) => {
     said = (said + chunk).slice(-10_000);

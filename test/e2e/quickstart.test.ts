@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { eventually, LocalClusterProcess, run } from "../support/local-cluster.ts";
+import { eventually, LocalClusterProcess, PIKA_FROM_SOURCES, run } from "../support/local-cluster.ts";
 import { spreadQuickstart } from "../support/spread-quickstart.ts";
 
 const NODES = [0, 1, 2];
@@ -23,6 +23,8 @@ const cli = (node: number, ...args: string[]) => run("redis-cli", ["-p", `${clus
 
 beforeAll(async () => {
   cluster = await LocalClusterProcess.create("demo", 4);
+  // The README runs it from a checkout.
+  cluster.program = PIKA_FROM_SOURCES;
   quickstart = cluster.write("quickstart.yaml", spreadQuickstart());
   const started = await cluster.up(quickstart);
   expect(started).toMatchObject({ code: 0 });

@@ -43,7 +43,7 @@ test("the image has Node and the program where the test cluster's has them", () 
   expect(only("COPY")).toBe("--from=build /image/ /");
   const script = buildStage.map(({ text }) => text).join("\n");
   expect(script).toContain(`cp node_modules/node/bin/node /image${PROGRAM_LAYOUT.node}`);
-  expect(script).toContain(`cp -R dist/. package.json /image${PROGRAM_LAYOUT.program}/`);
+  expect(script).toContain(`cp -R dist/. /image${PROGRAM_LAYOUT.program}/`);
   expect(script).toContain(`cp -R node_modules /image${PROGRAM_LAYOUT.program}/`);
   const { path, text } = PROGRAM_LAYOUT.launcher;
   expect(script).toContain(`printf '${text.replaceAll("\n", "\\n")}' > /image${path};`);

@@ -16,7 +16,9 @@ import { freeBlock } from "./free-port.ts";
 import { waitFor } from "./wait-for.ts";
 
 export const ROOT = join(import.meta.dirname, "../..");
-export const PIKA = join(ROOT, "bin/pika");
+export const PIKA_FROM_SOURCES = join(ROOT, "bin/pika");
+/** The built program where vitest.config.ts names it. */
+export const PIKA = process.env.TEST_PROGRAM ?? PIKA_FROM_SOURCES;
 const execute = promisify(execFile);
 
 export interface CommandResult {
@@ -40,14 +42,12 @@ export async function run(command: string, args: readonly string[], cwd = ROOT):
   }
 }
 
-function pika(args: readonly string[]): Promise<CommandResult> {
-  return run(PIKA, args);
-}
-
 export class LocalClusterProcess {
   readonly dataDir = mkdtempSync(join(tmpdir(), "pika-e2e-"));
   readonly portBase: number;
   readonly cluster: string;
+  /** What its commands are run with. */
+  program = PIKA;
   readonly #state: StateDirectory;
 
   private constructor(cluster: string, portBase: number) {
@@ -69,20 +69,20 @@ export class LocalClusterProcess {
   }
 
   up(file: string, extra: readonly string[] = []): Promise<CommandResult> {
-    return pika(["up", "-f", file, "-d", "--data-dir", this.dataDir, "--port-base", `${this.portBase}`, ...extra]);
+    return this.pika("up", "-f", file, "-d", "--port-base", `${this.portBase}`, ...extra);
   }
 
   apply(file: string): Promise<CommandResult> {
-    return pika(["apply", "-f", file, "--data-dir", this.dataDir]);
+    return this.pika("apply", "-f", file);
   }
 
   status(...extra: readonly string[]): Promise<CommandResult> {
-    return pika(["status", "--data-dir", this.dataDir, ...extra]);
+    return this.pika("status", ...extra);
   }
 
-  /** Runs another verb on this cluster. */
+  /** Runs a verb on this cluster. */
   pika(...args: readonly string[]): Promise<CommandResult> {
-    return pika([...args, "--data-dir", this.dataDir]);
+    return run(this.program, [...args, "--data-dir", this.dataDir]);
   }
 
   /** The caller closes it. */
@@ -168,7 +168,7 @@ export class LocalClusterProcess {
 
   /** Stops all processes; the data stay. */
   down(): Promise<CommandResult> {
-    return pika(["down", this.cluster, "--data-dir", this.dataDir]);
+    return this.pika("down", this.cluster);
   }
 
   async remove(): Promise<void> {

@@ -1,0 +1,36 @@
+/**
+ * What `make build` writes to dist/ for the image and the npm package. Our thousand modules become a few files, one for
+ * each verb that is loaded by itself, because loading them one by one is most of a start. Packages stay in node_modules.
+ */
+
+import { copyFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { type BuildOptions, defineConfig } from "rolldown";
+
+const ROOT = import.meta.dirname;
+
+export function buildInto(folder: string): BuildOptions {
+  const packaging = {
+    name: "packaging",
+    buildStart: () => rmSync(folder, { recursive: true, force: true }),
+    // The program reads its version there.
+    writeBundle: () => copyFileSync(join(ROOT, "package.json"), join(folder, "package.json")),
+  };
+  return {
+    cwd: ROOT,
+    platform: "node",
+    // The HTTP thread's program is found by its name, beside the file that starts it.
+    input: ["bin/pika-start.ts", "node/status/http-worker.ts"],
+    external: (id, importer) => importer !== undefined && /^[^./]/.test(id),
+    plugins: [packaging],
+    output: {
+      dir: join(folder, "bin"),
+      keepNames: true,
+      comments: false,
+      sourcemap: true,
+      sourcemapExcludeSources: true,
+    },
+  };
+}
+
+export default defineConfig(buildInto(join(ROOT, "dist")));
