@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { releasesWith } from "../releases/releases.ts";
 import { VersionedCluster } from "../releases/versioned-cluster.ts";
-import { PIKA, run } from "../support/local-cluster.ts";
+import { PIKA, PIKA_FROM_SOURCES, run } from "../support/local-cluster.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
 import { WrittenCluster } from "../support/written-cluster.ts";
 
@@ -79,8 +79,9 @@ async function checkUpgrade(released: string): Promise<void> {
   const level = async () => (await cluster.ask((client) => client.status())).featureLevel;
   const upgradeManager = async () => {
     await cluster.end("SIGTERM", ["manager"]);
+    // What is loaded here changes a class of the sources.
     vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/hasty-level.ts", import.meta.url)}`);
-    await cluster.startManager(PIKA).finally(() => vi.unstubAllEnvs());
+    await cluster.startManager(PIKA_FROM_SOURCES).finally(() => vi.unstubAllEnvs());
     await cluster.whenReady(cluster.nodes.length);
   };
   const upgradeNode = (name: string) => async () => {
