@@ -67,7 +67,7 @@ kube-long: kube-tools build ## test on a whole Kubernetes what takes minutes: ou
 
 .PHONY: kill-sweep
 kill-sweep: test-tools ## kill the operator before and after each of its writes, nodes at random; count writes at rest for minutes
-	$(VITEST) run --project sweep --maxWorkers 3
+	$(VITEST) run --project sweep --maxWorkers 4
 
 .PHONY: sim
 sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=cores; SEEDS=1 prints the trace
@@ -90,7 +90,7 @@ apps: install ## run real clients and frameworks against three nodes and kill th
 	$(NODE) test/apps/run.ts $(APPS)
 
 .PHONY: build
-build: install ## emit JavaScript to dist/ for the image and the npm package
+build: install ## bundle the program into dist/ for the image and the npm package
 	npm run --silent build
 
 .PHONY: install-yaml

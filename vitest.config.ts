@@ -61,7 +61,7 @@ export default defineConfig({
       }),
       project("kube", { include: [CONTROL_PLANE], execArgv: FEWER_COLLECTIONS }),
       project("e2e", { include: [E2E], ...ON_BUILT_PROGRAM }),
-      project("sweep", { include: [SWEEP], execArgv: FEWER_COLLECTIONS, testTimeout: 120_000 }),
+      project("sweep", { include: [SWEEP], execArgv: FEWER_COLLECTIONS, testTimeout: 120_000, ...ON_BUILT_PROGRAM }),
       project("cluster", { include: [CLUSTER], exclude: [CLUSTER_MORE, CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
       project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),
       project("cluster-long", { include: [CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),

@@ -7,7 +7,7 @@ import { MortalOperator } from "./mortal-operator.ts";
 const PATH = "/api/v1/namespaces/team/secrets/demo";
 
 /** An operator that dies at its first write, and what it sends by; `send` is what the API server does. */
-async function mortal(send: () => Promise<never>, when: "before" | "after") {
+async function mortal(send: () => Promise<never>, ...moments: ("before" | "after")[]) {
   let transport: Transport | undefined;
   const start = ({ wrapTransport, wrapManager }: OperatorWraps) => {
     transport = wrapTransport?.({ send } as unknown as Transport);
@@ -18,7 +18,7 @@ async function mortal(send: () => Promise<never>, when: "before" | "after") {
     namespace: "team",
     operator: async (wraps: OperatorWraps) => start(wraps),
   } as unknown as OperatorPlace);
-  operator.expect({ write: "delete secrets/demo", occurrence: 1, when });
+  operator.expect(moments.map((when) => ({ write: "delete secrets/demo", occurrence: 1, when })));
   const write = async () => transport?.send({ verb: "delete", resource: "secrets", path: PATH } as never);
   return { operator, write };
 }
@@ -44,4 +44,17 @@ test("an operator dies before a write, which is not sent", async () => {
   await expect(write()).rejects.toThrow("this operator is dead");
   expect(operator.isDead).toBe(true);
   expect(sent).toEqual([]);
+});
+
+test("a successor dies at the deaths that are left, and a write that was not sent does not count", async () => {
+  const sent: string[] = [];
+  const { operator, write } = await mortal(async () => sent.push("it") as never, "before", "after");
+  await expect(write()).rejects.toThrow("this operator is dead");
+  expect(operator.awaited).toMatchObject([{ when: "after" }]);
+  const second = await operator.startSuccessor();
+  await expect(write()).rejects.toThrow("this operator is dead");
+  expect([second.isDead, second.awaited, sent]).toEqual([true, [], ["it"]]);
+  const third = await second.startSuccessor();
+  await write();
+  expect(third.isDead).toBe(false);
 });

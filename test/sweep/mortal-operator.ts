@@ -1,5 +1,5 @@
 /**
- * An operator that dies at a chosen write. What it writes to the API server and what it tells managers is noted in order
+ * An operator that dies at the first of some chosen writes. What it writes to the API server and what it tells managers is noted in order
  * by name (`apply …/configmaps/demo-manager`, `tell putTable orders`) and occurrence; at the chosen one it is cut off from
  * both: right before it, or after it was carried out, or refused, and before its answer came. Reads, its Lease and events are no writes:
  * it lets its Lease go when it is stopped, so that the next one need not wait for it to run out.
@@ -10,13 +10,14 @@ import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import type { Transport } from "../../operator/kube/transport.ts";
 import { isDryRun } from "../kube/dry-run.ts";
 import type { OperatorPlace, RunningOperator } from "../kube/operator-ground.ts";
+import type { Death } from "./deaths.ts";
 
-export interface Death {
-  /** The write's name. */
-  readonly write: string;
-  /** The first time that it is sent in a phase is 1. */
-  readonly occurrence: number;
-  readonly when: "before" | "after";
+/** Of one phase. Operators that follow each other in it share this. */
+interface Course {
+  /** The deaths that are still to come. */
+  readonly awaited: Set<Death>;
+  readonly counts: Map<string, number>;
+  readonly writes: string[];
 }
 
 const READS: ReadonlySet<string> = new Set(["get", "list", "watch"]);
@@ -28,18 +29,17 @@ const NO_WRITES: ReadonlySet<string> = new Set(["leases", "events"]);
 export class MortalOperator {
   readonly #place: OperatorPlace;
   #running: RunningOperator | undefined;
-  #death: Death | undefined;
+  #course: Course;
   #isDoomed = false;
   #isDead = false;
-  #counts = new Map<string, number>();
-  #writes: string[] = [];
 
-  private constructor(place: OperatorPlace) {
+  private constructor(place: OperatorPlace, course: Course) {
     this.#place = place;
+    this.#course = course;
   }
 
-  static async start(place: OperatorPlace): Promise<MortalOperator> {
-    const mortal = new MortalOperator(place);
+  static async start(place: OperatorPlace, course = courseTo([])): Promise<MortalOperator> {
+    const mortal = new MortalOperator(place, course);
     mortal.#running = await place.operator({
       wrapTransport: (transport) => mortal.#wrapTransport(transport),
       wrapManager: (port) => mortal.#wrapManager(port),
@@ -58,31 +58,42 @@ export class MortalOperator {
 
   /** The names of the writes since `expect`. */
   get writes(): readonly string[] {
-    return this.#writes;
+    return this.#course.writes;
+  }
+
+  /** The deaths since `expect` that have not come. */
+  get awaited(): readonly Death[] {
+    return [...this.#course.awaited];
   }
 
   get looks(): number {
     return this.#running?.looks() ?? 0;
   }
 
-  /** Counts writes from here on, and dies at one of them, if at any. */
-  expect(death: Death | undefined): void {
-    this.#death = death;
-    this.#counts = new Map();
-    this.#writes = [];
+  /** Counts writes from here on, and dies at the first of these that comes. */
+  expect(deaths: readonly Death[]): void {
+    this.#course = courseTo(deaths);
+  }
+
+  /** It counts on, and dies at the next of the deaths that are left. */
+  startSuccessor(): Promise<MortalOperator> {
+    return MortalOperator.start(this.#place, this.#course);
   }
 
   async stop(): Promise<void> {
     await this.#running?.stop();
   }
 
-  /** Whether the write may be sent. Marks this operator dead where it dies before it. */
+  /** Counts a write, and gives the death that comes with it. */
   #notes(write: string): Death | undefined {
-    this.#writes.push(write);
-    const occurrence = (this.#counts.get(write) ?? 0) + 1;
-    this.#counts.set(write, occurrence);
-    const isIt = this.#death?.write === write && this.#death.occurrence === occurrence;
-    return isIt ? this.#death : undefined;
+    const { awaited, counts, writes } = this.#course;
+    const occurrence = (counts.get(write) ?? 0) + 1;
+    const death = this.awaited.find((one) => one.write === write && one.occurrence === occurrence);
+    if (death) awaited.delete(death);
+    if (death?.when === "before") return death;
+    writes.push(write);
+    counts.set(write, occurrence);
+    return death;
   }
 
   async #write<T>(write: string, send: () => Promise<T>): Promise<T> {
@@ -141,6 +152,10 @@ export class MortalOperator {
       },
     });
   }
+}
+
+function courseTo(deaths: readonly Death[]): Course {
+  return { awaited: new Set(deaths), counts: new Map(), writes: [] };
 }
 
 function nameIn(body: string | undefined): string {

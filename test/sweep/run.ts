@@ -1,6 +1,6 @@
 /**
- * Runs of a scenario: one that is not disturbed, which tells the writes and the end of each phase, and one for each
- * death, in which another operator finishes what the dead one left. Such a run must end each phase as the undisturbed one
+ * Runs of a scenario: one that is not disturbed, which tells the writes and the end of each phase, and those with
+ * deaths, in which another operator goes on with what the dead one left. Such a run must end each phase as the undisturbed one
  * did, with the identity, the secrets and the volumes that were there when the operator died.
  */
 
@@ -8,8 +8,9 @@ import { delay, SystemClock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import { differences, type EndState, type Kept, StateReader } from "../kube/end-state.ts";
 import type { OperatorGround, OperatorPlace } from "../kube/operator-ground.ts";
-import { type Death, MortalOperator } from "./mortal-operator.ts";
-import { CREATE, type Phase, type Scenario } from "./scenarios.ts";
+import type { Death } from "./deaths.ts";
+import { MortalOperator } from "./mortal-operator.ts";
+import { LIFE, type Phase, type Scenario } from "./scenarios.ts";
 
 export interface PhaseRecord {
   readonly phase: Phase;
@@ -18,8 +19,8 @@ export interface PhaseRecord {
 }
 
 export interface DeathReport {
-  /** Whether the write was sent at all: statuses in between come by chance. */
-  readonly isReached: boolean;
+  /** The deaths whose writes were not sent: statuses in between come by chance. */
+  readonly missed: readonly Death[];
   /** What was wrong, if anything. */
   readonly faults: readonly string[];
 }
@@ -28,7 +29,7 @@ const clock = new SystemClock();
 /** A deadline, on a machine that has much else to do: only a fault costs that long. */
 const END_MS = 300_000;
 /** Between looks at a cluster by the test: many runs share a machine. */
-const LOOK_EVERY_MS = 250;
+const LOOK_EVERY_MS = 400;
 /** The manager is asked so often by an operator at rest: then it was not only between two writes. */
 const QUIET_LOOKS = 2;
 
@@ -42,26 +43,21 @@ async function eventually<T>(what: string, ask: () => Promise<T | undefined>): P
   }
 }
 
-/** The phases of a scenario, the creation before it first. */
-function phasesOf({ phases }: Scenario): readonly Phase[] {
-  return phases[0] === CREATE ? phases : [CREATE, ...phases];
-}
-
-/** Nobody dies. */
+/** Nobody dies. A sequel is recorded behind the phases that it follows, and only its own are returned. */
 export async function recordScenario(ground: OperatorGround, scenario: Scenario): Promise<readonly PhaseRecord[]> {
   const place = await ground.place({ hasVolumes: true });
   try {
     const operator = await MortalOperator.start(place);
     const reader = new StateReader(place);
     const records: PhaseRecord[] = [];
-    for (const phase of phasesOf(scenario)) {
-      operator.expect(undefined);
+    for (const phase of new Set([...LIFE.phases, ...scenario.phases])) {
+      operator.expect([]);
       await phase.act(place);
       await eventually(`the end of "${phase.name}"`, async () => (await phase.isDone(place)) || undefined);
       await becomeQuiet(operator, phase);
       records.push({ phase, writes: operator.writes, end: await reader.read() });
     }
-    return records;
+    return records.slice(-scenario.phases.length);
   } finally {
     await place.end();
   }
@@ -82,11 +78,11 @@ async function becomeQuiet(operator: MortalOperator, phase: Phase): Promise<void
   });
 }
 
-/** In the phase that is named one operator dies, in the others none. */
-export async function runWithDeath(
+/** Reports on each phase up to the first that has a fault. */
+export async function runWithDeaths(
   ground: OperatorGround,
   records: readonly PhaseRecord[],
-  deaths: ReadonlyMap<Phase, Death>,
+  deaths: ReadonlyMap<Phase, readonly Death[]>,
 ): Promise<ReadonlyMap<Phase, DeathReport>> {
   const place = await ground.place({ hasVolumes: true });
   const reports = new Map<Phase, DeathReport>();
@@ -94,13 +90,9 @@ export async function runWithDeath(
   try {
     await run.start();
     for (const record of records) {
-      const death = deaths.get(record.phase);
-      const report = await run.phase(record, death);
-      if (death) reports.set(record.phase, report);
-      if (report.faults.length > 0) {
-        reports.set(record.phase, report);
-        break;
-      }
+      const report = await run.phase(record, deaths.get(record.phase) ?? []);
+      reports.set(record.phase, report);
+      if (report.faults.length > 0) break;
     }
     return reports;
   } finally {
@@ -123,18 +115,14 @@ class Run {
     this.#operator = await MortalOperator.start(this.#place);
   }
 
-  async phase({ phase, end }: PhaseRecord, death: Death | undefined): Promise<DeathReport> {
-    this.#operator?.expect(death);
+  async phase({ phase, end }: PhaseRecord, deaths: readonly Death[]): Promise<DeathReport> {
+    this.#operator?.expect(deaths);
     await phase.act(this.#place);
-    let isReached = false;
     const compare = async () => differences(end, await this.#reader.read());
     const faults: string[] = [];
     try {
       await eventually("the same end", async () => {
-        if (this.#operator?.isDead) {
-          isReached = true;
-          faults.push(...(await this.#replace(phase)));
-        }
+        if (this.#operator?.isDead) faults.push(...(await this.#replace(phase)));
         if (faults.length > 0) return true;
         // Reading the whole state takes fifteen requests, so a cheaper question comes first.
         if (!(await phase.isDone(this.#place))) return undefined;
@@ -147,15 +135,17 @@ class Run {
       if (this.#operator?.isDoomed) faults.push("the write that it was to die after has no answer");
       if (this.#place.kubelet.fault !== undefined) faults.push(`the kubelet: ${this.#place.kubelet.fault}`);
     }
+    const missed = this.#operator?.awaited ?? deaths;
+    this.#operator?.expect([]);
     faults.push(...this.#compare(phase, await this.#reader.kept()));
-    return { isReached, faults };
+    return { missed, faults };
   }
 
   /** Another operator takes over, with nothing but what there is. */
   async #replace(phase: Phase): Promise<string[]> {
     await this.#operator?.stop();
     const faults = phase.loses ? [] : this.#compare(phase, await this.#reader.kept());
-    this.#operator = await MortalOperator.start(this.#place);
+    this.#operator = await this.#operator?.startSuccessor();
     return faults;
   }
 

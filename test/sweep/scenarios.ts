@@ -20,7 +20,6 @@ export interface Phase {
 
 export interface Scenario {
   readonly name: string;
-  /** The cluster is made without a kill first. */
   readonly phases: readonly Phase[];
 }
 
@@ -79,7 +78,7 @@ async function putPassword(place: OperatorPlace, password: string): Promise<void
   await place.api.apply(path, { apiVersion: "v1", kind: "Secret", metadata: { name: "password" }, data });
 }
 
-export const CREATE: Phase = {
+const CREATE: Phase = {
   name: "create",
   act: (place) => place.apply([cluster(), table("default")]),
   isDone: (place) => areReady(place, "default"),
@@ -167,17 +166,21 @@ const SCALE_IN: Phase = {
 
 const again = (name: string): Phase => ({ ...CREATE, name, act: (place) => place.apply([cluster()]) });
 
-/** Those that mostly wait come first, while the other files of the sweep have use for the cores. */
-export const SCENARIOS: readonly Scenario[] = [
-  {
-    name: "update",
-    phases: [
-      editing("update nodes", { nodes: withAnnotation }),
-      editing("update managers", { manager: withAnnotation }),
-      editing("update etcd", { etcd: { managed: withAnnotation } }),
-    ],
-  },
-  { name: "tables", phases: TABLES },
+/** Every run goes through these, one after another, since each death needs a cluster that is made for it. */
+export const LIFE: Scenario = {
+  name: "create and delete",
+  phases: [
+    CREATE,
+    deletion("delete, with Retain", ["secrets"]),
+    again("make it again over its volumes"),
+    editing("say Delete", { deletionPolicy: "Delete" }),
+    deletion("delete, with Delete", ["clusterId", "secrets", "volumes"]),
+    again("make a new one of the name"),
+  ],
+};
+
+/** A run may go on with one of these, on the new cluster that it has by then. The longest comes first. */
+export const SEQUELS: readonly Scenario[] = [
   {
     // These have about as many writes each, so they share the clusters that are made for their deaths.
     name: "suspension, volumes and scale",
@@ -193,15 +196,12 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   {
-    // One after another, since each death needs a cluster that is made for it.
-    name: "create and delete",
+    name: "update",
     phases: [
-      CREATE,
-      deletion("delete, with Retain", ["secrets"]),
-      again("make it again over its volumes"),
-      editing("say Delete", { deletionPolicy: "Delete" }),
-      deletion("delete, with Delete", ["clusterId", "secrets", "volumes"]),
-      again("make a new one of the name"),
+      editing("update nodes", { nodes: withAnnotation }),
+      editing("update managers", { manager: withAnnotation }),
+      editing("update etcd", { etcd: { managed: withAnnotation } }),
     ],
   },
+  { name: "tables", phases: TABLES },
 ];
