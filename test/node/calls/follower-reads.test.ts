@@ -119,7 +119,7 @@ it("a follower forwards while its leader is silent, and while it is far behind",
   expect(await client.info("replication")).toContain("master_link_status:down");
   silence.mockImplementation(() => nowMs);
   expect(await answererOf(client)).toBe(1);
-  for (const shard of plane.executors.all()) vi.spyOn(shard, "replayRest").mockResolvedValue();
+  for (const shard of plane.executors.all()) vi.spyOn(shard, "replayRest").mockReturnValue(new Promise(() => {}));
   await writer.set("k", "new");
   await waitFor(() => peering.following().some(({ lagEntries }) => lagEntries > 0));
   expect(await client.get("k")).toBeNull();
