@@ -36,15 +36,23 @@ process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, "node_modules/.cach
 /** Well above the deadline of a wait, which says what it found where these would not. */
 const ON_WHOLE_KUBERNETES = { testTimeout: 480_000, hookTimeout: 480_000, fileParallelism: false };
 
-/** These workers hold operators and their clients, which parse the API server's JSON all the time. */
-const FEWER_COLLECTIONS = ["--max-semi-space-size=64"];
+/**
+ * Workers parse the API server's JSON all the time, or make large buffers. By default V8 marks their whole heap for every
+ * 64 MB of new buffers, which is a fifth of the CPU of the unit tests.
+ */
+const FEWER_COLLECTIONS = [
+  "--max-semi-space-size=64",
+  "--initial-old-space-size=1024",
+  "--external-memory-accounted-in-global-limit",
+];
 
 const ON_BUILT_PROGRAM = { globalSetup: ["test/support/built-program.ts"], env: { TEST_PROGRAM: BUILT_PIKA } };
 
 function project(name: string, options: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration {
   // Node runs the sources itself, as it does in a checkout. Vite would transform each file and turn each use of an import into a call.
   const experimental = { viteModuleRunner: false, nodeLoader: false };
-  return { test: { name, pool: "forks", testTimeout: 60_000, hookTimeout: 60_000, experimental, ...options } };
+  const limits = { testTimeout: 60_000, hookTimeout: 60_000 };
+  return { test: { name, pool: "forks", execArgv: FEWER_COLLECTIONS, ...limits, experimental, ...options } };
 }
 
 export default defineConfig({
@@ -59,9 +67,9 @@ export default defineConfig({
         setupFiles: ["test/support/unit-setup.ts"],
         testTimeout: hangLimitMs(),
       }),
-      project("kube", { include: [CONTROL_PLANE], execArgv: FEWER_COLLECTIONS }),
+      project("kube", { include: [CONTROL_PLANE] }),
       project("e2e", { include: [E2E], ...ON_BUILT_PROGRAM }),
-      project("sweep", { include: [SWEEP], execArgv: FEWER_COLLECTIONS, testTimeout: 120_000, ...ON_BUILT_PROGRAM }),
+      project("sweep", { include: [SWEEP], testTimeout: 120_000, ...ON_BUILT_PROGRAM }),
       project("cluster", { include: [CLUSTER], exclude: [CLUSTER_MORE, CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
       project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),
       project("cluster-long", { include: [CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),

@@ -120,6 +120,8 @@ const sources = readSources(["node", "operator", "bin"]);
 const tests = readSources(["test"]);
 /** What may use test support: the tests, and the configuration that runs them. */
 const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
+/** What vitest calls in a file of `globalSetup`. */
+const VITEST_HOOK = "setup";
 const BUILD = "rolldown.config.ts";
 const byPath = new Map([...sources, ...tests].map((file) => [file.path, file]));
 
@@ -242,7 +244,7 @@ describe("exports", () => {
   test("of test support are used", () => {
     const wrong = tests.flatMap((file) =>
       exportedNames(file)
-        .filter((name) => !isImported(file, name, testUsers) && !isType(file, name))
+        .filter((name) => !isImported(file, name, testUsers) && !isType(file, name) && name !== VITEST_HOOK)
         .map((name) => `${file.path}: ${name}`),
     );
     expect(wrong).toEqual([]);

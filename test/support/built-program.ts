@@ -13,8 +13,8 @@ const PACKAGE = join(ROOT, "node_modules/.cache/built-pika");
 
 export const BUILT_PIKA = join(PACKAGE, "bin/pika");
 
-// biome-ignore lint/style/noDefaultExport: vitest calls this before the tests of a project.
-export default async function buildProgram(): Promise<void> {
+/** vitest calls it by this name. */
+export async function setup(): Promise<void> {
   rmSync(PACKAGE, { recursive: true, force: true });
   await build(buildInto(join(PACKAGE, "dist")));
   cpSync(join(ROOT, "bin/pika"), BUILT_PIKA);
