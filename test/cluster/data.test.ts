@@ -8,9 +8,10 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Cluster } from "../kube/cluster.ts";
 import { hasCluster, hasKubernetes } from "../kube/cluster-needs.ts";
 import type { KubeObject } from "../kube/kube-api.ts";
-import { Stage, SYSTEM } from "../kube/stage.ts";
+import { type OwnStage, Stage, SYSTEM } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
 import { sayNotRun } from "../support/not-run.ts";
+import { testLargeExamples } from "./large-examples.ts";
 
 /** The parts wait more than they work, and run side by side; the tests of each build on each other. */
 const IN_ORDER = { concurrent: false };
@@ -39,7 +40,7 @@ const SMALL = [
 
 const hasAny = hasKubernetes();
 /** Whether volumes may be lost on purpose. */
-const hasOwn = hasAny && hasCluster("lost volumes, of nodes and of etcd");
+const hasOwn = hasAny && hasCluster("lost volumes, of nodes and of etcd, and the large examples");
 
 let stage: Stage;
 
@@ -293,7 +294,6 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await place.reachable("demo");
       expect(await redis("set", "kept", "before")).toBe("OK");
     });
-    afterAll(() => place?.end());
 
     const redis = (...args: readonly string[]) => place.redis("demo", ...args);
     const uidOf = async (pod: string): Promise<string | undefined> =>
@@ -357,7 +357,11 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
         await place.wait("another pod demo-etcd-0", isNew);
         await place.until("demo", lost);
         expect(await redis("get", "kept")).toBe("without metadata");
+        await place.end();
       },
     );
+
+    // This part is the shortest, so the examples take its turn at the cores.
+    describe("is followed by the large examples:", IN_ORDER, () => testLargeExamples(() => stage as OwnStage));
   });
 });

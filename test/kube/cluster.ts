@@ -24,7 +24,8 @@ import { type NetworkPolicy, type Pod, renderRuleset } from "./network-policies.
 import { listenFor } from "./relay.ts";
 import { endLeftTree, SealedTree, startTimeOf } from "./sealed-tree.ts";
 import { programPath } from "./tool-cache.ts";
-import { STORAGE_CLASSES, tendVolumes } from "./volumes.ts";
+import { type Claim, STORAGE_CLASSES, tendVolumes, type Volume } from "./volumes.ts";
+import { WatchedList } from "./watched-list.ts";
 
 const API_ADDRESS = "198.51.101.1";
 const DNS_ADDRESS = "198.51.101.2";
@@ -56,6 +57,17 @@ interface NodeObject extends KubeObject {
   };
 }
 
+/** What volumes are tended and policies are enforced by. */
+function watchedBy(api: KubeApi) {
+  return {
+    claims: new WatchedList<Claim>(api, "/api/v1/persistentvolumeclaims"),
+    volumes: new WatchedList<Volume>(api, "/api/v1/persistentvolumes"),
+    pods: new WatchedList<Pod>(api, "/api/v1/pods"),
+    namespaces: new WatchedList<KubeObject>(api, "/api/v1/namespaces"),
+    policies: new WatchedList<NetworkPolicy>(api, "/apis/networking.k8s.io/v1/networkpolicies"),
+  };
+}
+
 export class Cluster {
   readonly #options: ClusterOptions;
   readonly #folder = mkdtempSync(join(tmpdir(), `${FOLDER_PREFIX}${process.pid}-`));
@@ -66,6 +78,7 @@ export class Cluster {
   #plane: ControlPlane | undefined;
   #relay: Server | undefined;
   #api: KubeApi | undefined;
+  #watched: ReturnType<typeof watchedBy> | undefined;
   #ruleset = "";
   #isStopping = false;
   #tending: Promise<void> = Promise.resolve();
@@ -306,10 +319,14 @@ export class Cluster {
   }
 
   async #tend(): Promise<void> {
+    const watched = watchedBy(this.api);
+    this.#watched = watched;
+    for (const list of Object.values(watched)) list.start();
+    const place = { api: this.api, tree: this.#tree, folder: join(this.#folder, "volumes") };
     let lastTrouble = "";
     while (!this.#isStopping) {
       try {
-        await tendVolumes({ api: this.api, tree: this.#tree, folder: join(this.#folder, "volumes") });
+        await tendVolumes(place, watched.claims.all, watched.volumes.all);
         await this.#enforcePolicies();
       } catch (error) {
         // The API server may be away, by a test's will; what is wrong for long is in the log.
@@ -320,14 +337,16 @@ export class Cluster {
       }
       await delay(clock, TEND_EVERY_MS);
     }
+    await Promise.all(Object.values(watched).map((list) => list.stop()));
   }
 
   async #enforcePolicies(): Promise<void> {
-    const pods = await this.api.list<Pod>("/api/v1/pods?resourceVersion=0");
+    if (!this.#watched) throw new Error("the cluster was not started");
+    const pods = this.#watched.pods.all;
     const ruleset = renderRuleset({
       pods,
-      namespaces: await this.api.list<KubeObject>("/api/v1/namespaces?resourceVersion=0"),
-      policies: await this.api.list<NetworkPolicy>("/apis/networking.k8s.io/v1/networkpolicies?resourceVersion=0"),
+      namespaces: this.#watched.namespaces.all,
+      policies: this.#watched.policies.all,
       cutOff: pods
         .filter(({ spec, status }) => this.#cutOff.has(spec.nodeName ?? "") && status.podIP !== undefined)
         .map(({ status }) => status.podIP as string),

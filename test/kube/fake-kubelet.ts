@@ -173,7 +173,7 @@ export class FakeKubelet {
 
   async #look(): Promise<void> {
     for (const cluster of this.#managers.keys()) this.#readSecrets(cluster);
-    const pods = [...this.#pods.objects.values()];
+    const pods = this.#pods.all;
     for (const [name, { uid, volume, node }] of this.#nodes) {
       const isRetired = node.fatal.some(({ code }) => code === "NodeRetired");
       if (isRetired) this.#identities.delete(volume);

@@ -73,7 +73,7 @@ export class FakeVolumes {
   }
 
   async #look(): Promise<void> {
-    const all = [...this.#claims.objects.values()];
+    const all = this.#claims.all;
     const claims = all.filter(({ spec }) => spec.storageClassName?.startsWith(GROWING_CLASS));
     for (const [uid, name] of this.#made) {
       if (claims.some(({ metadata }) => metadata.uid === uid)) continue;

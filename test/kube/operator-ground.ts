@@ -10,7 +10,7 @@
  *   await place.list("apps/v1", "statefulsets");      what is there
  *   operator.writes()                                 writes that it sent, by verb and resource
  *   await ground.place({ hasVolumes: true })          claims of the class `growing` are bound, and grow
- * `ground.end()` in afterEach stops operators and kubelets and deletes the namespaces. It throws where a status that any of
+ * `ground.end()` in afterEach stops operators and kubelets and deletes the pods. It throws where a status that any of
  * the operators sent was not as kstatus reads them (status-judge.ts).
  */
 
@@ -352,7 +352,7 @@ export class OperatorPlace {
     if (this.#isEnded) return;
     this.#isEnded = true;
     for (const { operator } of this.#operators.splice(0)) await operator.stop();
-    // First, else their controller makes pods again for as long as the namespace takes to go.
+    // First, else their controller makes pods again.
     await this.api.delete(this.path("apps/v1", "statefulsets")).catch(() => undefined);
     await this.kubelet.stop();
     await this.#volumes?.stop();
@@ -360,7 +360,10 @@ export class OperatorPlace {
     await this.api.delete(this.path("v1", "persistentvolumeclaims")).catch(() => undefined);
     // A test may have deleted the tables, or their definition.
     await this.#releaseTables().catch(() => undefined);
-    await this.api.delete(`/api/v1/namespaces/${this.namespace}`).catch((error: unknown) => {
+    // Emptying a namespace takes more than a hundred requests, and a control plane of ours ends soon with all in it.
+    // Only its addresses for Services would run out.
+    const rest = process.env.KUBECONFIG ? `/api/v1/namespaces/${this.namespace}` : this.path("v1", "services");
+    await this.api.delete(rest).catch((error: unknown) => {
       if (!/: (404|409) /.test(String(error))) throw error;
     });
   }

@@ -20,7 +20,7 @@ export const STORAGE_CLASSES = ["disk", "sized"].map((name) => ({
   volumeBindingMode: "WaitForFirstConsumer",
 }));
 
-interface Claim extends KubeObject {
+export interface Claim extends KubeObject {
   readonly spec: {
     readonly storageClassName?: string;
     readonly volumeName?: string;
@@ -30,7 +30,7 @@ interface Claim extends KubeObject {
   readonly status: { readonly phase?: string; readonly capacity?: { readonly storage: string } };
 }
 
-interface Volume extends KubeObject {
+export interface Volume extends KubeObject {
   readonly spec: { readonly storageClassName?: string; readonly local?: { readonly path: string } };
   readonly status: { readonly phase?: string };
 }
@@ -43,10 +43,10 @@ export interface Place {
 }
 
 /** Looks once at all claims and volumes and does what is due. Can be asked again at any time. */
-export async function tendVolumes(place: Place): Promise<void> {
+export async function tendVolumes(place: Place, claims: readonly Claim[], volumes: readonly Volume[]): Promise<void> {
   const classes = STORAGE_CLASSES.map(({ metadata }) => metadata.name);
   const isOurs = ({ spec }: Claim | Volume): boolean => classes.includes(spec.storageClassName ?? "");
-  for (const claim of await place.api.list<Claim>("/api/v1/persistentvolumeclaims?resourceVersion=0")) {
+  for (const claim of claims) {
     if (!isOurs(claim) || claim.metadata.deletionTimestamp !== undefined) continue;
     const node = claim.metadata.annotations?.[NODE_CHOSEN];
     const asked = claim.spec.resources.requests.storage;
@@ -56,7 +56,7 @@ export async function tendVolumes(place: Place): Promise<void> {
       await grow(place, claim);
     }
   }
-  for (const volume of await place.api.list<Volume>("/api/v1/persistentvolumes?resourceVersion=0")) {
+  for (const volume of volumes) {
     if (isOurs(volume) && volume.status.phase === "Released") await remove(place, volume);
   }
 }

@@ -32,9 +32,13 @@ export class WatchedList<T extends KubeObject> {
     this.#path = path;
   }
 
-  /** By name; none before the first list has come. */
+  /** By name, or by `namespace/name` where the collection is of all namespaces. None before the first list has come. */
   get objects(): ReadonlyMap<string, T> {
     return this.#objects;
+  }
+
+  get all(): readonly T[] {
+    return [...this.#objects.values()];
   }
 
   start(): void {
@@ -44,6 +48,10 @@ export class WatchedList<T extends KubeObject> {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#working;
+  }
+
+  #keyOf({ metadata: { namespace, name } }: T): string {
+    return namespace === undefined || this.#path.includes("/namespaces/") ? name : `${namespace}/${name}`;
   }
 
   async #work(): Promise<void> {
@@ -57,13 +65,13 @@ export class WatchedList<T extends KubeObject> {
 
   async #listAndWatch(signal: AbortSignal): Promise<void> {
     const { metadata, items } = await this.#api.get<Listed<T>>(this.#path);
-    this.#objects = new Map(items.map((item) => [item.metadata.name, item]));
+    this.#objects = new Map(items.map((item) => [this.#keyOf(item), item]));
     const query = `?watch=true&resourceVersion=${metadata.resourceVersion}`;
     for await (const line of this.#api.lines(`${this.#path}${query}`, signal)) {
       const { type, object } = JSON.parse(line) as WatchEvent<T>;
       if (type === "ERROR") return;
-      if (type === "DELETED") this.#objects.delete(object.metadata.name);
-      else this.#objects.set(object.metadata.name, object);
+      if (type === "DELETED") this.#objects.delete(this.#keyOf(object));
+      else this.#objects.set(this.#keyOf(object), object);
     }
   }
 }

@@ -1,16 +1,16 @@
 /**
  * The large examples on a whole Kubernetes, smaller: nodes in all zones, and NetworkPolicies that let in whom they name.
+ * They run on the Kubernetes of data.test.ts, which spares them the start of another.
  */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import type { Cluster } from "../kube/cluster.ts";
-import { hasCluster } from "../kube/cluster-needs.ts";
 import { IMAGES, PROGRAM_LAYOUT } from "../kube/image-layout.ts";
 import type { Pod } from "../kube/network-policies.ts";
-import { type OwnStage, Stage } from "../kube/stage.ts";
+import type { OwnStage } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
 import { TestAuthority } from "../support/certificates.ts";
 
@@ -62,7 +62,8 @@ const reach = (port) => new Promise((resolve) => {
   console.log(await reach(9230) + ", " + metrics);
 })();`;
 
-describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => {
+/** Declares the tests. @param stageOf gives a test cluster with an operator, once they begin */
+export function testLargeExamples(stageOf: () => OwnStage): void {
   let stage: OwnStage;
   let cluster: Cluster;
   const applySmaller = async (namespace: string, example: string, more: object = {}): Promise<void> => {
@@ -91,11 +92,10 @@ describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => 
     });
   };
 
-  beforeAll(async () => {
-    stage = await Stage.openInstalled();
+  beforeAll(() => {
+    stage = stageOf();
     cluster = stage.cluster;
   });
-  afterAll(() => stage?.stop());
 
   test("the example of three zones has a node in each, smaller and with TLS for clients", async () => {
     await stage.createNamespace("zoned");
@@ -146,4 +146,4 @@ describe.runIf(hasCluster("the large examples"))("on a whole Kubernetes", () => 
     expect(all).toEqual(["+PONG", "no answer", "9230 barred, 9231 open"]);
     await cluster.kubectl("-n", "production", "delete", "pikacluster/main", "--wait=false");
   });
-});
+}
