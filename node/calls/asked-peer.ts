@@ -114,7 +114,7 @@ export class AskedPeer {
   }
 
   onClose(reason: string): void {
-    const why = `the link to the node that leads the slot broke (${reason}); the command may have been executed or not`;
+    const why = `the link to the node that leads the slot broke (${reason})`;
     const { sent, unsent } = this.#runs.takeAll();
     for (const asked of [...this.#alone.values(), ...sent]) asked.onLost(why);
     for (const asked of unsent) asked.onRefused();

@@ -65,6 +65,7 @@ describe("a link that breaks", () => {
     const { client, links } = await cutAfter(command("GET", "b") + command("INCR", "a") + command("GET", "a"), 3);
     await waitFor(() => client.received.endsWith(bulk("2")));
     expect(client.received).toMatch(/^\$-1\r\n-ERR outcome unknown[^\r]*\r\n\$1\r\n2\r\n$/);
+    expect(client.received.match(/may have been executed/g)).toHaveLength(1);
     expect(links.arrived).toEqual(["GET", "INCR", "GET", "GET", "GET"]);
   });
 
