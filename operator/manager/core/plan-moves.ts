@@ -72,7 +72,8 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount 
     const lacking = lackingCount === 0 ? "" : `, ${count === 0 ? "so" : "and"} ${lackingCount} slots lack a replica`;
     say("NoRoom", `${lack}${staying}${lacking}: enlarge the volumes, or add nodes`);
   } else if (count > 0) {
-    say("NodeAway", `the nodes that could take it are away or have failed to${staying}: bring them back, or add nodes`);
+    const ways = "bring them back, end a hand-over by `pika handover NODE --undo`, or add nodes";
+    say("NodeAway", `the nodes that could take it are away, have handed over or have failed to${staying}: ${ways}`);
   }
   const zoneCount = new Set(allowed.map(({ zone }) => zone)).size;
   const empty = record.spec.placement?.zones?.filter((zone) => !allowed.some((node) => node.zone === zone)) ?? [];
