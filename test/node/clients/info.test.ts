@@ -46,7 +46,9 @@ describe.runIf(hasRedis)("INFO beside redis-server", () => {
     expect(differences).toEqual([]);
     const memory = own.get("Memory");
     const megabytes = Number(memory?.get("used_memory")) / 1024 / 1024;
-    expect(memory?.get("used_memory_human")).toBe(`${megabytes.toFixed(2)}M`);
+    // It is the memory of this worker, which has run other files before.
+    const human = megabytes < 1024 ? `${megabytes.toFixed(2)}M` : `${(megabytes / 1024).toFixed(2)}G`;
+    expect(memory?.get("used_memory_human")).toBe(human);
     const stats = own.get("Stats");
     expect([stats?.get("keyspace_hits"), stats?.get("keyspace_misses")]).toEqual(["1", "1"]);
   });
