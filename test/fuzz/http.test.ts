@@ -15,6 +15,7 @@ import { ProvenCaller } from "../../node/base/proven-caller.ts";
 import { ROUTES } from "../../operator/manager/api/routes.ts";
 import type { Manager } from "../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../operator/manager/store/metadata-store.ts";
+import { measureHeldBuffers } from "../support/held-buffers.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers.ts";
 import { budget } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -265,7 +266,7 @@ test("whatever a caller with the secret asks for, a refusal is JSON with a code 
 test("bodies of strangers take no memory, and slow bodies keep nobody from an answer", async () => {
   const { port } = new URL(manager.url);
   const piece = Buffer.alloc(12 * MIB, 32);
-  const before = process.memoryUsage().arrayBuffers;
+  const before = measureHeldBuffers();
   const head = (proof: string) => `PUT /v1/cluster HTTP/1.1\r\nhost: x\r\n${proof}content-length: 16000000\r\n\r\n`;
   const sockets = Array.from({ length: 16 }, (_, i) => {
     const socket = connect({ host: "127.0.0.1", port: Number(port) });
@@ -283,7 +284,7 @@ test("bodies of strangers take no memory, and slow bodies keep nobody from an an
   await waitFor(() => isAnswered("ProofMissing") === 4 && isAnswered("Busy") >= 1, { what: "refusals" });
   // Its own side of what is unsent is gone by now.
   await waitFor(() => sockets.every(({ socket }) => socket.writableLength === 0), { what: "all to be sent" });
-  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(300 * MIB);
+  expect(measureHeldBuffers() - before).toBeLessThan(300 * MIB);
   expect((await fetch(`${manager.url}/readyz`)).status).toBe(200);
   for (const { socket } of sockets) socket.destroy();
   await waitFor(async () => (await call("PUT", "/v1/cluster", JSON.stringify(putClusterRequest(3)))).status === 200);

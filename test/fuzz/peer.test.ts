@@ -19,6 +19,7 @@ import { StandaloneTopology } from "../../node/standalone/standalone.ts";
 import { FRAME_HEADER_BYTES, FrameReader, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
 import { MESSAGES } from "../../node/wire/messages.ts";
 import { ABSENT_MANAGER } from "../support/absent-manager.ts";
+import { measureHeldBuffers } from "../support/held-buffers.ts";
 import { LiveNode } from "../support/live-node.ts";
 import { PeerNode } from "../support/peer-node.ts";
 import { budget } from "../support/random-budget.ts";
@@ -195,7 +196,7 @@ async function sendInPieces(socket: Socket, all: Buffer, pieceBytes: number): Pr
 }
 
 test("frames right and wrong, in any order, before and behind a handshake", async () => {
-  const before = process.memoryUsage().arrayBuffers;
+  const before = measureHeldBuffers();
   await fc.assert(
     fc.asyncProperty(attack, async ({ isProven, frames, order, spoiler, where, keep, pieceBytes }) => {
       endings = [];
@@ -215,7 +216,7 @@ test("frames right and wrong, in any order, before and behind a handshake", asyn
     }),
     { numRuns: RUNS },
   );
-  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(256 * MIB);
+  expect(measureHeldBuffers() - before).toBeLessThan(256 * MIB);
 });
 
 test("random bytes, before and behind a handshake", async () => {
@@ -251,7 +252,7 @@ test("what was said in another handshake opens nothing", async () => {
 
 test("announced and never sent: little is kept, and who falls silent is let go", async () => {
   endings = [];
-  const before = process.memoryUsage().arrayBuffers;
+  const before = measureHeldBuffers();
   const announced = Buffer.alloc(FRAME_HEADER_BYTES);
   announced.writeUInt32BE(MAX_FRAME_PAYLOAD_BYTES, 0);
   const part = partOf(MESSAGES.forward.type, 1, Buffer.alloc(100));
@@ -261,7 +262,7 @@ test("announced and never sent: little is kept, and who falls silent is let go",
     socket.write([announced, part, part.subarray(0, 50)][i % 3] as Buffer);
   for (const [i, { socket }] of unproven.entries()) socket.resume().write(announced.subarray(0, i % 17));
   await expectUnharmed();
-  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(32 * MIB);
+  expect(measureHeldBuffers() - before).toBeLessThan(32 * MIB);
   for (const attacker of proven) expect(await attacker.ended()).toBe("the peer is silent");
   for (const [i, attacker] of unproven.entries()) {
     const isAnnounced = i % 17 === FRAME_HEADER_BYTES;
@@ -274,11 +275,11 @@ test("parts of messages that never end are bounded in number", async () => {
   endings = [];
   const attacker = await (await Attacker.connect()).prove();
   const parts = Buffer.concat(Array(5000).fill(partOf(MESSAGES.forward.type, 1, Buffer.alloc(1))));
-  const before = process.memoryUsage().arrayBuffers;
+  const before = measureHeldBuffers();
   for (let sent = 0; sent < 70_000; sent += 5000) {
     attacker.socket.write(parts);
     await expectUnharmed();
-    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(64 * MIB);
+    expect(measureHeldBuffers() - before).toBeLessThan(64 * MIB);
   }
   expect(await attacker.ended()).toMatch(/too many parts/);
   await expectUnharmed();
@@ -304,12 +305,12 @@ test("who does not read what it asked for is read no further, and let go", async
     asked(2 + i, [Argv.of("GET", "large"), Argv.of("EXISTS", "k".repeat(30_000))]),
   );
   attacker.socket.pause();
-  const before = process.memoryUsage().arrayBuffers;
+  const before = measureHeldBuffers();
   for (const pad of pads) attacker.socket.write(pad);
   const reason = await waitFor(
     async () => {
       await expectUnharmed();
-      expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(64 * MIB);
+      expect(measureHeldBuffers() - before).toBeLessThan(64 * MIB);
       return endings[0]?.reason;
     },
     { timeoutMs: 30_000, what: "the node to end the link" },

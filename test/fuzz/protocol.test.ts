@@ -6,6 +6,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { measureHeldBuffers } from "../support/held-buffers.ts";
 import { LiveNode } from "../support/live-node.ts";
 import { seeds } from "../support/random-budget.ts";
 import { RandomSource } from "../support/random-commands/family.ts";
@@ -130,7 +131,7 @@ for (const seed of seeds({ first: 1, count: 4 })) {
 }
 
 test("claimed sizes take no memory, and half a command waits for its other half", async () => {
-  const before = process.memoryUsage().arrayBuffers;
+  const before = measureHeldBuffers();
   const sockets = await Promise.all(
     Array.from({ length: 200 }, async () => {
       const socket = connect({ host: "127.0.0.1", port: node.port });
@@ -141,7 +142,7 @@ test("claimed sizes take no memory, and half a command waits for its other half"
   );
   await waitFor(() => node.server.clients.count === 201);
   expect(await control.call(["echo", "here"])).toBe("$4\r\nhere\r\n");
-  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(64 * MIB);
+  expect(measureHeldBuffers() - before).toBeLessThan(64 * MIB);
   for (const socket of sockets) socket.destroy();
   await waitFor(() => node.server.clients.count === 1, { what: "all connections to be let go" });
 });
