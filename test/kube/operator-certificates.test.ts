@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { TestAuthority } from "../support/certificates.ts";
 import { LateClock } from "../support/late-clock.ts";
 import { waitFor } from "../support/wait-for.ts";
+import { Deception } from "./deceived-operator.ts";
 import type { KubeObject } from "./kube-api.ts";
 import { conditionOf, OperatorGround, readSpreadQuickstart } from "./operator-ground.ts";
 import { untilRest } from "./rest.ts";
@@ -143,6 +144,28 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     await remove("demo-ca");
     await valid("True", "CertificatesValid");
     await place.ready("pikaclusters", "demo");
+  }, 200_000);
+
+  test("none is made for a cluster that is being deleted, though its cache has not heard of that", async () => {
+    const place = await ground.place();
+    const deceived = new Deception();
+    await place.operator({ wrapTransport: (transport) => deceived.wrap(transport) });
+    await place.apply(readSpreadQuickstart().filter(({ kind }) => kind === "PikaCluster"));
+    await place.ready("pikaclusters", "demo");
+    // The finalizer keeps Kubernetes from collecting the children, so the authority's Secret alone is missing.
+    const path = place.path("pika.io/v1alpha1", "pikaclusters", "demo");
+    await place.api.patch(path, { metadata: { finalizers: ["example.com/hold"] } });
+    deceived.frozenResource = "pikaclusters";
+    await place.api.delete(path);
+    const [wrote, asked] = [deceived.attempts.length, deceived.asked.length];
+    await place.api.delete(place.path("v1", "secrets", "demo-ca"));
+    const written = () => deceived.attempts.slice(wrote).filter(({ write }) => write.includes("/secrets"));
+    const hasAskedTwice = () => deceived.asked.slice(asked).filter((one) => one === path).length > 1;
+    await waitFor(() => hasAskedTwice() || written().length > 0, { timeoutMs: 30_000, what: "the operator to look" });
+    const made = written();
+    deceived.frozenResource = undefined;
+    await place.api.patch(path, { metadata: { finalizers: null } });
+    expect(made).toEqual([]);
   }, 200_000);
 
   test("a Secret of that name that somebody else made is left alone", async () => {
