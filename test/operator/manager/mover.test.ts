@@ -116,6 +116,21 @@ describe("the declared state", () => {
     expect(play.holds).toEqual([17, 0]);
   });
 
+  test("a drain whose only taker has handed over names the command that ends that", async () => {
+    const play = await ScriptedNodes.start(3);
+    const relieve = (isRelieved: boolean) => play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved });
+    await relieve(true);
+    await play.pass(31_000);
+    await drain(play, 2);
+    await play.pass(4000);
+    expect(summaryOf(play)?.obstacles).toContainEqual(
+      expect.objectContaining({ reason: "NodeAway", text: expect.stringContaining("`pika handover NODE --undo`") }),
+    );
+    await relieve(false);
+    await play.pass(12_000);
+    expect(play.holds).toEqual([16, 16, 0]);
+  });
+
   test("a node that is dead can be drained, after a wait for the writes that only it may have", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(2).pulse = "gone";
