@@ -1,7 +1,6 @@
 /**
  * The program: joins the data plane and the control plane and hands both to the command line. The only file that
- * imports both, and the only one that reads the environment. Each process loads its own part alone: that is most of a
- * start, and memory that the others need not have.
+ * imports both. Each process loads its own part alone: that is most of a start, and memory that the others need not have.
  */
 
 import { spawn } from "node:child_process";
@@ -68,12 +67,12 @@ function connect(access: ManagerAccess) {
   return connectManagers(access, clock);
 }
 
-function readProxies() {
-  const read = (name: string): string => process.env[name] || process.env[name.toLowerCase()] || "";
+function readProxies(environment: NodeJS.ProcessEnv) {
+  const read = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
   return { HTTPS_PROXY: read("HTTPS_PROXY"), HTTP_PROXY: read("HTTP_PROXY"), NO_PROXY: read("NO_PROXY") };
 }
 
-async function main(signal: AbortSignal): Promise<void> {
+async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   const version = readVersion();
   const program = createProgram({
     version,
@@ -84,7 +83,7 @@ async function main(signal: AbortSignal): Promise<void> {
     }),
     clock,
     random: Math.random,
-    environment: process.env,
+    environment,
     setExitCode: (code) => {
       process.exitCode = code;
     },
@@ -111,7 +110,7 @@ async function main(signal: AbortSignal): Promise<void> {
         options: managerOptions,
         run: async (layers, signal) => {
           const { runManager } = await import("../operator/manager-process.ts");
-          const noProxy = readProxies().NO_PROXY;
+          const noProxy = readProxies(environment).NO_PROXY;
           await runManager(readOptions(managerOptions, layers), { signal, programVersion: version, noProxy });
         },
       },
@@ -134,7 +133,7 @@ async function main(signal: AbortSignal): Promise<void> {
         endsByItself: true,
         run: async (layers, signal) => {
           const { runEtcdMember } = await import("../operator/etcd-member-process.ts");
-          await runEtcdMember(readOptions(etcdMemberOptions, layers), { signal, environment: process.env });
+          await runEtcdMember(readOptions(etcdMemberOptions, layers), { signal, environment });
         },
       },
       {
@@ -148,10 +147,10 @@ async function main(signal: AbortSignal): Promise<void> {
             programVersion: version,
             nodeOptions,
             apiServer: {
-              host: process.env.KUBERNETES_SERVICE_HOST ?? "",
-              port: process.env.KUBERNETES_SERVICE_PORT ?? "443",
+              host: environment.KUBERNETES_SERVICE_HOST ?? "",
+              port: environment.KUBERNETES_SERVICE_PORT ?? "443",
             },
-            proxies: readProxies(),
+            proxies: readProxies(environment),
           });
         },
       },
@@ -183,10 +182,10 @@ function endWithoutOutput(error: Error): void {
  * Ends with 0 where all was done, 2 where the command line is wrong, 1 where something failed.
  * @param signal aborts when the program is told to end; its reason has the exit code of what is left undone by that.
  */
-export async function runProgram(signal: AbortSignal): Promise<void> {
+export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   process.stdout.on("error", endWithoutOutput);
   try {
-    await main(signal);
+    await main(signal, environment);
     process.exitCode ??= 0;
   } catch (error) {
     // What the node still waits for would keep the process alive.

@@ -97,7 +97,7 @@ const SOLE_OWNERS: readonly { readonly what: string; readonly pattern: RegExp; r
     pattern: /\bnew Promise(<void>)?\((\(\w+\) => )?setImmediate\b/,
     owner: "node/base/clock.ts",
   },
-  { what: "the environment", pattern: /\bprocess\.env\b/, owner: "bin/pika.ts" },
+  { what: "the environment", pattern: /\bprocess\.env\b/, owner: "bin/pika-start.ts" },
 ];
 const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: readonly string[] }[] = [
   { specifier: "classic-level", owners: ["node/base/level-database.ts"] },

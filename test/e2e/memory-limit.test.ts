@@ -1,8 +1,11 @@
-/** A node in a container of 200 MiB: whatever clients send, the kernel has no reason to end it. */
+/** A node that is started as the image does it, in a container of 200 MiB: whatever clients send, the kernel has no reason to end it. */
 
 import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { PROGRAM_LAYOUT } from "../kube/image-layout.ts";
+import { BUILT_START } from "../support/built-program.ts";
 import { LoadClient } from "../support/load-client.ts";
 import { canLimitMemory, MemoryGroup } from "../support/memory-group.ts";
 import { PlacedNode } from "../support/placed-node.ts";
@@ -17,7 +20,9 @@ let node: PlacedNode;
 beforeEach(async () => {
   if (!isRunnable) return;
   group = new MemoryGroup(200 * MIB);
-  node = await PlacedNode.start({ setup: group.entrance });
+  const program = [process.execPath, ...PROGRAM_LAYOUT.entrypoint.slice(1, -1), BUILT_START];
+  const environment = Object.fromEntries(PROGRAM_LAYOUT.environment.map((line) => line.split("=")));
+  node = await PlacedNode.start({ setup: group.entrance, program, environment });
 });
 afterEach(async () => {
   await node?.stop();
@@ -35,6 +40,9 @@ test.runIf(isRunnable)("default options and SETs of 4 kB, nine times the cache",
 });
 
 test.runIf(isRunnable)("SETs of 7 MB, half of the cache each", { timeout: 120_000 }, async () => {
+  const startedWith = (part: string) => readFileSync(`/proc/${node.pid}/${part}`, "utf8").split("\0");
+  expect(startedWith("cmdline")).toContain("--max-semi-space-size=4");
+  expect(startedWith("environ")).toContain("MALLOC_MMAP_THRESHOLD_=32768");
   const client = await RespClient.connect(node.port, 2);
   const value = randomBytes(3_500_000).toString("hex");
   for (let i = 0; i < 20; i++) expect(await client.call(["SET", `k${i}`, value])).toBe("+OK\r\n");

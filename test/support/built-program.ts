@@ -12,6 +12,7 @@ const ROOT = join(import.meta.dirname, "../..");
 const PACKAGE = join(ROOT, "node_modules/.cache/built-pika");
 
 export const BUILT_PIKA = join(PACKAGE, "bin/pika");
+export const BUILT_START = join(PACKAGE, "dist/bin/pika-start.js");
 
 /** vitest calls it by this name. */
 export async function setup(): Promise<void> {

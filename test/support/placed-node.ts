@@ -13,6 +13,8 @@ const OWN_PORTS = ["--port", "0", "--peer-port", "0", "--http-port", "0"];
 export interface PlacedNodeOptions {
   /** Shell commands before the start, such as `ulimit -n 200`. */
   readonly setup?: string;
+  /** What stands before the verb, in place of the launcher. */
+  readonly program?: readonly string[];
   readonly flags?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -25,10 +27,10 @@ export class PlacedNode {
   readonly #child: ChildProcess;
   readonly #directory: string;
 
-  private constructor({ setup = ":", flags = [], environment = {} }: PlacedNodeOptions) {
+  private constructor({ setup = ":", program = [PIKA], flags = [], environment = {} }: PlacedNodeOptions) {
     this.#directory = mkdtempSync(join(tmpdir(), "placed-node-"));
     const args = ["node", "--host", "127.0.0.1", ...OWN_PORTS, "--data-dir", this.#directory, ...flags];
-    this.#child = spawn("sh", ["-c", `${setup}; exec "$0" "$@"`, PIKA, ...args], {
+    this.#child = spawn("sh", ["-c", `${setup}; exec "$0" "$@"`, ...program, ...args], {
       stdio: ["ignore", "ignore", "pipe"],
       env: { ...process.env, ...environment },
     });
