@@ -3,7 +3,7 @@
  * own. It can be lost (all at once, as by power) and brought back with what is on its disk.
  */
 
-import { mkdir, readdir, readFile, readlink, writeFile } from "node:fs/promises";
+import { readdir, readFile, readlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { stringify } from "yaml";
 import { waitFor } from "../support/wait-for.ts";
@@ -51,7 +51,6 @@ export class KubeNode {
   async startRuntime(): Promise<void> {
     const { folder, name, cgroupRoot } = this.#options;
     createCgroup(cgroupRoot, name);
-    await mkdir(join(folder, "containerd"), { recursive: true });
     await this.#tree.run(["mkdir", "-p", `/run/${name}`, `/var/lib/kubelet/${name}`, logFolderOf(name)]);
     await writeFile(join(folder, "containerd.toml"), this.#runtimeConfig());
     await this.#run("containerd", ["containerd", "--config", join(folder, "containerd.toml")]);
@@ -130,9 +129,10 @@ export class KubeNode {
   }
 
   #runtimeConfig(): string {
-    const { folder, name, cniFolder } = this.#options;
+    const { name, cniFolder } = this.#options;
     return `version = 2
-root = "${join(folder, "containerd")}"
+# This is a tmpfs of the tree. On a disk, each container's end would wait until all unpacked images are written.
+root = "/var/lib/containerd/${name}"
 state = "/run/${name}/containerd"
 disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.zfs"]
 [grpc]
