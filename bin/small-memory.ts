@@ -17,7 +17,7 @@ export interface StartSettings {
   readonly environment: NodeJS.ProcessEnv;
 }
 
-/** The settings to start anew with, or undefined where the present ones stay. Those that a user chose always stay. */
+/** The settings to start anew with, or undefined where the present ones stay. Only the usual values are exchanged. */
 export function settingsForSmallMemory(
   { flags, environment }: StartSettings,
   memoryBytes: number,
