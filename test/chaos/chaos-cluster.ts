@@ -3,17 +3,17 @@
  * was ended stays away until `heal`, and a process that ends by itself is a failure.
  */
 
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { present } from "../../node/base/assert.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { TableSpec } from "../../node/meta/manager-api.ts";
-import { reportLostWrites } from "../../node/program/lost-writes-report.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
 import { Child } from "../kube/child.ts";
 import { askEtcd, etcdProgram } from "../support/etcd.ts";
 import { PIKA } from "../support/local-cluster.ts";
+import { readLostWrites } from "../support/lost-writes.ts";
 import { putClusterRequest, putTableRequest, SECRET } from "../support/managers.ts";
 import { SmallDisk } from "../support/small-disk.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -160,11 +160,7 @@ export class ChaosCluster {
 
   /** The commands in the lost-writes files of all nodes. */
   readLostWrites(): string[][] {
-    const folders = this.nodes.map((node) => join(this.pathOf(node), "lost-writes")).filter(existsSync);
-    const paths = folders.flatMap((folder) => readdirSync(folder).map((file) => join(folder, file)));
-    const commands: string[][] = [];
-    reportLostWrites(paths, { isJson: true, line: (text) => commands.push(...JSON.parse(text).commands) });
-    return commands;
+    return readLostWrites(this.nodes.map((node) => this.pathOf(node)));
   }
 
   async remove(): Promise<void> {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { PIKA, run } from "../support/local-cluster.ts";
+import { readLostWrites } from "../support/lost-writes.ts";
 import { putClusterRequest } from "../support/managers.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { WrittenCluster } from "../support/written-cluster.ts";
@@ -102,6 +103,32 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     const callBoth = (redis: Redis) => Promise.all([redis.call("FCALL", "f", 0), redis.evalsha(sha, 0)]);
     expect(await cluster.at(other, callBoth)).toEqual(["called", "run"]);
     await cluster.bringBack(node);
+  });
+
+  test("loses what a killed leader could not send to followers that stood still, and sets all of that aside", async () => {
+    await cluster.fill("in sync");
+    const [node, ...others] = await cluster.byLeads();
+    const lists = (await keysLedBy(node)).map((key) => `{${key}} list`);
+    // These 2 MB are more than a leader sends to a follower that acknowledges nothing.
+    const numbers = Array.from({ length: 40 }, (_, n) => n);
+    const appendAll = (list: string) =>
+      cluster.at(node, async (redis) => {
+        for (const n of numbers) await redis.rpush(list, `${n}${"x".repeat(50_000)}`);
+        return list;
+      });
+    cluster.signal("SIGSTOP", others);
+    // The even spread may be taking a slot from it at this moment, so one list that it takes is enough.
+    const list = await Promise.any(lists.map(appendAll)).finally(async () => {
+      await cluster.end("SIGKILL", [node]);
+      cluster.signal("SIGCONT", others);
+    });
+    await repeatUntilDone("failover", node);
+    await cluster.bringBack(node);
+    const kept = await cluster.at(node, (redis) => redis.lrange(list, 0, -1));
+    const setAside = readLostWrites([join(cluster.directory, node)]).filter(([, key]) => key === list);
+    expect(setAside).not.toEqual([]);
+    const values = [...kept, ...setAside.map(([, , value = ""]) => value)];
+    expect(values.map((value) => Number.parseInt(value, 10))).toEqual(numbers);
   });
 
   test("promotes followers that were away only with --accept-data-loss, and the old leader sets its writes aside", async () => {

@@ -138,6 +138,11 @@ export class VersionedCluster {
     );
   }
 
+  /** Makes these members stand still, or go on. */
+  signal(signal: "SIGSTOP" | "SIGCONT", names: readonly string[]): void {
+    for (const name of names) this.#members.get(name)?.child.kill(signal);
+  }
+
   /** Ends these members at one moment, all where none is named. */
   async end(signal: "SIGTERM" | "SIGKILL", names: readonly string[] = [...this.#members.keys()]): Promise<void> {
     const members = names.flatMap((name) => this.#members.get(name) ?? []);

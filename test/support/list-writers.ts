@@ -21,6 +21,8 @@ export interface ListWriterOptions {
   /** Unique: keys begin with it. */
   readonly name: string;
   readonly port: number;
+  /** A table without a password. Absent: the default table. */
+  readonly table?: string;
   /** Hash tags of the keys, used in turn: so that a test chooses the slots. */
   readonly tags?: readonly string[];
   /** Ends each value; large ones fill logs and disks sooner. */
@@ -60,8 +62,7 @@ export class ListWriter {
       refused: new Set<number>(),
     }));
     this.#redis = new Redis({
-      host: "127.0.0.1",
-      port: options.port,
+      ...this.#connectionTo(options.port),
       autoResendUnfulfilledCommands: false,
       enableOfflineQueue: false,
       maxRetriesPerRequest: 0,
@@ -96,19 +97,30 @@ export class ListWriter {
     });
   }
 
-  /** What is wrong with the lists as a node shows them; empty: nothing. */
-  async faults(port: number): Promise<string[]> {
-    const reader = new Redis({ host: "127.0.0.1", port });
+  /**
+   * What is wrong with the lists as a node shows them; empty: nothing.
+   * @param setAside commands of lost-writes files. An acknowledged append that is among them may be missing.
+   */
+  async faults(port: number, setAside: readonly string[][] = []): Promise<string[]> {
+    const reader = new Redis(this.#connectionTo(port));
     try {
       const faults: string[] = [];
       for (const list of this.#lists) {
         const values = (await reader.lrange(list.key, 0, -1)).map((value) => Number.parseInt(value, 10));
-        faults.push(...compare(list, values));
+        const excused = setAside
+          .filter(([, key]) => key === list.key)
+          .map(([, , value = ""]) => Number.parseInt(value, 10));
+        faults.push(...compare(list, values, excused));
       }
       return faults;
     } finally {
       reader.disconnect();
     }
+  }
+
+  #connectionTo(port: number) {
+    const { table } = this.#options;
+    return { host: "127.0.0.1", port, ...(table !== undefined && { username: table, password: "" }) };
   }
 
   async #run(): Promise<void> {
@@ -152,14 +164,18 @@ export class ListWriter {
   }
 }
 
-function compare({ key, acknowledged, refused }: ListState, values: readonly number[]): string[] {
+function compare(
+  { key, acknowledged, refused }: ListState,
+  values: readonly number[],
+  excused: readonly number[],
+): string[] {
   const faults: string[] = [];
   for (let i = 1; i < values.length; i++) {
     const [before, after] = [values[i - 1] as number, values[i] as number];
     if (after <= before) faults.push(`${key}: ${after} comes behind ${before}`);
   }
-  const present = new Set(values);
-  const lost = acknowledged.filter((n) => !present.has(n));
+  const found = new Set([...values, ...excused]);
+  const lost = acknowledged.filter((n) => !found.has(n));
   if (lost.length > 0) faults.push(`${key}: ${lost.length} acknowledged appends are lost, ${lost[0]} first`);
   const undead = values.filter((n) => refused.has(n));
   if (undead.length > 0) faults.push(`${key}: ${undead.length} refused appends took effect, ${undead[0]} first`);

@@ -1,13 +1,15 @@
 /**
- * Nodes of a cluster are killed with SIGKILL at random, again and again, while clients write through all of them
- * (fsync everysec: the death of a process loses nothing that was acknowledged). Every append that was acknowledged is
- * there at the end, once and in its place; one that was refused is not; replicas agree.
+ * Nodes of a cluster are killed with SIGKILL at random, again and again, while clients write through all of them.
+ * Every append that was acknowledged is there at the end, once and in its place; one that was refused is not; replicas agree.
+ * The one exception is what a failover may lose (docs/operations/failover.md): in the table without `minInSyncReplicas`,
+ * an acknowledged append may be in a lost-writes file instead.
  */
 
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
 import { ListWriter } from "../support/list-writers.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { readLostWrites } from "../support/lost-writes.ts";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
 import { compareReplicas } from "../support/stored-digests.ts";
 
@@ -16,11 +18,16 @@ const KILLS = budget(6);
 const SEED = seedOr(20_260_102);
 
 let cluster: LocalClusterProcess;
+let manifest: string;
 const writers: ListWriter[] = [];
+/** Those of the writers whose table has `minInSyncReplicas`. */
+const guarded = new Set<ListWriter>();
+
+const dataDirectories = () => NODES.map((node) => cluster.dataOf(`node-${node}`));
 
 beforeAll(async () => {
   cluster = await LocalClusterProcess.create("survive", NODES.length);
-  const file = cluster.write(
+  manifest = cluster.write(
     "cluster.yaml",
     `apiVersion: pika.io/v1alpha1
 kind: PikaCluster
@@ -31,14 +38,35 @@ apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: default}
 spec: {clusterRef: {name: survive}, slots: 16, replicas: 2}
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: guarded}
+spec: {clusterRef: {name: survive}, slots: 4, replicas: 3, minInSyncReplicas: 1}
 `,
   );
-  expect(await cluster.up(file)).toMatchObject({ code: 0, stderr: "" });
   for (const node of NODES) {
     // Two at each node: one of many small appends, one whose lists become trees and fill the cache.
     writers.push(new ListWriter({ name: `small${node}`, port: cluster.clientPort(node) }));
     writers.push(new ListWriter({ name: `large${node}`, port: cluster.clientPort(node), padding: "x".repeat(2000) }));
+    const writer = new ListWriter({
+      name: `guarded${node}`,
+      port: cluster.clientPort(node),
+      table: "guarded",
+      pauseMs: 5,
+    });
+    writers.push(writer);
+    guarded.add(writer);
   }
+});
+
+beforeEach(async () => {
+  expect(await cluster.up(manifest)).toMatchObject({ code: 0, stderr: "" });
+}, 120_000);
+
+afterEach(async () => {
+  for (const writer of writers) await writer.stop();
+  await cluster.down();
 }, 120_000);
 
 afterAll(async () => {
@@ -66,22 +94,29 @@ test(`acknowledged writes survive kills at random (seed ${SEED})`, { timeout: ha
   const refusals = writers.flatMap((writer) => [...writer.refusals]);
   await annotate(`${acknowledged} acknowledged, ${unknown} unknown, longest pause ${Math.round(longestMs)} ms`);
   await annotate(`refusals ${JSON.stringify(refusals)}`);
-  for (const writer of writers) {
-    for (const node of NODES) expect(await writer.faults(cluster.clientPort(node))).toEqual([]);
-  }
+  const setAside = readLostWrites(dataDirectories());
+  await annotate(`${setAside.length} commands were set aside`);
+  for (const node of NODES) await expectIntact(node, setAside);
   await cluster.down();
-  const { slotCount, differing } = await compareReplicas(NODES.map((node) => cluster.dataOf(`node-${node}`)));
+  const { slotCount, differing } = await compareReplicas(dataDirectories());
   expect(differing).toEqual([]);
-  expect(slotCount).toBe(16);
+  expect(slotCount).toBe(16 + 4);
 });
 
 test("all nodes killed at once: what was acknowledged is there", async () => {
-  expect(await cluster.up(`${cluster.dataDir}/cluster.yaml`)).toMatchObject({ code: 0, stderr: "" });
+  // Followers that have restarted do not take over, so only what earlier failovers have lost may be missing.
+  const setAsideBefore = readLostWrites(dataDirectories());
   for (const writer of writers) writer.start();
   for (const writer of writers) await writer.advanced(100);
-  for (const node of NODES) process.kill(cluster.pidOf(`node-${node}`) as number, "SIGKILL");
+  for (const pid of NODES.map((node) => cluster.pidOf(`node-${node}`))) process.kill(pid as number, "SIGKILL");
   await cluster.ready();
   for (const writer of writers) await writer.advanced(20);
   for (const writer of writers) await writer.stop();
-  for (const writer of writers) expect(await writer.faults(cluster.clientPort(0))).toEqual([]);
+  await expectIntact(0, setAsideBefore);
 }, 90_000);
+
+async function expectIntact(node: number, setAside: readonly string[][]): Promise<void> {
+  for (const writer of writers) {
+    expect(await writer.faults(cluster.clientPort(node), guarded.has(writer) ? [] : setAside)).toEqual([]);
+  }
+}
