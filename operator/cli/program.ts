@@ -74,6 +74,7 @@ export function createProgram(deps: ProgramDeps): Command {
   addCrds(program, deps);
   addLostWrites(program, deps);
   for (const verb of deps.processes) addProcess(program, verb, deps);
+  for (const verb of program.commands) verb.showHelpAfterError(`(pika ${verb.name()} --help says what it takes)`);
   return program;
 }
 

@@ -49,7 +49,7 @@ describe("options of a process", () => {
   });
 });
 
-test("up refuses what is no endpoint of etcd, as wrong usage", async () => {
+test("up refuses what is no endpoint of etcd, as wrong usage, and names its own help", async () => {
   const program = createProgram({ version: "0", environment: {}, processes: [] } as unknown as Parameters<
     typeof createProgram
   >[0]);
@@ -59,6 +59,7 @@ test("up refuses what is no endpoint of etcd, as wrong usage", async () => {
   const args = ["node", "pika", "up", "-f", "x.yaml", "--etcd", "http://a:2379", "--etcd", "b:2379"];
   await expect(program.parseAsync(args)).rejects.toMatchObject({ code: "commander.invalidArgument" });
   expect(errors.join("")).toContain("http://host:port or https://host:port is allowed");
+  expect(errors.join("")).toContain("pika up --help");
 });
 
 describe("status of a cluster that is not local", () => {
