@@ -1,14 +1,15 @@
 /**
- * `pika lost-writes FILE...`: says what a file of set-aside entries holds (shard/lost-writes.ts, docs/formats/binlog.md).
+ * `pika lost-writes FILE...`: says what files of set-aside entries hold (shard/lost-writes.ts, docs/formats/binlog.md).
  * One line an entry: text for people, with long arguments cut, or one JSON object with whole arguments.
  * Invariants: one record is held at a time; what lies before a fault is told before the fault is.
  * Refuses, with an OperatingError that names file and offset: a torn tail, a damaged record, a file that is no such file.
  */
 
 import { isUtf8 } from "node:buffer";
+import { join } from "node:path";
 import { Argv } from "../base/argv.ts";
 import { crc32 } from "../base/crc32.ts";
-import { messageOf, OperatingError } from "../base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import {
   ENTRY_HEADER_BYTES,
   EntryHeader,
@@ -27,6 +28,8 @@ import { MAX_BODY_BYTES, RECORD_HEADER_BYTES } from "../binlog/segment.ts";
 const SHOWN_BYTES = 128;
 /** The last moment that a Date knows, in ms. */
 const LAST_DATE_MS = 8.64e15;
+/** Table, slot, term and first index, and a count where that name was taken. */
+const FILE_NAME = /^\d+(-\d+){3,4}\.log$/;
 
 export interface LostWritesReport {
   readonly isJson: boolean;
@@ -37,19 +40,46 @@ export interface LostWritesReport {
 
 /**
  * Tells the entries of each file, in order. A file with a fault does not keep the others from being read.
+ * A directory stands for its files, since a pod has no shell that would expand `*.log`.
  * @throws OperatingError `LostWritesUnreadable` at the end, with one line for each faulty file.
  */
 export function reportLostWrites(paths: readonly string[], report: LostWritesReport): void {
   const files = report.files ?? new NodeFileSystem();
   const faults: string[] = [];
-  for (const path of paths) {
-    try {
-      reportFile(path, files, report);
-    } catch (error) {
-      faults.push(error instanceof OperatingError ? error.message : `${path}: ${messageOf(error)}`);
+  for (const given of paths) {
+    const found = findFiles(given, files);
+    if (found.length === 0)
+      faults.push(`${given}: holds no file of lost writes; a node keeps them in <data directory>/lost-writes`);
+    for (const path of found) {
+      try {
+        reportFile(path, files, report);
+      } catch (error) {
+        faults.push(explain(path, error));
+      }
     }
   }
   if (faults.length > 0) throw new OperatingError("LostWritesUnreadable", faults.join("\n"));
+}
+
+/** A path that cannot be listed is taken for a file: opening it then says what is wrong with it. */
+function findFiles(path: string, files: FileSystem): string[] {
+  let names: readonly string[];
+  try {
+    names = files.list(path);
+  } catch {
+    return [path];
+  }
+  const stemOf = (name: string) => name.slice(0, -".log".length);
+  return names
+    .filter((name) => FILE_NAME.test(name))
+    .sort((a, b) => stemOf(a).localeCompare(stemOf(b), "en", { numeric: true }))
+    .map((name) => join(path, name));
+}
+
+function explain(path: string, error: unknown): string {
+  if (error instanceof OperatingError) return error.message;
+  if (codeOf(error) !== "ENOENT") return `${path}: ${messageOf(error)}`;
+  return `${path}: does not exist; a node makes <data directory>/lost-writes when it first sets writes aside`;
 }
 
 function reportFile(path: string, files: FileSystem, report: LostWritesReport): void {
@@ -83,9 +113,10 @@ function readBody(file: LogFile, where: { path: string; offset: number; sizeByte
 }
 
 function torn(path: string, offset: number, leftBytes: number): OperatingError {
+  const doubt = offset === 0 ? "it is no file of lost writes, or " : "";
   return new OperatingError(
     "LostWritesTorn",
-    `${path}: its last ${leftBytes} bytes, from offset ${offset} on, are the start of a record that was not written to its end; look for the same entries in a file of the same name with -2, -3, …`,
+    `${path}: ${doubt}its last ${leftBytes} bytes, from offset ${offset} on, are the start of a record that was not written to its end; look for the same entries in a file of the same name with -2, -3, …`,
   );
 }
 

@@ -23,7 +23,7 @@ function notesOf(name: string, data: string): string[] {
   if (!list(lostWrites).some((file) => file.endsWith(".log"))) return notes;
   return [
     ...notes,
-    `${name} has writes that a new leader never had: \`pika lost-writes ${lostWrites}/*.log\` prints them; remove the files then`,
+    `${name} has writes that a new leader never had: \`pika lost-writes ${lostWrites}\` prints them; remove the files then`,
   ];
 }
 

@@ -386,8 +386,8 @@ function addCrds(program: Command, deps: ProgramDeps): void {
 function addLostWrites(program: Command, deps: ProgramDeps): void {
   program
     .command("lost-writes")
-    .description("print what a node had taken and its new leader never had: files of <data directory>/lost-writes")
-    .argument("<file...>")
+    .description("print what a node had taken and its new leader never had")
+    .argument("<file...>", "<data directory>/lost-writes, or files of it")
     .addOption(
       new Option("-o, --output <format>", "json: one object a line, arguments whole")
         .choices(["text", "json"])

@@ -1,6 +1,5 @@
 /** Changes of leader that people make or cause: a rolling restart, `pika handover`, and `pika failover` in Manual mode. */
 
-import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -148,8 +147,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     await cluster.expectServed(others[0], "replicated");
     await cluster.bringBack(node);
     await cluster.expectServed(node, "replicated");
-    const folder = join(cluster.directory, node, "lost-writes");
-    const { stdout } = await run(PIKA, ["lost-writes", ...readdirSync(folder).map((file) => join(folder, file))]);
+    const { stdout } = await run(PIKA, ["lost-writes", join(cluster.directory, node, "lost-writes")]);
     expect(stdout).toContain(`"${key}" "only here"`);
     expect(stdout).not.toContain("replicated");
     const { httpPort } = await cluster.ask((client) => client.node(node));

@@ -1,14 +1,13 @@
 /** Reads what nodes have set aside after a failover. */
 
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { reportLostWrites } from "../../node/program/lost-writes-report.ts";
 
 /** The commands in the lost-writes files of these data directories, each with its arguments. */
 export function readLostWrites(dataDirectories: readonly string[]): string[][] {
   const folders = dataDirectories.map((directory) => join(directory, "lost-writes")).filter(existsSync);
-  const paths = folders.flatMap((folder) => readdirSync(folder).map((file) => join(folder, file)));
   const commands: string[][] = [];
-  reportLostWrites(paths, { isJson: true, line: (text) => commands.push(...JSON.parse(text).commands) });
+  reportLostWrites(folders, { isJson: true, line: (text) => commands.push(...JSON.parse(text).commands) });
   return commands;
 }

@@ -127,3 +127,36 @@ test("what is no such file is said to be none", () => {
   const { files: others, path } = write(Buffer.from("framed, and no entry"));
   expect(String(report(others, [path]).error)).toMatch(/holds no entry/);
 });
+
+test("a directory stands for its files of lost writes, each slot's in the order of its log", () => {
+  const files = new MemoryFileSystem();
+  const tails = [
+    [10, "third"],
+    [9, "first"],
+    [9, "second"],
+  ] as const;
+  for (const [firstIndex, key] of tails) {
+    writeLostWrites(files, "/lost", {
+      table: 1,
+      slot: 5,
+      term: 7,
+      firstIndex,
+      bodies: [entry(firstIndex, ["DEL", key])],
+    });
+  }
+  files.open("/lost/notes.txt", "create");
+  const { lines, error } = report(files, ["/lost"]);
+  expect(error).toBeUndefined();
+  expect(lines.map((line) => line.split(" ").at(-1))).toEqual(['"first"', '"second"', '"third"']);
+});
+
+test.each([
+  ["/data", "/data: holds no file of lost writes; a node keeps them in <data directory>/lost-writes"],
+  ["/data/lost-writes", "/data/lost-writes: does not exist; a node makes <data directory>/lost-writes when"],
+  ["/data/README", "/data/README: it is no file of lost writes, or its last 16 bytes"],
+])("%s, which has no lost writes, gets an error that says so", (path, text) => {
+  const files = new MemoryFileSystem();
+  files.makeDirectory("/data");
+  files.open("/data/README", "create").write(Buffer.from("# Some headline\n"), { start: 0, end: 16 }, 0);
+  expect(String(report(files, [path]).error)).toContain(text);
+});
