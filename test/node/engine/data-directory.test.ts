@@ -131,10 +131,13 @@ test("a process that has ended and that nobody has reaped holds no lock", async 
   const path = fresh();
   DataDirectory.open({ path, cluster }).release();
   // The shell leaves its child to a program that never asks for it: the child stays a zombie.
-  const parent = spawn("sh", ["-c", "sleep 0 & echo $!; exec sleep 60"], { stdio: ["ignore", "pipe", "ignore"] });
+  const parent = spawn("sh", ["-c", "sleep 60 & echo $!; exec sleep 60"], { stdio: ["ignore", "pipe", "ignore"] });
   try {
     const [line] = (await once(parent.stdout, "data")) as [Buffer];
     const zombie = Number(line.toString());
+    // As long as the parent is the shell, it would reap a child that ends.
+    await waitFor(() => readFileSync(`/proc/${parent.pid}/comm`, "latin1") === "sleep\n", { what: "the exec" });
+    process.kill(zombie, "SIGKILL");
     const fields = () => {
       const stat = readFileSync(`/proc/${zombie}/stat`, "latin1");
       return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
