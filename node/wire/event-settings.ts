@@ -4,27 +4,15 @@
  * Example: `Ex` for table 1, set at 5 ms = `00 00 00 01  10 40  00 00 00 00 00 00 00 05`.
  */
 
-import type { MessageCodec } from "./message-codec.ts";
+import { record, U16, U32, U64, untilEnd, type ValueOf } from "./layout.ts";
 
-export interface EventSetting {
-  readonly table: number;
+const EVENT_SETTING = record({
+  table: U32,
   /** Bits of meta/event-classes.ts. */
-  readonly classes: number;
+  classes: U16,
   /** Milliseconds since 1970 when it was set, and above that of the setting before. */
-  readonly version: number;
-}
+  version: U64,
+});
+export type EventSetting = ValueOf<typeof EVENT_SETTING>;
 
-export const eventSettingsCodec: MessageCodec<readonly EventSetting[]> = {
-  write(out, settings) {
-    for (const { table, classes, version } of settings) {
-      out.u32(table);
-      out.u16(classes);
-      out.u64(version);
-    }
-  },
-  read(input) {
-    const settings: EventSetting[] = [];
-    while (input.remaining > 0) settings.push({ table: input.u32(), classes: input.u16(), version: input.u64() });
-    return settings;
-  },
-};
+export const eventSettingsCodec = untilEnd(EVENT_SETTING);

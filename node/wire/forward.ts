@@ -12,7 +12,7 @@ import { ByteWriter } from "../base/byte-writer.ts";
 import { readArgumentCount, readDatabase, writeCommandHead } from "./command-head.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
-import { readWatchSince, type WatchSince, writeWatchSince } from "./watch.ts";
+import { WATCH_SINCE, type WatchSince } from "./watch.ts";
 
 const EVERY_LED_SLOT = 0xffff;
 const FLAG_RESP3 = 1;
@@ -60,7 +60,7 @@ export const forwardCodec: MessageCodec<Forward> = {
     if (flags > KNOWN_FLAGS) throw protocolError("a forward with unknown flags");
     const watchId = flags & FLAG_WATCH ? input.u32() : undefined;
     const lane = flags & FLAG_LANE ? input.u32() : undefined;
-    const since = flags & FLAG_SINCE ? readWatchSince(input) : undefined;
+    const since = flags & FLAG_SINCE ? WATCH_SINCE.read(input) : undefined;
     const commands = readCommands(input);
     const isExec = (flags & FLAG_EXEC) !== 0;
     if (!isExec && commands.length !== 1) throw protocolError(`${commands.length} commands that are no EXEC`);
@@ -108,7 +108,7 @@ function writeHeader(out: ByteWriter, m: Forward): void {
   out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.isExec ? FLAG_EXEC : 0) | following);
   if (m.watchId !== undefined) out.u32(m.watchId);
   if (m.lane !== undefined) out.u32(m.lane);
-  if (m.since !== undefined) writeWatchSince(out, m.since);
+  if (m.since !== undefined) WATCH_SINCE.write(out, m.since);
   out.varint(m.commands.length);
 }
 

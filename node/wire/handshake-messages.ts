@@ -5,8 +5,7 @@
  * Example: Refused, badProof, "no" = `06 02 6e 6f`.
  */
 
-import type { MessageCodec } from "./message-codec.ts";
-import { protocolError } from "./protocol-error.ts";
+import { fixedBytes, ID128, type Layout, oneOf, record, TEXT, U16, U32, type ValueOf } from "./layout.ts";
 
 export const HANDSHAKE_MAGIC = 0x504b504c;
 export const NONCE_BYTES = 32;
@@ -16,107 +15,44 @@ export const MAX_HANDSHAKE_PAYLOAD_BYTES = 512;
 /** The longest text of a refusal in UTF-16 units: at most three bytes each, so that it fits the limit above. */
 const MAX_REFUSAL_UNITS = 160;
 
-export interface Hello {
-  readonly magic: number;
-  readonly oldestVersion: number;
-  readonly newestVersion: number;
-  readonly cluster: string;
+export const helloCodec = record({
+  magic: U32,
+  oldestVersion: U16,
+  newestVersion: U16,
+  cluster: ID128,
   /** The dialer's node id. */
-  readonly node: string;
+  node: ID128,
   /** The node id that the dialer means to reach. */
-  readonly meant: string;
-  readonly nonce: Buffer;
-  readonly capabilities: number;
-}
+  meant: ID128,
+  nonce: fixedBytes(NONCE_BYTES),
+  capabilities: U32,
+});
+export type Hello = ValueOf<typeof helloCodec>;
 
-export const helloCodec: MessageCodec<Hello> = {
-  write(out, m) {
-    out.u32(m.magic);
-    out.u16(m.oldestVersion);
-    out.u16(m.newestVersion);
-    out.id128(m.cluster);
-    out.id128(m.node);
-    out.id128(m.meant);
-    out.raw(m.nonce, 0, NONCE_BYTES);
-    out.u32(m.capabilities);
-  },
-  read: (input) => ({
-    magic: input.u32(),
-    oldestVersion: input.u16(),
-    newestVersion: input.u16(),
-    cluster: input.id128(),
-    node: input.id128(),
-    meant: input.id128(),
-    nonce: input.raw(NONCE_BYTES),
-    capabilities: input.u32(),
-  }),
-};
-
-export interface Challenge {
-  readonly version: number;
+export const challengeCodec = record({
+  version: U16,
   /** The acceptor's node id. */
-  readonly node: string;
-  readonly nonce: Buffer;
-  readonly capabilities: number;
-}
-
-export const challengeCodec: MessageCodec<Challenge> = {
-  write(out, m) {
-    out.u16(m.version);
-    out.id128(m.node);
-    out.raw(m.nonce, 0, NONCE_BYTES);
-    out.u32(m.capabilities);
-  },
-  read: (input) => ({
-    version: input.u16(),
-    node: input.id128(),
-    nonce: input.raw(NONCE_BYTES),
-    capabilities: input.u32(),
-  }),
-};
+  node: ID128,
+  nonce: fixedBytes(NONCE_BYTES),
+  capabilities: U32,
+});
 
 /** Proof and Welcome: the HMAC of the side that sends it. */
-export interface Proof {
-  readonly hmac: Buffer;
-}
+export const proofCodec = record({ hmac: fixedBytes(PROOF_BYTES) });
 
-export const proofCodec: MessageCodec<Proof> = {
-  write: (out, m) => out.raw(m.hmac, 0, PROOF_BYTES),
-  read: (input) => ({ hmac: input.raw(PROOF_BYTES) }),
-};
+const REFUSALS = [
+  "version",
+  "otherCluster",
+  "otherNode",
+  "self",
+  "retired",
+  "badProof",
+  "stopping",
+  "busy",
+  "badCertificate",
+] as const;
+export type HandshakeRefusalCode = (typeof REFUSALS)[number];
 
-const REFUSAL_CODES = {
-  version: 1,
-  otherCluster: 2,
-  otherNode: 3,
-  self: 4,
-  retired: 5,
-  badProof: 6,
-  stopping: 7,
-  busy: 8,
-  badCertificate: 9,
-} as const;
+const REFUSAL_TEXT: Layout<string> = { ...TEXT, write: (out, text) => out.text(text.slice(0, MAX_REFUSAL_UNITS)) };
 
-export type HandshakeRefusalCode = keyof typeof REFUSAL_CODES;
-
-const REFUSAL_BY_NUMBER = new Map<number, HandshakeRefusalCode>(
-  Object.entries(REFUSAL_CODES).map(([name, number]) => [number, name as HandshakeRefusalCode]),
-);
-
-export interface HandshakeRefused {
-  readonly code: HandshakeRefusalCode;
-  readonly text: string;
-}
-
-export const handshakeRefusedCodec: MessageCodec<HandshakeRefused> = {
-  write(out, m) {
-    out.u8(REFUSAL_CODES[m.code]);
-    out.text(m.text.slice(0, MAX_REFUSAL_UNITS));
-  },
-  read(input) {
-    const number = input.u8();
-    const code = REFUSAL_BY_NUMBER.get(number);
-    if (code === undefined) throw protocolError(`the unknown refusal ${number}`);
-    return { code, text: input.text() };
-  },
-};
+export const handshakeRefusedCodec = record({ code: oneOf("refusal", REFUSALS, 1), text: REFUSAL_TEXT });

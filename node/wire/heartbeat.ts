@@ -6,114 +6,33 @@
  * `00 00 00 05  00 00 00 00 00 00 00 09  00 00 03 e8  00 00 00 02`.
  */
 
-import type { MessageCodec } from "./message-codec.ts";
-import { protocolError } from "./protocol-error.ts";
+import { BOOLEAN, list, record, U16, U32, U64, type ValueOf } from "./layout.ts";
 
-export interface Heartbeat {
-  readonly sequence: number;
-  readonly epoch: number;
+export const heartbeatCodec = record({
+  sequence: U32,
+  epoch: U64,
   /** How long a grant is asked for; 0 for none. */
-  readonly grantMs: number;
+  grantMs: U32,
   /** The set of slots it is asked for, told by GrantSet; 0 for none. */
-  readonly grantSet: number;
-}
+  grantSet: U32,
+});
+export type Heartbeat = ValueOf<typeof heartbeatCodec>;
 
-export const heartbeatCodec: MessageCodec<Heartbeat> = {
-  write(out, m) {
-    out.u32(m.sequence);
-    out.u64(m.epoch);
-    out.u32(m.grantMs);
-    out.u32(m.grantSet);
-  },
-  read: (input) => ({
-    sequence: input.u32(),
-    epoch: input.u64(),
-    grantMs: input.u32(),
-    grantSet: input.u32(),
-  }),
-};
-
-/** A slot that the granter grants nothing for, with the term that it knows. */
-export interface RefusedGrant {
-  readonly table: number;
-  readonly slot: number;
-  readonly term: number;
-}
-
-export interface HeartbeatReply {
-  readonly sequence: number;
-  readonly epoch: number;
+export const heartbeatReplyCodec = record({
+  sequence: U32,
+  epoch: U64,
   /** What is granted for the set without the refused slots; 0 for nothing. */
-  readonly grantMs: number;
-  readonly grantSet: number;
-  readonly refused: readonly RefusedGrant[];
-}
+  grantMs: U32,
+  grantSet: U32,
+  /** The slots that the granter grants nothing for, each with the term that it knows. */
+  refused: list(record({ table: U32, slot: U16, term: U64 })),
+});
+export type HeartbeatReply = ValueOf<typeof heartbeatReplyCodec>;
 
-const REFUSED_GRANT_BYTES = 14;
-
-export const heartbeatReplyCodec: MessageCodec<HeartbeatReply> = {
-  write(out, m) {
-    out.u32(m.sequence);
-    out.u64(m.epoch);
-    out.u32(m.grantMs);
-    out.u32(m.grantSet);
-    out.varint(m.refused.length);
-    for (const refused of m.refused) {
-      out.u32(refused.table);
-      out.u16(refused.slot);
-      out.u64(refused.term);
-    }
-  },
-  read(input) {
-    const sequence = input.u32();
-    const epoch = input.u64();
-    const grantMs = input.u32();
-    const grantSet = input.u32();
-    const count = input.count(REFUSED_GRANT_BYTES);
-    const refused: RefusedGrant[] = [];
-    for (let i = 0; i < count; i++) refused.push({ table: input.u32(), slot: input.u16(), term: input.u64() });
-    return { sequence, epoch, grantMs, grantSet, refused };
-  },
-};
-
-/** A slot that the sender leads: its own replica and term. */
-export interface GrantedSlot {
-  readonly table: number;
-  readonly slot: number;
-  readonly replica: number;
-  readonly term: number;
-}
-
-export interface GrantSet {
-  readonly grantSet: number;
+export const grantSetCodec = record({
+  grantSet: U32,
   /** The first message of a set; the others add to it. */
-  readonly isBeginning: boolean;
-  readonly slots: readonly GrantedSlot[];
-}
-
-const GRANTED_SLOT_BYTES = 22;
-
-export const grantSetCodec: MessageCodec<GrantSet> = {
-  write(out, m) {
-    out.u32(m.grantSet);
-    out.u8(m.isBeginning ? 1 : 0);
-    out.varint(m.slots.length);
-    for (const slot of m.slots) {
-      out.u32(slot.table);
-      out.u16(slot.slot);
-      out.u64(slot.replica);
-      out.u64(slot.term);
-    }
-  },
-  read(input) {
-    const grantSet = input.u32();
-    const beginning = input.u8();
-    if (beginning > 1) throw protocolError("a grant set that neither begins nor continues");
-    const count = input.count(GRANTED_SLOT_BYTES);
-    const slots: GrantedSlot[] = [];
-    for (let i = 0; i < count; i++) {
-      slots.push({ table: input.u32(), slot: input.u16(), replica: input.u64(), term: input.u64() });
-    }
-    return { grantSet, isBeginning: beginning === 1, slots };
-  },
-};
+  isBeginning: BOOLEAN,
+  /** The slots that the sender leads, each with its own replica and term. */
+  slots: list(record({ table: U32, slot: U16, replica: U64, term: U64 })),
+});

@@ -9,30 +9,28 @@
  * Example: monitors that have entered table 7 = `01  00  01  00 00 00 07`.
  */
 
-import type { ByteReader } from "../base/byte-reader.ts";
-import type { TableId } from "../meta/ids.ts";
+import { BOOLEAN, list, oneOf, record, TABLE_ID, TEXT, U8, U64, type ValueOf } from "./layout.ts";
 import type { MessageCodec } from "./message-codec.ts";
-import { protocolError } from "./protocol-error.ts";
 
-const LEAST_LINE_BYTES = 15;
+const KIND = oneOf("kind of monitor message", ["none", "interest", "lines"]);
 
-export interface MonitorInterest {
-  readonly kind: "interest";
-  readonly isAdmin: boolean;
-  readonly tables: readonly TableId[];
-}
+const INTEREST = record({ isAdmin: BOOLEAN, tables: list(TABLE_ID) });
+export type MonitorInterest = { readonly kind: "interest" } & ValueOf<typeof INTEREST>;
 
-export interface MonitorLine {
+const LINE = record({
   /** 0 for a command that only the administrator sees. */
-  readonly table: TableId;
+  table: TABLE_ID,
   /** Since 1970. */
-  readonly micros: number;
-  readonly database: number;
+  micros: U64,
+  database: U8,
   /** The client's address, or `lua`. */
-  readonly source: string;
+  source: TEXT,
   /** The arguments, quoted. */
-  readonly command: string;
-}
+  command: TEXT,
+});
+export type MonitorLine = ValueOf<typeof LINE>;
+
+const LINES = list(LINE);
 
 export type MonitorMessage =
   | { readonly kind: "none" }
@@ -41,41 +39,13 @@ export type MonitorMessage =
 
 export const monitorCodec: MessageCodec<MonitorMessage> = {
   write(out, message) {
-    if (message.kind === "none") out.u8(0);
-    else if (message.kind === "interest") {
-      out.u8(1);
-      out.u8(message.isAdmin ? 1 : 0);
-      out.varint(message.tables.length);
-      for (const table of message.tables) out.u32(table);
-    } else {
-      out.u8(2);
-      out.varint(message.lines.length);
-      for (const line of message.lines) {
-        out.u32(line.table);
-        out.u64(line.micros);
-        out.u8(line.database);
-        out.text(line.source);
-        out.text(line.command);
-      }
-    }
+    KIND.write(out, message.kind);
+    if (message.kind === "interest") INTEREST.write(out, message);
+    if (message.kind === "lines") LINES.write(out, message.lines);
   },
   read(input) {
-    const kind = input.u8();
-    if (kind === 0) return { kind: "none" };
-    if (kind === 1) {
-      const isAdmin = input.u8() === 1;
-      return {
-        kind: "interest",
-        isAdmin,
-        tables: Array.from({ length: input.count(4) }, () => input.u32() as TableId),
-      };
-    }
-    if (kind !== 2) throw protocolError("a monitor message of an unknown kind");
-    return { kind: "lines", lines: Array.from({ length: input.count(LEAST_LINE_BYTES) }, () => readLine(input)) };
+    const kind = KIND.read(input);
+    if (kind === "interest") return { kind, ...INTEREST.read(input) };
+    return kind === "lines" ? { kind, lines: LINES.read(input) } : { kind };
   },
 };
-
-function readLine(input: ByteReader): MonitorLine {
-  const table = input.u32() as TableId;
-  return { table, micros: input.u64(), database: input.u8(), source: input.text(), command: input.text() };
-}

@@ -8,66 +8,50 @@
 import { ByteReader } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
 import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/databases.ts";
-import { type LogPosition, readPosition, writePosition } from "./binlog-sync.ts";
+import { POSITION } from "./binlog-sync.ts";
 import { PART_BYTES } from "./frame.ts";
+import { BOOLEAN, BYTES, fixedBytes, list, oneOf, record, TEXT, U32, U64, type ValueOf } from "./layout.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 
-const CAUSES = { logGone: 1, diverged: 2, emptyFollower: 3 } as const;
+const CAUSE = oneOf("cause of a snapshot", ["logGone", "diverged", "emptyFollower"], 1);
+export type SnapshotCause = ValueOf<typeof CAUSE>;
 
-export type SnapshotCause = keyof typeof CAUSES;
-
-const CAUSE_BY_NUMBER = new Map<number, SnapshotCause>(
-  Object.entries(CAUSES).map(([name, number]) => [number, name as SnapshotCause]),
-);
-
-export interface SnapshotBegin {
-  readonly term: number;
+/** What every SnapshotBegin has. */
+const BEGIN = record({
+  term: U64,
   /** The log's position that the snapshot is the state at. */
-  readonly position: LogPosition;
+  position: POSITION,
   /** The slot's nowMs there. */
-  readonly nowMs: number;
-  readonly keyCount: number;
+  nowMs: U64,
+  keyCount: U64,
   /** Keys that have an expiry. */
-  readonly expiringCount: number;
+  expiringCount: U64,
   /** Estimated. */
-  readonly sizeBytes: number;
-  readonly cause: SnapshotCause;
+  sizeBytes: U64,
+  cause: CAUSE,
+});
+const TERM_ENDS = list(record({ term: U64, index: U64 }));
+const DATABASE_STATE = record({ keyspace: U32, keyCount: U64, expiringCount: U64 });
+
+export interface SnapshotBegin extends ValueOf<typeof BEGIN> {
   /** Where earlier terms ended. Slots have these only from feature level 2 on, at which every peer can read them. */
-  readonly termEnds?: readonly Omit<LogPosition, "crc">[] | undefined;
+  readonly termEnds?: ValueOf<typeof TERM_ENDS> | undefined;
   /** Like term ends, these exist only from feature level 2 on. */
   readonly databases?: SlotDatabases | undefined;
 }
 
 export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
   write(out, m) {
-    out.u64(m.term);
-    writePosition(out, m.position);
-    out.u64(m.nowMs);
-    out.u64(m.keyCount);
-    out.u64(m.expiringCount);
-    out.u64(m.sizeBytes);
-    out.u8(CAUSES[m.cause]);
+    BEGIN.write(out, m);
     if (m.termEnds === undefined && m.databases === undefined) return;
-    out.varint(m.termEnds?.length ?? 0);
-    for (const { term, index } of m.termEnds ?? []) {
-      out.u64(term);
-      out.u64(index);
-    }
+    TERM_ENDS.write(out, m.termEnds ?? []);
     if (m.databases !== undefined) writeDatabases(out, m.databases);
   },
   read(input) {
-    const term = input.u64();
-    const position = readPosition(input);
-    const nowMs = input.u64();
-    const keyCount = input.u64();
-    const expiringCount = input.u64();
-    const sizeBytes = input.u64();
-    const cause = CAUSE_BY_NUMBER.get(input.u8());
-    if (cause === undefined) throw protocolError("a snapshot of an unknown cause");
-    const begin = { term, position, nowMs, keyCount, expiringCount, sizeBytes, cause };
+    const begin = BEGIN.read(input);
     if (input.remaining === 0) return begin;
-    const termEnds = Array.from({ length: input.count(16) }, () => ({ term: input.u64(), index: input.u64() }));
+    const termEnds = TERM_ENDS.read(input);
     if (input.remaining === 0) return { ...begin, termEnds };
     return { ...begin, ...(termEnds.length > 0 && { termEnds }), databases: readDatabases(input) };
   },
@@ -75,15 +59,11 @@ export const snapshotBeginCodec: MessageCodec<SnapshotBegin> = {
 
 function writeDatabases(out: ByteWriter, { nextKeyspace, states }: SlotDatabases): void {
   out.u32(nextKeyspace);
-  for (const { keyspace, keyCount, expiringCount } of states) {
-    out.u32(keyspace);
-    out.u64(keyCount);
-    out.u64(expiringCount);
-  }
+  for (const state of states) DATABASE_STATE.write(out, state);
 }
 
 function readDatabases(input: ByteReader): SlotDatabases {
-  const readState = () => ({ keyspace: input.u32(), keyCount: input.u64(), expiringCount: input.u64() });
+  const readState = () => DATABASE_STATE.read(input);
   const databases = { nextKeyspace: input.u32(), states: Array.from({ length: INTERNAL_DATABASE + 1 }, readState) };
   if (!haveOwnKeyspaces(databases)) throw protocolError("a snapshot in which two databases have one key space");
   return databases;
@@ -139,86 +119,31 @@ export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
   read: (input) => ({ number: input.u32(), entries: new ReceivedEntries(input) }),
 };
 
-export interface SnapshotEnd {
-  readonly chunkCount: number;
-  readonly entryCount: number;
-}
+export const snapshotEndCodec = record({ chunkCount: U32, entryCount: U64 });
+export type SnapshotEnd = ValueOf<typeof snapshotEndCodec>;
 
-export const snapshotEndCodec: MessageCodec<SnapshotEnd> = {
-  write(out, m) {
-    out.u32(m.chunkCount);
-    out.u64(m.entryCount);
-  },
-  read: (input) => ({ chunkCount: input.u32(), entryCount: input.u64() }),
-};
+export const snapshotAbortCodec = record({ text: TEXT });
+export type SnapshotAbort = ValueOf<typeof snapshotAbortCodec>;
 
-export interface SnapshotAbort {
-  readonly text: string;
-}
-
-export const snapshotAbortCodec: MessageCodec<SnapshotAbort> = {
-  write: (out, m) => out.text(m.text),
-  read: (input) => ({ text: input.text() }),
-};
-
-export interface SnapshotAck {
-  /** Chunks taken so far. */
-  readonly chunkCount: number;
-}
-
-export const snapshotAckCodec: MessageCodec<SnapshotAck> = {
-  write: (out, m) => out.u32(m.chunkCount),
-  read: (input) => ({ chunkCount: input.u32() }),
-};
+/** Says how many chunks were taken so far. */
+export const snapshotAckCodec = record({ chunkCount: U32 });
+export type SnapshotAck = ValueOf<typeof snapshotAckCodec>;
 
 const RANGE_DIGEST_BYTES = 16;
 
-/** The snapshot's entries behind the range before, up to and with `lastKey`. */
-interface SnapshotRange {
-  readonly lastKey: Buffer;
-  readonly digest: Buffer;
-}
-
-export interface SnapshotOffer {
-  readonly ranges: readonly SnapshotRange[];
-}
-
-export const snapshotOfferCodec: MessageCodec<SnapshotOffer> = {
-  write(out, m) {
-    out.varint(m.ranges.length);
-    for (const { lastKey, digest } of m.ranges) {
-      out.bytes(lastKey, 0, lastKey.length);
-      out.raw(digest, 0, RANGE_DIGEST_BYTES);
-    }
-  },
-  read(input) {
-    const length = input.count(1 + RANGE_DIGEST_BYTES);
-    return {
-      ranges: Array.from({ length }, () => ({ lastKey: input.bytes(), digest: input.raw(RANGE_DIGEST_BYTES) })),
-    };
-  },
-};
-
-/** The answer to the oldest offer that has none. Example: the second of two ranges, and no more offers = `00  02  00 01`. */
-export interface SnapshotWants {
-  /** Whether the follower holds anything behind these ranges. */
-  readonly hasMore: boolean;
-  readonly isWanted: readonly boolean[];
-}
+export const snapshotOfferCodec = record({
+  /** Each stands for the snapshot's entries behind the range before, up to and with `lastKey`. */
+  ranges: list(record({ lastKey: BYTES, digest: fixedBytes(RANGE_DIGEST_BYTES) })),
+});
+export type SnapshotOffer = ValueOf<typeof snapshotOfferCodec>;
 
 /** An offer stands for a chunk's bytes, which make far fewer ranges. */
 const MAX_ANSWERED_RANGES = 65_536;
 
-export const snapshotWantsCodec: MessageCodec<SnapshotWants> = {
-  write(out, m) {
-    out.u8(Number(m.hasMore));
-    out.varint(m.isWanted.length);
-    for (const isWanted of m.isWanted) out.u8(Number(isWanted));
-  },
-  read(input) {
-    const hasMore = input.u8() !== 0;
-    const length = input.count(1);
-    if (length > MAX_ANSWERED_RANGES) throw protocolError("an answer for more ranges than an offer has");
-    return { hasMore, isWanted: Array.from({ length }, () => input.u8() !== 0) };
-  },
-};
+/** The answer to the oldest offer that has none. Example: the second of two ranges, and no more offers = `00  02  00 01`. */
+export const snapshotWantsCodec = record({
+  /** Whether the follower holds anything behind these ranges. */
+  hasMore: BOOLEAN,
+  isWanted: list(BOOLEAN, MAX_ANSWERED_RANGES),
+});
+export type SnapshotWants = ValueOf<typeof snapshotWantsCodec>;

@@ -6,9 +6,7 @@
  * Example: a client has read `k` in table 1 = `01  00 00 00 01  00 00 00 00 00 00 00 00  01  01 6b`.
  */
 
-import type { TableId } from "../meta/ids.ts";
-import type { MessageCodec } from "./message-codec.ts";
-import { protocolError } from "./protocol-error.ts";
+import { LATIN1, list, oneOf, record, TABLE_ID, U64, type ValueOf } from "./layout.ts";
 
 /** A kind's number is its position, so this is append only. */
 const KINDS = [
@@ -33,31 +31,15 @@ const KINDS = [
 
 export type TrackingKind = (typeof KINDS)[number];
 
-export interface TrackingMessage {
-  readonly kind: TrackingKind;
-  readonly table: TableId;
-  /** The number of a lane or the id of a client, or 0. */
-  readonly id: number;
-  /** Keys or prefixes, one character a byte. */
-  readonly names: readonly string[];
-}
-
 /** Lanes with numbers from here on belong to clients that track keys. A leader says which of them made a change. */
 export const FIRST_TRACKED_LANE = 2 ** 30;
 
-export const trackingCodec: MessageCodec<TrackingMessage> = {
-  write(out, { kind, table, id, names }) {
-    out.u8(KINDS.indexOf(kind));
-    out.u32(table);
-    out.u64(id);
-    out.varint(names.length);
-    for (const name of names) out.bytes(Buffer.from(name, "latin1"), 0, name.length);
-  },
-  read(input) {
-    const kind = KINDS[input.u8()];
-    if (kind === undefined) throw protocolError("a tracking message of an unknown kind");
-    const table = input.u32() as TableId;
-    const id = input.u64();
-    return { kind, table, id, names: Array.from({ length: input.count(1) }, () => input.bytes().toString("latin1")) };
-  },
-};
+export const trackingCodec = record({
+  kind: oneOf("kind of tracking message", KINDS),
+  table: TABLE_ID,
+  /** The number of a lane or the id of a client, or 0. */
+  id: U64,
+  /** Keys or prefixes. */
+  names: list(LATIN1),
+});
+export type TrackingMessage = ValueOf<typeof trackingCodec>;
