@@ -2,7 +2,7 @@
  * `pika etcd-member`: what the operator runs before each member of the etcd of a cluster. It ends when etcd may start.
  */
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { SystemClock } from "../node/base/clock.ts";
 import { decodeJson } from "../node/base/decode.ts";
@@ -10,6 +10,7 @@ import { OperatingError } from "../node/base/errors.ts";
 import { createLogger } from "../node/base/log.ts";
 import { randomHex } from "../node/base/mac.ts";
 import { flagName, type OptionValues } from "../node/base/options.ts";
+import { replaceFile } from "../node/base/whole-file.ts";
 import { connectManagers } from "./connect-managers.ts";
 import { type EnvironmentSettings, readEnvironment } from "./etcd-member-environment.ts";
 import type { etcdMemberOptions } from "./etcd-member-options.ts";
@@ -60,5 +61,5 @@ function addSettings(file: string, added: EnvironmentSettings["settings"]): void
     const isSection = typeof before === "object" && before !== null && typeof value === "object";
     configuration[name] = isSection ? { ...value, ...before } : value;
   }
-  writeFileSync(file, JSON.stringify(configuration, null, 2), { flush: true });
+  replaceFile(file, JSON.stringify(configuration, null, 2));
 }

@@ -9,7 +9,6 @@ import {
   fdatasync,
   fdatasyncSync,
   fstatSync,
-  fsyncSync,
   ftruncateSync,
   openSync,
   readdirSync,
@@ -19,8 +18,9 @@ import {
   unlinkSync,
   writeSync,
 } from "node:fs";
-import { open, unlink } from "node:fs/promises";
+import { unlink } from "node:fs/promises";
 import { makeDirectory } from "../base/directories.ts";
+import { syncDirectory, syncDirectoryInBackground } from "../base/whole-file.ts";
 
 export interface LogFile {
   /** Writes `buf[start, end)` at `position`. After an error any part of it may have been written. */
@@ -133,17 +133,6 @@ export class NodeFileSystem implements FileSystem {
     return { availableBytes: bavail * bsize, sizeBytes: blocks * bsize };
   }
 
-  syncDirectory(directory: string): void {
-    const fd = openSync(directory, "r");
-    try {
-      fsyncSync(fd);
-    } finally {
-      closeSync(fd);
-    }
-  }
-
-  async syncDirectoryInBackground(directory: string): Promise<void> {
-    const handle = await open(directory, "r");
-    await handle.sync().finally(() => handle.close());
-  }
+  readonly syncDirectory = syncDirectory;
+  readonly syncDirectoryInBackground = syncDirectoryInBackground;
 }

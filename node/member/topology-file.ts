@@ -3,9 +3,10 @@
  * managers are away serves by it. Written to a temporary file, synced and renamed, so it is whole or the one before.
  */
 
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import { replaceFileInBackground } from "../base/whole-file.ts";
 import type { ClusterId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology.ts";
 import { decodeTopology, encodeTopology } from "../meta/topology-codec.ts";
@@ -43,19 +44,5 @@ function badFile(path: string, problem: string, cause?: unknown): OperatingError
 
 /** Replaces the file. Calls must not overlap. */
 export async function writeTopologyFile(directory: string, topology: Topology): Promise<void> {
-  const path = join(directory, FILE_NAME);
-  const file = await open(`${path}.new`, "w");
-  try {
-    await file.writeFile(JSON.stringify(encodeTopology(topology)));
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.new`, path);
-  const folder = await open(directory, "r");
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
-  }
+  await replaceFileInBackground(join(directory, FILE_NAME), JSON.stringify(encodeTopology(topology)));
 }

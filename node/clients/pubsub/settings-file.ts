@@ -4,11 +4,11 @@
  */
 
 import { readFileSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { codeOf, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { replaceFileInBackground } from "../../base/whole-file.ts";
 import { MAX_EVENT_CLASSES } from "../../meta/event-classes.ts";
 import { countSchema, tableIdSchema } from "../../meta/schemas.ts";
 import type { EventSetting } from "../../wire/event-settings.ts";
@@ -69,16 +69,6 @@ export class SettingsFile {
   }
 
   async #write(): Promise<void> {
-    const path = join(this.#directory, FILE_NAME);
-    const file = await open(`${path}.new`, "w");
-    try {
-      await file.writeFile(JSON.stringify({ tables: this.#latest }));
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(`${path}.new`, path);
-    const folder = await open(this.#directory, "r");
-    await folder.sync().finally(() => folder.close());
+    await replaceFileInBackground(join(this.#directory, FILE_NAME), JSON.stringify({ tables: this.#latest }));
   }
 }

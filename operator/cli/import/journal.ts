@@ -1,9 +1,10 @@
 /** How far an import is, and the file that keeps it for the next run. The file holds no password and no value. */
 
 import { hash } from "node:crypto";
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { replaceFile } from "../../../node/base/whole-file.ts";
 
 const count = z.int().nonnegative();
 
@@ -77,8 +78,7 @@ export class Journal {
   write(position: Position): void {
     try {
       const text = `${JSON.stringify({ version: 1, job: this.#job, position })}\n`;
-      writeFileSync(`${this.path}.new`, text, { mode: 0o600, flush: true });
-      renameSync(`${this.path}.new`, this.path);
+      replaceFile(this.path, text, 0o600);
     } catch (error) {
       throw new OperatingError(
         "StateFile",

@@ -5,13 +5,14 @@
  * with a report: a container that runs has no other way to say why it waits.
  */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
+import { replaceFile } from "../../../node/base/whole-file.ts";
 import type { ManagerClient } from "../api/client.ts";
 import { chooseStart, configFileOf, type EtcdFlags, joining } from "../core/member-start.ts";
 import { encodeReport } from "./member-report.ts";
@@ -114,6 +115,5 @@ function readVolumeId(file: string, makeId: () => string): string {
 /** All of it or, after a crash, what was there before. */
 function writeWhole(file: string, text: string): void {
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(`${file}.tmp`, text, { flush: true });
-  renameSync(`${file}.tmp`, file);
+  replaceFile(file, text);
 }

@@ -1,0 +1,38 @@
+/**
+ * Replaces a small file so that a crash, a power cut or a full disk leaves either the old content or the new one.
+ * The text goes to `<path>.new`, which is synced and renamed, and then the directory is synced.
+ * Two replacements of one path must not overlap. Errors are those of node:fs.
+ */
+
+import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { open, rename, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
+
+/** @param mode the file's permissions, before the umask. */
+export function replaceFile(path: string, text: string, mode = 0o666): void {
+  writeFileSync(`${path}.new`, text, { mode, flush: true });
+  renameSync(`${path}.new`, path);
+  syncDirectory(dirname(path));
+}
+
+/** Does the same without holding up the thread. */
+export async function replaceFileInBackground(path: string, text: string): Promise<void> {
+  await writeFile(`${path}.new`, text, { flush: true });
+  await rename(`${path}.new`, path);
+  await syncDirectoryInBackground(dirname(path));
+}
+
+/** Makes the names in a directory durable: those that were made, renamed or removed. */
+export function syncDirectory(directory: string): void {
+  const fd = openSync(directory, "r");
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+export async function syncDirectoryInBackground(directory: string): Promise<void> {
+  const handle = await open(directory, "r");
+  await handle.sync().finally(() => handle.close());
+}
