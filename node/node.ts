@@ -52,7 +52,7 @@ import {
   StandaloneTopology,
   wholeSetAside,
 } from "./standalone/standalone.ts";
-import { PasswordedTopology, startsProtected } from "./standalone/standalone-access.ts";
+import { PasswordedTopology, protectNewData, startsProtected } from "./standalone/standalone-access.ts";
 import { HttpThread } from "./status/http-thread.ts";
 import { describeNode } from "./status/node-info.ts";
 import { observeNode } from "./status/node-metrics.ts";
@@ -160,6 +160,7 @@ class PikaNode implements RunningNode {
     const known = await readTopologyFile(directory.path, directory.identity.cluster);
     if (directory.isSetAside) return await this.#startSetAside(directory, wholeSetAside(directory, known));
     refuseMember(directory, known);
+    protectNewData(directory);
     const cluster = directory.identity.cluster ?? makeClusterId();
     directory.join(cluster);
     const topology = new StandaloneTopology(

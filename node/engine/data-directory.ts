@@ -4,9 +4,10 @@
  *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
  *   lock            the process that uses the directory: its pid and start time
  *   crash-check     how far its files were read since a process on it was killed (crash-check.ts)
+ *   protected       the mark of data that a node without managers began in protected mode (standalone-access.ts)
  *   reserve         room for when the disk is full (shard/disk-reserve.ts)
  *   database/  binlog/  lost-writes/  topology.json  notifications.json
- *   retired-<node id>/   what a retired id left: all of the above but lock and reserve, and
+ *   retired-<node id>/   what a retired id left: all of the above but lock, protected and reserve, and
  *     set-aside            the mark of it, for people and for who starts on it
  *
  * Invariants: identity.json is there, durably, before anything else is; it changes twice, when the node joins its
@@ -23,7 +24,6 @@ import { randomBytes } from "node:crypto";
 import {
   closeSync,
   existsSync,
-  fsyncSync,
   linkSync,
   openSync,
   readdirSync,
@@ -33,12 +33,12 @@ import {
   statSync,
   unlinkSync,
   writeFileSync,
-  writeSync,
 } from "node:fs";
 import { join } from "node:path";
 import { makeDirectory } from "../base/directories.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { isRunning, markOf } from "../base/process-mark.ts";
+import { replaceFile, syncDirectory } from "../base/whole-file.ts";
 import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from "../meta/ids.ts";
 
 const FORMAT_VERSION = 1;
@@ -69,14 +69,11 @@ export interface DataDirectoryOptions {
 export class DataDirectory {
   readonly path: string;
   #identity: DataIdentity;
-  /** Whether this is the first start on it. */
-  readonly isNew: boolean;
   #isHeld = true;
 
-  private constructor(path: string, identity: DataIdentity, isNew: boolean) {
+  private constructor(path: string, identity: DataIdentity) {
     this.path = path;
     this.#identity = identity;
-    this.isNew = isNew;
   }
 
   /** Takes the directory for this process; makes it and its identity where there is none. */
@@ -90,11 +87,11 @@ export class DataDirectory {
       if (known !== undefined) {
         checkIdentity(path, known, options);
         refuseLostDatabase(path, known);
-        const directory = new DataDirectory(path, known, false);
+        const directory = new DataDirectory(path, known);
         if (options.cluster !== undefined) directory.join(options.cluster);
         return directory;
       }
-      return new DataDirectory(path, createIdentity(path, options), true);
+      return new DataDirectory(path, createIdentity(path, options));
     } catch (error) {
       unlinkSync(join(path, LOCK));
       throw error;
@@ -178,9 +175,9 @@ export function setAsideRetired(path: string): string | undefined {
     if (identity === undefined) return undefined;
     const target = retiredPath(path, identity.node);
     makeDirectory(target);
-    syncPath(path);
+    syncDirectory(path);
     const text = `data of node ${identity.node}, which its cluster retired; docs/operations/troubleshoot.md says how to read them\n`;
-    writeDurably(target, MARK, text);
+    replaceFile(join(target, MARK), text);
     moveOwned(path, target);
     return target;
   } finally {
@@ -200,8 +197,8 @@ function moveOwned(path: string, target: string): void {
     if (existsSync(join(path, name))) renameSync(join(path, name), join(target, name));
   };
   const sync = () => {
-    syncPath(target);
-    syncPath(path);
+    syncDirectory(target);
+    syncDirectory(path);
   };
   for (const name of OWNED) move(name);
   // The identity last, and only once all else is there for good.
@@ -323,29 +320,7 @@ function createIdentity(path: string, options: DataDirectoryOptions): DataIdenti
 
 function writeIdentity(path: string, { cluster, node, hasData }: DataIdentity): void {
   const fields = { formatVersion: FORMAT_VERSION, clusterId: cluster ?? null, nodeId: node, hasData };
-  writeDurably(path, IDENTITY, `${JSON.stringify(fields, undefined, 2)}\n`);
-}
-
-function writeDurably(path: string, name: string, text: string): void {
-  const temporary = join(path, `${name}.new`);
-  const fd = openSync(temporary, "w");
-  try {
-    writeSync(fd, text);
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
-  renameSync(temporary, join(path, name));
-  syncPath(path);
-}
-
-function syncPath(path: string): void {
-  const fd = openSync(path, "r");
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
+  replaceFile(join(path, IDENTITY), `${JSON.stringify(fields, undefined, 2)}\n`);
 }
 
 /** Takes the lock file. One that a process left which runs no more is taken over. */

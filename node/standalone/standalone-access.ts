@@ -5,7 +5,7 @@
  * begun open, and who uses them from elsewhere goes on; the log says so.
  */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
@@ -13,22 +13,30 @@ import { FollowedFile } from "../base/followed-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { sha256 } from "../base/mac.ts";
+import { replaceFile } from "../base/whole-file.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 
 const MARK = "protected";
 
-/** Whether protected mode is on at the start. A directory that is new gets the mark. */
+/**
+ * Marks a directory that has no database yet. This comes before the database is made, because a first start may fail or be
+ * killed at any point, and data without the mark are open to all.
+ */
+export function protectNewData(directory: DataDirectory): void {
+  if (existsSync(directory.databasePath)) return;
+  const text = "connections from other machines need a password, or --protected-mode false\n";
+  replaceFile(join(directory.path, MARK), text);
+}
+
+/** Whether protected mode is on at the start. */
 export function startsProtected(
   directory: DataDirectory,
   options: { readonly hasPassword: boolean },
   log: Logger,
 ): boolean {
-  const mark = join(directory.path, MARK);
-  if (directory.isNew)
-    writeFileSync(mark, "connections from other machines need a password, or --protected-mode false\n");
-  if (existsSync(mark)) return true;
+  if (existsSync(join(directory.path, MARK))) return true;
   if (!options.hasPassword) {
     log.warn(
       {},

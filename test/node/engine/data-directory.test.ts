@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   chmodSync,
@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { DataDirectory, setAsideRetired } from "../../../node/engine/data-directory.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
+import { canRun } from "../../support/not-run.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const root = mkdtempSync(join(tmpdir(), "data-"));
@@ -29,15 +30,32 @@ const coded = (code: string) => expect.objectContaining({ code });
 test("the first start makes an identity, the next ones find it", () => {
   const path = fresh();
   const first = DataDirectory.open({ path, cluster });
-  expect(first.isNew).toBe(true);
   expect(first.identity.node).toMatch(/^[0-9a-f]{32}$/);
   first.release();
   first.release();
   const second = DataDirectory.open({ path, cluster: undefined, node: first.identity.node });
-  expect(second.isNew).toBe(false);
   expect(second.identity).toEqual(first.identity);
   expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 1 });
 });
+
+const lacksLimits = spawnSync("prlimit", ["--version"]).status === 0 ? "" : "prlimit of util-linux is not installed";
+
+test.runIf(canRun("a write that the system cuts short", lacksLimits))(
+  "an identity that fits only in part does not replace the whole one",
+  () => {
+    const path = fresh();
+    const first = DataDirectory.open({ path, cluster });
+    first.release();
+    const source = import.meta.resolve("../../../node/engine/data-directory.ts");
+    const program = `const { DataDirectory } = await import("${source}"); DataDirectory.open({ path: process.argv[1] }).noteData();`;
+    // The limit has room for the lock and for half of the identity.
+    const { stderr } = spawnSync("prlimit", ["--fsize=64", process.execPath, "-e", program, path], {
+      encoding: "utf8",
+    });
+    expect(DataDirectory.open({ path, cluster }).identity).toEqual(first.identity);
+    expect(stderr).toContain("EFBIG");
+  },
+);
 
 test("a directory of another cluster or node is refused, and left unlocked", () => {
   const path = fresh();

@@ -1,7 +1,8 @@
 /** Who may use a node on its own, seen from this machine's own network interface, which is another address than loopback. */
 
+import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { connect } from "node:net";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -71,6 +72,18 @@ test.runIf(isRunnable)(
     await node?.stop();
     await start({ protectedMode: "false" });
     expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
+  },
+);
+
+test.runIf(isRunnable).each(["port", "httpPort"])(
+  "a first start that fails on its %s leaves the next one protected",
+  async (option) => {
+    const taken = createServer().listen(0);
+    await once(taken, "listening");
+    await expect(start({ [option]: `${(taken.address() as AddressInfo).port}` })).rejects.toThrow("cannot listen");
+    taken.close();
+    await start({});
+    expect(await ask(elsewhere, "PING")).toMatch(/^-DENIED /);
   },
 );
 
