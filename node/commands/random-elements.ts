@@ -1,31 +1,78 @@
 /**
- * The `count` form of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER: positive, so many different elements; negative, that
+ * SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. A positive count asks for so many different elements, and a negative one for that
  * many draws, in which elements may come again. Elements are picked by position, O(log n) each, from the entry's seed.
  */
 
+import type { ByteRange, Collection } from "../datatypes/collection.ts";
 import { samplePositions } from "../datatypes/sampling.ts";
 import { ERRORS, outsideRangeText } from "../resp/error-texts.ts";
-import { readInteger } from "./argument-reader.ts";
+import type { ReplyWriter } from "../resp/reply.ts";
+import { isWord, readInteger } from "./argument-reader.ts";
 import type { DataContext } from "./command.ts";
+import { openCollection } from "./open-collection.ts";
 
 /** Draws with repetition that one command may ask for: more would only fill memory with its reply. */
 const MAX_DRAWS = 2 ** 20;
 const MAX_COUNT = 2n ** 63n - 1n;
 
 /** What picking wants of a collection. */
-export interface PickedCollection {
-  count(): number;
+interface PickedCollection extends Collection {
+  readonly element: ByteRange;
   seek(index: number): void;
   next(): boolean;
   places(): Int32Array | undefined;
   goTo(place: number): void;
 }
 
+/** The option that asks for each element's value, and how the value of the element stood on is answered. */
+interface PickedValues {
+  readonly word: Uint8Array;
+  readonly reply: (reply: ReplyWriter) => void;
+}
+
+/** Answers with random elements of the collection at argument 1. */
+export function executeRandomPick(context: DataContext, collection: PickedCollection, values?: PickedValues): void {
+  const { argv, reply, tx } = context;
+  if (argv.count > 2) {
+    pickSeveral(context, collection, values);
+    return;
+  }
+  if (!openCollection(context, collection)) return;
+  if (!collection.exists()) {
+    reply.nil();
+    return;
+  }
+  collection.seek(tx.random.nextBelow(collection.count()));
+  collection.next();
+  reply.bulk(collection.element.buf, collection.element.start, collection.element.end);
+}
+
+function pickSeveral(context: DataContext, collection: PickedCollection, values: PickedValues | undefined): void {
+  const { argv, reply } = context;
+  const replyValue = argv.count === 4 && values && isWord(argv, 3, values.word) ? values.reply : undefined;
+  const count = readRandomCount(context, replyValue !== undefined);
+  if (count === undefined) return;
+  if (argv.count > 3 && replyValue === undefined) {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  if (!openCollection(context, collection)) return;
+  const isPaired = replyValue !== undefined && reply.protocol === 3;
+  const replies = countRandom(collection, count);
+  reply.array(replyValue !== undefined && !isPaired ? 2 * replies : replies);
+  const visit = () => {
+    if (isPaired) reply.array(2);
+    reply.bulk(collection.element.buf, collection.element.start, collection.element.end);
+    replyValue?.(reply);
+  };
+  visitRandom(context, collection, { count, visit });
+}
+
 /**
  * The count at argument 2, brought into the safe range; undefined after an error reply.
  * With values Redis takes only half of the range, because the reply has twice as many elements.
  */
-export function readRandomCount({ argv, reply }: DataContext, hasValues: boolean): number | undefined {
+function readRandomCount({ argv, reply }: DataContext, hasValues: boolean): number | undefined {
   const count = readInteger(argv, 2);
   if (count === undefined) {
     reply.error(ERRORS.notInteger);
@@ -44,13 +91,13 @@ export function readRandomCount({ argv, reply }: DataContext, hasValues: boolean
 }
 
 /** How many elements `visitRandom` visits. */
-export function countRandom(collection: PickedCollection, count: number): number {
+function countRandom(collection: PickedCollection, count: number): number {
   if (collection.count() === 0) return 0;
   return count < 0 ? -count : Math.min(count, collection.count());
 }
 
 /** Stands on one element after the other, as `count` wants them, and calls `visit` for each. */
-export function visitRandom(
+function visitRandom(
   { tx }: DataContext,
   collection: PickedCollection,
   { count, visit }: { readonly count: number; readonly visit: () => void },

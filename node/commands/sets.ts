@@ -12,7 +12,7 @@ import { byElements, defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts
 import { executeElementScan } from "./element-scan.ts";
 import { INTSET_MAX_ENTRIES } from "./encoding.ts";
 import { openCollection } from "./open-collection.ts";
-import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
+import { executeRandomPick } from "./random-elements.ts";
 import { beginPart, WHOLE_REPLY } from "./reply-part.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";
 
@@ -163,30 +163,9 @@ function popSeveral(context: DataContext): void {
 }
 
 function executeSrandmember(context: DataContext): void {
-  const { argv, reply, tx } = context;
-  if (argv.count > 3) {
-    reply.error(ERRORS.syntax);
-    return;
-  }
-  if (argv.count === 3) {
-    replyRandomMembers(context);
-    return;
-  }
-  if (!openCollection(context, set)) return;
-  if (!set.exists()) {
-    reply.nil();
-    return;
-  }
-  set.seek(tx.random.nextBelow(set.count()));
-  set.next();
-  replyElement(context);
-}
-
-function replyRandomMembers(context: DataContext): void {
-  const count = readRandomCount(context, false);
-  if (count === undefined || !openCollection(context, set)) return;
-  context.reply.array(countRandom(set, count));
-  visitRandom(context, set, { count, visit: () => replyElement(context) });
+  // Redis refuses further arguments here before it reads the count, and after that for hashes and sorted sets.
+  if (context.argv.count > 3) context.reply.error(ERRORS.syntax);
+  else executeRandomPick(context, set);
 }
 
 function executeSscan(context: DataContext): void {

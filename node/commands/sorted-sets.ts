@@ -12,7 +12,7 @@ import type { DataCommand, DataContext, ElementSlicing } from "./command.ts";
 import { byElements, defineCommands, ONE_KEY } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
 import { openCollection } from "./open-collection.ts";
-import { countRandom, readRandomCount, visitRandom } from "./random-elements.ts";
+import { executeRandomPick } from "./random-elements.ts";
 import { sortedSetAlgebraCommands } from "./sorted-set-algebra.ts";
 import { sortedSetPopCommands } from "./sorted-set-pops.ts";
 import { sortedSetRangeCommands } from "./sorted-set-ranges.ts";
@@ -195,46 +195,8 @@ function executeZrevrank(context: DataContext): void {
   else reply.nil();
 }
 
-function replyElement(reply: ReplyWriter): void {
-  reply.bulk(zset.element.buf, zset.element.start, zset.element.end);
-}
-
 function executeZrandmember(context: DataContext): void {
-  const { argv, reply, tx } = context;
-  if (argv.count > 2) {
-    replyRandomMembers(context);
-    return;
-  }
-  if (!openCollection(context, zset)) return;
-  if (!zset.exists()) {
-    reply.nil();
-    return;
-  }
-  zset.seek(tx.random.nextBelow(zset.count()));
-  zset.next();
-  replyElement(reply);
-}
-
-function replyRandomMembers(context: DataContext): void {
-  const { argv, reply } = context;
-  const hasScores = argv.count === 4;
-  const isSyntaxRight = argv.count === 3 || (hasScores && isWord(argv, 3, WITHSCORES));
-  const count = readRandomCount(context, hasScores && isSyntaxRight);
-  if (count === undefined) return;
-  if (!isSyntaxRight) {
-    reply.error(ERRORS.syntax);
-    return;
-  }
-  if (!openCollection(context, zset)) return;
-  const isPaired = hasScores && reply.protocol === 3;
-  const replies = countRandom(zset, count);
-  reply.array(hasScores && !isPaired ? 2 * replies : replies);
-  const visit = () => {
-    if (isPaired) reply.array(2);
-    replyElement(reply);
-    if (hasScores) reply.double(zset.score);
-  };
-  visitRandom(context, zset, { count, visit });
+  executeRandomPick(context, zset, { word: WITHSCORES, reply: (reply) => reply.double(zset.score) });
 }
 
 function replyScoreText(reply: ReplyWriter): void {
