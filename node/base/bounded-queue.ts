@@ -59,11 +59,6 @@ export class BoundedQueue<T> {
     return first.item;
   }
 
-  /** The oldest item, left in place. */
-  peek(): T | undefined {
-    return this.#items[this.#head]?.item;
-  }
-
   clear(): void {
     this.#items = [];
     this.#head = 0;

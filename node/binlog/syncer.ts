@@ -46,7 +46,6 @@ export class LogSyncer {
   #timer: Timer | undefined;
   #isStopped = false;
   #failure: OperatingError | undefined;
-  readonly #listeners: (() => void)[] = [];
   /** Syncs that a turn had to wait for because the background one was late. */
   lateSyncCount = 0;
 
@@ -65,11 +64,6 @@ export class LogSyncer {
   get written(): LogPlace {
     const last = this.#dirty.at(-1);
     return last ? { segment: last.segment, offset: last.writtenBytes } : this.#durable;
-  }
-
-  /** Calls `listener` whenever `durable` has moved. */
-  onDurable(listener: () => void): void {
-    this.#listeners.push(listener);
   }
 
   /** From now on the log is written to `file`. Files before it are closed when they are durable. */
@@ -173,7 +167,6 @@ export class LogSyncer {
     while (!this.#inFlight && this.#dirty.length > 1 && (this.#dirty[0] as DirtyFile).segment < written.segment) {
       (this.#dirty.shift() as DirtyFile).file.close();
     }
-    for (const listener of this.#listeners) listener();
   }
 
   #fail(cause: unknown): OperatingError {

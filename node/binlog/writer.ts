@@ -9,7 +9,7 @@
  * 2. A slot's `index` moves with each append and is taken back with the turn.
  * 3. A segment opens with its header and the checkpoint. A turn spans two segments only where an entry was staged
  *    (staging.ts): the rename of that file is the turn's last act, so a failed turn leaves no new segment.
- * Refuses a body above the limit of a record (`canHold`).
+ * Callers keep a body within the limit of a record, MAX_BODY_BYTES.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -44,7 +44,7 @@ import {
 } from "./local-record.ts";
 import type { LogIndex, Segment, SlotLog, SlotPosition } from "./log-index.ts";
 import { PreparedCommands } from "./prepared-commands.ts";
-import { frameRecord, type LogIdentity, MAX_BODY_BYTES, RECORD_HEADER_BYTES } from "./segment.ts";
+import { frameRecord, type LogIdentity, RECORD_HEADER_BYTES } from "./segment.ts";
 import { makeSegmentStart, type SegmentStart, type StartSource } from "./segment-start.ts";
 import type { StagedFile, Staging } from "./staging.ts";
 import type { LogSyncer } from "./syncer.ts";
@@ -130,11 +130,6 @@ export class LogWriter {
   /** The index of the slot's last entry that is in the file. */
   writtenIndex(log: SlotLog): number {
     return log.turn === this.#turn ? log.savedIndex : log.index;
-  }
-
-  /** Whether an entry with commands of `sizeBytes` in all fits a record. */
-  canHold(sizeBytes: number): boolean {
-    return ENTRY_HEADER_BYTES + sizeBytes <= MAX_BODY_BYTES;
   }
 
   /**

@@ -83,12 +83,6 @@ export class FrameWriter extends ByteWriter {
     this.#frameStart = -1;
   }
 
-  /** Forgets the frame that is open. */
-  abandonFrame(): void {
-    if (this.#frameStart >= 0) this.length = this.#frameStart;
-    this.#frameStart = -1;
-  }
-
   /**
    * What was written, in views of whole frames that are of at least `minBytes` each, the last one excepted: between
    * two of them other frames may be put.

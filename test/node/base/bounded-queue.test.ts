@@ -11,7 +11,6 @@ test("behaves as an array with limits", () => {
       const model: number[] = [];
       for (const next of steps) {
         if (next === "shift") {
-          expect(queue.peek()).toBe(model[0]);
           expect(queue.shift()).toBe(model.shift());
         } else {
           const total = model.reduce((sum, weight) => sum + weight, 0);

@@ -56,11 +56,10 @@ test("no: synced only when asked", async () => {
   log.writer.endTurn();
   await machine.clock.advanceAsync(10_000);
   expect(log.syncer.durable).not.toEqual(log.syncer.written);
-  let moved = 0;
-  log.syncer.onDurable(() => moved++);
+  const before = machine.files.syncCount;
   await Promise.all([log.syncer.sync(), log.syncer.sync()]);
   expect(log.syncer.durable).toEqual(log.syncer.written);
-  expect(moved).toBe(1);
+  expect(machine.files.syncCount - before).toBe(1);
 });
 
 test("what was written during a sync is covered by the next one only", async () => {
