@@ -30,7 +30,7 @@ import {
   writeCommand,
   writeHeader,
 } from "./entry.ts";
-import type { FileSystem, LogFile } from "./file-system.ts";
+import type { LogFile } from "./file-system.ts";
 import { FLAG_GROUPED, GROUP_LINK_BYTES, writeGroupLink } from "./group-link.ts";
 import type { LargeBodies } from "./large-bodies.ts";
 import {
@@ -42,9 +42,10 @@ import {
   type RaftState,
   type SlotPositionRecord,
 } from "./local-record.ts";
-import type { LogIndex, Segment, SlotLog, SlotPosition } from "./log-index.ts";
+import type { Segment, SlotLog, SlotPosition } from "./log-index.ts";
 import { PreparedCommands } from "./prepared-commands.ts";
 import { frameRecord, type LogIdentity, RECORD_HEADER_BYTES } from "./segment.ts";
+import { SegmentFile, type SegmentFileDeps } from "./segment-file.ts";
 import { makeSegmentStart, type SegmentStart, type StartSource } from "./segment-start.ts";
 import type { StagedFile, Staging } from "./staging.ts";
 import type { LogSyncer } from "./syncer.ts";
@@ -57,9 +58,7 @@ export interface WriterOptions {
   readonly segmentBytes: number;
 }
 
-export interface WriterDeps extends StartSource {
-  readonly files: FileSystem;
-  readonly index: LogIndex;
+export interface WriterDeps extends StartSource, SegmentFileDeps {
   readonly tail: LogTail;
   readonly largeBodies: LargeBodies;
   readonly syncer: LogSyncer;
@@ -86,10 +85,7 @@ export class LogWriter {
   readonly #options: WriterOptions;
   readonly #deps: WriterDeps;
   readonly #header = new EntryHeader();
-  #file: LogFile | undefined;
-  #segment: Segment | undefined;
-  /** See SegmentHeader. */
-  #seal = 0;
+  readonly #current: SegmentFile;
   #chunk: Chunk | undefined;
   /** The large entries of the turn, which lie outside the tail; with the body where that lies in one buffer. */
   #outside: (Write & { readonly body?: Buffer | undefined })[] = [];
@@ -103,12 +99,12 @@ export class LogWriter {
   #written: SlotLog[] = [];
   /** The durable place that the log itself says. */
   #recordedDurable: LogPlace = { segment: 0, offset: 0 };
-  #mustCutBack = false;
 
   constructor(options: WriterOptions, deps: WriterDeps) {
     this.segmentBytes = options.segmentBytes;
     this.#options = options;
     this.#deps = deps;
+    this.#current = new SegmentFile(options.directory, deps);
   }
 
   /** Opens a new segment behind those that recovery found. Appending comes after it. */
@@ -251,13 +247,13 @@ export class LogWriter {
       return [];
     }
     try {
-      this.#cutBack();
+      this.#current.cutBack();
       if (this.#outside.length > 0) this.#writeWithOutside();
       else for (const chunk of this.#deps.tail.chunks) if (chunk.writtenBytes < chunk.length) this.#writeChunk(chunk);
     } catch (thrown) {
       this.#undo(thrown);
     }
-    const segment = this.#segment as Segment;
+    const { segment } = this.#current;
     const chunk = this.#chunk as Chunk;
     for (const written of this.#deps.tail.chunks) written.writtenBytes = written.length;
     segment.sizeBytes = chunk.baseOffset + chunk.length;
@@ -354,7 +350,7 @@ export class LogWriter {
   #room(sizeBytes: number): Chunk {
     if (this.#turnRecordCount === 0 && isBehind(this.#deps.syncer.durable, this.#recordedDurable)) {
       this.#recordedDurable = this.#deps.syncer.durable;
-      const body = encodeDurable(this.#recordedDurable, this.#seal);
+      const body = encodeDurable(this.#recordedDurable, this.#current.seal);
       const chunk = this.#chunkFor(RECORD_HEADER_BYTES + body.length);
       chunk.length += frameRecord(body).copy(chunk.buf, chunk.length);
       this.#turnRecordCount++;
@@ -365,8 +361,7 @@ export class LogWriter {
   #chunkFor(sizeBytes: number): Chunk {
     const chunk = this.#chunk;
     if (chunk !== undefined && chunk.length + sizeBytes <= chunk.buf.length) return chunk;
-    const segment = chunk?.segment ?? this.#segment;
-    assert(segment !== undefined, "the log is started before it is appended to");
+    const segment = chunk?.segment ?? this.#current.segment;
     const baseOffset = chunk === undefined ? segment.sizeBytes : chunk.baseOffset + chunk.length;
     this.#chunk = this.#deps.tail.open(segment, baseOffset, sizeBytes);
     return this.#chunk;
@@ -374,7 +369,7 @@ export class LogWriter {
 
   #writeChunk(chunk: Chunk): void {
     const range = { start: chunk.writtenBytes, end: chunk.length };
-    (this.#file as LogFile).write(chunk.buf, range, chunk.baseOffset + chunk.writtenBytes);
+    this.#current.file.write(chunk.buf, range, chunk.baseOffset + chunk.writtenBytes);
   }
 
   /** Writes the turn's chunks and the records between them, in the order of the file. */
@@ -386,7 +381,7 @@ export class LogWriter {
     }
     writes.sort((a, b) => a.segment.firstSequence - b.segment.firstSequence || a.offset - b.offset);
     for (let { segment, offset, pieces } of writes) {
-      const file = segment === next?.segment ? next.staged.file : (this.#file as LogFile);
+      const file = segment === next?.segment ? next.staged.file : this.#current.file;
       for (const piece of pieces) {
         file.write(piece, { start: 0, end: piece.length }, offset);
         offset += piece.length;
@@ -395,7 +390,7 @@ export class LogWriter {
     if (next !== undefined) {
       this.#deps.files.rename(next.staged.path, next.segment.path);
       this.#next = undefined;
-      Object.assign(this.#segment as Segment, next.before);
+      Object.assign(this.#current.segment, next.before);
       this.#enter(next, next.staged.file);
     }
     // A follower executes the entry next, and need not read it back.
@@ -408,31 +403,20 @@ export class LogWriter {
     this.#outside = [];
     this.#deps.tail.dropUnwritten();
     const last = this.#deps.tail.chunks.at(-1);
-    const isAtEnd = last && last.segment === this.#segment && last.baseOffset + last.length === last.segment.sizeBytes;
+    const isAtEnd =
+      last && last.segment === this.#current.segment && last.baseOffset + last.length === last.segment.sizeBytes;
     this.#chunk = isAtEnd ? last : undefined;
     for (const log of this.#touched) log.restore();
     this.#recordedDurable = { segment: 0, offset: 0 };
-    this.#mustCutBack = true;
-    try {
-      this.#cutBack();
-    } catch {
-      // Tried again before the next write, which is refused until it succeeds.
-    }
+    this.#current.discardFailedWrite();
     this.#turnRecordCount = 0;
-    const path = (this.#segment as Segment).path;
+    const { path } = this.#current.segment;
     const isFull = codeOf(cause) === "ENOSPC" || codeOf(cause) === "EDQUOT";
     throw new OperatingError(
       isFull ? "BinlogFull" : "BinlogWriteFailed",
       `${path}: ${messageOf(cause)}; the writes of this moment were refused and undone${isFull ? ", make room on the disk" : ""}`,
       { data: { path }, cause },
     );
-  }
-
-  /** Takes what a failed write may have left out of the file. */
-  #cutBack(): void {
-    if (!this.#mustCutBack) return;
-    (this.#file as LogFile).truncate((this.#segment as Segment).sizeBytes);
-    this.#mustCutBack = false;
   }
 
   #roll(full: Segment): void {
@@ -449,33 +433,15 @@ export class LogWriter {
   }
 
   #openSegment(firstSequence: number): void {
-    const { files, syncer } = this.#deps;
     const start = this.#startOf(firstSequence);
-    const { path, sizeBytes } = start.segment;
-    const file = files.open(path, "create");
-    try {
-      file.write(start.bytes, { start: 0, end: sizeBytes }, 0);
-    } catch (thrown) {
-      file.close();
-      files.remove(path);
-      throw thrown;
-    }
+    this.#enter(start, this.#current.create(start));
     this.#chunk = undefined;
-    this.#enter(start, file);
-    syncer.afterWrite(sizeBytes);
+    this.#deps.syncer.afterWrite(start.segment.sizeBytes);
   }
 
-  /** From now on the log is written to this segment. */
-  #enter({ segment, seal, durable }: SegmentStart, file: LogFile): void {
-    const { files, index, syncer } = this.#deps;
-    this.#file = file;
-    this.#seal = seal;
-    this.#segment = segment;
-    this.#recordedDurable = durable;
-    index.addSegment(segment);
-    const path = this.#options.directory;
-    const directory = { syncNow: () => files.syncDirectory(path), sync: () => files.syncDirectoryInBackground(path) };
-    syncer.startFile(segment.firstSequence, segment.path, { file, directory });
+  #enter(start: SegmentStart, file: LogFile): void {
+    this.#recordedDurable = start.durable;
+    this.#current.enter(start, file);
   }
 }
 
