@@ -130,6 +130,11 @@ export class EtcdMembersGround {
     await this.allHealthy();
   }
 
+  /** A paused member stands still, and has to catch up afterwards. */
+  setPaused(name: string, isPaused: boolean): void {
+    this.#member(name).child?.kill(isPaused ? "SIGSTOP" : "SIGCONT");
+  }
+
   /** As a power failure ends it. */
   async kill(name: string): Promise<void> {
     const { child } = this.#member(name);

@@ -11,6 +11,7 @@ import type { StoreMember, StoreMembers } from "./store-members.ts";
 
 /** Some gigabytes are copied. */
 const UPKEEP_TIMEOUT_MS = 60_000;
+const COMPACTED = /revision has been compacted/i;
 
 export class EtcdMembers implements StoreMembers {
   readonly #target: Omit<EtcdTarget, "credentials">;
@@ -56,15 +57,23 @@ export class EtcdMembers implements StoreMembers {
   }
 
   async makeRoom(): Promise<number> {
-    const { header } = await this.#call((client) => client.maintenance.status());
-    const compact = { revision: header.revision, physical: true };
-    await this.#call((client) => client.kv.compact(compact, this.#slowly()), /revision has been compacted/i);
+    const { members, revision } = await this.#call(async (client) => {
+      // A status says only what this member has applied, so the linearizable list first makes it catch up.
+      const { members } = await client.cluster.memberList({ linearizable: true });
+      return { members, revision: (await client.maintenance.status()).header.revision };
+    });
+    const compact = (client: Etcd3) => client.kv.compact({ revision, physical: true }, this.#slowly());
+    await this.#call(compact, COMPACTED);
     const sizes: number[] = [];
     // One after the other: a member answers nobody meanwhile.
-    for (const { clientUrls } of await this.list()) {
+    for (const { clientUrls } of members.map(toMember)) {
       if (clientUrls.length === 0) continue;
       try {
         const use = this.#ask(clientUrls, async (client) => {
+          // Defragmenting frees only what this member has compacted. Asked again, it answers once it has done so.
+          await compact(client).catch((error: unknown) => {
+            if (!COMPACTED.test(messageOf(error))) throw error;
+          });
           await client.maintenance.defragment(this.#slowly());
           return await client.maintenance.status();
         });

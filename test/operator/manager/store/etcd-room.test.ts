@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { EtcdMembers } from "../../../../operator/manager/store/etcd-members.ts";
 import { EtcdMetadataStore } from "../../../../operator/manager/store/etcd-store.ts";
-import { hasEtcd } from "../../../support/etcd.ts";
+import { askEtcd, hasEtcd } from "../../../support/etcd.ts";
 import { EtcdMembersGround } from "../../../support/etcd-members.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -54,6 +54,30 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
     // The first call may still go to the member that is away.
     await waitFor(() => put("/same").then(() => true), { what: "a write to be taken" });
   }, 60_000);
+
+  // The member m-0 is the one that is asked first, and m-1 is one of the others.
+  test.each([0, 1])(
+    "gets room in every member while m-%i lags behind",
+    async (late) => {
+      await store.close();
+      store = new EtcdMetadataStore({ endpoints: ground.endpoints.toSpliced(late, 1) }, clock);
+      ground.setPaused(`m-${late}`, true);
+      await waitFor(() => put("/same").then(() => true), { timeoutMs: 30_000, what: "the others to have a leader" });
+      await fill(() => "/same");
+      for (let i = 0; i < 300; i++) await store.commit({ compares: [], writes: [{ kind: "delete", key: "/none" }] });
+      const making = members.makeRoom();
+      ground.setPaused(`m-${late}`, false);
+      await making;
+      for (const endpoint of ground.endpoints) {
+        // A read waits until this member has all that the others have.
+        const ask = (path: string, body: unknown) => waitFor(() => askEtcd(endpoint + path, { body }), { what: path });
+        await ask("/v3/kv/range", { key: btoa("/none") });
+        const { dbSize } = JSON.parse(await ask("/v3/maintenance/status", {}));
+        expect(Number(dbSize), endpoint).toBeLessThan(QUOTA_BYTES / 2);
+      }
+    },
+    60_000,
+  );
 
   test("by what it keeps says so again with the next write, and heals when that is less", async () => {
     await fill((i) => `/key/${i}`);
