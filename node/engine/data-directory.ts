@@ -4,10 +4,10 @@
  *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
  *   lock            the process that uses the directory: its pid and start time
  *   crash-check     how far its files were read since a process on it was killed (crash-check.ts)
- *   protected       the mark of data that a node without managers began in protected mode (standalone-access.ts)
+ *   protected       the mark of data that a node without managers began, to which protected mode applies (standalone-access.ts)
  *   reserve         room for when the disk is full (shard/disk-reserve.ts)
  *   database/  binlog/  lost-writes/  topology.json  notifications.json
- *   retired-<node id>/   what a retired id left: all of the above but lock, protected and reserve, and
+ *   retired-<node id>/   what a retired id left: the identity, all of the line above, and
  *     set-aside            the mark of it, for people and for who starts on it
  *
  * Invariants: identity.json is there, durably, before anything else is; it changes twice, when the node joins its

@@ -73,12 +73,37 @@ export type BinlogSyncProbe = ValueOf<typeof binlogSyncProbeCodec>;
 export const binlogSyncProbeAskCodec = record({ firstIndex: U64, lastIndex: U64 });
 export type BinlogSyncProbeAsk = ValueOf<typeof binlogSyncProbeAskCodec>;
 
-const STREAM_ACK = record({ stream: U32, appendedIndex: U64, durableIndex: U64 });
-export type StreamAck = ValueOf<typeof STREAM_ACK>;
+export interface StreamAck {
+  readonly stream: number;
+  readonly appendedIndex: number;
+  readonly durableIndex: number;
+}
 
 /** Of all streams of a link whose position moved in a turn. */
-export const binlogSyncAckCodec = record({ streams: list(STREAM_ACK) });
-export type BinlogSyncAck = ValueOf<typeof binlogSyncAckCodec>;
+export interface BinlogSyncAck {
+  readonly streams: readonly StreamAck[];
+}
+
+const STREAM_ACK_BYTES = 20;
+
+export const binlogSyncAckCodec: MessageCodec<BinlogSyncAck> = {
+  write(out, m) {
+    out.varint(m.streams.length);
+    for (const ack of m.streams) {
+      out.u32(ack.stream);
+      out.u64(ack.appendedIndex);
+      out.u64(ack.durableIndex);
+    }
+  },
+  read(input) {
+    const count = input.count(STREAM_ACK_BYTES);
+    const streams: StreamAck[] = [];
+    for (let i = 0; i < count; i++) {
+      streams.push({ stream: input.u32(), appendedIndex: input.u64(), durableIndex: input.u64() });
+    }
+    return { streams };
+  },
+};
 
 const REFUSALS = ["notLeader", "olderTerm", "unknownReplica", "noSuchSlot", "stopping", "behind", "ahead"] as const;
 export type SyncRefusalCode = (typeof REFUSALS)[number];

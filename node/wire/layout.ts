@@ -1,7 +1,8 @@
 /**
  * Describes a payload once, as its fields in their order (docs/formats/peer-wire.md defines the kinds of fields). The
  * writer, the reader, the type and the check of each count follow from that description.
- * A layout costs an indirect call for each field, so the messages that carry commands or entries have codecs of their own.
+ * A record costs some 70 ns more for each field than code written for it. So the messages that come with every command
+ * (forwards, entries, their acknowledgements, publications) have codecs of their own.
  *
  * Example: `record({ table: U32, slots: list(U16) })` writes slot 3 of table 1 as `00 00 00 01  01  00 03`.
  */

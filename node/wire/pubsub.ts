@@ -5,19 +5,8 @@
  * `m` published to `c`, which the pattern `*` matches = `00 00 00 01  00  01 63  01 6d  01  01 2a`.
  */
 
-import {
-  BOOLEAN,
-  BYTES,
-  LATIN1,
-  type Layout,
-  list,
-  oneOf,
-  record,
-  U32,
-  untilEnd,
-  VARINT,
-  type ValueOf,
-} from "./layout.ts";
+import { BOOLEAN, LATIN1, type Layout, list, oneOf, record, U32, untilEnd, VARINT, type ValueOf } from "./layout.ts";
+import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 
 /** By their numbers. */
@@ -47,14 +36,40 @@ export type Interest = ValueOf<typeof INTEREST>;
 
 export const interestsCodec = untilEnd(INTEREST);
 
-const PUBLICATION = record({
-  table: U32,
-  isSharded: BOOLEAN,
-  channel: BYTES,
-  message: BYTES,
+export interface SentPublication {
+  readonly table: number;
+  readonly isSharded: boolean;
+  readonly channel: Buffer;
+  readonly message: Buffer;
   /** Those of the receiver's patterns that match the channel. */
-  patterns: list(NAME),
-});
-export type SentPublication = ValueOf<typeof PUBLICATION>;
+  readonly patterns: readonly string[];
+}
 
-export const publicationsCodec = untilEnd(PUBLICATION);
+const PATTERNS = list(NAME);
+
+export const publicationsCodec: MessageCodec<readonly SentPublication[]> = {
+  write(out, publications) {
+    for (const { table, isSharded, channel, message, patterns } of publications) {
+      out.u32(table);
+      BOOLEAN.write(out, isSharded);
+      out.bytes(channel, 0, channel.length);
+      out.bytes(message, 0, message.length);
+      PATTERNS.write(out, patterns);
+    }
+  },
+  read(input) {
+    const publications: SentPublication[] = [];
+    while (input.remaining > 0) {
+      const table = input.u32();
+      const isSharded = BOOLEAN.read(input);
+      publications.push({
+        table,
+        isSharded,
+        channel: input.bytes(),
+        message: input.bytes(),
+        patterns: PATTERNS.read(input),
+      });
+    }
+    return publications;
+  },
+};
