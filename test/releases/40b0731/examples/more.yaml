@@ -1,0 +1,29 @@
+# What `pika apply -f examples/more.yaml` makes of the quickstart cluster: a fourth node and a third table.
+apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata:
+  name: demo
+spec:
+  nodes:
+    replicas: 4
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata:
+  name: default
+spec:
+  clusterRef:
+    name: demo
+  tableName: default
+  leaders: Together
+---
+# A small table: one slot, with a replica on three nodes.
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata:
+  name: sessions
+spec:
+  clusterRef:
+    name: demo
+  slots: 1
+  replicas: 3

@@ -1,0 +1,41 @@
+# A three-node cluster with two tables. On this machine:  bin/pika up -f examples/quickstart.yaml
+apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata:
+  name: demo
+spec:
+  nodes:
+    replicas: 3
+---
+# What a connection without AUTH uses. For a second cluster in the same namespace, this object needs another metadata.name.
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata:
+  name: default
+spec:
+  clusterRef:
+    name: demo
+  tableName: default
+  # One node leads all slots, so transactions and scripts take any keys, as in one Redis.
+  leaders: Together
+---
+# An isolated keyspace with a password, whose slots lead on all nodes:  redis-cli --user orders --pass quick-start-only
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata:
+  name: orders
+spec:
+  clusterRef:
+    name: demo
+  slots: 16
+  replicas: 2
+  passwordSecretRef:
+    name: orders-password
+    key: password
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: orders-password
+stringData:
+  password: quick-start-only
