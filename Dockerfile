@@ -1,16 +1,17 @@
-# One image for operator, managers and nodes; nobody but Node and the program is in it, and it runs as nobody in
-# particular over a read-only root. test/kube/image-layout.ts says the same layout, and a test compares both.
+# One image for the operator, managers and nodes. It contains only Node and the program. It runs with a read-only root
+# and under any user ID, as OpenShift requires. test/kube/image-layout.ts describes the same layout, and a test compares both.
 #
-#   docker build -t pika:0.2.0 .
-#   docker build -t pika:0.2.0 --build-arg BASE_IMAGE=registry.example/base:1 .
+#   docker build -t pika:0.3.0 .
+#   docker build -t pika:0.3.0 --build-arg BASE_IMAGE=registry.example/base:1 .
 #
-# The base needs glibc, no older than the build image's, and nothing else: Node's other libraries are copied in.
+# The base image needs only a glibc that is at least as new as the build image's. Node's other libraries are copied in.
 ARG BUILD_IMAGE=docker.io/library/node:26-bookworm-slim
 ARG BASE_IMAGE=gcr.io/distroless/base-debian12:nonroot
 
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
+COPY bin/install-rocksdb.mjs bin/
 RUN npm ci --no-audit --no-fund --loglevel=error && test -x node_modules/node/bin/node
 COPY tsconfig.json rolldown.config.ts ./
 COPY bin bin
@@ -30,7 +31,7 @@ RUN set -eu; \
     rm -rf node_modules/node node_modules/node-bin-* node_modules/@types node_modules/.bin node_modules/.package-lock.json; \
     cp -R node_modules /image/app/
 
-# Behind a port mapping no client comes from the node's own machine, so protected mode would refuse all of them.
+# Behind a port mapping no client connects from loopback, so protected mode would refuse every client.
 FROM ${BASE_IMAGE}
 COPY --from=build /image/ /
 ENV PATH=/usr/local/bin:/usr/bin:/bin \
@@ -38,6 +39,7 @@ ENV PATH=/usr/local/bin:/usr/bin:/bin \
     MALLOC_ARENA_MAX=2 \
     MALLOC_MMAP_THRESHOLD_=131072 \
     MALLOC_TRIM_THRESHOLD_=131072 \
+    UV_THREADPOOL_SIZE=32 \
     PIKA_PROTECTED_MODE=false
 WORKDIR /
 USER 65532:65532

@@ -41,7 +41,7 @@ redis-tools: install
 	@test/support/install-tools.sh
 
 .PHONY: kube-tools
-kube-tools: install ## install and build, once a machine, what the test cluster runs (needs root and Go)
+kube-tools: install ## install and build, once a machine, what the test cluster runs (needs root, Go and micromamba)
 	@test/kube/install-tools.sh
 	$(NODE) test/kube/build-tools.ts
 

@@ -19,8 +19,8 @@ export function buildInto(folder: string): BuildOptions {
   return {
     cwd: ROOT,
     platform: "node",
-    // The HTTP thread's program is found by its name, beside the file that starts it.
-    input: ["bin/pika-start.ts", "node/status/http-worker.ts"],
+    // A thread's program is found by its name, beside the file that starts it.
+    input: ["bin/pika-start.ts", "node/status/http-worker.ts", "node/engine/rocksdb/rocksdb-worker.ts"],
     external: (id, importer) => importer !== undefined && /^[^./]/.test(id),
     plugins: [packaging],
     output: {

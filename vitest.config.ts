@@ -19,7 +19,8 @@ const CLUSTER = "test/cluster/**/*.test.ts";
 const CLUSTER_MORE = "test/cluster/data.test.ts";
 
 /** And the ones that take minutes each: run by `make kube-long`. */
-const CLUSTER_LONG = "test/cluster/{certificates,client-load,external-etcd,faults,outages,refusals,rollout}.test.ts";
+const CLUSTER_LONG =
+  "test/cluster/{certificates,client-load,external-etcd,faults,operator-machine,outages,refusals,rollout}.test.ts";
 
 /** A Kubernetes without nodes: these wait for it more than they work, so several files run at once. */
 const CONTROL_PLANE = "test/kube/**/*.test.ts";

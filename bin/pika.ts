@@ -9,6 +9,7 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SystemClock } from "../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
+import { installNameResolver } from "../node/base/lookup-hook.ts";
 import { type OptionTable, readOptions } from "../node/base/options.ts";
 import { measurePlace } from "../node/base/place.ts";
 import { memoryBudget } from "../node/limits/memory.ts";
@@ -21,6 +22,7 @@ import { connectManagers } from "../operator/connect-managers.ts";
 import { etcdMemberOptions } from "../operator/etcd-member-options.ts";
 import { managerOptions } from "../operator/manager-options.ts";
 import { operatorOptions } from "../operator/operator-options.ts";
+import { PROCESS_SUMMARIES } from "../operator/process-summaries.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const USAGE_ERROR = 2;
@@ -106,7 +108,7 @@ async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promis
     processes: [
       {
         name: "manager",
-        summary: "run one manager of a cluster",
+        summary: PROCESS_SUMMARIES.manager,
         options: managerOptions,
         run: async (layers, signal) => {
           const { runManager } = await import("../operator/manager-process.ts");
@@ -116,19 +118,20 @@ async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promis
       },
       {
         name: "node",
-        summary: "run one node of a cluster, or, without managers, one on its own",
+        summary: PROCESS_SUMMARIES.node,
         options: optionsHere(),
         run: async (layers, signal) => {
           const { runNode } = await import("../node/program/run-node.ts");
           const { tuneProcess } = await import("../node/program/process-tuning.ts");
           const options = readOptions(nodeOptions, layers);
           tuneProcess(new SystemClock(), options.memoryBytes || measurePlace().memoryBytes);
-          await runNode(options, { signal, programVersion: version });
+          const poolThreads = Number.parseInt(environment.UV_THREADPOOL_SIZE ?? "", 10) || undefined;
+          await runNode(options, { signal, programVersion: version, poolThreads });
         },
       },
       {
         name: "etcd-member",
-        summary: "run before a member of a cluster's etcd: how it starts, and its exchange where its volume was lost",
+        summary: PROCESS_SUMMARIES["etcd-member"],
         options: etcdMemberOptions,
         endsByItself: true,
         run: async (layers, signal) => {
@@ -138,7 +141,7 @@ async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promis
       },
       {
         name: "operator",
-        summary: "run the operator: PikaClusters and PikaTables of a Kubernetes become true",
+        summary: PROCESS_SUMMARIES.operator,
         options: operatorOptions,
         run: async (layers, signal) => {
           const { runOperator } = await import("../operator/operator-process.ts");
@@ -184,6 +187,7 @@ function endWithoutOutput(error: Error): void {
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   process.stdout.on("error", endWithoutOutput);
+  installNameResolver(clock);
   try {
     await main(signal, environment);
     process.exitCode ??= 0;

@@ -1,6 +1,6 @@
 /**
  * The launcher and the image start Node with settings for 512 MiB and more. Neither V8 nor the allocator can change them
- * later, and the image has no shell that could choose. So a process with less memory starts anew with those given here.
+ * later, and the image has no shell that could choose. So a process with less memory restarts itself with those given here.
  */
 
 const SMALL_BELOW_BYTES = 512 * 1024 * 1024;

@@ -1,6 +1,7 @@
-# A cluster whose metadata is in an etcd that somebody else runs; several clusters may share it, each under its prefix.
-# The authority's certificate, and a client certificate where the etcd asks for one:
+# A cluster that stores its metadata in an existing etcd. Several clusters can share one etcd, each under its own prefix.
+# The Secret etcd-tls holds the CA, and a client certificate if etcd requires one.
 #   kubectl create secret generic etcd-tls --from-file=ca.crt --from-file=tls.crt --from-file=tls.key
+#   kubectl create secret generic default-password --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl apply -f examples/external-etcd.yaml
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
@@ -15,11 +16,11 @@ spec:
         - https://etcd-0.example.com:2379
         - https://etcd-1.example.com:2379
         - https://etcd-2.example.com:2379
-      # It can never change: all that the cluster knows of itself is under it.
+      # The prefix cannot be changed later.
       prefix: /pika/team-a/shared
       tlsSecretRef:
         name: etcd-tls
-      # Only where the etcd has users (it refuses a login otherwise): one that may read and write below the prefix.
+      # Set this only if etcd has authentication enabled. The user needs read and write access to the prefix.
       #   kubectl create secret generic etcd-login --from-literal=username=pika --from-literal=password=…
       # authSecretRef:
       #   name: etcd-login
@@ -33,3 +34,6 @@ spec:
     name: shared
   tableName: default
   leaders: Together
+  passwordSecretRef:
+    name: default-password
+    key: password

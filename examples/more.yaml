@@ -1,4 +1,5 @@
-# What `pika apply -f examples/more.yaml` makes of the quickstart cluster: a fourth node and a third table.
+# `pika apply -f examples/more.yaml` adds a fourth node and a third table to the quickstart cluster.
+# It is for a trial only: these tables have no password.
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata:

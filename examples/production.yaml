@@ -1,5 +1,7 @@
-# A cluster to rely on: no two nodes, no two managers and no two members of etcd on one Kubernetes node, memory reserved,
-# clients from two namespaces only, and volumes that outlive everything. It needs as many Kubernetes nodes as it has nodes.
+# A production cluster. Pods of the same role run on different machines, memory is reserved, every table has a password,
+# only two namespaces may connect, and volumes are never deleted. It needs one machine for each of its six nodes.
+#   kubectl create secret generic default-password -n production --from-literal=password="$(openssl rand -hex 24)"
+#   kubectl create secret generic orders-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl apply -n production -f examples/production.yaml
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
@@ -10,11 +12,11 @@ spec:
     replicas: 6
     storage:
       size: 200Gi
-      # A class whose volumes can grow (allowVolumeExpansion) and that binds where the pod runs (WaitForFirstConsumer).
+      # Choose a class with allowVolumeExpansion: true and volumeBindingMode: WaitForFirstConsumer.
       storageClassName: fast
       onScaleIn: Retain
     config:
-      # A third of the memory: indexes, buffers of clients and the page cache need the rest.
+      # A third of the memory. Indexes, client buffers and the page cache need the rest.
       cacheBytes: 4Gi
       fsync: everysec
       maxClients: 20000
@@ -22,7 +24,7 @@ spec:
       resources:
         requests: {cpu: "2", memory: 12Gi}
         limits: {memory: 12Gi}
-      # In place of the operator's own, which requires none of this. Zones stay a preference.
+      # This replaces the default affinity, which only prefers different machines. Different zones remain a preference.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -74,8 +76,7 @@ spec:
                   labelSelector:
                     matchLabels: {pika.io/cluster: main, app.kubernetes.io/component: etcd}
   update:
-    # An update waits, and says so, where no other replica keeps up the slots of the node that is next. Otherwise the
-    # node hands over what it leads before it stops.
+    # A rolling update waits, with the reason RestartUnsafe, if no other replica could serve the slots of the next node.
     allowInterruption: false
   networkPolicy:
     clients:
@@ -84,8 +85,8 @@ spec:
             - {key: kubernetes.io/metadata.name, operator: In, values: [shop, search]}
   deletionPolicy: Retain
 ---
-# What a connection without AUTH uses. Three replicas: the data are still there when one is lost while another is updated.
-# A follower takes over from a leader that fails, and may lack its last writes.
+# The table of clients that send a password without a user name. With three replicas, the data survives the loss of one
+# while another restarts. A failover can lose the last writes.
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:
@@ -94,12 +95,16 @@ spec:
   clusterRef:
     name: main
   tableName: default
-  # Transactions and scripts take any keys, as in one Redis. Spread uses all nodes, for a table that outgrows one.
+  # Transactions and scripts can use any keys, as in one Redis. Choose Spread for a table that outgrows one node.
   leaders: Together
   slots: 256
   replicas: 3
+  passwordSecretRef:
+    name: default-password
+    key: password
+  connectionSecret: default-connection
 ---
-# An application's own keyspace:   redis-cli --user orders --pass …
+# A separate keyspace for one application:   redis-cli --user orders --pass …
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:
@@ -109,11 +114,11 @@ spec:
     name: main
   slots: 256
   replicas: 3
-  # A write is answered once a follower has it, too, so a failover loses none.
+  # A write is acknowledged only after a follower has it, so it survives the loss of the leader.
+  # To survive a power loss of several machines too, set spec.nodes.config.fsync of the cluster to always.
   minInSyncReplicas: 1
-  # kubectl create secret generic orders-password -n production --from-literal=password=…
   passwordSecretRef:
     name: orders-password
     key: password
-  # A Secret that the operator keeps for the application: host, port, username, password and uri.
+  # The operator maintains this Secret for the application, with host, port, username, password and url.
   connectionSecret: orders-connection

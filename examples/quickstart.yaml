@@ -1,4 +1,5 @@
 # A three-node cluster with two tables. On this machine:  bin/pika up -f examples/quickstart.yaml
+# It is for a trial only: `default` has no password, and the password of `orders` is public. See production.yaml.
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata:
@@ -7,7 +8,7 @@ spec:
   nodes:
     replicas: 3
 ---
-# What a connection without AUTH uses. For a second cluster in the same namespace, this object needs another metadata.name.
+# The table of connections without AUTH. For a second cluster in the same namespace, change metadata.name.
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:
@@ -16,10 +17,10 @@ spec:
   clusterRef:
     name: demo
   tableName: default
-  # One node leads all slots, so transactions and scripts take any keys, as in one Redis.
+  # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.
   leaders: Together
 ---
-# An isolated keyspace with a password, whose slots lead on all nodes:  redis-cli --user orders --pass quick-start-only
+# A separate keyspace with a password. Its leaders are spread over all nodes:  redis-cli --user orders --pass quick-start-only
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:

@@ -1,6 +1,7 @@
-# Nodes in three zones: a slot's replicas are spread over them, so that its data survive the loss of a zone. Slots that were
-# led there are taken over by followers in the other zones. Each zone has a StatefulSet of its own; new nodes go to the
-# zone with the fewest.   kubectl apply -f examples/three-zones.yaml
+# Nodes in three zones. A slot's replicas are in different zones, so its data survives the loss of a zone, and followers in
+# the other zones take over. Each zone has its own StatefulSet. A new node goes to the zone with the fewest nodes.
+#   kubectl create secret generic default-password --from-literal=password="$(openssl rand -hex 24)"
+#   kubectl apply -f examples/three-zones.yaml
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata:
@@ -15,7 +16,7 @@ spec:
       - name: c
     storage:
       size: 20Gi
-  # Managers and etcd are spread, too: a majority of each outlives a zone.
+  # Managers and etcd are spread too, so that a majority of each survives the loss of a zone.
   manager:
     replicas: 3
     podTemplate:
@@ -44,7 +45,10 @@ spec:
   clusterRef:
     name: zoned
   tableName: default
-  # Transactions and scripts take any keys, as in one Redis. Spread uses all nodes, for a table that outgrows one.
+  # Transactions and scripts can use any keys, as in one Redis. Choose Spread for a table that outgrows one node.
   leaders: Together
   slots: 128
   replicas: 3
+  passwordSecretRef:
+    name: default-password
+    key: password

@@ -19,7 +19,9 @@ import type { Logger } from "./base/log.ts";
 import type { Prng } from "./base/prng.ts";
 import { Binlog } from "./binlog/binlog.ts";
 import type { FileSystem } from "./binlog/file-system.ts";
+import { isBehind } from "./binlog/local-record.ts";
 import { prepareLogDirectory } from "./binlog/staging.ts";
+import { SyncMark } from "./binlog/sync-mark.ts";
 import type { FsyncPolicy } from "./binlog/syncer.ts";
 import type { Command } from "./commands/command.ts";
 import { Engine } from "./engine/engine.ts";
@@ -38,6 +40,7 @@ import type { SlotCopies } from "./shard/slot-replica.ts";
 import { replayAtStart } from "./shard/start-replay.ts";
 import { TurnLogGate } from "./shard/turn-log-gate.ts";
 
+const UNWRITABLE = "MISCONF this node's database is damaged and accepts no writes: see its log";
 const GIB = 1024 * 1024 * 1024;
 /** Recovery reads at most about this much log. */
 const DEFAULT_PINNED_LOG_BYTES = GIB / 2;
@@ -47,7 +50,11 @@ export interface DataPlaneOptions {
   readonly paths: { readonly root: string; readonly binlog: string; readonly lostWrites: string };
   readonly identity: { readonly cluster: ClusterId; readonly node: NodeId };
   readonly fsync: FsyncPolicy;
+  /** See base/boot-id.ts. Absent on a node without peers, which keeps no sync mark. */
+  readonly bootId?: string | undefined;
   readonly cacheBytes: number;
+  /** The size of libuv's thread pool. */
+  readonly poolThreads?: number | undefined;
   readonly segmentBytes?: number;
   readonly followerLogBytes?: number;
   readonly copyLogBytes?: number;
@@ -75,6 +82,11 @@ export interface DataPlaneDeps {
   /** The command registry. */
   readonly resolve: (argv: Argv) => Command<never> | string;
   readonly logger: Logger;
+  /**
+   * Is told of damage that the binlog's readers find. If it is given, damage that a command meets fails only that command,
+   * and a database that takes no writes because of damage makes the node refuse them.
+   */
+  readonly onDamage?: (error: unknown) => void;
   /** Ends the process at once: nothing that is not durable may be promised any more. */
   readonly fatal: (error: unknown) => void;
 }
@@ -90,6 +102,8 @@ export class DataPlane implements Service {
   readonly engine: Engine;
   /** Entries set aside since the start: what this node had taken and a new leader never had. */
   lostEntryCount = 0;
+  /** Set once the log is recovered, if there is a boot id. */
+  syncMark: SyncMark | undefined;
   readonly #options: DataPlaneOptions;
   readonly #deps: DataPlaneDeps;
   readonly #gate = new TurnLogGate();
@@ -117,13 +131,14 @@ export class DataPlane implements Service {
         watermarkBytes: options.watermarkBytes,
         reserveLimitBytes: options.reserveLimitBytes ?? 0,
       },
-      { files, clock },
+      { files, clock, logger: deps.logger },
     );
-    this.engine = new Engine(engineOptions(options.cacheBytes), {
+    this.engine = new Engine(engineOptions(options.cacheBytes, options.poolThreads), {
       store,
       clock,
       log: this.#gate,
       fatal,
+      ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),
       ceilingOf: (space) => this.executors.find(space.table as TableId, space.slot)?.followersAcknowledged ?? Infinity,
       hasRoom: () => this.#room.makeRoom(),
     });
@@ -188,9 +203,14 @@ export class DataPlane implements Service {
 
   /** The fsync policy from now on. What was written under a weaker one is synced soon. */
   useFsync(policy: FsyncPolicy): void {
-    this.log.syncer.policy = policy;
+    const { syncer } = this.log;
+    if (policy !== "always") this.syncMark?.setSynced(false);
+    syncer.policy = policy;
+    const mark = () => {
+      if (syncer.policy === "always" && !isBehind(syncer.written, syncer.durable)) this.syncMark?.setSynced(true);
+    };
     // A failure has gone to `fatal`.
-    if (policy !== "no") this.log.syncer.sync().catch(() => undefined);
+    if (policy !== "no") syncer.sync().then(mark, () => undefined);
   }
 
   /** DEBUG SET-ACTIVE-EXPIRE: whether expired records are removed before someone asks for them. */
@@ -219,6 +239,7 @@ export class DataPlane implements Service {
     // Until a replica leads or follows, nobody knows which of its entries the others lack.
     for (const shard of shards.all()) if (hasPeers(shard.table, shard.slot)) shard.followersNeedFrom = 1;
     log.start();
+    this.#openSyncMark();
     await host.dropLeftovers();
     this.#room.start();
     this.engine.start();
@@ -256,8 +277,24 @@ export class DataPlane implements Service {
       // All is flushed: the next start has little to read.
       await this.#keeper?.keep();
     } finally {
-      await this.#log?.stop();
+      await this.#stopLog();
     }
+  }
+
+  #openSyncMark(): void {
+    const { bootId, paths, fsync } = this.#options;
+    if (bootId === undefined) return;
+    this.syncMark = new SyncMark({ directory: paths.root, bootId }, this.#deps);
+    // Recovery has synced what the last process wrote.
+    this.syncMark.setSynced(fsync === "always");
+  }
+
+  async #stopLog(): Promise<void> {
+    if (this.#log === undefined) return;
+    const { syncer } = this.#log;
+    const { written } = syncer;
+    await this.#log.stop();
+    if (!isBehind(written, syncer.durable)) this.syncMark?.setSynced(true);
   }
 
   #recoverLog(): Binlog {
@@ -278,7 +315,13 @@ export class DataPlane implements Service {
         storedSlots,
         ...(segmentBytes === undefined ? {} : { segmentBytes }),
       },
-      { files, clock, fatal, unstoredPositions: () => this.replicas.unstoredPositions() },
+      {
+        files,
+        clock,
+        fatal,
+        onDamage: this.#deps.onDamage,
+        unstoredPositions: () => this.replicas.unstoredPositions(),
+      },
     );
     this.#log = log;
     return log;
@@ -326,7 +369,7 @@ export class DataPlane implements Service {
         logger.warn(lost, `entries that the new leader never had ${fate}`);
       },
     });
-    shards.onLogFull = () => room.noteFull();
+    shards.onLogFailed = (errorCode) => room.noteFailedWrite(errorCode);
     engine.expirer.listeners.push(({ table, slot }, database, key) => {
       const shard = node.events.isOn ? shards.find(table as TableId, slot) : undefined;
       if (shard?.role === "leader") node.events.noteExpired(shard.table, database, key);

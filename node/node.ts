@@ -7,6 +7,8 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { present } from "./base/assert.ts";
+import { readBootId } from "./base/boot-id.ts";
 import { type Clock, SystemClock } from "./base/clock.ts";
 import { measureCoreWaitMs } from "./base/core-wait.ts";
 import { type Service, stopAll } from "./base/lifecycle.ts";
@@ -23,17 +25,12 @@ import { listPlaneParameters } from "./clients/parameters.ts";
 import { CommandRegistry, dataCommands } from "./commands/registry.ts";
 import { DataPlane } from "./data-plane.ts";
 import { DataDirectory } from "./engine/data-directory.ts";
-import { openTablesWithin } from "./engine/engine-options.ts";
-import { HeldFiles } from "./engine/held-files.ts";
-import { LevelStore } from "./engine/leveldb-store.ts";
 import { BufferSweeper } from "./limits/buffer-sweeper.ts";
 import { CollectionLog } from "./limits/collection-log.ts";
-import { DiskUse } from "./limits/disk-use.ts";
 import { collectInSteps, heapCollector } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
-import { DATABASE_FILES } from "./limits/open-files.ts";
-import { hashKeyOf } from "./member/known-topology.ts";
+import { hashKeyOf, holdsOnlyReplica } from "./member/known-topology.ts";
 import { Member } from "./member/member.ts";
 import { describeSelf, nameOf } from "./member/node-description.ts";
 import { readTopologyFile } from "./member/topology-file.ts";
@@ -57,11 +54,15 @@ import { HttpThread } from "./status/http-thread.ts";
 import { describeNode } from "./status/node-info.ts";
 import { observeNode } from "./status/node-metrics.ts";
 import { StartWait } from "./status/start-wait.ts";
+import { isDamage } from "./storage/damage-watch.ts";
+import { NodeStorage } from "./storage/node-storage.ts";
 
 /** Of a node on its own. */
 const NO_FOLLOWERS: FollowerProgressSource = { countFollowersAt: () => 0, onProgress: () => () => {} };
 /** Kept on the disk for when it is full: room to open the database, to flush and to compact. */
-const RESERVE_BYTES = 64 * 1024 * 1024;
+const LEAST_RESERVE_BYTES = 64 * 1024 * 1024;
+/** Opening the database writes two memtables to the disk. */
+const RESERVE_MEMTABLES = 3;
 
 export interface NodeDeps {
   /** Told to the managers; default "0.0.0". */
@@ -70,6 +71,10 @@ export interface NodeDeps {
   readonly onStop: (error: unknown) => void;
   /** Ends a start that is under way: it rejects with `Stopping` once all is stopped. */
   readonly signal?: AbortSignal;
+  /** The managers have refused to replace this node's damaged data, so it does not stop when it meets them. */
+  readonly keepsDamaged?: boolean;
+  /** The size of libuv's thread pool; default: libuv's. */
+  readonly poolThreads?: number | undefined;
   readonly clock?: Clock;
   readonly log?: Logger;
   /** Where it runs; default: what is measured. */
@@ -102,7 +107,7 @@ class PikaNode implements RunningNode {
   #member: Member | undefined;
   #server: ClientServer | undefined;
   #http: HttpThread | undefined;
-  #disk: DiskUse | undefined;
+  #storage: NodeStorage | undefined;
   #hasFailed = false;
   readonly #wait: StartWait;
 
@@ -214,7 +219,8 @@ class PikaNode implements RunningNode {
       showPeering: (isPeering) => this.#http?.set("isPeering", isPeering),
       plane: () => this.#plane,
       server: () => this.#server,
-      diskBytes: () => this.#disk?.sizeBytes ?? 0,
+      diskBytes: () => this.#storage?.diskBytes ?? 0,
+      storage: () => this.#storage?.report,
       hasFailed: () => this.#hasFailed,
       fatal: this.#fatal,
     });
@@ -241,7 +247,7 @@ class PikaNode implements RunningNode {
     cluster: ClusterId,
     topology: () => Topology | undefined,
   ): Promise<DataPlane> {
-    const { cacheBytes, writeBufferBytes, blockCacheBytes, indexBytes } = this.#limits.memory;
+    const { cacheBytes } = this.#limits.memory;
     const { fsync, segmentBytes, followerLogBytes, copyLogBytes, diskWatermarkBytes } = this.#options;
     const registry = new CommandRegistry<never>(dataCommands);
     const { node } = directory.identity;
@@ -251,16 +257,26 @@ class PikaNode implements RunningNode {
       collectAll: collectInSteps,
     });
     await this.#run(sweeper);
+    const storage = this.#createStorage(directory, topology, sweeper);
+    // A conversion holds the directory until it has ended, so it is awaited even when the node is told to stop.
+    const prepared = storage.prepare();
+    this.#parts.push({ start: async () => {}, stop: () => prepared.catch(() => undefined) });
+    await this.#wait.until(() => storage.progress, prepared);
     const plane = new DataPlane(
       {
         paths: { root: directory.path, binlog: directory.binlogPath, lostWrites: directory.lostWritesPath },
         identity: { cluster, node },
         fsync,
+        bootId: this.#member && readBootId(directory.path),
         cacheBytes,
+        poolThreads: this.#deps.poolThreads,
         segmentBytes,
         followerLogBytes,
         copyLogBytes,
-        reserveLimitBytes: RESERVE_BYTES,
+        reserveLimitBytes: Math.max(
+          LEAST_RESERVE_BYTES,
+          RESERVE_MEMTABLES * this.#limits.memory.rocks.writeBufferBytes,
+        ),
         ...(diskWatermarkBytes === 0 ? {} : { watermarkBytes: diskWatermarkBytes }),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => (topology()?.assignments.get(table)?.[slot]?.replicas.length ?? 0) > 1,
@@ -268,14 +284,8 @@ class PikaNode implements RunningNode {
       },
       {
         clock: this.#clock,
-        store: new LevelStore({
-          location: directory.databasePath,
-          writeBufferBytes,
-          blockCacheBytes,
-          maxOpenFiles: openTablesWithin(indexBytes),
-          onIterated: sweeper.noteEntries,
-          onAbandoned: sweeper.noteAbandoned,
-        }),
+        store: storage.store,
+        onDamage: storage.damage.report,
         files: new NodeFileSystem(),
         coreWaitMs: measureCoreWaitMs,
         seeds: new Prng(randomBytes(4).readUInt32LE()),
@@ -287,21 +297,40 @@ class PikaNode implements RunningNode {
     await this.#wait.until("its data to be recovered", this.#run(plane));
     directory.noteData();
     this.#plane = plane;
-    this.#disk = new DiskUse(directory.path, this.#clock, { openTables: openTablesWithin(indexBytes), log: this.#log });
-    await this.#run(this.#disk);
-    const tableDescriptors = this.#limits.openFiles.database - DATABASE_FILES;
-    await this.#run(new HeldFiles({ directory: directory.databasePath, tableDescriptors }, this.#clock));
+    plane.room.health.dataBytes = () => storage.diskBytes;
+    for (const keeper of storage.keepers(plane)) await this.#run(keeper);
     await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane }));
     return plane;
   }
 
+  #createStorage(directory: DataDirectory, topology: () => Topology | undefined, sweeper: BufferSweeper): NodeStorage {
+    const isMember = this.#member !== undefined;
+    const { signal, keepsDamaged = false, onStop } = this.#deps;
+    this.#storage = new NodeStorage(
+      { ...this.#options, limits: this.#limits, isMember },
+      {
+        directory,
+        clock: this.#clock,
+        log: this.#log,
+        sweeper,
+        signal,
+        level: () => topology()?.featureLevel ?? 1,
+        canBeReplaced: () => isMember && !keepsDamaged && !holdsOnlyReplica(topology(), directory.identity.node),
+        stop: onStop,
+      },
+    );
+    return this.#storage;
+  }
+
   #createServer(what: { plane: DataPlane; source: TopologySource; calls: Calls; isProtected?: boolean }): ClientServer {
     const { plane, source, calls } = what;
+    const storage = present(this.#storage, "the storage of a node that has a data plane");
     const { host, port, maxClients, idleSeconds, slowlogMicros } = this.#options;
     const { openFileLimit, openFiles: files, memory } = this.#limits;
     const openFiles = { limit: openFileLimit, clients: files.clients };
     const told = {
       plane,
+      storage,
       peering: this.#member?.peering,
       programVersion: this.#deps.programVersion ?? "0.0.0",
       topology: () => source.current(),
@@ -332,12 +361,18 @@ class PikaNode implements RunningNode {
           resetStatistics: () => plane.executors.resetKeyspace(),
           saveTarget: plane,
           onShutdown: () => this.#deps.onStop(undefined),
-          parameters: listPlaneParameters(plane, this.#options, this.#logSettings),
+          parameters: listPlaneParameters(plane, this.#options, { log: this.#logSettings, check: storage.check }),
         },
       },
     );
     this.#server = server;
-    observeNode(this.#metrics, { server, plane, peering: this.#member?.peering, isReady: () => this.#wait.isDone });
+    observeNode(this.#metrics, {
+      server,
+      plane,
+      storage,
+      peering: this.#member?.peering,
+      isReady: () => this.#wait.isDone,
+    });
     return server;
   }
 
@@ -368,7 +403,8 @@ class PikaNode implements RunningNode {
   }
 
   readonly #fatal = (error: unknown): void => {
-    this.#hasFailed = true;
+    // The other slots are whole, and can be handed over.
+    this.#hasFailed ||= !isDamage(error);
     this.#log.error({ error }, "the node cannot go on");
     this.#deps.onStop(error);
   };

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Clock } from "../node/base/clock.ts";
 import { readSecrets } from "../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../node/base/errors.ts";
+import { decodeText } from "../node/base/text-encoding.ts";
 import type { TlsMaterial } from "../node/base/tls-credentials.ts";
 import type { ManagerAccess } from "./cli/program.ts";
 import { ManagerClient } from "./manager/api/client.ts";
@@ -19,7 +20,7 @@ export function connectManagers(access: ManagerAccess, clock: Clock): ManagerCli
 function readTls({ innerTlsDir, caFile }: ManagerAccess): TlsMaterial | undefined {
   const read = (file: string): string => {
     try {
-      return readFileSync(file, "utf8");
+      return decodeText(readFileSync(file));
     } catch (error) {
       throw new OperatingError("CannotRead", `cannot read a certificate: ${messageOf(error)}`, { cause: error });
     }

@@ -88,7 +88,7 @@ export function readEnvironment(
     if (given.has(option) || OWN.test(option)) {
       ignored.push(`${variable} is ignored: the operator sets this itself`);
     } else if (FLAGS_ONLY.has(option)) {
-      ignored.push(`${variable} is ignored: etcd takes it from no configuration file`);
+      ignored.push(`${variable} is ignored: etcd's configuration file has no such setting`);
     } else {
       const [section, key] = PLACES[option] ?? [];
       if (section === undefined || key === undefined) settings[option] = readValue(option, text);

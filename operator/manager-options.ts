@@ -3,26 +3,30 @@
 import { LOG_LEVEL, type OptionTable } from "../node/base/options.ts";
 
 export const managerOptions = {
-  host: { kind: "text", default: "0.0.0.0", help: "address to listen on" },
+  host: { kind: "text", isHost: true, default: "0.0.0.0", help: "address to listen on; :: for IPv6 and IPv4" },
   port: { kind: "count", default: 9230, min: 0, max: 65_535, help: "port of the HTTP API" },
   metricsPort: {
     kind: "count",
     default: 0,
     min: 0,
     max: 65_535,
-    help: "port of metrics and health alone, always plain HTTP, for those who may not reach the API; 0: only with the API",
+    help: "separate plain HTTP port for metrics and health checks; 0 serves them only on the API port",
   },
-  announceUrl: { kind: "text", default: "", help: "what others call this manager by; default: host and port" },
+  announceUrl: {
+    kind: "text",
+    default: "",
+    help: "URL at which other processes reach this manager; by default built from --host and --port",
+  },
   etcd: { kind: "list", default: [], help: "endpoints of etcd, http://host:2379 or https://host:2379" },
-  etcdCaFile: { kind: "text", default: "", help: "PEM file of the authorities that etcd's certificate may be of" },
-  etcdCertFile: { kind: "text", default: "", help: "PEM file of the client certificate that etcd is shown" },
-  etcdKeyFile: { kind: "text", default: "", help: "PEM file of that certificate's key" },
-  etcdUser: { kind: "text", default: "", help: "user of etcd" },
+  etcdCaFile: { kind: "text", default: "", help: "PEM file with the CA certificates that verify etcd" },
+  etcdCertFile: { kind: "text", default: "", help: "PEM file with the client certificate for etcd" },
+  etcdKeyFile: { kind: "text", default: "", help: "PEM file with the private key of that certificate" },
+  etcdUser: { kind: "text", default: "", help: "user name for etcd" },
   etcdPasswordFile: { kind: "text", default: "", help: "file with that user's password" },
   etcdManaged: {
     kind: "flag",
     default: false,
-    help: "etcd is this cluster's own: its members are exchanged when their volumes are lost",
+    help: "etcd belongs to this cluster: replace a member when its volume is lost",
   },
   dataDir: { kind: "text", default: "", help: "directory of the embedded store, instead of etcd; one manager only" },
   prefix: {
@@ -31,18 +35,23 @@ export const managerOptions = {
     pattern: /^\/[\w./-]+$/,
     help: "prefix of all keys in the store",
   },
-  clusterId: { kind: "text", default: "", pattern: /^([0-9a-f]{32})?$/, help: "the cluster that must be in the store" },
+  clusterId: {
+    kind: "text",
+    default: "",
+    pattern: /^([0-9a-f]{32})?$/,
+    help: "id of the cluster that the store must already contain",
+  },
   newClusterId: {
     kind: "text",
     default: "",
     pattern: /^([0-9a-f]{32})?$/,
-    help: "the cluster that is made in a store that has none, and must be there otherwise",
+    help: "id of the cluster to create in an empty store; a store that is not empty must contain it",
   },
-  secretFile: { kind: "text", default: "", help: "file with the cluster's secrets, one a line, at most two" },
+  secretFile: { kind: "text", default: "", help: "file with the cluster's secrets, one per line, at most two" },
   innerTlsDir: {
     kind: "text",
     default: "",
-    help: "directory with ca.crt, tls.crt and tls.key: calls between processes of the cluster use TLS; none: plain HTTP",
+    help: "directory with ca.crt, tls.crt and tls.key: enables internal TLS; without it, calls use plain HTTP",
   },
   logLevel: LOG_LEVEL,
 } as const satisfies OptionTable;

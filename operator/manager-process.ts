@@ -14,6 +14,7 @@ import { createLogger, type Logger } from "../node/base/log.ts";
 import { Metrics } from "../node/base/metrics.ts";
 import type { OptionValues } from "../node/base/options.ts";
 import { Manager } from "./manager/manager.ts";
+import { watchMetadataFiles } from "./manager/store/embedded-check.ts";
 import { EmbeddedMetadataStore } from "./manager/store/embedded-store.ts";
 import { type EtcdCredentials, followEtcdCredentials, readEtcdCredentials } from "./manager/store/etcd-credentials.ts";
 import type { MetadataStore } from "./manager/store/metadata-store.ts";
@@ -43,6 +44,7 @@ export async function runManager(
   metrics.observeProcess("pika_manager_");
   const tls = await startTls(options.innerTlsDir, { clock, logger, metrics });
   const { store, members } = await openStore(options, { ...deps, clock, logger });
+  const checks = options.dataDir === "" ? undefined : watchMetadataFiles(options.dataDir, clock, logger);
   const failed = Promise.withResolvers<never>();
   const manager = new Manager(
     {
@@ -80,6 +82,7 @@ export async function runManager(
   } finally {
     await manager.stop();
     await stopAll(http);
+    await checks?.stop();
     await store.close();
     await tls?.stop();
     await secretFile.stop();
@@ -108,7 +111,7 @@ async function openStore(
 ): Promise<{ readonly store: MetadataStore; readonly members?: StoreMembers }> {
   const hasEtcd = options.etcd.length > 0;
   if (hasEtcd === (options.dataDir !== "")) {
-    throw new OperatingError("InvalidOption", "give either --etcd or --data-dir: where the metadata are kept");
+    throw new OperatingError("InvalidOption", "give either --etcd or --data-dir as the metadata store");
   }
   if (!hasEtcd) {
     makeDirectory(options.dataDir);

@@ -44,6 +44,8 @@ export async function runOperator(options: OptionValues<typeof operatorOptions>,
       image: options.image,
       etcdImage: options.etcdImage,
       clusterDomain: options.clusterDomain,
+      omitsUserIds: options.omitUserIds,
+      readsNodes: options.readNodes === "auto" ? options.watchNamespace.length === 0 : options.readNodes === "true",
       identity: `${hostname()}_${randomHex(4)}`,
       leaseNamespace: options.leaseNamespace || ownNamespace(),
       leaseName: options.leaseName,
@@ -80,7 +82,7 @@ async function findCredentials(
     return new KubeconfigCredentials({ file: kubeconfig, context: "", proxies });
   }
   if (apiServer.host === "") {
-    throw new OperatingError("InvalidOption", "--kubeconfig is missing, and this is no pod of a Kubernetes cluster");
+    throw new OperatingError("InvalidOption", "--kubeconfig is missing, and the operator is not running in a pod");
   }
   return new InClusterCredentials({ ...apiServer, directory: ACCOUNT_DIRECTORY }, clock);
 }

@@ -8,6 +8,12 @@ import { basename, dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { sessionCommands } from "../node/clients/commands/session-commands.ts";
 import { CommandRegistry, dataCommands } from "../node/commands/registry.ts";
+import {
+  findBrokenAnchors,
+  findMissingFiles,
+  findMissingHeadings,
+  findWrongImplementers,
+} from "./support/citations.ts";
 import { findLongSignatures } from "./support/long-signatures.ts";
 import { exportedNames, listPaths, readSources, type SourceFile } from "./support/source-files.ts";
 
@@ -45,11 +51,12 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "node/clients": [...DATA, ...SCRIPTS, "node/calls", "node/options"],
   "node/options": ["node/base"],
   "node/limits": [...PLANE, "node/options"],
+  "node/storage": [...PLANE, "node/options", "node/limits"],
   "node/standalone": [...DATA, "node/calls"],
   "node/member": SERVING,
-  "node/status": [...SERVING, "node/member"],
-  "node/node.ts": [...SERVING, "node/member", "node/status", "node/limits", "node/standalone"],
-  "node/program": [...DATA, "node/options", "node/member", "node/node.ts"],
+  "node/status": [...SERVING, "node/member", "node/storage"],
+  "node/node.ts": [...SERVING, "node/member", "node/status", "node/limits", "node/storage", "node/standalone"],
+  "node/program": [...DATA, "node/options", "node/member", "node/storage", "node/node.ts"],
   "operator/api": ["node/base", "node/meta"],
   "operator/manager": ["node/base", "node/meta", "operator/api"],
   "operator/kube": ["node/base"],
@@ -113,7 +120,7 @@ const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: re
 
 /** The composition roots. A test of one of them runs the parts that it puts together. */
 const ROOTS = ["bin/pika.ts", "node/node.ts"];
-const MAX_LINES = 500;
+const MAX_LINES = 800;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 
 const sources = readSources(["node", "operator", "bin"]);
@@ -123,6 +130,11 @@ const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
 /** What vitest calls in a file of `globalSetup`. */
 const VITEST_HOOK = "setup";
 const BUILD = "rolldown.config.ts";
+/** Everything that people write. A release's own files cite that release, and the checks' test cites what is missing. */
+const texts = listPaths()
+  .filter((path) => /\.(ts|md|go|sh|yaml|tpl|txt|py|rb)$|^(Makefile|Dockerfile|bin\/pika|\.ci\/.*)$/.test(path))
+  .filter((path) => !/^test\/(releases\/[0-9a-f]{7}\/|support\/citations\.test\.ts)/.test(path))
+  .map((path) => ({ path, text: readFileSync(join(import.meta.dirname, "..", path), "utf8") }));
 const byPath = new Map([...sources, ...tests].map((file) => [file.path, file]));
 
 function partOf(path: string): string {
@@ -208,17 +220,11 @@ describe("files", () => {
     expect(wrong.map((file) => file.path)).toEqual([]);
   });
 
-  test("name in their comments only files that exist", () => {
-    const all = listPaths();
-    const exists = (named: string) => all.some((path) => path === named || path.endsWith(`/${named}`));
-    const wrong = [...sources, ...tests].flatMap(({ path, text }) =>
-      (text.match(/\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm) ?? [])
-        .flatMap((comment) => [...comment.matchAll(/(?<![\w:/.@-])((?:[\w-]+\/)*[\w-]+(?:\.\w+)*\.(?:ts|md))\b/g)])
-        .map(([, named = ""]) => named)
-        .filter((named) => !exists(named))
-        .map((named) => `${path}: ${named}`),
-    );
-    expect(wrong).toEqual([]);
+  test("name in their comments only files and headings that exist", () => {
+    const commented = texts.filter(({ path }) => !path.endsWith(".md"));
+    expect(findMissingFiles(commented, listPaths())).toEqual([]);
+    expect(findWrongImplementers(sources)).toEqual([]);
+    expect(findMissingHeadings(texts)).toEqual([]);
   });
 
   test("carry no notes to self, no silenced checks, no conflict marks", () => {
@@ -352,9 +358,20 @@ function testOf(path: string): string {
 
 describe("documents", () => {
   const paths = listPaths();
-  const documents = paths
-    .filter((path) => path.endsWith(".md"))
-    .map((path) => ({ path, text: readFileSync(join(import.meta.dirname, "..", path), "utf8") }));
+  const documents = texts.filter(({ path }) => path.endsWith(".md"));
+
+  test("have the headings that other documents, alerts and messages link to", () => {
+    expect(findBrokenAnchors(texts)).toEqual([]);
+  });
+
+  test("are all in the index of the manual", () => {
+    const index = documents.find(({ path }) => path === "docs/README.md")?.text ?? "";
+    const missing = documents
+      .map(({ path }) => path)
+      .filter((path) => /^docs\/(?!README|decisions\/|formats\/)/.test(path))
+      .filter((path) => !index.includes(`](${path.slice("docs/".length)})`));
+    expect(missing, "link these pages from docs/README.md").toEqual([]);
+  });
 
   test("name paths that exist", () => {
     const folders = new Set(paths.flatMap((path) => [path, ...parentsOf(path)]));

@@ -1,102 +1,120 @@
-# The image of the operator, and of the nodes and managers of clusters that name none. `docker build -t pika:0.2.0 .`
-# makes it; push it where your nodes find it, or load it into kind. A tag or digest is of the chart's version: give it anew at
-# each upgrade, which keeps the old one otherwise, and the old operator with it.
+# The image of the operator. Clusters that name no image use it too. Build it with `docker build -t pika:0.3.0 .`, then push
+# it to a registry or load it into kind. If you set a tag or digest, set it again at each upgrade, or the old operator stays.
 image:
   repository: pika
-  # "": the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # sha256:…; wins over the tag.
+  # sha256:…. It overrides the tag.
   digest: ""
   pullPolicy: IfNotPresent
-# For the operator's pod alone: each PikaCluster names its own, of its own namespace, in its pod templates
+# Pull Secrets for the operator's pods only. A PikaCluster names its own in its pod templates
 # (docs/operations/install.md, "A private registry").
 imagePullSecrets: []
 
-# Image of nodes and managers of clusters that name none; "": the operator's own. It is of the chart's version, too: the
-# operator takes it for that, and clusters keep what they came to (docs/operations/upgrade.md). Give it anew at each upgrade.
+# The image of nodes and managers in clusters that name none. Defaults to the operator's image. It must have the chart's
+# version, so set it again at each upgrade. Existing clusters keep their image (docs/operations/upgrade.md).
 operandImage: ""
-# Image of etcd of clusters that bring none; it has `etcd` on its PATH.
+# The image of managed etcd in clusters that name none. It must have `etcd` on its PATH.
 etcdImage: quay.io/coreos/etcd:v3.6.16
 
-# More than one: one acts, the others wait for its Lease.
-replicas: 1
+# One replica is active. If it or its machine fails, a standby takes over the Lease in about 15 s.
+replicas: 2
 
-# []: all namespaces, by a ClusterRole. Otherwise only these, by a Role in each of them, which must exist.
+# The namespaces to watch. They must exist, and each gets a Role. If empty, the operator watches all with a ClusterRole.
 watchNamespaces: []
-# How Services are called in this Kubernetes.
+# The DNS domain of Services.
 clusterDomain: cluster.local
 logLevel: info
+# More flags for `pika operator`, such as ["--lease-namespace=locks"]. They come last and override the chart's flags.
+extraArgs: []
+# More environment variables for the operator, as in a container. NODE_OPTIONS replaces the chart's heap limit.
+env: []
+
+# Set to true on OpenShift. The pods of the operator and of all clusters then have no runAsUser, runAsGroup or fsGroup,
+# and the platform must assign them. With false they run as 65532.
+omitUserIds: false
+# Fields for the security context of the operator's pods. Each replaces the default field of the same name.
+# Defaults: runAsNonRoot, user and group 65532, seccomp profile RuntimeDefault.
+podSecurityContext: {}
+# The same for the operator's container. Defaults: no privilege escalation, read-only root, all capabilities dropped.
+securityContext: {}
 
 crds:
-  # One release of a Kubernetes cluster installs the CustomResourceDefinitions. They stay when it is uninstalled, or when this
-  # becomes false, and an older chart leaves newer ones as they are (not by Argo CD: docs/operations/install.md).
+  # Installs the CRDs. Only one release in a Kubernetes cluster may do so. The CRDs are never deleted, and an older chart
+  # leaves newer CRDs in place (for Argo CD, see docs/operations/upgrade.md).
   install: true
-  # An admission policy refuses to replace them by older ones, as `helm rollback` and an older install.yaml would.
+  # Installs admission policies that refuse to downgrade the CRDs or the operator, as `helm rollback` or an older
+  # install.yaml would. docs/operations/upgrade.md explains how to downgrade on purpose.
   guard: true
 
 rbac:
-  # false: somebody else gives the service account its rights.
+  # Set to false to create the operator's roles yourself.
   create: true
-  # Which Secrets of the watched namespaces the operator may use. `watch`: all, and it hears at once when one changes.
-  # `get`: each that a cluster has or names, but it may not list them; a change is seen within 15 s. `named`: those of
-  # secretNames alone: of a cluster c that is c-admin, c-secret, c-ca, c-tls-etcd, c-tls-manager, c-tls-node, c-tls-operator,
-  # c-tls-clients where it has TLS for clients, and what its spec and its tables name, connectionSecret too;
-  # where one is missing, the cluster's reason is Forbidden, with its name.
+  # Which Secrets in the watched namespaces the operator may use:
+  #   watch  all. It sees a change at once.
+  #   get    all, but it may not list them. It sees a change within 15 s.
+  #   named  only those in secretNames. A cluster named c needs c-admin, c-secret, c-ca, c-tls-etcd, c-tls-manager,
+  #          c-tls-node and c-tls-operator. Add c-tls-clients for client TLS, each connectionSecret, and every Secret that
+  #          a spec names. If one is not listed, the cluster reports Forbidden with the Secret's name.
   secrets: watch
   secretNames: []
-  # With watchNamespaces: one right beyond them, to patch PikaTables (a ClusterRole). When a watched namespace is deleted,
-  # Kubernetes may delete the operator's Role there before the PikaTables; without this right those with deletionPolicy Delete
-  # would keep the operator's finalizer, and the namespace would not end. false: delete these PikaTables first.
+  # With watchNamespaces, adds a ClusterRole that allows patching PikaTables. When a watched namespace is deleted, the
+  # operator's Role there may go first. Without this ClusterRole, PikaTables with deletionPolicy Delete would then keep their
+  # finalizer and block the deletion. If you set this to false, delete those PikaTables before their namespace.
   namespaceDeletion: true
-  # PikaClusters and PikaTables become part of Kubernetes' roles view, edit and admin.
+  # Lets the operator get Nodes (a ClusterRole), so that it can spread replicas over the zones in their label
+  # topology.kubernetes.io/zone. Without it, replicas are still kept on different machines. null: true unless watchNamespaces is set.
+  readNodes: null
+  # Adds PikaClusters and PikaTables to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
   aggregateRoles: true
 
-# Where the API server is so busy that it refuses service accounts (429): shares of its own for the operator, and its Lease
-# before everything. Objects of the whole Kubernetes cluster.
+# For an API server that throttles service accounts (429). Gives the operator its own priority level, and serves its Lease
+# first. These objects are cluster-scoped.
 flowControl:
   enabled: false
-  # Of the API server's concurrency; that of Kubernetes' own controllers is 40, that of all service accounts together 100.
+  # For comparison, Kubernetes' own controllers have 40 shares, and all service accounts together have 100.
   concurrencyShares: 10
 
 serviceAccount:
   create: true
-  # "": the release's name, or `default` where none is created.
+  # Defaults to the release's full name, or to `default` if create is false.
   name: ""
   annotations: {}
 
 nameOverride: ""
 fullnameOverride: ""
 
-# Measured: 200 clusters take 210 MiB, 1,000 take 350 MiB. The heap gets 60 % of the limit.
+# The operator uses 210 MiB for 200 clusters and 350 MiB for 1,000. The heap gets 60 % of the limit.
 resources:
   requests: {cpu: 50m, memory: 192Mi}
   limits: {memory: 512Mi}
 podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
+# The chart adds tolerations of 5 s for not-ready and unreachable machines, unless this list covers those taints.
 tolerations: []
-# {}: replicas keep off each other's nodes where they can.
+# If empty, the replicas prefer different machines.
 affinity: {}
 priorityClassName: ""
 
 podDisruptionBudget:
-  # Only made for more than one replica.
+  # Applies only with more than one replica.
   enabled: true
 
 networkPolicy:
   enabled: true
-  # Who may read metrics: NetworkPolicy peers; []: everybody.
+  # NetworkPolicy peers that may read the metrics. If empty, everybody may.
   metricsFrom: []
-  # true: the operator reaches nothing but DNS, these ports of the API server and its clusters' managers.
+  # Limits the operator's egress to DNS, apiServerPorts and the managers of its clusters.
   restrictEgress: false
   apiServerPorts: [443, 6443]
 
-# These need the CustomResourceDefinitions of the Prometheus operator, or a Grafana that collects ConfigMaps.
+# The monitors and alerts need the CRDs of the Prometheus operator. The dashboard needs a Grafana that loads ConfigMaps.
 monitoring:
-  # Of the operator.
+  # Scrapes the operator.
   serviceMonitor: {enabled: false, interval: 30s, labels: {}}
-  # Of the nodes, managers and etcd of all clusters.
+  # Scrapes the nodes, managers and etcd of all clusters.
   podMonitor: {enabled: false, interval: 30s, labels: {}}
-  # Alerts. Those of the operator need its serviceMonitor, those of clusters the podMonitor.
+  # Alerts. The operator's alerts need serviceMonitor, and the clusters' alerts need podMonitor.
   prometheusRule: {enabled: false, labels: {}}
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}

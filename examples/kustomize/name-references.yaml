@@ -1,4 +1,4 @@
-# Which fields of PikaClusters and PikaTables hold names of other objects. kustomize knows that of Kubernetes' own kinds alone.
+# The fields of PikaClusters and PikaTables that name other objects. kustomize knows such fields only for built-in kinds.
 nameReference:
   - group: pika.io
     kind: PikaCluster

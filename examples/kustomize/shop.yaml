@@ -6,7 +6,7 @@ spec:
   nodes:
     replicas: 3
 ---
-# `tableName` keeps the table's name when the object's gets a prefix: clients go on to say `default` and `orders`.
+# kustomize prefixes metadata.name but not tableName, so clients still use the names `default` and `orders`.
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:
@@ -16,6 +16,9 @@ spec:
     name: shop
   tableName: default
   leaders: Together
+  passwordSecretRef:
+    name: default-password
+    key: password
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
@@ -29,9 +32,15 @@ spec:
     name: orders-password
     key: password
 ---
+# The Secrets are empty, so that no password is in the repository. A table waits until its Secret has the key `password`.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: default-password
+type: Opaque
+---
 apiVersion: v1
 kind: Secret
 metadata:
   name: orders-password
-stringData:
-  password: example-only
+type: Opaque

@@ -9,6 +9,7 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { codeOf, messageOf, OperatingError } from "./errors.ts";
+import { hostPort } from "./host-port.ts";
 import type { Service } from "./lifecycle.ts";
 import type { Logger } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
@@ -75,7 +76,9 @@ export class AdminHttp implements Service {
     this.#server.once("error", (cause) => {
       const why =
         codeOf(cause) === "EADDRINUSE" ? "another process uses it: stop it or choose another port" : messageOf(cause);
-      reject(new OperatingError("ListenFailed", `cannot listen for HTTP on ${host}:${port}: ${why}`, { cause }));
+      reject(
+        new OperatingError("ListenFailed", `cannot listen for HTTP on ${hostPort(host, port)}: ${why}`, { cause }),
+      );
     });
     this.#server.listen({ host, port }, resolve);
     return promise;

@@ -1,5 +1,5 @@
 /**
- * Makes authorities and certificates, with @peculiar/x509 over WebCrypto: ECDSA on P-256, keys as PKCS #8. It keeps
+ * Issues CAs and certificates, with @peculiar/x509 over WebCrypto: ECDSA on P-256, keys as PKCS #8. It keeps
  * nothing. The library is loaded when something is issued: it takes 25 MB, and that is a few times a year.
  */
 
@@ -19,7 +19,7 @@ export interface Validity {
 
 export interface CertificateOrder extends Validity {
   readonly commonName: string;
-  /** Names of hosts, wildcards and IPv4 addresses; none: a client's certificate. */
+  /** Names of hosts, wildcards and IP addresses; none: a client's certificate. */
   readonly names: readonly string[];
 }
 
@@ -82,7 +82,7 @@ export async function issueCertificate(by: Issued, order: CertificateOrder): Pro
 }
 
 function isAddress(name: string): boolean {
-  return /^\d+(\.\d+){3}$/.test(name);
+  return name.includes(":") || /^\d+(\.\d+){3}$/.test(name);
 }
 
 /** 16 random bytes, hex, of a positive number that has no leading zero (RFC 5280, 4.1.2.2). */

@@ -10,6 +10,7 @@ import { messageOf, OperatingError } from "./errors.ts";
 import { FollowedFile } from "./followed-file.ts";
 import type { Logger } from "./log.ts";
 import { hmacSha256 } from "./mac.ts";
+import { decodeText } from "./text-encoding.ts";
 
 /** Secrets that may change: whoever proves or checks asks for them each time. */
 export interface SecretSource {
@@ -26,13 +27,13 @@ export function readSecrets(file: string): readonly string[] {
   }
   let text: string;
   try {
-    text = readFileSync(file, "utf8");
+    text = decodeText(readFileSync(file));
   } catch (cause) {
     throw new OperatingError("CannotRead", `cannot read the secret: ${messageOf(cause)}`, { cause });
   }
   const secrets = splitSecrets(text);
   if (secrets.length >= 1 && secrets.length <= MAX_SECRETS) return secrets;
-  const problem = `${file} has ${secrets.length} secrets; one is wanted, or two during a rotation`;
+  const problem = `${file} has ${secrets.length} secrets; expected one, or two during a rotation`;
   throw new OperatingError("InvalidOption", problem);
 }
 
@@ -65,7 +66,7 @@ export class SecretFile extends FollowedFile<readonly string[]> implements Secre
             { inUse: secretIdOf(secrets[0] ?? ""), count: secrets.length },
             "the cluster's secret has changed",
           ),
-        onFault: (fault) => logger.warn({ fault }, "the cluster's secret cannot be read: the one in use stays"),
+        onFault: (fault) => logger.warn({ fault }, "the cluster's secret cannot be read: the current one stays in use"),
       },
       clock,
     );

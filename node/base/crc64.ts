@@ -22,11 +22,11 @@ function fillTables(): void {
   }
 }
 
-/** The CRC-64 of `buf[start, end)`, unsigned. */
-export function crc64(buf: Uint8Array, start: number, end: number): bigint {
+/** The CRC-64 of `buf[start, end)`, unsigned. @param before the CRC-64 of the bytes that precede them. */
+export function crc64(buf: Uint8Array, start: number, end: number, before = 0n): bigint {
   if (LOW[1] === 0) fillTables();
-  let low = 0;
-  let high = 0;
+  let low = Number(BigInt.asIntN(32, before));
+  let high = Number(BigInt.asIntN(32, before >> 32n));
   let at = start;
   for (; at + STEP_BYTES <= end; at += STEP_BYTES) {
     const first = low ^ readWord(buf, at);

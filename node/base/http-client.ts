@@ -1,7 +1,7 @@
 /**
  * A small HTTP/1.1 client over Node's own, with connections kept open, a deadline for the whole exchange and a limit
  * on the reply's size. It follows no redirects and retries nothing: the caller knows what may be sent twice.
- * With TLS it calls https: only, and knows the other side by the cluster's authority; new connections are made with
+ * With TLS it calls https: only, and verifies the server with the cluster's CA; new connections are made with
  * what is current, those that are open live on.
  */
 
@@ -34,8 +34,8 @@ export interface HttpReply {
 const MAX_REPLY_BYTES = 64 * 1024 * 1024;
 /** Idle connections to one host that are kept. */
 const MAX_IDLE_CONNECTIONS = 8;
-const NO_CREDENTIALS = "https: needs the cluster's authority: give --inner-tls-dir or --ca-file";
-const NOT_PLAIN = "the cluster uses TLS: call it by https://";
+const NO_CREDENTIALS = "https: needs the cluster's CA: give --inner-tls-dir or --ca-file";
+const NOT_PLAIN = "the cluster uses TLS: use https://";
 
 const AGENT_OPTIONS = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS };
 

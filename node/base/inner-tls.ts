@@ -13,6 +13,7 @@ import { REREAD_MS } from "./followed-file.ts";
 import type { Service } from "./lifecycle.ts";
 import type { Logger } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
+import { decodeText } from "./text-encoding.ts";
 import { createTlsCredentials, type TlsCredentials, type TlsMaterial, type TlsSource } from "./tls-credentials.ts";
 import { findValidityFault } from "./validity.ts";
 
@@ -72,18 +73,18 @@ export class InnerTls implements Service, TlsSource {
     metrics.observe(
       {
         name: "pika_inner_tls_certificate_expiry_seconds",
-        help: "with --inner-tls-dir: how long other processes take this one's certificate; below 0: no more",
+        help: "with --inner-tls-dir: time until this process's certificate expires; negative once it has expired",
       },
       () => ((this.#current?.validity?.untilMs ?? 0) - this.#deps.clock.wallMs()) / 1000,
     );
     metrics.observe(
-      { name: "pika_inner_tls_renewals_total", help: "renewed files of --inner-tls-dir that were taken" },
+      { name: "pika_inner_tls_renewals_total", help: "renewed certificates loaded from --inner-tls-dir" },
       () => this.#renewalCount,
     );
     metrics.observe(
       {
         name: "pika_inner_tls_refusals_total",
-        help: "changed files of --inner-tls-dir that are torn, malformed or expired: those before stay in use",
+        help: "updates of --inner-tls-dir rejected as incomplete, malformed or expired; the previous certificates stay in use",
       },
       () => this.#refusalCount,
     );
@@ -109,7 +110,7 @@ export class InnerTls implements Service, TlsSource {
     this.#current = next;
     this.#taken = JSON.stringify(material);
     this.#renewalCount++;
-    this.#deps.logger.info({ until: untilText(next) }, "the certificates of inner links were renewed");
+    this.#deps.logger.info({ until: untilText(next) }, "the internal TLS certificates were renewed");
     for (const listener of [...this.#listeners]) listener();
   }
 
@@ -120,7 +121,7 @@ export class InnerTls implements Service, TlsSource {
     this.#refusalCount++;
     this.#deps.logger.error(
       { error, until: untilText(this.current) },
-      "the certificates of inner links cannot be renewed: the old ones stay",
+      "the internal TLS certificates cannot be renewed: the old ones stay in use",
     );
   }
 
@@ -138,7 +139,7 @@ export class InnerTls implements Service, TlsSource {
 
 async function readText(path: string): Promise<string> {
   try {
-    return await readFile(path, "utf8");
+    return decodeText(await readFile(path));
   } catch (cause) {
     const text = `cannot read ${path}: ${messageOf(cause)}; --inner-tls-dir must hold ca.crt, tls.crt and tls.key`;
     throw new OperatingError("CannotRead", text, { cause });

@@ -5,6 +5,7 @@
  */
 
 import { OperatingError } from "./errors.ts";
+import { bareHost } from "./host-port.ts";
 
 interface OptionBase {
   readonly help: string;
@@ -13,8 +14,9 @@ interface OptionBase {
 }
 
 export type OptionSpec = OptionBase &
+  /** `isHost`: a name or an address. The brackets of an IPv6 address are removed. */
   (
-    | { readonly kind: "text"; readonly default: string; readonly pattern?: RegExp }
+    | { readonly kind: "text"; readonly default: string; readonly pattern?: RegExp; readonly isHost?: boolean }
     | { readonly kind: "choice"; readonly default: string; readonly choices: readonly string[] }
     | { readonly kind: "count"; readonly default: number; readonly min: number; readonly max: number }
     /** Bytes: a whole number, or with a suffix Ki Mi Gi Ti (binary) or k M G T (decimal). */
@@ -37,7 +39,7 @@ export const LOG_LEVEL = {
   kind: "choice",
   default: "info",
   choices: ["debug", "info", "warn", "error", "silent"],
-  help: "least level of log lines",
+  help: "minimum log level",
 } as const satisfies OptionSpec;
 
 type OptionValue<S extends OptionSpec> = S extends { kind: "choice"; choices: readonly (infer C extends string)[] }
@@ -97,7 +99,7 @@ export function readOptions<T extends OptionTable>(table: T, layers: readonly Op
   for (const layer of layers) {
     for (const name of Object.keys(layer.values)) {
       if (!Object.hasOwn(table, name)) {
-        throw invalid(layer.describe(name), `is not an option; known are ${Object.keys(table).join(", ")}`);
+        throw invalid(layer.describe(name), `is not an option; valid options are ${Object.keys(table).join(", ")}`);
       }
     }
   }
@@ -126,7 +128,8 @@ function isServiceLink(layer: OptionLayer, name: string): boolean {
 function readValue(spec: OptionSpec, value: unknown, where: string): unknown {
   switch (spec.kind) {
     case "text":
-      if (typeof value === "string" && (spec.pattern?.test(value) ?? true)) return value;
+      if (typeof value === "string" && (spec.pattern?.test(value) ?? true))
+        return spec.isHost ? bareHost(value) : value;
       throw invalid(where, `is ${show(value)}; allowed is a text${spec.pattern ? ` like ${spec.pattern.source}` : ""}`);
     case "choice":
       if (typeof value === "string" && spec.choices.includes(value)) return value;

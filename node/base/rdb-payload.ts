@@ -8,6 +8,7 @@
 
 import { ByteWriter } from "./byte-writer.ts";
 import { crc64 } from "./crc64.ts";
+import { finishSteps, type Steps } from "./steps.ts";
 
 export const RDB_FOOTER_BYTES = 10;
 
@@ -42,15 +43,30 @@ export const RDB_TYPE = {
 } as const;
 
 const INITIAL_BYTES = 1024;
+/** Bytes whose checksum is computed between two pauses. */
+const CHECKED_BYTES = 32 * 1024;
 const MAX_LENGTH_BYTES = 9;
 /** `-2147483648` is the longest text that is written as a number. */
 const MAX_INTEGER_DIGITS = 11;
 
 /** The RDB version of the payload `buf[start, end)`; undefined where it is too short or its checksum is wrong. */
 export function readRdbVersion(buf: Buffer, start: number, end: number): number | undefined {
+  return finishSteps(readRdbVersionInSteps(buf, start, end));
+}
+
+export function* readRdbVersionInSteps(buf: Buffer, start: number, end: number): Steps<number | undefined> {
   if (end - start < RDB_FOOTER_BYTES) return undefined;
-  if (buf.readBigUInt64LE(end - 8) !== crc64(buf, start, end - 8)) return undefined;
+  if (buf.readBigUInt64LE(end - 8) !== (yield* checksumOf(buf, start, end - 8))) return undefined;
   return buf.readUInt16LE(end - RDB_FOOTER_BYTES);
+}
+
+function* checksumOf(buf: Buffer, start: number, end: number): Steps<bigint> {
+  let crc = 0n;
+  for (let at = start; at < end; at += CHECKED_BYTES) {
+    if (at > start) yield;
+    crc = crc64(buf, at, Math.min(end, at + CHECKED_BYTES), crc);
+  }
+  return crc;
 }
 
 export class RdbWriter {
@@ -110,10 +126,14 @@ export class RdbWriter {
 
   /** Adds the footer and gives the payload. */
   finish(version: number): Buffer {
+    return finishSteps(this.finishInSteps(version));
+  }
+
+  *finishInSteps(version: number): Steps<Buffer> {
     const { bytes } = this;
     bytes.u8(version);
     bytes.u8(version >>> 8);
-    this.fixed(crc64(bytes.buf, 0, bytes.length));
+    this.fixed(yield* checksumOf(bytes.buf, 0, bytes.length));
     return bytes.written();
   }
 }

@@ -47,7 +47,7 @@ export class TlsAcceptor {
   accept(raw: Socket): void {
     const from = addressOf(raw);
     this.#pending.set(from, raw);
-    raw.once("close", () => this.#failed(from, "the connection was closed before the handshake of TLS was done"));
+    raw.once("close", () => this.#failed(from, "the connection was closed during the TLS handshake"));
     this.#server.emit("connection", raw);
   }
 

@@ -1,6 +1,6 @@
 /**
  * The certificates by which processes of one cluster know each other: PEM texts, checked and made into what sockets take.
- * Refuses what is not PEM, a key of another certificate, and a certificate of an authority that is not in the bundle:
+ * Refuses what is not PEM, a key of another certificate, and a certificate whose CA is not in the bundle:
  * half of what is being renewed must never be used. An expired certificate is none of that: who asks for one is told so.
  */
 
@@ -59,7 +59,7 @@ export function createTlsCredentials(material: TlsMaterial, names: TlsMaterialNa
   // Two on one line are valid to us and not to OpenSSL.
   const ca = authorities.map((authority) => authority.toString()).join("");
   for (const authority of authorities) {
-    if (!authority.ca) throw bad(names.ca, `holds ${nameOf(authority)}, which is no authority's certificate`);
+    if (!authority.ca) throw bad(names.ca, `holds ${nameOf(authority)}, which is not a CA certificate`);
   }
   const { cert, key } = material;
   if ((cert === undefined) !== (key === undefined)) {
@@ -144,7 +144,7 @@ function checkKey(leaf: X509Certificate, key: string, names: TlsMaterialNames): 
   try {
     fits = leaf.checkPrivateKey(createPrivateKey(key));
   } catch (cause) {
-    throw bad(names.key, `is not PEM of a private key: ${messageOf(cause)}`, cause);
+    throw bad(names.key, `is not a PEM private key: ${messageOf(cause)}`, cause);
   }
   if (!fits) throw bad(names.key, `is not the key of ${names.cert}`);
 }
@@ -164,7 +164,7 @@ function checkChain(
     if (next === undefined) break;
     last = next;
   }
-  throw bad(names.cert, `is of another authority than those of ${names.ca} (issuer: ${oneLine(last.issuer)})`);
+  throw bad(names.cert, `was not issued by a CA in ${names.ca} (issuer: ${oneLine(last.issuer)})`);
 }
 
 function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
@@ -182,7 +182,7 @@ function oneLine(name: string): string {
 function bad(name: string, problem: string, cause?: unknown): OperatingError {
   return new OperatingError(
     "BadCertificate",
-    `${name} ${problem}; wanted are ca.crt, tls.crt and tls.key (PEM) that were issued together`,
+    `${name} ${problem}; expected ca.crt, tls.crt and tls.key (PEM) that were issued together`,
     { data: { name }, cause },
   );
 }

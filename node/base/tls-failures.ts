@@ -7,23 +7,23 @@ import type { TLSSocket } from "node:tls";
 import { codeOf, messageOf } from "./errors.ts";
 
 const OTHER_AUTHORITY =
-  "its certificate is of another authority than those that are trusted here: both sides need one authority in common in ca.crt";
-const NO_TLS = "it does not speak TLS, or not the version that is wanted: both sides need --inner-tls-dir, or neither";
-const NO_CERTIFICATE = "it shows no certificate: it needs --inner-tls-dir";
+  "its certificate was issued by a CA that is not trusted here: both sides need a common CA in ca.crt";
+const NO_TLS = "it does not speak TLS, or not a supported version: both sides need --inner-tls-dir, or neither";
+const NO_CERTIFICATE = "it presents no certificate: it needs --inner-tls-dir";
 
 /** Of the certificate that the other side shows, seen from here. */
 const FAILURES: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: "its certificate has expired, or its authority's: it must be given a new one",
-  CERT_NOT_YET_VALID: "its certificate is not good yet: compare the clocks of both machines",
+  CERT_HAS_EXPIRED: "its certificate has expired, or that of its CA: issue a new one",
+  CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks of both machines",
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: OTHER_AUTHORITY,
   UNABLE_TO_GET_ISSUER_CERT: OTHER_AUTHORITY,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: OTHER_AUTHORITY,
   SELF_SIGNED_CERT_IN_CHAIN: OTHER_AUTHORITY,
   DEPTH_ZERO_SELF_SIGNED_CERT: OTHER_AUTHORITY,
   CERT_SIGNATURE_FAILURE: OTHER_AUTHORITY,
-  INVALID_PURPOSE: "its certificate is not meant for this: it needs the usages of server and client",
+  INVALID_PURPOSE: "its certificate has the wrong key usage: it needs serverAuth and clientAuth",
   // An answer that is no HTTP: an alert of TLS.
-  HPE_INVALID_CONSTANT: "it does not answer in HTTP; where it speaks TLS, call it by https://",
+  HPE_INVALID_CONSTANT: "it does not answer in HTTP; if it speaks TLS, use https://",
 };
 
 /** In OpenSSL's texts, which Node gives with codes of several kinds. */
@@ -33,7 +33,7 @@ const NOT_TLS = /wrong version number|packet length too long|unsupported protoco
 export function explainFailure(error: unknown): string {
   const code = codeOf(error) ?? "";
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
-    return `its certificate is not good for the name that was dialled: ${reasonOf(error)}`;
+    return `its certificate is not valid for the host name that was used: ${reasonOf(error)}`;
   }
   const text = messageOf(error);
   return FAILURES[code] ?? (NOT_TLS.test(text) ? NO_TLS : text);

@@ -8,5 +8,5 @@ export interface ValidityPeriod {
 /** Why it is not good now, as the rest of a sentence about it. */
 export function findValidityFault({ fromMs, untilMs }: ValidityPeriod, nowMs: number): string | undefined {
   if (untilMs <= nowMs) return `has expired at ${new Date(untilMs).toISOString()}`;
-  return fromMs > nowMs ? `is not good before ${new Date(fromMs).toISOString()}` : undefined;
+  return fromMs > nowMs ? `is not valid before ${new Date(fromMs).toISOString()}` : undefined;
 }

@@ -30,6 +30,8 @@ export interface BinlogOptions extends RecoveryOptions {
 
 export interface BinlogDeps extends SyncerDeps {
   readonly files: FileSystem;
+  /** Is told of a damaged record, before its reader gets the error. */
+  readonly onDamage?: ((error: unknown) => void) | undefined;
   /** See StartSource. */
   readonly unstoredPositions: () => Iterable<SlotPositionRecord>;
 }
@@ -65,6 +67,7 @@ export class Binlog {
     this.recovered = { entryCount: recovered.entryCount, cutBytes: recovered.cutBytes };
     this.syncer = new LogSyncer(options.fsync, recovered.durable, deps);
     this.reader = new LogReader(files, tail, largeBodies);
+    this.reader.onDamage = deps.onDamage;
     this.writer = new LogWriter(
       {
         directory: options.directory,

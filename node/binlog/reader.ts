@@ -48,6 +48,7 @@ export interface ReadSpan {
 type Found = "checked" | "unchecked" | "loading";
 
 export class LogReader {
+  onDamage: ((error: OperatingError) => void) | undefined;
   readonly #files: FileSystem;
   readonly #tail: LogTail;
   readonly #largeBodies: LargeBodies;
@@ -169,14 +170,20 @@ export class LogReader {
       return "loading";
     }
     const buf = known ?? this.#largeBodies.readNow(record);
-    if (buf === undefined) throw corrupt(record.segment.path, record.offset);
+    if (buf === undefined) throw this.#corrupt(record.segment.path, record.offset);
     Object.assign(this.#entry, { buf, view: viewOf(buf), start: 0, end: buf.length, crc: record.crc });
     return "checked";
   }
 
   #check(segment: Segment, offset: number): void {
     const { buf, start, end, crc } = this.#entry;
-    if (crc32(buf, start, end) !== crc) throw corrupt(segment.path, offset);
+    if (crc32(buf, start, end) !== crc) throw this.#corrupt(segment.path, offset);
+  }
+
+  #corrupt(path: string, offset: number): OperatingError {
+    const error = corruptRecordError(path, offset);
+    this.onDamage?.(error);
+    return error;
   }
 
   #windowSegment: Segment | undefined;
@@ -191,7 +198,7 @@ export class LogReader {
       offset >= this.#windowOffset &&
       offset + sizeBytes <= this.#windowOffset + this.#windowBytes;
     if (!isHeld) {
-      if (offset + sizeBytes > segment.sizeBytes) throw corrupt(segment.path, offset);
+      if (offset + sizeBytes > segment.sizeBytes) throw this.#corrupt(segment.path, offset);
       // The file comes first, because a change of files lets go of a window that has grown.
       const file = this.#fileOf(segment);
       if (this.#window.length < sizeBytes) this.#window = Buffer.allocUnsafeSlow(Math.max(WINDOW_BYTES, sizeBytes));
@@ -200,7 +207,7 @@ export class LogReader {
       this.#windowBytes = Math.min(this.#windowBytes, segment.sizeBytes - offset);
       this.#windowSegment = segment;
       this.#windowOffset = offset;
-      if (this.#windowBytes < sizeBytes) throw corrupt(segment.path, offset);
+      if (this.#windowBytes < sizeBytes) throw this.#corrupt(segment.path, offset);
     }
     if (entry.buf !== this.#window) {
       entry.buf = this.#window;
@@ -262,10 +269,10 @@ function isEntryOf(
   );
 }
 
-function corrupt(path: string, offset: number): OperatingError {
+export function corruptRecordError(path: string, offset: number): OperatingError {
   return new OperatingError(
     "BinlogCorrupt",
-    `${path}: no valid record at offset ${offset}; the file was damaged after it was written: restore it, or remove this node's data and let it fill again`,
+    `${path}: no valid record at offset ${offset}; the file was damaged after it was written: restore it, or remove this node's data so that it resyncs from the other replicas`,
     { data: { path, offset } },
   );
 }

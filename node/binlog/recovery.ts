@@ -148,7 +148,7 @@ class Recovery {
       if (stored === undefined || stored.index === 0) continue;
       throw new OperatingError(
         "BinlogMissing",
-        `${this.#options.directory}: there is no log, or an empty one, but the database holds entries of one; restore the log, or remove this node's data and let it fill again`,
+        `${this.#options.directory}: there is no log, or an empty one, but the database holds entries of one; restore the log, or remove this node's data so that it resyncs from the other replicas`,
       );
     }
   }
@@ -297,7 +297,7 @@ class Recovery {
     if (log.index > known.index || (log.index === known.index && log.crc === known.crc)) return;
     throw new OperatingError(
       "BinlogBehindDatabase",
-      `${this.#options.directory}: slot ${log.slot} of table ${log.table} ends at entry ${log.index} in the log, but the database holds entry ${known.index}: the end of the log is missing; restore it, or remove this node's data and let it fill again`,
+      `${this.#options.directory}: slot ${log.slot} of table ${log.table} ends at entry ${log.index} in the log, but the database holds entry ${known.index}: the end of the log is missing; restore it, or remove this node's data so that it resyncs from the other replicas`,
       { data: { table: log.table, slot: log.slot, logIndex: log.index, databaseIndex: known.index } },
     );
   }
@@ -332,8 +332,8 @@ class Recovery {
     throw new OperatingError(
       "BinlogCorrupt",
       isMissing
-        ? `${damage.path}: begins with record ${damage.firstSequence}, but record ${expected} should follow: a segment is missing; restore it, or remove this node's data and let it fill again`
-        : `${damage.path}: no valid record at offset ${damage.offset}, where the log was durable: the file is damaged; restore it, or remove this node's data and let it fill again`,
+        ? `${damage.path}: begins with record ${damage.firstSequence}, but record ${expected} should follow: a segment is missing; restore it, or remove this node's data so that it resyncs from the other replicas`
+        : `${damage.path}: no valid record at offset ${damage.offset}, where the log was durable: the file is damaged; restore it, or remove this node's data so that it resyncs from the other replicas`,
       { data: { path: damage.path, offset: damage.offset } },
     );
   }
@@ -444,7 +444,7 @@ function durablePlacesIn(bytes: Buffer, from: number, seal: number): readonly Lo
 function misfit(place: { readonly segment: Segment; readonly offset: number }, what: string): OperatingError {
   return new OperatingError(
     "BinlogCorrupt",
-    `${place.segment.path}: at offset ${place.offset} ${what}; restore the file, or remove this node's data and let it fill again`,
+    `${place.segment.path}: at offset ${place.offset} ${what}; restore the file, or remove this node's data so that it resyncs from the other replicas`,
     { data: { path: place.segment.path, offset: place.offset } },
   );
 }

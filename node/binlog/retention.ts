@@ -1,7 +1,7 @@
 /**
  * Which segments of the log can go. A pure decision: recovery needs what is above each slot's durable applied index,
  * followers what they have not acknowledged, but not beyond a bound of bytes: behind it a follower gets a snapshot.
- * A snapshot on its way would be in vain without the log behind it, so that has a larger bound.
+ * A snapshot in flight is useless without the log that follows it, so that log has a larger bound.
  * Only a prefix of the log can go, and never the segment that is being written.
  */
 

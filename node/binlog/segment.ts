@@ -97,7 +97,7 @@ export function checkIdentity(header: SegmentHeader, expected: LogIdentity, path
   if (other === undefined) return;
   throw new OperatingError(
     "BinlogOfAnother",
-    `${path}: written by ${other}; give this node its own data directory back`,
+    `${path}: written by ${other}; start this node with its own data directory`,
     {
       data: { path },
     },

@@ -173,7 +173,7 @@ export class LogSyncer {
     const path = this.#dirty.at(-1)?.path ?? "the log";
     this.#failure = new OperatingError(
       "BinlogSyncFailed",
-      `${path}: fsync failed: ${messageOf(cause)}; the node stops, because what it was told to keep may be lost`,
+      `${path}: fsync failed: ${messageOf(cause)}; the node stops, because acknowledged writes may not be on disk`,
       { data: { path }, cause },
     );
     this.#deps.fatal(this.#failure);

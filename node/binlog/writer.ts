@@ -414,7 +414,7 @@ export class LogWriter {
     const isFull = codeOf(cause) === "ENOSPC" || codeOf(cause) === "EDQUOT";
     throw new OperatingError(
       isFull ? "BinlogFull" : "BinlogWriteFailed",
-      `${path}: ${messageOf(cause)}; the writes of this moment were refused and undone${isFull ? ", make room on the disk" : ""}`,
+      `${path}: ${messageOf(cause)}; the pending writes were rejected and rolled back${isFull ? "; free some disk space" : ""}`,
       { data: { path }, cause },
     );
   }

@@ -3,6 +3,7 @@
 import type { PeerLink, PeerLinkEvents } from "../peers/peer-link.ts";
 import type { Forward } from "../wire/forward.ts";
 import type { ForwardRun } from "../wire/forward-run.ts";
+import type { OutputLimit } from "../wire/output-limit.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";
 import type { LaneWatch, Unwatch, Watch } from "../wire/watch.ts";
 import { AnsweredPeer, type AnsweredPeerDeps } from "./answered-peer.ts";
@@ -29,6 +30,10 @@ export class Answerer implements PeerLinkEvents {
     watch: (link: PeerLink, id: number, message: Watch) => this.#peers.get(link)?.onWatch(id, message),
     laneWatch: (link: PeerLink, id: number, message: LaneWatch) => this.#peers.get(link)?.onLaneWatch(id, message),
     unwatch: (link: PeerLink, _id: number, { watchId }: Unwatch) => void this.#peers.get(link)?.takeWatch(watchId),
+    outputLimit: (link: PeerLink, _id: number, { bytes }: OutputLimit) => {
+      const lanes = this.#peers.get(link)?.lanes;
+      if (lanes !== undefined) lanes.askedLimitBytes = bytes || Number.POSITIVE_INFINITY;
+    },
     goodbyeReply: (link: PeerLink) => this.#noteLeft(link),
   };
 

@@ -10,7 +10,7 @@ import { type Forward, forwardPieces, forwardSizeBytes } from "../wire/forward.t
 import type { ForwardReply } from "../wire/forward-reply.ts";
 import type { ForwardRunReply } from "../wire/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
-import { LANES_VERSION, WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
+import { LANES_VERSION, OUTPUT_LIMIT_VERSION, WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
 import type { WatchMade } from "../wire/watch.ts";
 import { type AskedCall, AskedRuns } from "./asked-runs.ts";
 import { outcomeUnknownText } from "./refusals.ts";
@@ -39,6 +39,7 @@ export class AskedPeer {
   readonly #onRoom: () => void;
   #largeBytes = 0;
   #lastId = 0;
+  #toldLimitBytes = Number.POSITIVE_INFINITY;
 
   /** @param onRoom is called when answers have made room for calls that had none. */
   constructor(link: PeerLink, onRoom: () => void) {
@@ -72,6 +73,14 @@ export class AskedPeer {
   hasRoomFor(call: SlotCall): boolean {
     if (this.inFlightCount >= MAX_IN_FLIGHT || this.#silentRounds >= MAX_SILENT_ROUNDS) return false;
     return isLarge(call) ? this.#largeBytes < MAX_LARGE_BYTES : this.link.hasRoom;
+  }
+
+  /** To be called before `send`, so that the peer stops building a reply which the client would not get. */
+  tellOutputLimit(bytes: number): void {
+    if (bytes === this.#toldLimitBytes || this.link.version < OUTPUT_LIMIT_VERSION) return;
+    this.#toldLimitBytes = bytes;
+    this.#runs.send();
+    this.link.send("outputLimit", 0, { bytes: Number.isFinite(bytes) ? bytes : 0 });
   }
 
   send(asked: AskedCall): void {

@@ -113,7 +113,8 @@ export class Bus {
       },
       tellBack: (peer, message) => {
         const link = this.#heard.get(peer)?.link;
-        if (link !== undefined && link.queuedBytes > MAX_BACK_QUEUED_BYTES) link.close("the peer takes nothing");
+        if (link !== undefined && link.queuedBytes > MAX_BACK_QUEUED_BYTES)
+          link.close("the peer is not reading: its send queue is full");
         link?.send("busBack", 0, { topic, payload: encode(codec, message) });
       },
       ask: async (peer, message) => (await this.#ask([peer], topic, encode(codec, message))).get(peer),

@@ -4,7 +4,7 @@ import type { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
 import type { DataCommand } from "../commands/command.ts";
 import { findKeyPositions } from "../commands/key-positions.ts";
-import { crossSlotTextOf, findKeyPrefixes, slotOfKey, slotOfKeys, type TableReach } from "../commands/key-slots.ts";
+import { findKeyPrefixes, slotOfKey, slotOfKeys } from "../commands/key-slots.ts";
 import { dataCommands } from "../commands/registry.ts";
 
 /** Redis does not call these fast because they may free a large value. Here that is done in the background. */
@@ -34,6 +34,10 @@ export class CommandShape {
     this.#onlyKey = keys.kind === "range" && keys.first === keys.last ? keys.first : 0;
   }
 
+  get hasOneKey(): boolean {
+    return this.#onlyKey !== 0;
+  }
+
   /** The slot of all keys in a table of `slotCount` slots, or another answer of commands/key-slots.ts. */
   slotOfKeys(argv: Argv, slotCount: number): number {
     const key = this.#onlyKey;
@@ -53,11 +57,6 @@ export class CommandShape {
   /** How the names begin of the keys that it reads beside those in its arguments. */
   keyPrefixes(argv: Argv): readonly Buffer[] {
     return findKeyPrefixes(this.command.keys, argv);
-  }
-
-  /** The error for a command that cannot run in one slot. */
-  crossSlotText(argv: Argv, table: TableReach): string {
-    return crossSlotTextOf(this.command.keys, argv, table);
   }
 }
 

@@ -4,18 +4,20 @@
  *
  * Invariants
  * 1. A reply leaves only while the lease holds, and only if no failover has taken its slot since it was made.
- * 2. Each is settled once, at the latest when a call would give up waiting for a leader.
+ * 2. Each is settled once, at the latest when a call would give up waiting for a leader. A stall of this node or
+ *    of a follower extends the wait.
  * 3. A write that waits for followers also waits for the transactions over slots before it (unconfirmed-groups.ts).
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
-import type { TableId } from "../meta/ids.ts";
+import type { NodeId, TableId } from "../meta/ids.ts";
 import type { Executors } from "../shard/executor.ts";
 import { type Claim, claimOf, NO_CLAIM, readClaim } from "./claims.ts";
 import { Patience } from "./patience.ts";
 import { STALE_READ, UNCONFIRMED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
 import type { Routes } from "./routes.ts";
 import { mayLeaveSlot, type SlotCall } from "./slot-call.ts";
+import { StallTime } from "./stall-time.ts";
 import type { TableView } from "./tables.ts";
 import type { Settle } from "./turn.ts";
 import { type LogEnd, UnconfirmedGroups } from "./unconfirmed-groups.ts";
@@ -37,7 +39,8 @@ interface Held {
   readonly claim: Claim;
   /** It was executed by this epoch or a later one. */
   readonly epoch: number;
-  readonly deadlineMs: number;
+  /** In the time of `HeldReplies.#nowMs`. */
+  deadlineMs: number;
   readonly settle: Settle;
 }
 
@@ -49,6 +52,8 @@ interface SlotWrites extends Pick<SlotCall, "table" | "slot"> {
 export class HeldReplies {
   /** Set by who replicates. */
   followers: Followers | undefined;
+  /** Whether a peer is silent only because its main thread is blocked. */
+  isBusy: (node: NodeId) => boolean = () => false;
   readonly #clock: Clock;
   readonly #routes: Routes;
   readonly #lease: Executors["lease"];
@@ -64,6 +69,8 @@ export class HeldReplies {
   #endedEpoch = 0;
   #begunEpoch = 0;
   #timer: Timer | undefined;
+  /** Of the time in which replies have been held without a break. */
+  #stalls: StallTime | undefined;
   #forgetProgress: (() => void) | undefined;
 
   constructor(clock: Clock, routes: Routes, lease: Executors["lease"]) {
@@ -148,11 +155,17 @@ export class HeldReplies {
 
   #hold(claim: Claim, settle: Settle): Held {
     this.#listen();
-    return { claim, settle, epoch: this.#endedEpoch, deadlineMs: this.#clock.monotonicMs() + this.#routes.waitMs };
+    return { claim, settle, epoch: this.#endedEpoch, deadlineMs: this.#nowMs() + this.#routes.waitMs };
+  }
+
+  #nowMs(): number {
+    const nowMs = this.#clock.monotonicMs();
+    return this.#stalls?.discount(nowMs) ?? nowMs;
   }
 
   /** Acknowledgements are listened to only while something waits, so other tables pay nothing. */
   #listen(): void {
+    this.#stalls ??= new StallTime(this.#clock.monotonicMs());
     this.#forgetProgress ??= this.followers?.onProgress(this.#look);
     this.#timer ??= this.#clock.after(LOOK_AGAIN_MS, () => {
       this.#forgetProgress?.();
@@ -160,11 +173,12 @@ export class HeldReplies {
       this.#timer = undefined;
       this.#look();
       if (this.#forLease.length + this.#forFollowers.size > 0) this.#listen();
+      else this.#stalls = undefined;
     });
   }
 
   readonly #look = (): void => {
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#nowMs();
     this.#waiters.wakeAll();
     this.#groups.advance(this.#isSettled);
     for (const [claim, waiting] of this.#forFollowers) {
@@ -190,11 +204,18 @@ export class HeldReplies {
     const isLed = this.#routes.isLocal(waiting.table.id, waiting.slot);
     let count = 0;
     for (const { held, index, turn } of waiting.writes) {
+      if (isLed && nowMs >= held.deadlineMs && this.#hasBusyReplica(waiting)) held.deadlineMs = nowMs + LOOK_AGAIN_MS;
       if (this.#hasFollowers(waiting, index) && !this.#groups.holdsUp(waiting.table, turn)) this.#forLease.push(held);
       else if (!isLed || nowMs >= held.deadlineMs) held.settle(UNREPLICATED_WRITE);
       else break;
       count++;
     }
     waiting.writes.splice(0, count);
+  }
+
+  #hasBusyReplica({ table, slot }: SlotWrites): boolean {
+    return (
+      this.#routes.topology.assignments.get(table.id)?.[slot]?.replicas.some(({ node }) => this.isBusy(node)) ?? false
+    );
   }
 }

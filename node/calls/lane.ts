@@ -17,6 +17,7 @@ import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { RouteTable } from "./core/route.ts";
 import type { Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
+import { READ_AHEAD_KEYS } from "./read-ahead.ts";
 import { OVERTAKEN } from "./refusals.ts";
 import { SendWindow } from "./send-window.ts";
 import { LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
@@ -35,6 +36,8 @@ export interface Caller {
   hasRoomFor(reply: "next" | "behind" | "long"): boolean;
   /** Whether CLIENT PAUSE holds the call. After true it calls the lane's `goOn` when that has changed. */
   isPaused?(call: SlotCall): boolean;
+  /** See `Pace`. */
+  readonly outputLimitBytes?: number;
   /** Calls that had to wait have begun, or ended. */
   onProgress?(): void;
 }
@@ -57,6 +60,8 @@ export class Lane implements CallLane, Pace {
   claim = NO_CLAIM;
   /** Of a peer's lane: the epoch by which its last call was sent. */
   askedEpoch = 0;
+  /** The output limit where the caller does not know it: that of a peer's client, or of the call that this is a part of. */
+  askedLimitBytes = Number.POSITIVE_INFINITY;
   /** The oldest epoch by which a write was executed since the last WAIT, and the one that this WAIT went by. */
   #writeEpoch = NO_WRITE;
   #waitedEpoch = NO_WRITE;
@@ -102,6 +107,15 @@ export class Lane implements CallLane, Pace {
     return this.#waitingCount > 0 || this.#mustDrain || this.#isTaken;
   }
 
+  /** Whether a call waits for the disk, or runs in steps. */
+  get isWorking(): boolean {
+    return this.#workingCount > 0;
+  }
+
+  get outputLimitBytes(): number {
+    return this.caller.outputLimitBytes ?? this.askedLimitBytes;
+  }
+
   get hasLongRoom(): boolean {
     return this.caller.hasRoomFor("long");
   }
@@ -140,6 +154,8 @@ export class Lane implements CallLane, Pace {
 
   /** As `call`, without an attempt: it begins when its turn has come and the caller has room. */
   enqueue(call: SlotCall): OpenCall {
+    // The pipeline of a peer's client waits here. That of an own client waits in its decoder (clients/pipeline-peek.ts).
+    if (this.#workingCount > 0 && this.#waitingCount < READ_AHEAD_KEYS) this.world.local.readAhead.startFor(call);
     const open = this.#append(new OpenCall(call, this, undefined));
     this.goOn();
     return open;

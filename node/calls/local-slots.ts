@@ -7,14 +7,16 @@ import { present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
-import type { ReplyWriter } from "../resp/reply.ts";
+import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../resp/reply.ts";
 import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
+import type { KeyLock } from "../shard/key-locks.ts";
 import type { Backlog } from "./backlog.ts";
 import type { BlockedCalls } from "./blocked.ts";
 import type { CallOrigin } from "./call-origin.ts";
 import type { HeldReplies } from "./held-replies.ts";
+import { ReadAhead } from "./read-ahead.ts";
 import { execAbortText, failureText } from "./refusals.ts";
 import type { TableHolds } from "./scripts/table-holds.ts";
 import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
@@ -30,8 +32,9 @@ const HEAVY_BYTES = 64 * 1024;
  * `done`: the reply is written, and may leave once the turn is in the log. A running task gives its reply later.
  * In all other cases nothing has happened. `miss`, `block`, `long`: as the executor said. `elsewhere`: this node does not
  * serve the slot. `turnFull`, `backlog`: others have used up this turn. `delayed`: the database is behind.
- * `fewFollowers`: the slot has fewer than its table wants for a write. `held`: a long script has the table.
- * With a `need`, a script of the call has interrupted it.
+ * `fewFollowers`: the slot has fewer than its table wants for a write. `held`: a long script or EXEC has the table.
+ * `locked`: a command in steps has one of its keys. `overflow`: its reply exceeds the output limit of its client.
+ * With a `need`, a script or an EXEC has interrupted itself.
  */
 export type Attempt =
   | Exclude<Outcome, "refused">
@@ -41,6 +44,8 @@ export type Attempt =
   | "delayed"
   | "fewFollowers"
   | "held"
+  | "locked"
+  | "overflow"
   | { readonly need: ScriptNeed }
   | RunningTask;
 
@@ -53,6 +58,8 @@ export interface Pace {
   /** Its next write has been put off already. */
   wasDelayed: boolean;
   readonly origin?: CallOrigin | undefined;
+  /** The hard output limit of its client: a reply stops growing there. */
+  readonly outputLimitBytes?: number;
 }
 
 export interface LocalSlotsDeps {
@@ -64,7 +71,7 @@ export interface LocalSlotsDeps {
   readonly backlog: Backlog;
   readonly blocked: BlockedCalls;
   readonly held: HeldReplies;
-  readonly holds: Pick<TableHolds, "isAny" | "check">;
+  readonly holds: Pick<TableHolds, "isAny" | "check" | "find">;
   readonly scripts: Pick<ScriptRunner, "takeNeed">;
   /** By how much the next write is to be put off because the database is behind, ms. */
   readonly writeDelayMs: () => number;
@@ -73,10 +80,14 @@ export interface LocalSlotsDeps {
 export class LocalSlots {
   /** Of the call that is being executed. Blocked calls and the steps of long ones have none. */
   origin: CallOrigin | undefined;
+  /** Of the call that is being executed. */
+  outputLimitBytes = Number.POSITIVE_INFINITY;
+  readonly readAhead: ReadAhead;
   readonly #deps: LocalSlotsDeps;
 
   constructor(deps: LocalSlotsDeps) {
     this.#deps = deps;
+    this.readAhead = new ReadAhead(deps.executors);
   }
 
   attempt(call: SlotCall, pace: Pace, reply: ReplyWriter): Attempt {
@@ -85,16 +96,29 @@ export class LocalSlots {
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
     const hold = deps.holds.isAny ? deps.holds.check(call) : undefined;
     if (hold !== undefined) return hold === "held" ? hold : refuse(call, hold, reply);
+    if (call.isWrite && deps.executors.changes.locks.isAny && this.findLock(call)) return "locked";
     if (needsFollowers(call) && !deps.held.admits(call)) return "fewFollowers";
     if (pace.takesTurns && deps.turn.isFull) return "turnFull";
     if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
     const isLight = call.kind === "command" && call.shape.isQuick && call.weightBytes <= LIGHT_BYTES;
+    const outerLimitBytes = this.outputLimitBytes;
     this.origin = pace.origin;
+    this.outputLimitBytes = reply.outputLimitBytes = pace.outputLimitBytes ?? Number.POSITIVE_INFINITY;
     const attempt =
       isLight || !pace.takesTurns ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
     this.origin = undefined;
+    this.outputLimitBytes = outerLimitBytes;
+    reply.outputLimitBytes = Number.POSITIVE_INFINITY;
     if (pace.wasDelayed && attempt !== "backlog" && attempt !== "miss") pace.wasDelayed = false;
     return attempt;
+  }
+
+  /** The lock that the call must wait for. A script that holds the table goes first, because the lock's owner waits for it. */
+  findLock(call: SlotCall): KeyLock | undefined {
+    const { executors, holds } = this.#deps;
+    if (call.kind === "task" || call.kind === "watch" || holds.find(call.table.id) !== undefined) return undefined;
+    const steps = call.kind === "batch" ? call.steps : [{ command: call.shape.command, argv: call.argv }];
+    return executors.changes.locks.findBlocking(call.table.id, steps);
   }
 
   /** The executor on which the call's attempt has just been made. */
@@ -134,8 +158,9 @@ export class LocalSlots {
       return "done";
     }
     reply.rewind(mark);
-    const need = outcome === "long" ? this.#deps.scripts.takeNeed() : undefined;
-    if (outcome !== "refused") return need === undefined ? outcome : { need };
+    if (outcome === "long" && (call.kind !== "command" || call.shape.command.program !== undefined))
+      return { need: this.#deps.scripts.takeNeed() };
+    if (outcome !== "refused") return outcome;
     const { refusal } = executor;
     return refusal?.reason === "limit" ? refuse(call, refusal.error, reply) : "elsewhere";
   }
@@ -168,13 +193,13 @@ export class LocalSlots {
       return call.run(reply) ?? "done";
     } catch (error) {
       reply.rewind(mark);
-      reply.error(failureText(error, this.#deps.log));
-      return "done";
+      return refuse(call, failureText(error, this.#deps.log), reply);
     }
   }
 }
 
-function refuse(call: SlotCall, text: string, reply: ReplyWriter): "done" {
+function refuse(call: SlotCall, text: string, reply: ReplyWriter): "done" | "overflow" {
+  if (text === OUTPUT_LIMIT_TEXT) return "overflow";
   reply.error(call.kind === "batch" ? execAbortText(text) : text);
   return "done";
 }

@@ -10,7 +10,7 @@
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Rests } from "../base/rests.ts";
 import { replyLimit } from "../resp/limits.ts";
-import { replyTooLong } from "../resp/reply.ts";
+import { OUTPUT_LIMIT_TEXT, replyTooLong } from "../resp/reply.ts";
 import type { LongRun, SlotExecutor } from "../shard/executor.ts";
 import type { Backlog } from "./backlog.ts";
 import { type BlockedCalls, type LocalOwner, tellRefusal } from "./blocked.ts";
@@ -20,6 +20,8 @@ import type { CommandCall } from "./slot-call.ts";
 
 /** More than one, so that a reply of a megabyte need not wait for one of a gigabyte. */
 const MAX_RUNNING = 4;
+/** Beyond these, a table that has no run may begin one, so that it does not wait for those of another table. */
+const MAX_RUNNING_WITH_GUESTS = 2 * MAX_RUNNING;
 /** Memory is measured each time that a reply has grown by so much. */
 const MEASURE_BYTES = 1024 * 1024;
 /** What must be free then: the next piece of each run, and as much again for small commands. */
@@ -31,6 +33,8 @@ const LOOK_AGAIN_MS = 10;
 export interface LongOwner extends LocalOwner {
   /** Whether its caller can take a long reply now. */
   readonly hasLongRoom: boolean;
+  /** See `Pace`. */
+  readonly outputLimitBytes: number;
 }
 
 interface Entry {
@@ -80,7 +84,8 @@ export class LongRuns {
   #beginNext(): void {
     for (const entry of this.#entries) {
       if (this.#running.has(entry)) continue;
-      if (this.#running.size >= (entry.mustRunAlone ? 1 : MAX_RUNNING)) return;
+      if (this.#running.size >= (entry.mustRunAlone ? 1 : MAX_RUNNING_WITH_GUESTS)) return;
+      if (this.#running.size >= MAX_RUNNING && this.#isRunningFor(entry.call.table)) continue;
       if (entry.call.isWrite || entry.owner.hasLongRoom) this.#begin(entry);
       else {
         this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
@@ -91,9 +96,14 @@ export class LongRuns {
     }
   }
 
+  #isRunningFor(table: CommandCall["table"]): boolean {
+    return this.#running.keys().some(({ call }) => call.table.id === table.id);
+  }
+
   #begin(entry: Entry): void {
-    const { shape, argv } = entry.call;
-    const progress = { run: entry.executor.beginLong(shape.command, argv), pieces: [], sizeBytes: 0, grantedBytes: 0 };
+    const { shape, argv, isAcross, table } = entry.call;
+    const run = entry.executor.beginLong(shape.command, argv, isAcross ? table : undefined);
+    const progress = { run, pieces: [], sizeBytes: 0, grantedBytes: 0 };
     this.#running.set(entry, progress);
     this.#queueStep(entry, progress);
   }
@@ -102,7 +112,8 @@ export class LongRuns {
     const { backlog, rests } = this.#deps;
     const job = () => {
       if (this.#running.get(entry) !== progress) return;
-      if (entry.call.isWrite || hasMemoryFor(progress)) this.#step(entry, progress);
+      if ((entry.call.isWrite && progress.sizeBytes <= MEASURE_BYTES) || hasMemoryFor(progress))
+        this.#step(entry, progress);
       else this.#awaitMemory(entry, progress);
     };
     rests.after(() => backlog.add(job));
@@ -113,6 +124,7 @@ export class LongRuns {
     const fromMs = this.#deps.clock.monotonicMs();
     let outcome = "more" as ReturnType<LongRun["step"]>;
     const piece = render(entry.call.protocol, (reply) => {
+      reply.outputLimitBytes = entry.owner.outputLimitBytes;
       outcome = run.step(reply);
     });
     this.#deps.rests.noteStep(fromMs);
@@ -124,9 +136,11 @@ export class LongRuns {
     } else if (outcome === "done") {
       this.#shortSinceMs = undefined;
       this.#end(entry);
+      if (run.writtenSlots !== undefined) entry.call.writtenSlots = run.writtenSlots;
       entry.owner.onExecuted(pieces);
       this.#deps.blocked.serve();
     } else if (progress.sizeBytes > replyLimit.bytes) this.#fail(entry, replyTooLong().message);
+    else if (progress.sizeBytes > entry.owner.outputLimitBytes) this.#fail(entry, OUTPUT_LIMIT_TEXT);
     else if (outcome === "miss") void run.loaded().then(() => this.#queueStep(entry, progress));
     else this.#queueStep(entry, progress);
   }

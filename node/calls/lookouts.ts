@@ -3,7 +3,7 @@
  * thing share one lookout: a blocking READY at the key's leader, which takes nothing and tells how much there is.
  *
  * Invariants
- * 1. While a key has a waiter that is not busy, its READY is on its way or takers that it woke are. READY answers whenever
+ * 1. While a key has a waiter that is not busy, its READY is in flight or takers that it woke are. READY answers whenever
  *    there is something, not only when it comes, so no wake-up is lost.
  * 2. It wakes only as many waiters as there are elements for, the longest waiting first.
  */

@@ -20,6 +20,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { replyLimit } from "../resp/limits.ts";
+import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import type { AskedCall } from "./asked-runs.ts";
 import type { Asker } from "./asker.ts";
@@ -36,6 +37,7 @@ import {
   failureText,
   NO_MEMORY,
   NO_REPLICAS,
+  NOT_SERVED,
   noTableText,
   outcomeUnknownText,
   UNREACHABLE,
@@ -53,6 +55,7 @@ import {
   type RunningTask,
   type SlotCall,
 } from "./slot-call.ts";
+import { StallTime } from "./stall-time.ts";
 import type { Settle, Turn } from "./turn.ts";
 
 export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
@@ -80,6 +83,7 @@ export interface CallLane extends Pace {
   /** False for the calls of peers: what is not led here is handed back. */
   readonly mayForward: boolean;
   readonly hasLongRoom: boolean;
+  readonly outputLimitBytes: number;
   waitDeadlineMs: number;
   isOldest(open: OpenCall): boolean;
   /** Whether a peer's call that cannot be served now waits here. */
@@ -125,6 +129,7 @@ export class OpenCall implements AskedCall {
   readonly #firstAttempt: FirstAttempt;
   #taker: ReplyTaker | undefined;
   #deadlineMs = 0;
+  #stalls: StallTime | undefined;
   /** A peer has executed it, or may have. */
   #mayHaveRun = false;
   /** Nothing else of its lane was on its way when it was sent, so a refusal is about its own slot. */
@@ -229,6 +234,10 @@ export class OpenCall implements AskedCall {
     return this.#lane.origin;
   }
 
+  get outputLimitBytes(): number {
+    return this.#lane.outputLimitBytes;
+  }
+
   get hasLongRoom(): boolean {
     return this.#lane.hasLongRoom;
   }
@@ -263,7 +272,7 @@ export class OpenCall implements AskedCall {
     else {
       const { routes } = this.#lane.world;
       this.#comeBack();
-      if (this.#wasSentFirst && this.epoch === routes.epoch) this.#awaitRoute(routes.explain(this.call));
+      if (this.#wasSentFirst && this.epoch === routes.epoch) this.#awaitRoute(NOT_SERVED);
     }
   }
 
@@ -292,6 +301,8 @@ export class OpenCall implements AskedCall {
     else if (attempt === "fewFollowers") this.#awaitFollowers();
     else if (attempt === "backlog") world.backlog.add(lane.suspend());
     else if (attempt === "held") world.scripting.holds.wait(this.call.table.id, lane.suspend());
+    else if (attempt === "locked") void Promise.resolve(world.local.findLock(this.call)?.released).then(lane.suspend());
+    else if (attempt === "overflow") this.fail(OUTPUT_LIMIT_TEXT);
     else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
     else if (attempt === "delayed") {
       lane.wasDelayed = true;
@@ -309,7 +320,7 @@ export class OpenCall implements AskedCall {
     if (this.#lane.holds(call)) routes.lookAgain(this.#lane.suspend());
     else if (!this.#lane.mayForward || (call.kind === "task" && this.epoch !== routes.epoch)) this.#answer(HANDED_BACK);
     else if (!call.table.exists) this.fail(noTableText(call.table.name));
-    else if (node === undefined) this.#awaitRoute(routes.explain(call));
+    else if (node === undefined) this.#awaitRoute(NOT_SERVED);
     else if (this.#lane.window.admits(call.weightBytes)) this.#send(node);
   }
 
@@ -323,6 +334,7 @@ export class OpenCall implements AskedCall {
       this.laneNumber = lane.wireNumber();
       this.#wasSentFirst = lane.window.count === 0;
       this.#become("sent");
+      peer.tellOutputLimit(lane.outputLimitBytes);
       peer.send(this);
     } else if (peer === undefined && this.#isOverdue()) this.fail(UNREACHABLE);
     else asker.lookAgain(lane.suspend());
@@ -369,12 +381,15 @@ export class OpenCall implements AskedCall {
     if (this.isBlocked) return false;
     const nowMs = this.#lane.world.clock.monotonicMs();
     if (this.#deadlineMs === 0) this.#deadlineMs = this.#lane.waitEndMs(nowMs);
-    return nowMs >= this.#deadlineMs;
+    this.#stalls ??= new StallTime(nowMs);
+    return this.#stalls.discount(nowMs) >= this.#deadlineMs;
   }
 
   #load(): void {
     this.#become("working");
-    const loaded = this.#lane.world.local.executorOf(this.call).loaded();
+    const { local } = this.#lane.world;
+    const loaded = local.executorOf(this.call).loaded();
+    local.readAhead.noteMiss(this.call);
     void loaded.then(() => {
       if (this.state === "working") this.#become("waiting");
     });

@@ -4,7 +4,7 @@
  */
 
 import { replyLimit } from "../resp/limits.ts";
-import { replyTooLong } from "../resp/reply.ts";
+import { outputLimitPassed, replyTooLong } from "../resp/reply.ts";
 import type { CallOrigin } from "./call-origin.ts";
 import { claimOf } from "./claims.ts";
 import { Lane } from "./lane.ts";
@@ -23,6 +23,7 @@ export class Parts {
   /** When the parts give up waiting for leaders: counted from the first that finds none, and the same for all. */
   #deadlineMs = 0;
   #repliedBytes = 0;
+  #outputLimitBytes = Number.POSITIVE_INFINITY;
 
   constructor(world: CallWorld, waitMs = world.routes.waitMs) {
     this.#world = world;
@@ -33,9 +34,11 @@ export class Parts {
 
   /**
    * The replies in the order of the calls. Where all ran at once they are given at once, and are safe to send when this
-   * turn is in the log. Else they are safe when they are given. @throws OperatingError `ReplyTooLong`
+   * turn is in the log. Else they are safe when they are given. They count against the output limit of the client.
+   * @throws OperatingError `ReplyTooLong`
    */
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
+    this.#outputLimitBytes = this.#world.local.outputLimitBytes;
     const replies = calls.map((call) => this.#call(call));
     return replies.every((reply) => reply instanceof Buffer) ? (replies as Buffer[]) : this.#settle(calls, replies);
   }
@@ -56,6 +59,7 @@ export class Parts {
   #call(call: SlotCall): Buffer | Promise<Buffer> {
     const lane = this.#lane;
     lane.origin = this.#origin;
+    lane.askedLimitBytes = this.#outputLimitBytes;
     let open: OpenCall | undefined;
     const bytes = render(call.protocol, (reply) => {
       open = lane.call(call, reply);
@@ -92,11 +96,12 @@ export class Parts {
 
   #count(bytes: Buffer): Buffer {
     this.#repliedBytes += bytes.length;
-    if (this.#repliedBytes > replyLimit.bytes) this.cancel();
+    if (this.#repliedBytes > Math.min(replyLimit.bytes, this.#outputLimitBytes)) this.cancel();
     return bytes;
   }
 
   #checkSize(): void {
     if (this.#repliedBytes > replyLimit.bytes) throw replyTooLong();
+    if (this.#repliedBytes > this.#outputLimitBytes) throw outputLimitPassed();
   }
 }

@@ -32,6 +32,8 @@ export function laneKey(number: number | undefined, table: number, slot: number)
 export class PeerLanes {
   /** The epoch by which the peer sent its last request. */
   askedEpoch = 0;
+  /** The output limit that the peer has sent last. */
+  askedLimitBytes = Number.POSITIVE_INFINITY;
   readonly #world: CallWorld;
   readonly #link: PeerLink;
   /** The lanes that have open calls. */
@@ -57,6 +59,7 @@ export class PeerLanes {
     const busy = this.#busy.size === 0 ? undefined : this.#busy.get(key);
     const lane = busy ?? (key >= 0 ? this.#spare : this.#spareShared);
     lane.askedEpoch = this.askedEpoch;
+    lane.askedLimitBytes = this.askedLimitBytes;
     lane.origin = key < FIRST_TRACKED_LANE ? undefined : { peer: this.#link.peer as NodeId, lane: key };
     const open = this.#hasRoom(repliedBytes > 0) ? lane.call(call, reply) : lane.enqueue(call);
     if (open !== undefined && busy === undefined) this.#keep(key, lane);

@@ -18,7 +18,8 @@ import type { SplitCalls } from "./split.ts";
 import type { Watch } from "./watch.ts";
 
 const PEER_COMMANDS = [...dataCommands, readyCommand];
-const MISPLACED = "ERR the keys of a forwarded command are not of the slot that its node named: nothing was executed";
+const MISPLACED =
+  "ERR the keys of a forwarded command do not belong to the slot that it was sent to: nothing was executed";
 
 /** A call; or the text of the error that the peer gets; or undefined, where the request is refused. */
 export type Requested = SlotCall | string | undefined;
@@ -47,7 +48,9 @@ export class PeerRequests {
   ofRun(target: CallTarget, argv: Argv): Requested {
     const shape = this.#check(target, argv);
     if (typeof shape !== "object") return shape;
-    return shape.mayBlock(argv) ? "ERR not a command that is forwarded in a run" : this.#callOf(target, shape, argv);
+    return shape.mayBlock(argv)
+      ? "ERR a blocking command cannot be forwarded in a batch"
+      : this.#callOf(target, shape, argv);
   }
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
@@ -92,7 +95,7 @@ export class PeerRequests {
     if (typeof command === "string") return command;
     if (this.#lastShape?.command !== command) this.#lastShape = this.#shapes.get(command);
     const shape = this.#lastShape;
-    if (shape === undefined) return "ERR not a command over data";
+    if (shape === undefined) return "ERR only data commands can be forwarded";
     const slot = shape.slotOfKeys(argv, target.table.slots);
     this.#lastSlot = slot;
     if (slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS) return shape;

@@ -1,5 +1,5 @@
 /**
- * Where a read "from now on" starts, on its way from the leader to the node of its client. It travels in place of the
+ * Where a read "from now on" starts, as the leader sends it to the client's node. It travels in place of the
  * reply, as a simple string, which no such read ever answers: `+5-0 1700000000000-2` for XREAD over two streams.
  */
 

@@ -4,13 +4,15 @@
 
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
+import { isStoreDamage } from "../engine/store.ts";
+import { ERRORS } from "../resp/error-texts.ts";
 
 /** Replies that were held (held-replies.ts) and cannot leave. */
 export const UNCONFIRMED_WRITE =
-  "ERR outcome unknown: this node's right to lead the slot ran out while the command was executed; read before you repeat it";
+  "ERR outcome unknown: this node's lease expired while the command was executed; check the result before you retry";
 export const UNREPLICATED_WRITE =
   "ERR outcome unknown: the command was executed, but fewer followers than minInSyncReplicas have acknowledged it";
-export const STALE_READ = "TRYAGAIN this node's right to lead the slot ran out while the command was reading";
+export const STALE_READ = "TRYAGAIN this node's lease expired during the read";
 
 export const NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
 
@@ -24,30 +26,23 @@ export function execAbortText(reason: string): string {
   return `EXECABORT Transaction discarded because of: ${reason}`;
 }
 
-/** No replica of the slot leads. */
-export function noLeaderText(table: string, slot: number): string {
-  return `CLUSTERDOWN table '${table}' slot ${slot} has no leader`;
-}
-
-/** The slot has a leader that does not serve it yet, or not now. */
-export function notServedText(table: string, slot: number): string {
-  return `CLUSTERDOWN table '${table}' slot ${slot} is not served yet: its leader is recovering or fenced`;
-}
-
 /** The command was sent to the leader and the link broke: a write may have happened. */
 export function outcomeUnknownText(detail: string): string {
   return `ERR outcome unknown: the command was sent to the slot's leader, and may have been executed: ${detail}`;
 }
 
+/** The slot has no leader, or its leader is recovering or fenced. */
+export const NOT_SERVED = ERRORS.slotNotServed;
+
 /** There was no link to the leader for as long as a call waits. */
-export const UNREACHABLE =
-  "CLUSTERDOWN the slot's leader cannot be reached; the command was not executed: no link to the node that leads the slot";
+export const UNREACHABLE = ERRORS.clusterDown;
 
 /** A call cannot be made again, because a later one that it must precede was executed, or may have been. */
 export const OVERTAKEN =
-  "TRYAGAIN not executed: the slot's leader changed or was cut off while commands of this connection were on their way";
+  "TRYAGAIN not executed: the slot's leader changed or was cut off while commands of this connection were in flight";
 
-export const NO_MEMORY = "OOM what clients send or do not read fills this node's memory: see maxmemory-clients";
+/** Client buffers fill the node's memory. */
+export const NO_MEMORY = ERRORS.outOfMemory;
 
 export function noTableText(table: string): string {
   return `ERR table '${table}' does not exist`;
@@ -56,6 +51,7 @@ export function noTableText(table: string): string {
 /** The error for what a command has thrown. That ends the command and not the node: what it had done was an overlay. */
 export function failureText(error: unknown, log: Logger): string {
   if (codeOf(error) === "ReplyTooLong") return messageOf(error);
+  if (isStoreDamage(error)) return `ERR ${messageOf(error)}`;
   log.error({ error }, "command failed");
   return `ERR internal error: ${messageOf(error)}`;
 }

@@ -40,6 +40,7 @@ export function render(protocol: Protocol, write: (reply: ReplyWriter) => void):
     return reply.isGivenAway ? bytes : Buffer.from(bytes);
   } finally {
     reply.clear();
+    reply.outputLimitBytes = Number.POSITIVE_INFINITY;
     spareWriters.push(reply);
   }
 }

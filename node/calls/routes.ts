@@ -12,7 +12,6 @@ import type { Topology } from "../meta/topology.ts";
 import { RouteTable } from "./core/route.ts";
 import { findTakeovers } from "./core/takeovers.ts";
 import { Patience } from "./patience.ts";
-import { noLeaderText, notServedText } from "./refusals.ts";
 import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -101,11 +100,5 @@ export class Routes {
   /** Calls `again` once, after the next change or a short while. */
   lookAgain(again: () => void): void {
     this.#waiters.add(again);
-  }
-
-  /** The error for a call that nobody has taken. */
-  explain({ table, slot }: CallTarget): string {
-    const kind = this.table?.find(table.id, slot).kind ?? "noSlot";
-    return (kind === "noLeader" || kind === "noSlot" ? noLeaderText : notServedText)(table.name, slot);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * How many calls of one lane may be on their way at once, so that their requests and replies take bounded memory.
+ * How many calls of one lane may be in flight at once, so that their requests and replies take bounded memory.
  *
  * The size of a reply is known only when it comes, so it is foreseen from the lane's earlier ones: the expected size
  * rises at once to the largest reply and falls slowly from there. Where that was far too little, the leader hands the

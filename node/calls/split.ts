@@ -11,8 +11,9 @@ import { joinLeaders } from "../commands/leader-join.ts";
 import { ScanJoin } from "../commands/scan-join.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { slotOf } from "../meta/slot.ts";
+import { ERRORS } from "../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
-import { isErrorReply, lineEnd } from "../resp/reply-scan.ts";
+import { isErrorReply, isNilReply, lineEnd } from "../resp/reply-scan.ts";
 import type { CommandShape } from "./command-shape.ts";
 import type { RouteTable } from "./core/route.ts";
 import { joinParts, splitByKeys } from "./fan-out.ts";
@@ -76,7 +77,8 @@ export class SplitCalls {
   #walkTable(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
     const { id } = what.table;
     const routes = this.#world.routes.table;
-    if (routes === undefined || routes.hasLeaderless(id)) return { reply: Promise.resolve(leaderlessReply(what)) };
+    if (routes === undefined || routes.hasLeaderless(id))
+      return { reply: Promise.resolve(errorReply(ERRORS.slotNotServed)) };
     const shareOf = (node: NodeId) => ({ slots: routes.slotsOf(id, node), call: this.callOfLeader(what, node) });
     return this.#beginWalk(what, reply)?.overTable(routes.leaders(id).map(shareOf));
   }
@@ -121,7 +123,7 @@ export class SplitCalls {
   async #runOnLeaders(what: TableCommand): Promise<Buffer> {
     const { id } = what.table;
     const routes = this.#world.routes.table;
-    if (routes === undefined || routes.hasLeaderless(id)) return leaderlessReply(what);
+    if (routes === undefined || routes.hasLeaderless(id)) return errorReply(ERRORS.slotNotServed);
     return this.#join(what, await Promise.all(routes.leaders(id).map((node) => this.#askLeader(what, node, routes))));
   }
 
@@ -134,6 +136,7 @@ export class SplitCalls {
   async #runOnSlots(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
     const { table, protocol, shape, argv } = what;
     const { fanOut } = shape.command;
+    if (fanOut?.over === "leaders" && fanOut.join === "anyValue") return await this.#runOnAnySlot(what, slots);
     const parts = new Parts(this.#world);
     const replies: Buffer[] = [];
     // KEYS reads whole slots: one at a time, so that only one slot's records are in memory.
@@ -143,6 +146,28 @@ export class SplitCalls {
       replies.push(...(await parts.ask(slice.map((slot) => commandCall({ table, slot, protocol }, shape, argv)))));
     }
     return this.#join(what, replies);
+  }
+
+  /** Asks random slots, twice as many each time, until one has a value. Each may cost a read of the disk. */
+  async #runOnAnySlot(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
+    const { table, protocol, shape, argv } = what;
+    const parts = new Parts(this.#world);
+    const left = [...slots];
+    const draw = (): number => {
+      const at = this.#random.nextBelow(left.length);
+      const slot = left[at] as number;
+      left[at] = left.at(-1) as number;
+      left.pop();
+      return slot;
+    };
+    for (let count = 1; ; count = Math.min(2 * count, SLOTS_A_SLICE)) {
+      const drawn = Array.from({ length: Math.min(count, left.length) }, draw);
+      const reply = this.#join(
+        what,
+        await parts.ask(drawn.map((slot) => commandCall({ table, slot, protocol }, shape, argv))),
+      );
+      if (!isNilReply(reply) || left.length === 0) return reply;
+    }
   }
 
   #join({ shape, protocol }: TableCommand, replies: readonly Buffer[]): Buffer {
@@ -165,10 +190,6 @@ export class SplitCalls {
     }
     return render(protocol, (reply) => join.write(reply));
   }
-}
-
-function leaderlessReply({ table }: TableCommand): Buffer {
-  return errorReply(`CLUSTERDOWN table '${table.name}' has slots without a leader`);
 }
 
 function taskOf({ table, protocol, shape, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {

@@ -4,7 +4,7 @@
  * keys' lookouts, and takes from the key that it is woken for.
  *
  * Invariants
- * 1. A pop has at most one command on its way that takes something, and that is never given up without its answer.
+ * 1. A pop has at most one command in flight that takes something, and that is never given up without its answer.
  * 2. A timeout or CLIENT UNBLOCK ends the wait only once that command has found nothing. It never cuts the first look short.
  * 3. What a pop has taken for a client that left meanwhile is put back.
  */
@@ -225,7 +225,10 @@ export class SpreadWait {
     const reply = await beginAlone(world, call).reply;
     if (!isErrorReply(reply)) return;
     const reason = reply.toString("latin1", 1, reply.length - 2);
-    world.log.warn({ table: table.name, slot, reason }, "what was popped for a client that left could not be put back");
+    world.log.warn(
+      { table: table.name, slot, reason },
+      "an element popped for a disconnected client could not be restored",
+    );
   }
 
   #askOf(split: KeyByKey, key: SlotKey, mode: "NOW" | "WAIT"): CommandCall {

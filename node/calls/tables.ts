@@ -23,6 +23,7 @@ export class TableView {
   isRedirecting = false;
   /** See TableReach. */
   isTogether = false;
+  /** The spec says `leaders: Together`. The slots may still be moving. */
   wantsTogether = false;
   /** So many followers must have a write before it is answered. */
   minInSync = 0;

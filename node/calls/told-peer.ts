@@ -3,7 +3,7 @@
  *
  * Invariants
  * 1. Messages arrive in their order and without gaps. Once one had to be dropped all are, until the peer has caught up
- *    and is greeted anew.
+ *    and is greeted again.
  * 2. Each question is settled once: by its answer, or without one when the peer is missed or its link ends.
  */
 

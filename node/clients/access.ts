@@ -16,13 +16,6 @@ import { ERRORS } from "../resp/error-texts.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import type { SessionAccess, UserDescription } from "./commands/session.ts";
 
-/** Clients look for the beginning of these: what they are to do instead follows it. */
-const WITH_NAME =
-  "A table with its own password wants its name, too: AUTH <table> <password>, redis://<table>:<password>@host";
-const NO_PASSWORD_SET =
-  "ERR AUTH <password> called without any password configured for the default user. " +
-  `Are you sure your configuration is correct? ${WITH_NAME}`;
-
 /** What a connection sends to say who it is: until it sends something else, it is nobody's. */
 const INTRODUCTIONS: ReadonlySet<string> = new Set([
   "auth",
@@ -35,7 +28,7 @@ const INTRODUCTIONS: ReadonlySet<string> = new Set([
 
 /** Whether an error of AUTH says that name or password are wrong. */
 export function isRefusal(error: string): boolean {
-  return error.startsWith(ERRORS.wrongPassword);
+  return error === ERRORS.wrongPassword;
 }
 
 export class Access implements SessionAccess {
@@ -136,13 +129,10 @@ export class Access implements SessionAccess {
       return undefined;
     }
     const table = this.#tables.named(user ?? DEFAULT_TABLE);
-    if (user === undefined && table?.isOpen === true) return NO_PASSWORD_SET;
+    if (user === undefined && table?.isOpen === true) return ERRORS.noPasswordSet;
     // Compared for tables that do not exist, too: the time of the answer tells nobody which ones do.
     const isRight = matchesAny(table?.passwordHashes ?? [], password);
-    if (table === undefined || !(table.isOpen || isRight)) {
-      // `redis-cli -u redis://:password@host` gives an empty name.
-      return user === undefined || user === "" ? `${ERRORS.wrongPassword} ${WITH_NAME}` : ERRORS.wrongPassword;
-    }
+    if (table === undefined || !(table.isOpen || isRight)) return ERRORS.wrongPassword;
     this.userName = table.name;
     this.#hasBegun = true;
     this.#entered.clear();
@@ -189,6 +179,14 @@ export class Access implements SessionAccess {
     if (!this.isAdmin) return described;
     const { adminPasswordHashes: passwordHashes } = this.#tables;
     return [{ name: ADMIN_USER, isOpen: false, passwordHashes, mayAdminister: true }, ...described];
+  }
+
+  /** For the session of a script, whose client has entered the table: it has the rights of that table's user. */
+  actFor(table: TableView): void {
+    this.userName = table.name;
+    this.#hasBegun = true;
+    this.#entered.clear();
+    this.#enter(table);
   }
 
   /** As after connecting. */

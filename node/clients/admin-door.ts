@@ -6,6 +6,7 @@
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
+import { socketAddress } from "../base/host-port.ts";
 import { ADMIN_USER, type Tables } from "../calls/tables.ts";
 import { Decoder } from "../resp/decoder.ts";
 import { UNAUTHENTICATED_LIMITS } from "../resp/limits.ts";
@@ -103,7 +104,7 @@ export class AdminDoor {
     if (user !== ADMIN_USER) return false;
     const { tables, onWrongPassword } = this.#deps;
     if (tables.isAdminPassword(password)) return true;
-    onWrongPassword(`${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`);
+    onWrongPassword(socketAddress(socket.remoteAddress, socket.remotePort));
     return false;
   }
 }

@@ -119,7 +119,7 @@ export class ClientMemory {
     for (const holder of largestFirst) {
       if (this.usedBytes <= this.#evictionBytes) return;
       this.evictedCount++;
-      holder.close("the clients together hold more than the parameter maxmemory-clients allows");
+      holder.close("evicted: client buffers exceed maxmemory-clients");
     }
   }
 

@@ -15,6 +15,7 @@ import type { Session } from "./commands/session.ts";
 import { sessionCommands } from "./commands/session-commands.ts";
 import { Config, type Parameter } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
+import { ErrorHints } from "./error-hints.ts";
 import { type InfoLines, InfoText } from "./info.ts";
 import { Uploads } from "./input.ts";
 import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
@@ -32,7 +33,7 @@ import { ClientPause } from "./pause.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
 import { Saves, type SaveTarget } from "./saves.ts";
 import { createCommandDirectory } from "./script-directory.ts";
-import { ClientSession, type SessionServices } from "./session.ts";
+import type { ClientSession, SessionServices } from "./session.ts";
 import { createSessionScripts, describeScripts } from "./session-scripts.ts";
 import { SlowLog } from "./slow-log.ts";
 import { Statistics } from "./statistics.ts";
@@ -104,6 +105,9 @@ export class ClientServer implements Service {
     const pause = new ClientPause(clock);
     const slowLog = new SlowLog(clock);
     this.statistics = new Statistics(clock, slowLog);
+    const hints = new ErrorHints(clock, log);
+    this.statistics.onError = (reply, client, plan) =>
+      hints.note(reply, client, plan?.command.name ?? client.lastCommand);
     calls.tables.onUpdate(() => this.statistics.keepTables((table) => calls.tables.get(table)?.exists !== false));
     this.clients = new ClientList(clock, pause, { log, idsFrom: options.idsFrom ?? 0 });
     const { clientBytes, limitBytes } = options.memory ?? NO_MEMORY_LIMIT;
@@ -182,8 +186,8 @@ export class ClientServer implements Service {
       cacheBytes: options.cacheBytes,
       extra: (section) => ({ ...this.observers.infoLines(section), ...node.infoLines(section) }),
     });
-    const newSession = () => new ClientSession(0, services);
-    calls.scripting.runner.directory = createCommandDirectory({ registry, info, announcer: this.pubsub, newSession });
+    const forScripts = { registry, info, calls, announcer: this.pubsub, services: () => services };
+    calls.scripting.runner.directory = createCommandDirectory(forScripts);
     const services: SessionServices = {
       tables: calls.tables,
       visitors: new Visitors(calls.tables),

@@ -11,6 +11,7 @@ import { messageOf, OperatingError } from "../base/errors.ts";
 import { FollowedFile } from "../base/followed-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { decodeText } from "../base/text-encoding.ts";
 import { createServerCredentials, type TlsCredentials, type TlsSource } from "../base/tls-credentials.ts";
 import { findValidityFault } from "../base/validity.ts";
 import type { NodeOptions } from "../options/node-options.ts";
@@ -40,7 +41,7 @@ export class ClientTls implements Service, TlsSource {
   /** @throws OperatingError while TLS was never on. */
   get current(): TlsCredentials {
     if (this.#current !== undefined) return this.#current;
-    throw new OperatingError("NotStarted", "the certificate for clients was not read yet");
+    throw new OperatingError("NotStarted", "the client port's TLS certificate is not loaded yet");
   }
 
   /** When the certificate in use ends, ms since 1970; 0 where there is none. */
@@ -90,12 +91,12 @@ export class ClientTls implements Service, TlsSource {
     }
     const { clock, log } = this.#deps;
     const onChange = () => {
-      log.info({ until: new Date(this.untilMs).toISOString() }, "the certificate for clients was renewed");
+      log.info({ until: new Date(this.untilMs).toISOString() }, "reloaded the client port's TLS certificate");
       for (const listener of [...this.#listeners]) listener();
     };
     const onFault = (error: string) => {
       this.refusalCount++;
-      log.error({ error }, "the certificate for clients cannot be renewed: the old one stays");
+      log.error({ error }, "cannot reload the client port's TLS certificate: keeping the old one");
     };
     this.#files = new FollowedFile({ read: () => this.#take(), onChange, onFault }, clock);
     void this.#files.start();
@@ -127,7 +128,7 @@ export class ClientTls implements Service, TlsSource {
 
 function readText(path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return decodeText(readFileSync(path));
   } catch (cause) {
     const text = `cannot read ${path}: ${messageOf(cause)}; --tls-dir must hold tls.crt and tls.key`;
     throw new OperatingError("CannotRead", text, { cause });

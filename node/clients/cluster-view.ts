@@ -13,8 +13,16 @@ import type { ClusterView } from "./commands/session.ts";
 
 const KEYS = shapeNamed("keys");
 
-/** The view of a connection that sees `tableOf()`. */
-export function createClusterView(calls: Calls, tableOf: () => TableView): ClusterView {
+/**
+ * The view of a connection that sees `tableOf()`.
+ * @param listKeys gives the reply of `KEYS *` for a slot, or for more than that. A script lists them in its own transaction.
+ */
+export function createClusterView(
+  calls: Calls,
+  tableOf: () => TableView,
+  listKeys = (slot: number) =>
+    calls.ask(commandCall({ table: tableOf(), slot, protocol: 2 }, KEYS, Argv.of("KEYS", "*"))),
+): ClusterView {
   const { routes } = calls;
   return {
     self: routes.self,
@@ -24,13 +32,14 @@ export function createClusterView(calls: Calls, tableOf: () => TableView): Clust
       return routes.isLocal(id, slot) ? calls.countRecords(id, slot) : undefined;
     },
     describeFollowing: () => calls.followerReads.describe(tableOf()),
-    keysInRedisSlot: async (redisSlot, limit) => {
+    keysInRedisSlot: (redisSlot, limit) => {
       const table = tableOf();
       const slot = Math.floor((redisSlot * table.slots) / 16_384);
-      if (routes.table?.find(table.id, slot).kind !== "local") return [];
-      const reply = await calls.ask(commandCall({ table, slot, protocol: 2 }, KEYS, Argv.of("KEYS", "*")));
-      const keys = isErrorReply(reply) ? [] : readKeys(reply);
-      return keys.filter((key) => redisSlotOf(key, 0, key.length) === redisSlot).slice(0, limit);
+      if (routes.table?.find(table.id, slot).kind !== "local") return Promise.resolve([]);
+      return listKeys(slot).then((reply) => {
+        const keys = isErrorReply(reply) ? [] : readKeys(reply);
+        return keys.filter((key) => redisSlotOf(key, 0, key.length) === redisSlot).slice(0, limit);
+      });
     },
   };
 }

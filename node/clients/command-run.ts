@@ -55,8 +55,9 @@ export class CommandRun {
     const { dispatcher, turn, statistics } = this.#deps;
     const { buf, length } = turn.reply;
     this.#memory.noteReply(length - mark);
-    const error = length > mark && buf[mark] === MINUS ? statistics.countError(buf, mark, length) : undefined;
     const { plan } = dispatcher;
+    const isError = length > mark && buf[mark] === MINUS;
+    const error = isError ? statistics.countError(buf.subarray(mark, length), this.#client, plan) : undefined;
     if (plan === undefined) return;
     statistics.count(plan, elapsedMs, error);
     if (elapsedMs >= statistics.slowMs && plan.isSlowLogged) {

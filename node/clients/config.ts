@@ -171,14 +171,14 @@ function normalize(parameter: Parameter, given: string): string | { readonly err
         ? String(Number(given))
         : { error: "argument couldn't be parsed into an integer" };
     case "memoryOrPercent":
-      if (!/^\d{1,9}%$/.test(given)) return normalizeMemory(given);
+      if (!/^\d{1,9}%$/.test(given)) return normalizeMemory(given, "memory or percent");
       return Number.parseInt(given, 10) <= 100 ? given : { error: "percentage argument must be less or equal to 100" };
     case "memory":
       return normalizeMemory(given);
   }
 }
 
-function normalizeMemory(given: string): string | { readonly error: string } {
+function normalizeMemory(given: string, kind = "memory"): string | { readonly error: string } {
   const bytes = parseMemory(given);
-  return bytes === undefined ? { error: "argument must be a memory value" } : String(bytes);
+  return bytes === undefined ? { error: `argument must be a ${kind} value` } : String(bytes);
 }

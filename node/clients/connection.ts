@@ -10,6 +10,7 @@
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
+import { socketAddress } from "../base/host-port.ts";
 import { noteChunk } from "../base/large-reads.ts";
 import type { Logger } from "../base/log.ts";
 import { type Backlog, SLICE_MS } from "../calls/backlog.ts";
@@ -29,7 +30,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 import { Input, type Uploads } from "./input.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
 import { Output } from "./output.ts";
-import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits } from "./output-limits.ts";
+import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits, replyCutoffBytes } from "./output-limits.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import type { ClientSession } from "./session.ts";
 import type { Statistics } from "./statistics.ts";
@@ -41,6 +42,8 @@ const UNBROKEN_INPUT_BYTES = 16 * 1024;
 /** Writes that a client sent before it closed are still executed, if they are at most one read and take no longer. */
 const ORPHAN_BYTES = 64 * 1024;
 const ORPHAN_MS = 5_000;
+/** A command that took longer has probably read the disk on this thread. */
+const SLOW_COMMAND_MS = 0.025;
 
 export interface ConnectionDeps {
   readonly dispatcher: Dispatcher;
@@ -76,6 +79,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   readonly #output: Output;
   /** What its commands have taken of this turn. */
   #turnMs = 0;
+  /** Commands whose keys were read ahead and that are not over, the current one included. */
+  #peekedCount = 0;
   #isInTurn = false;
   #isRunning = false;
   /** What its running command has pushed to it. That follows the command's reply. */
@@ -100,8 +105,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.#command = new CommandRun(this, { decoder: this.#decoder, memory: this.#memory }, deps);
     this.connectedMs = deps.clock.monotonicMs();
     this.lastActiveMs = this.connectedMs;
-    this.address = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
-    this.localAddress = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
+    this.address = socketAddress(socket.remoteAddress, socket.remotePort);
+    this.localAddress = socketAddress(socket.localAddress, socket.localPort);
   }
 
   /** Begins to read. */
@@ -265,6 +270,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     }
   }
 
+  get outputLimitBytes(): number {
+    return replyCutoffBytes(this.#deps.outputLimits(this.session));
+  }
+
   get #isAnswered(): boolean {
     return this.queue.isEmpty && !this.#isDeferred && this.#decoder.bufferedBytes === 0;
   }
@@ -366,6 +375,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.lastActiveMs = nowMs;
     this.#turnMs += elapsedMs;
     this.#command.count(mark, elapsedMs);
+    if (elapsedMs > SLOW_COMMAND_MS) this.#readAhead();
   }
 
   /** Decodes the next command, unless the last one is to be dispatched again. */
@@ -381,6 +391,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       const got = decoder.next();
       if (got === "more" || got === "error") return got;
     } while (this.#orphanTimer !== undefined && this.#deps.dispatcher.isRead(decoder.argv));
+    if (this.#peekedCount > 0) this.#peekedCount--;
     // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
     if (this.#laterBytes > decoder.bufferedBytes && session.lane.isIdle) {
       this.#laterBytes = 0;
@@ -396,8 +407,15 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       if (isSkipped) this.session.endSkip();
     }
     if (verdict === "later") return;
+    if (verdict === "stall" && this.session.lane.isWorking) this.#readAhead();
     this.#isDeferred = !hasPlace;
     this.#state = verdict === "retry" ? "untilWoken" : "untilEmpty";
+  }
+
+  /** If its command has had to wait for the disk, those behind it probably will too. */
+  #readAhead(): void {
+    if (this.#peekedCount > 0 || this.#decoder.bufferedBytes === 0) return;
+    this.#peekedCount = 1 + this.#deps.dispatcher.peek(this, this.#decoder);
   }
 
   /** Takes back a reply that the client does not want. */

@@ -28,13 +28,15 @@ import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS } from "../commands/key-slots.ts";
 import type { CommandRegistry } from "../commands/registry.ts";
 import { levelTooLowText, MAX_FEATURE_LEVEL, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { redisSlotOf } from "../meta/slot.ts";
-import { ERRORS } from "../resp/error-texts.ts";
+import type { Decoder } from "../resp/decoder.ts";
+import { ERRORS, noPermissionText } from "../resp/error-texts.ts";
 import type { Client, Verdict } from "./client.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { Session } from "./commands/session.ts";
 import { setsOnlyTable } from "./commands/table-parameters.ts";
 import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
+import { peekPipeline } from "./pipeline-peek.ts";
 import type { PendingReply } from "./reply-queue.ts";
 import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
 import { hangUpWhenSpread } from "./spread-meanwhile.ts";
@@ -96,11 +98,11 @@ export class Dispatcher {
     if (!session.access.table.exists) session.findTable();
     if (!plan.isNoAuth && !session.access.isAuthenticated) {
       const error = refusalOfStranger(session.access, plan);
-      if (error !== undefined) return this.#refuse(client, error);
+      if (error !== undefined) return this.#refuseAny(client, argv, error);
     }
     session.access.noteCommand(plan.command.name);
     if (plan.isAdmin && !session.access.mayAdminister && !setsOnlyTable(found.name, argv))
-      return this.#refuse(client, ERRORS.notAdmin);
+      return this.#refuse(client, noPermissionText(found.name));
     if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
       const error = refusalByLevel(found, argv, session.access.table.featureLevel);
       if (error !== undefined && found.name !== FLUSH_OF_NOTHING.name) return this.#refuse(client, error);
@@ -131,6 +133,14 @@ export class Dispatcher {
     }
     const { shape } = plan;
     return shape === undefined ? this.#runSession(client, plan, argv) : this.#runData(client, shape, argv);
+  }
+
+  /** See peekPipeline. */
+  peek(client: Client, decoder: Decoder): number {
+    return peekPipeline(decoder, client.session, {
+      registry: this.#registry,
+      readAhead: client.session.lane.world.local.readAhead,
+    });
   }
 
   /** Whether CLIENT PAUSE holds a command of the client. Then the client is woken when the pause ends. */
@@ -177,7 +187,7 @@ export class Dispatcher {
         if (goesKeyByKey(shape.command) && table.featureLevel >= NEW_COMMANDS_LEVEL) {
           return this.#runKeyByKey(client, shape, argv);
         }
-        return this.#refuse(client, shape.crossSlotText(argv, table));
+        return this.#refuse(client, ERRORS.crossSlot);
       }
       slot = 0;
     }
@@ -279,8 +289,8 @@ export class Dispatcher {
   /** An EXEC that is refused ends its transaction. */
   #refuseAny(client: Client, argv: Argv, text: string): Verdict {
     const { transaction } = client.session;
-    const isExec = transaction.isOpen && argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "exec";
-    if (isExec) transaction.discard();
+    const isExec = argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "exec";
+    if (isExec && transaction.isOpen) transaction.discard();
     return this.#refuse(client, isExec ? execAbortText(text.replace(/^ERR /, "")) : text);
   }
 
@@ -300,8 +310,7 @@ export class Dispatcher {
 const WITHOUT_TABLE: ReadonlySet<string> = new Set(["select", "exec", "discard", "unwatch"]);
 
 function refusalOfStranger({ table }: Client["session"]["access"], plan: CommandPlan): string | undefined {
-  if (table.exists) return ERRORS.noAuth;
-  return WITHOUT_TABLE.has(plan.command.name) ? undefined : `${ERRORS.noAuth} There is no table '${table.name}'.`;
+  return !table.exists && WITHOUT_TABLE.has(plan.command.name) ? undefined : ERRORS.noAuth;
 }
 
 /** The error for a command, or an option of it, that some node of the cluster may not know yet. */

@@ -7,6 +7,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import { hostPort } from "../base/host-port.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { poolReads } from "../base/pooled-socket.ts";
@@ -15,7 +16,7 @@ import { ADMIN_CONNECTIONS, AdminDoor } from "./admin-door.ts";
 import type { ClientList } from "./client-list.ts";
 import type { ClientTls } from "./client-tls.ts";
 import { Connection, type ConnectionDeps } from "./connection.ts";
-import { isLoopback, PROTECTED_TEXT } from "./protected-mode.ts";
+import { isLoopback, PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts";
 import { ClientSession, type SessionServices } from "./session.ts";
 import type { Statistics } from "./statistics.ts";
 import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
@@ -62,6 +63,7 @@ export class Listener implements Service {
   readonly #address: { readonly host: string; readonly port: number };
   readonly #deps: ListenerDeps;
   readonly #server: Server;
+  #hasLoggedProtection = false;
   readonly #connections = new Set<Connection>();
   /** Those of them that use TLS. */
   readonly #secure = new Set<Connection>();
@@ -100,7 +102,9 @@ export class Listener implements Service {
       const hint =
         codeOf(error) === "EADDRINUSE" ? "another process uses it: stop it or choose another port" : messageOf(error);
       reject(
-        new OperatingError("ListenFailed", `cannot listen for clients on ${host}:${port}: ${hint}`, { cause: error }),
+        new OperatingError("ListenFailed", `cannot listen for clients on ${hostPort(host, port)}: ${hint}`, {
+          cause: error,
+        }),
       );
     });
     this.#server.listen({ host, port, backlog: BACKLOG }, () => {
@@ -146,6 +150,8 @@ export class Listener implements Service {
   #admit(socket: Socket, hasPlace: boolean): void {
     const { settings, services } = this.#deps;
     if (settings.isProtected && services.tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
+      if (!this.#hasLoggedProtection) this.#deps.log.warn({ address: socket.remoteAddress }, PROTECTED_HINT);
+      this.#hasLoggedProtection = true;
       this.#refuse(socket, PROTECTED_TEXT);
       return;
     }

@@ -187,7 +187,7 @@ export class Monitors {
         if (table === undefined ? !access.isAdmin : !access.couldEnter(table)) continue;
         text += formatLine(line, table === access.table ? undefined : table?.name);
       }
-      if (client.bufferUse.outputBytes > limitBytes) client.close("a monitor that does not keep up");
+      if (client.bufferUse.outputBytes > limitBytes) client.close("MONITOR client reads too slowly");
       else if (text !== "") client.push(Buffer.from(text, "latin1"));
     }
   }

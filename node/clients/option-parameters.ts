@@ -37,7 +37,8 @@ function syntaxOf(name: LiveOption): Pick<Parameter, "kind" | "check"> & { reado
   const words: readonly string[] = row.configWords === undefined ? row.choices : Object.keys(row.configWords);
   return {
     kind: "text",
-    check: (text) => (words.includes(text) ? undefined : `argument(s) must be one of ${words.join(", ")}`),
+    check: (text) =>
+      words.includes(text) ? undefined : `argument(s) must be one of the following: ${words.join(", ")}`,
     parse: (text) => row.configWords?.[text] ?? text,
   };
 }

@@ -41,13 +41,24 @@ export function limitSubscribers(limits: OutputLimits, clients: { readonly isFul
 /** With more unsent output than this a connection's commands wait: a slow reader slows itself down only. */
 export const HIGH_WATER_BYTES = 1024 * 1024;
 
+export const OVER_HARD_LIMIT = "output buffer beyond its hard limit";
+/** A shorter reply is cheap to build, and the socket may take enough of it at once. */
+const MIN_STOPPED_BYTES = 4 * 1024 * 1024;
+
+/** The size at which one reply stops growing. Infinity where only the node's memory limits it. */
+export function replyCutoffBytes({ hardBytes }: OutputLimits): number {
+  return hardBytes === 0 || hardBytes >= replyLimit.bytes
+    ? Number.POSITIVE_INFINITY
+    : Math.max(hardBytes, MIN_STOPPED_BYTES);
+}
+
 /** Watches one connection against the limits. */
 export class OutputGuard {
   #softSinceMs = -1;
 
   /** Undefined, or why the client must be closed. The clock is read only above the soft limit. */
   check(unsentBytes: number, limits: OutputLimits, clock: Pick<Clock, "monotonicMs">): string | undefined {
-    if (limits.hardBytes > 0 && unsentBytes > limits.hardBytes) return "output buffer beyond its hard limit";
+    if (limits.hardBytes > 0 && unsentBytes > limits.hardBytes) return OVER_HARD_LIMIT;
     if (limits.softBytes === 0 || unsentBytes <= limits.softBytes) {
       this.#softSinceMs = -1;
       return undefined;

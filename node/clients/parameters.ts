@@ -15,6 +15,9 @@ import type { OutputLimits } from "./output-limits.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { Statistics } from "./statistics.ts";
 
+const CANNOT_LISTEN = "Unable to listen on this port. Check server logs.";
+const CANNOT_BIND = "Failed to bind to specified addresses.";
+
 /** The classes of `client-output-buffer-limit` that have clients here. */
 type ClassLimits = Readonly<Record<"normal" | "pubsub", OutputLimits>>;
 
@@ -68,12 +71,17 @@ const EVENTS: Parameter = {
 /** The live options that the client server acts on. Every other one has its effect in `listPlaneParameters`, or in client-tls.ts. */
 type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
 
-/** The parameters that act on the data plane, and on the settings that the node's logger reads. */
-export function listPlaneParameters(plane: PlaneSettings, options: NodeOptions, log: LogSettings): Parameter[] {
+/** The parameters that act on the data plane, on its background check, and on the settings that the node's logger reads. */
+export function listPlaneParameters(
+  plane: PlaneSettings,
+  options: NodeOptions,
+  { log, check }: { readonly log: LogSettings; readonly check: { periodMs: number } },
+): Parameter[] {
   const { keeper, room } = plane;
   return listOptionParameters<Exclude<LiveOption, ServerOption | "tlsMode" | keyof ScriptOptions>>(options, {
     fsync: (policy) => plane.useFsync(policy),
     logLevel: (level) => (log.level = level),
+    dataCheckSeconds: (seconds) => (check.periodMs = 1000 * seconds),
     followerLogBytes: (followerBytes) => (keeper.limits = { ...keeper.limits, followerBytes }),
     copyLogBytes: (copyBytes) => (keeper.limits = { ...keeper.limits, copyBytes }),
     segmentBytes: (bytes) => (plane.log.writer.segmentBytes = bytes),
@@ -134,9 +142,14 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
       value: "",
       read: () => showOutputLimits(settings.outputLimits),
       kind: "text",
-      check: (value) => (readOutputLimits(value, settings.outputLimits) ? undefined : "Wrong number of arguments"),
-      apply: (value) =>
-        (settings.outputLimits = readOutputLimits(value, settings.outputLimits) ?? settings.outputLimits),
+      check: (value) => {
+        const limits = readOutputLimits(value, settings.outputLimits);
+        return typeof limits === "string" ? `${limits} in buffer limit configuration.` : undefined;
+      },
+      apply: (value) => {
+        const limits = readOutputLimits(value, settings.outputLimits);
+        if (typeof limits !== "string") settings.outputLimits = limits;
+      },
     },
     { name: "databases", value: "16", kind: "number", isFixed: true },
     { name: "cluster-enabled", value: "no", kind: "yesno", isFixed: true },
@@ -148,8 +161,8 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
       check: between(0, 2 ** 31),
       apply: (value) => (listener.keepAliveMs = 1000 * Number(value)),
     },
-    { name: "port", value: "", read: port, kind: "number", check: chosenAtStart(port) },
-    { name: "bind", value: server.host, kind: "text", check: chosenAtStart(() => server.host) },
+    { name: "port", value: "", read: port, kind: "number", check: chosenAtStart(port, CANNOT_LISTEN) },
+    { name: "bind", value: server.host, kind: "text", check: chosenAtStart(() => server.host, CANNOT_BIND) },
     {
       name: "cache-bytes",
       value: String(server.cacheBytes),
@@ -183,16 +196,18 @@ function limitClients(wanted: number, { openFiles, log }: ServerFacts): number {
 }
 
 /** The limits after a value of `client-output-buffer-limit`, which may name several classes; undefined where it is malformed. */
-function readOutputLimits(value: string, current: ClassLimits): ClassLimits | undefined {
+function readOutputLimits(value: string, current: ClassLimits): ClassLimits | string {
   const words = value.trim().split(/\s+/);
-  if (words.length === 0 || words.length % 4 !== 0) return undefined;
+  if (words.length === 0 || words.length % 4 !== 0) return "Wrong number of arguments";
   let limits = current;
   for (let i = 0; i < words.length; i += 4) {
     const [name = "", hard = "", soft = "", seconds = ""] = words.slice(i, i + 4);
     const hardBytes = parseMemory(hard);
     const softBytes = parseMemory(soft);
-    if (!/^(normal|slave|replica|pubsub)$/i.test(name) || !/^\d{1,9}$/.test(seconds)) return undefined;
-    if (hardBytes === undefined || softBytes === undefined) return undefined;
+    if (!/^(normal|slave|replica|pubsub)$/i.test(name)) return "Invalid client class specified";
+    if (hardBytes === undefined || softBytes === undefined || !/^\d{1,9}$/.test(seconds)) {
+      return "Error in hard, soft or soft_seconds setting";
+    }
     if (/^(slave|replica)$/i.test(name)) continue;
     limits = { ...limits, [name.toLowerCase()]: { hardBytes, softBytes, softSeconds: Number(seconds) } };
   }
@@ -205,7 +220,6 @@ function showOutputLimits({ normal, pubsub }: ClassLimits): string {
 }
 
 /** What was chosen at the start: it can be set to what it is. */
-function chosenAtStart(is: () => string): (value: string) => string | undefined {
-  return (value) =>
-    value === is() ? undefined : "Unable to listen on this port or address: they are chosen at the start";
+function chosenAtStart(is: () => string, error: string): (value: string) => string | undefined {
+  return (value) => (value === is() ? undefined : error);
 }

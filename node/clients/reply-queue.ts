@@ -8,11 +8,14 @@ import type { ClaimedBytes } from "../calls/claims.ts";
 import { errorReply } from "../calls/refusals.ts";
 import type { Reply, ReplyTaker } from "../calls/replies.ts";
 import type { Lapse } from "../calls/turn.ts";
+import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
+import { OVER_HARD_LIMIT } from "./output-limits.ts";
 
 /** Places of replies that have left are given back once there are so many. */
 const COMPACT_AT = 4096;
 const NO_BYTES = Buffer.alloc(0);
+const OVER_LIMIT = errorReply(OUTPUT_LIMIT_TEXT);
 
 /** Told when the reply at the head is there. */
 export interface ReplyQueueOwner {
@@ -66,6 +69,7 @@ export class PendingReply implements ReplyTaker {
   }
 
   #tell(buf: Buffer, start: number, end: number): void {
+    if (end - start === OVER_LIMIT.length && OVER_LIMIT.compare(buf, start, end) === 0) this.hangUp(OVER_HARD_LIMIT);
     const watcher = this.#watcher;
     if (watcher === undefined) return;
     const command = this.#command;

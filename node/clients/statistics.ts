@@ -68,6 +68,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   readonly latencyEvents: LatencyEvents;
   /** Is told of each EXEC with queued commands when it has its reply. */
   onExec: (exec: AwaitedCommand, hasRun: boolean) => void = () => {};
+  /** Called with each error reply, which is valid only during the call. */
+  onError: (reply: Buffer, client: Client, plan: CommandPlan | undefined) => void = () => {};
   readonly #clock: Clock;
   readonly #slowLog: SlowLog;
   #batchMs: number | undefined;
@@ -102,10 +104,11 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     if (error !== undefined) plan.failedCount++;
   }
 
-  /** Counts an error reply, `buf[start, end)`, by its first word, which it returns. */
-  countError(buf: Buffer, start: number, end: number): string {
+  /** Counts an error reply by its first word, which it returns. */
+  countError(reply: Buffer, client: Client, plan: CommandPlan | undefined): string {
+    this.onError(reply, client, plan);
     this.errorCount++;
-    const text = buf.toString("latin1", start + 1, Math.min(end, start + 1 + ERROR_NAME_BYTES));
+    const text = reply.toString("latin1", 1, 1 + ERROR_NAME_BYTES);
     const name = /^[A-Z0-9_-]+/i.exec(text)?.[0] ?? "ERR";
     const count = this.errors.get(name);
     if (count !== undefined || this.errors.size < MAX_ERROR_NAMES) this.errors.set(name, (count ?? 0) + 1);
@@ -133,7 +136,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
       this.count(
         plan,
         elapsedMs / queued.length,
-        reply[start] === MINUS ? this.countError(reply, start, at) : undefined,
+        reply[start] === MINUS ? this.countError(reply.subarray(start, at), client, plan) : undefined,
       );
     }
   }
@@ -143,7 +146,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     const { client, plan, argv, begunMs } = command;
     // What waits for data or followers takes as long as its client wants: that is no work, and not slow.
     const elapsedMs = plan.isWaiting ? 0 : this.#replyMs() - begunMs;
-    this.count(plan, elapsedMs, buf[start] === MINUS ? this.countError(buf, start, end) : undefined);
+    const error = buf[start] === MINUS ? this.countError(buf.subarray(start, end), client, plan) : undefined;
+    this.count(plan, elapsedMs, error);
     if (plan.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
     else if (elapsedMs < this.slowMs || !plan.isSlowLogged) return;
     // A blocked command has run behind the one that served it, whose reply may be known only later in this turn.

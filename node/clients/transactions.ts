@@ -11,7 +11,7 @@ import { ExecCalls } from "../calls/exec.ts";
 import type { Lane } from "../calls/lane.ts";
 import type { CallTarget } from "../calls/slot-call.ts";
 import type { LaterReply } from "../commands/command.ts";
-import { crossSlotText, findKeys, LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/key-slots.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/key-slots.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { commandLimit } from "../resp/limits.ts";
@@ -27,7 +27,6 @@ import type { WrittenSlots } from "./written-slots.ts";
 const QUEUED_BYTES = 256 * 1024 * 1024;
 /** Counted for each queued command beside its arguments. */
 const COMMAND_BYTES = 128;
-const ONE_TABLE = "ERR Command not allowed inside a transaction: AUTH and SELECT of another table come before MULTI";
 const NO_REPLIES = Buffer.from("*0\r\n");
 
 /** The connection, as its transactions see it. */
@@ -136,7 +135,7 @@ export class Transaction implements SessionTransaction {
       const watched = keys.map((key) => ({ database: argv.database, key }));
       return this.#calls.watch(this.#targetOf(slot), watched, reply)?.then(asLaterReply);
     }
-    reply.error(crossSlotText([...this.#calls.watchedKeys, ...keys], table));
+    reply.error(ERRORS.crossSlot);
   }
 
   unwatch(): void {
@@ -159,11 +158,12 @@ export class Transaction implements SessionTransaction {
   }
 
   #refusal(plan: CommandPlan, argv: Argv): string | undefined {
-    if (plan.isNoMulti) return "ERR Command not allowed inside a transaction";
+    if (plan.isNoMulti) return ERRORS.notInTransaction;
     if (this.#queuedBytes > Math.min(QUEUED_BYTES, (2 * commandLimit.bytes) / 3))
       return "ERR the transaction is too large to be queued";
     const { table } = this.#session.access;
-    if (plan.shape === undefined) return this.#leavesTable(plan.command.name, argv) ? ONE_TABLE : undefined;
+    if (plan.shape === undefined)
+      return this.#leavesTable(plan.command.name, argv) ? ERRORS.notInTransaction : undefined;
     let slot = plan.shape.slotOfKeys(argv, table.slots);
     if (slot === LONG_KEY) return ERRORS.keyTooLong;
     if (table.isTogether) {
@@ -172,13 +172,10 @@ export class Transaction implements SessionTransaction {
     }
     if (slot === UNCLEAR_KEYS || (slot === NO_KEYS && table.slots === 1)) slot = table.slots === 1 ? 0 : this.#slot;
     if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && plan.shape.command.fanOut !== undefined))
-      return plan.shape.crossSlotText(argv, table);
+      return ERRORS.crossSlot;
     if (slot === NO_KEYS) return undefined;
     const isOther = this.#slot !== NO_KEYS && this.#slot !== slot;
-    if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) {
-      const named = [...this.#commands, { plan, argv }].flatMap((one) => findKeys(one.plan.command.keys, one.argv));
-      return crossSlotText([...this.#calls.watchedKeys, ...named], table);
-    }
+    if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) return ERRORS.crossSlot;
     this.#slot = slot;
     return undefined;
   }

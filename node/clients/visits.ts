@@ -1,6 +1,6 @@
 /**
- * How a connection listens to other tables than its own, for keyspace notifications and tracking. It has wishes, and each
- * wish has a visit to each table that it is about.
+ * How a connection listens to tables other than its own, for keyspace notifications and tracking. Each of its
+ * subscriptions (a `Wish`) has a visit to each table that it matches.
  *
  * Invariant: a connection visits only tables that it could enter. That is looked at again after each login, and whenever
  * a table comes, goes, or gets or loses its password.
@@ -12,7 +12,8 @@ import type { Tables, TableView } from "../calls/tables.ts";
 export const MAX_VISIT_BYTES = 16 * 1024 * 1024;
 /** Counted for a visit beside the names that it listens to. */
 const VISIT_BYTES = 400;
-export const TOO_MANY_VISITS = "ERR the clients of this table listen to too much of other tables at this node";
+export const TOO_MANY_VISITS =
+  "ERR the clients of this table have too many subscriptions or tracking prefixes in other tables on this node";
 
 export interface Wish {
   /** The table in which the connection has said it. Its clients share one limit. */
@@ -87,7 +88,9 @@ export class Visitor {
       for (const table of tablesOf(wish)) {
         if (visits.has(table)) continue;
         if (this.#usedBytes(wish) + wish.nameBytes + VISIT_BYTES > MAX_VISIT_BYTES) {
-          this.#session.receiver?.close("the clients of its table listen to too much of other tables");
+          this.#session.receiver?.close(
+            "its table's clients have too many subscriptions or tracking prefixes in other tables",
+          );
           return;
         }
         this.#count(wish, 1);

@@ -1,5 +1,5 @@
 /**
- * The slots that a connection has written to, for WAIT: what followers must have. Of one table; another one begins anew.
+ * The slots that a connection has written to, for WAIT: what followers must have. A switch of table resets them.
  * Beyond a few it is the whole table: WAIT then waits for more than it must, never for less.
  */
 

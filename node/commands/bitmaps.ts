@@ -3,6 +3,7 @@
  * and bit-fields.ts. A SETBIT or BITFIELD that changes no bit and no length is not logged and does not disturb a WATCH.
  */
 
+import type { Steps } from "../base/steps.ts";
 import { BitCombination } from "../datatypes/bit-combination.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import { copyFromString, MAX_STRING_BYTES, overwriteString, stringSize } from "../datatypes/string.ts";
@@ -15,6 +16,7 @@ import { BAD_BIT_OFFSET, readBitOffset } from "./bit-offset.ts";
 import { executeBitcount, executeBitpos } from "./bit-scans.ts";
 import type { DataContext } from "./command.ts";
 import { defineCommands, keyRange, ONE_KEY } from "./command-rows.ts";
+import { inSteps } from "./in-steps.ts";
 import { refuseWork, requireMemory } from "./work-memory.ts";
 
 /** BITOP holds all that it reads until it ends. This is enough for two of the longest strings. */
@@ -60,7 +62,7 @@ function executeGetbit({ argv, reply, tx }: DataContext): void {
   }
 }
 
-function executeBitop({ argv, reply, tx }: DataContext): void {
+function* executeBitop({ argv, reply, tx }: DataContext, target: LiveRecord): Steps {
   const operator = OPERATORS.find(({ word }) => isWord(argv, 1, word))?.name;
   if (operator === undefined || (operator === "not" && argv.count !== 4)) {
     reply.error(operator === undefined ? ERRORS.syntax : NOT_OF_SEVERAL);
@@ -73,14 +75,14 @@ function executeBitop({ argv, reply, tx }: DataContext): void {
       reply.error(ERRORS.wrongType);
       return;
     }
-    combination.add(source);
+    yield* combination.add(source);
     if (combination.storedBytes > MAX_OPERAND_BYTES) refuseWork(reply, OPERANDS_TOO_LARGE);
   }
   // What is read and what is written lies in the transaction, and is copied into the cache when that ends.
   requireMemory(reply, "bitop", 2 * combination.plan());
-  record.findArgument(tx, argv, 2);
-  if (combination.sizeBytes === 0) record.delete(tx);
-  else combination.store(record);
+  target.findArgument(tx, argv, 2);
+  if (combination.sizeBytes === 0) target.delete(tx);
+  else yield* combination.store(target);
   reply.integer(combination.sizeBytes);
 }
 
@@ -91,7 +93,7 @@ export const bitmapCommands = defineCommands(
     ["getbit", 3, ["readonly", "fast"], ONE_KEY, executeGetbit],
     ["bitcount", -2, ["readonly"], ONE_KEY, executeBitcount],
     ["bitpos", -3, ["readonly"], ONE_KEY, executeBitpos],
-    ["bitop", -4, ["write", "denyoom"], keyRange(2, -1), executeBitop],
+    ["bitop", -4, ["write", "denyoom"], keyRange(2, -1), inSteps(() => new LiveRecord(), executeBitop)],
     ["bitfield", -2, ["write", "denyoom"], ONE_KEY, executeBitfield],
     ["bitfield_ro", -2, ["readonly", "fast"], ONE_KEY, executeBitfieldRo],
   ],

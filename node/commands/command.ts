@@ -77,8 +77,8 @@ export type ScriptHost = Readonly<
 >;
 
 /**
- * What a command that calls others runs them with: all of them are one transaction. Whatever `call` throws, MISS included,
- * must end the program and be thrown on. Nothing is kept then, and the program may be run again.
+ * What a command that calls others runs them with: all of them are one transaction. Whatever `call` throws but UNFINISHED,
+ * MISS included, must end the program and be thrown on. Nothing is kept then, and the program may be run again.
  */
 export interface CommandRunner {
   /** The id of the table. */
@@ -121,6 +121,12 @@ export type Slicing = ElementSlicing | { readonly valueIndex: number };
 
 /** Returned by a blocking command that found nothing to serve: no reply was written, nothing was changed. */
 export const BLOCK: unique symbol = Symbol("block");
+
+/**
+ * Thrown by a runner that stays open over many event-loop iterations: the command has done a part of its work, and has written
+ * no reply. The program pauses, and then makes the same call again.
+ */
+export const UNFINISHED: unique symbol = Symbol("unfinished");
 
 /** How a read of streams waits. Unlike a pop, it may find nothing in a key from which the next waiter is served. */
 export interface BlockingRead {

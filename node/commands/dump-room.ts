@@ -19,13 +19,10 @@ const COPIES = 4;
 export function createSizeGuard(payloadBytes: number, reply: ReplyWriter): AdmitSize {
   let admittedBytes = payloadBytes + UNCHECKED_BYTES;
   return (sizeBytes) => {
-    if (sizeBytes > MAX_RESTORED_BYTES) throw new RefusedPayload(`the value has more than ${MAX_RESTORED_BYTES} bytes`);
+    if (sizeBytes > MAX_RESTORED_BYTES) throw new RefusedPayload();
     if (!reply.isLimited || sizeBytes <= admittedBytes) return;
     if (sizeBytes > commandLimit.bytes || !replyLimit.hasRoom(COPIES * sizeBytes)) {
-      refuseWork(
-        reply,
-        `OOM the payload unpacks to ${sizeBytes} bytes or more, for which this node's memory has no room`,
-      );
+      refuseWork(reply, `OOM the payload unpacks to ${sizeBytes} bytes or more, which exceeds this node's free memory`);
     }
     admittedBytes = sizeBytes + UNCHECKED_BYTES;
   };

@@ -4,7 +4,8 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { RDB_FOOTER_BYTES, readRdbVersion } from "../base/rdb-payload.ts";
+import { RDB_FOOTER_BYTES, readRdbVersionInSteps } from "../base/rdb-payload.ts";
+import { PAUSE_BYTES, type Steps } from "../base/steps.ts";
 import { DumpReader, encodeDump } from "../datatypes/dump-format.ts";
 import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../datatypes/expiry.ts";
 import { RdbReader, RefusedPayload } from "../datatypes/rdb-reader.ts";
@@ -18,8 +19,8 @@ import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { checkRdbValue, dumpAsRdb, type StoreValue } from "./dump-rdb.ts";
 import { createSizeGuard } from "./dump-room.ts";
 import { valueDumpOf } from "./dump-values.ts";
+import { type AtCommit, inSteps } from "./in-steps.ts";
 
-const record = new LiveRecord();
 const REPLACE = optionWord("REPLACE");
 const ABSTTL = optionWord("ABSTTL");
 const IDLETIME = optionWord("IDLETIME");
@@ -32,7 +33,7 @@ function isRdbKnownToAll({ stamp }: DataContext): boolean {
   return stamp === undefined || stamp.level >= NEW_COMMANDS_LEVEL;
 }
 
-function executeDump(context: DataContext): void {
+function* executeDump(context: DataContext, record: LiveRecord): Steps {
   const { argv, reply, tx } = context;
   if (!record.findArgument(tx, argv, 1)) {
     reply.nil();
@@ -40,8 +41,16 @@ function executeDump(context: DataContext): void {
   }
   // The first format has no streams, and a leader can hold one a moment before it hears of the new level.
   const value = isRdbKnownToAll(context) ? undefined : valueDumpOf(record.type);
-  if (value === undefined) reply.bulk(dumpAsRdb({ tx, argv, record }));
-  else reply.bulk(encodeDump(record.type, (writer) => value.dump(tx, argv, writer)));
+  const payload =
+    value === undefined
+      ? yield* dumpAsRdb({ tx, argv, record })
+      : encodeDump(record.type, (writer) => value.dump(tx, argv, writer));
+  reply.bulkBegin(payload.length, 0);
+  for (let at = 0; at < payload.length; at += PAUSE_BYTES) {
+    if (at > 0) yield;
+    reply.raw(payload, at, Math.min(payload.length, at + PAUSE_BYTES));
+  }
+  reply.bulkEnd();
 }
 
 interface RestoreOptions {
@@ -72,7 +81,7 @@ function readRestoreOptions(argv: Argv): RestoreOptions | string {
   return options;
 }
 
-function executeRestore(context: DataContext): void {
+function* executeRestore(context: DataContext, record: LiveRecord): Steps<AtCommit | void> {
   const { argv, reply, tx } = context;
   const options = readRestoreOptions(argv);
   if (typeof options === "string") {
@@ -88,40 +97,49 @@ function executeRestore(context: DataContext): void {
     reply.error(ttl === undefined ? ERRORS.notInteger : ERRORS.invalidTtl);
     return;
   }
-  const store = checkPayload(context);
+  const store = yield* checkPayload(context, record);
   if (typeof store === "string") {
     reply.error(store);
     return;
   }
   const unit = options.isAbsolute ? UNIX_MILLISECONDS : MILLISECONDS;
-  const expireAtMs = ttl === 0 ? 0 : (toAbsoluteMs(ttl, unit, tx.nowMs) ?? Number.MAX_SAFE_INTEGER);
+  const expiryFrom = (nowMs: number) => (ttl === 0 ? 0 : (toAbsoluteMs(ttl, unit, nowMs) ?? Number.MAX_SAFE_INTEGER));
+  const expireAtMs = expiryFrom(tx.nowMs);
   if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
-  else store(expireAtMs);
+  else yield* store(expireAtMs);
   reply.ok();
+  // A relative expiry counts from the time of the log entry.
+  return (later) => {
+    const laterMs = expiryFrom(later.nowMs);
+    if (laterMs !== expireAtMs && record.findArgument(later, argv, 1)) record.writeExpiry(later, laterMs);
+  };
 }
 
 /** What stores the payload's value, or the error text. The first format is tried first, so that old logs replay as they ran. */
-function checkPayload(context: DataContext): StoreValue | string {
+function* checkPayload(context: DataContext, record: LiveRecord): Steps<StoreValue | string> {
   const { argv, tx } = context;
   const reader = DumpReader.open(argv.buf, argv.start(PAYLOAD_INDEX), argv.end(PAYLOAD_INDEX));
-  if (reader === undefined) return checkRdbPayload(context);
+  if (reader === undefined) return yield* checkRdbPayload(context, record);
   const value = valueDumpOf(reader.type);
   if (value === undefined || !value.isValid(reader)) return ERRORS.badDumpData;
   reader.rewind();
-  return (expireAtMs) => value.restore(tx, argv, { reader, expireAtMs });
+  return function* (expireAtMs) {
+    value.restore(tx, argv, { reader, expireAtMs });
+    yield;
+  };
 }
 
-function checkRdbPayload(context: DataContext): StoreValue | string {
+function* checkRdbPayload(context: DataContext, record: LiveRecord): Steps<StoreValue | string> {
   const { argv, reply, tx } = context;
   const start = argv.start(PAYLOAD_INDEX);
   const end = argv.end(PAYLOAD_INDEX);
-  const version = readRdbVersion(argv.buf, start, end);
+  const version = yield* readRdbVersionInSteps(argv.buf, start, end);
   if (version === undefined || !isKnownRdbVersion(version)) return ERRORS.badDump;
   if (!isRdbKnownToAll(context)) return levelTooLowText("restore", NEW_COMMANDS_LEVEL);
   const admit = createSizeGuard(end - start, reply);
   const reader = new RdbReader({ buf: argv.buf, start, end: end - RDB_FOOTER_BYTES }, admit);
   try {
-    return checkRdbValue({ tx, argv, record }, readRdbType(reader, version), reader);
+    return yield* checkRdbValue({ tx, argv, record }, readRdbType(reader, version), reader);
   } catch (thrown) {
     if (thrown instanceof RefusedPayload) return thrown.message;
     throw thrown;
@@ -129,6 +147,6 @@ function checkRdbPayload(context: DataContext): StoreValue | string {
 }
 
 export const dumpCommands = defineCommands("generic", [
-  ["dump", 2, ["readonly"], ONE_KEY, executeDump],
-  ["restore", -4, ["write", "denyoom"], ONE_KEY, executeRestore],
+  ["dump", 2, ["readonly"], ONE_KEY, inSteps(() => new LiveRecord(), executeDump)],
+  ["restore", -4, ["write", "denyoom"], ONE_KEY, inSteps(() => new LiveRecord(), executeRestore)],
 ]);

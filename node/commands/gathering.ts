@@ -4,6 +4,7 @@
  * writes nothing, and the last one answers. What was gathered so far lives as long as the part of that run does.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import type { Shortlist } from "../datatypes/shortlist.ts";
 import type { PositionRange } from "../datatypes/zset-bounds.ts";
 import type { DataContext } from "./command.ts";
@@ -46,6 +47,18 @@ export function gather(
   if (part.to < count) unfinished.set(part, progress);
   if (!takeUpTo(progress, collection, part.to)) part.to = count;
   return part.to === count ? progress.list : undefined;
+}
+
+/** The whole gathering, for a command that is made by `inSteps`. */
+export function* gatherInSteps(collection: WalkedCollection, { spans, list, take }: Gathering): Steps<Shortlist> {
+  for (const { from, to } of spans) {
+    if (from < to) collection.seek(from);
+    for (let position = from; position < to && collection.next(); position++) {
+      if (!take()) return list;
+      if (isPauseDue()) yield;
+    }
+  }
+  return list;
 }
 
 /** False where the gathering has had enough. */

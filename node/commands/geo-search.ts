@@ -3,6 +3,7 @@
  * in memory. Members at the same distance stay in the order in which they were read.
  */
 
+import { finishSteps, isPauseDue, type Steps } from "../base/steps.ts";
 import { findCandidates, type GeoArea, metersWithin } from "../datatypes/geo-area.ts";
 import { metersBetween, pointOfScore } from "../datatypes/geo-point.ts";
 import { ScoredMembers } from "../datatypes/scored-members.ts";
@@ -12,38 +13,53 @@ import { NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { DataCommand, DataContext } from "./command.ts";
 import { defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
-import { type Gathering, gather } from "./gathering.ts";
+import { type Gathering, gather, gatherInSteps } from "./gathering.ts";
 import { replyDistance, replyPoint } from "./geo-numbers.ts";
 import { GeoRequest, radiusKeys, type SearchForm } from "./geo-request.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 
-const zset = new Zset();
-const result = new Zset();
+/** For the searches that only read. They run from a snapshot of the key (gathering.ts), so writes need not wait for them. */
+const shared = new Zset();
 
 interface Search {
+  readonly zset: Zset;
   readonly request: GeoRequest;
   readonly area: GeoArea;
 }
 
-function executeSearch(context: DataContext, form: SearchForm): void {
-  const { argv, reply } = context;
-  if (!openCollection(context, zset, form.stores === "first" ? 2 : 1)) return;
-  const request = new GeoRequest(argv, form, zset);
+/** Opens the key. Undefined after an error reply. */
+function readSearch(context: DataContext, form: SearchForm, zset: Zset): Search | undefined {
+  if (!openCollection(context, zset, form.stores === "first" ? 2 : 1)) return undefined;
+  const request = new GeoRequest(context.argv, form, zset);
   const area = request.read();
-  if (typeof area === "string") {
-    reply.error(area);
-    return;
-  }
-  const search = { request, area };
-  // A command with the flag `write` cannot run in steps, even where it stores nothing.
-  const found = gather(form.stores === "never" ? context : { reply }, zset, () => beginSearch(search, reply));
-  if (found === undefined) return;
-  if (request.storeIndex > 0) storeFound(context, search, found);
-  else replyFound(reply, search, found);
+  if (typeof area !== "string") return { zset, request, area };
+  context.reply.error(area);
+  return undefined;
+}
+
+function executeRead(context: DataContext, form: SearchForm): void {
+  const { reply } = context;
+  const search = readSearch(context, form, shared);
+  const found = search && gather(context, shared, () => beginSearch(search, reply));
+  if (search !== undefined && found !== undefined) finishSteps(replyFound(reply, search, found));
+}
+
+function* executeWrite(context: DataContext, form: SearchForm, { zset, result }: { zset: Zset; result: Zset }): Steps {
+  const { argv, reply, tx } = context;
+  const search = readSearch(context, form, zset);
+  if (search === undefined) return;
+  const found = yield* gatherInSteps(zset, beginSearch(search, reply));
+  if (search.request.storeIndex === 0) return yield* replyFound(reply, search, found);
+  const members = yield* scoreFound(search, found);
+  result.openEmpty(tx, argv, search.request.storeIndex);
+  if (members.count > 0) yield* result.fill(members);
+  result.closeReplacing();
+  reply.integer(members.count);
 }
 
 /** A row has the member as its payload and the member's score as its note. */
-function beginSearch({ request, area }: Search, reply: ReplyWriter): Gathering {
+function beginSearch({ zset, request, area }: Search, reply: ReplyWriter): Gathering {
   const { count, order, isAny } = request;
   const list = new Shortlist({ limit: count, isDescending: order === "desc", checkRoom: reply.checkRoom });
   const take = () => {
@@ -55,11 +71,11 @@ function beginSearch({ request, area }: Search, reply: ReplyWriter): Gathering {
   return { spans: findCandidates(zset, area), list, take };
 }
 
-function replyFound(reply: ReplyWriter, { request, area }: Search, found: Shortlist): void {
+function* replyFound(reply: ReplyWriter, { request, area }: Search, found: Shortlist): Steps {
   const { hasDistance, hasScore, hasPoint } = request;
   const fieldCount = 1 + Number(hasDistance) + Number(hasScore) + Number(hasPoint);
   reply.array(found.count);
-  for (const index of found.order()) {
+  for (const index of yield* found.orderInSteps()) {
     found.stand(index);
     const { payload: member, note: score } = found;
     if (fieldCount > 1) reply.array(fieldCount);
@@ -67,20 +83,19 @@ function replyFound(reply: ReplyWriter, { request, area }: Search, found: Shortl
     if (hasDistance) replyDistance(reply, distanceOf(area, score));
     if (hasScore) reply.integer(BigInt(Math.trunc(score)));
     if (hasPoint) replyPoint(reply, pointOfScore(score));
+    if (isPauseDue(member.end - member.start)) yield;
   }
 }
 
-function storeFound({ argv, reply, tx }: DataContext, { request, area }: Search, found: Shortlist): void {
+function* scoreFound({ request, area }: Search, found: Shortlist): Steps<ScoredMembers> {
   const members = new ScoredMembers();
-  for (const index of found.order()) {
+  for (const index of yield* found.orderInSteps()) {
     found.stand(index);
     const { payload: member, note: score } = found;
     members.add(member.buf, member.start, member.end, request.storesDistance ? distanceOf(area, score) : score);
+    if (isPauseDue(member.end - member.start)) yield;
   }
-  result.openEmpty(tx, argv, request.storeIndex);
-  if (members.count > 0) result.fill(members);
-  result.closeReplacing();
-  reply.integer(members.count);
+  return members;
 }
 
 /** From the centre, in the unit of the search. */
@@ -89,7 +104,9 @@ function distanceOf(area: GeoArea, score: number): number {
 }
 
 function makeSearch(head: SearchForm["head"], stores: SearchForm["stores"]): DataCommand["execute"] {
-  return (context) => executeSearch(context, { head, stores });
+  if (stores === "never") return (context) => executeRead(context, { head, stores });
+  const makeTools = () => ({ zset: new Zset(), result: new Zset() });
+  return inSteps(makeTools, (context, tools) => executeWrite(context, { head, stores }, tools));
 }
 
 export const geoSearchCommands = defineCommands(

@@ -1,11 +1,13 @@
 /** The hash commands that visit a whole hash or pick from it: HGETALL, HKEYS, HVALS, HRANDFIELD, HSCAN. */
 
+import type { Steps } from "../base/steps.ts";
 import { Hash } from "../datatypes/hash.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { optionWord } from "./argument-reader.ts";
 import type { DataContext } from "./command.ts";
 import { defineCommands, ONE_KEY } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 import { executeRandomPick } from "./random-elements.ts";
 import { beginPart } from "./reply-part.ts";
@@ -36,8 +38,9 @@ function replyAll(context: DataContext, what: "names" | "values" | "both"): void
   }
 }
 
-function executeHrandfield(context: DataContext): void {
-  executeRandomPick(context, hash, { word: WITHVALUES, reply: replyValue });
+function executeHrandfield(context: DataContext, picked: Hash): Steps {
+  const reply = (into: ReplyWriter) => into.bulk(picked.value.buf, picked.value.start, picked.value.end);
+  return executeRandomPick(context, picked, { word: WITHVALUES, reply });
 }
 
 function executeHscan(context: DataContext): void {
@@ -48,6 +51,6 @@ export const hashReaderCommands = defineCommands("hash", [
   ["hgetall", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "both")],
   ["hkeys", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "names")],
   ["hvals", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "values")],
-  ["hrandfield", -2, ["readonly", "random"], ONE_KEY, executeHrandfield],
+  ["hrandfield", -2, ["readonly", "random"], ONE_KEY, inSteps(() => new Hash(), executeHrandfield)],
   ["hscan", -3, ["readonly"], ONE_KEY, executeHscan],
 ]);

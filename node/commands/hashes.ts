@@ -3,6 +3,7 @@
  * HGET, HSET and their kin work on the bytes where they lie: no strings, closures or objects are made.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { Hash } from "../datatypes/hash.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../datatypes/long-double.ts";
 import { ERRORS, wrongArityText } from "../resp/error-texts.ts";
@@ -10,6 +11,7 @@ import { addIntegers, parseInteger, readInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
 import { byElements, defineCommands, ONE_KEY } from "./command-rows.ts";
 import { hashReaderCommands } from "./hash-readers.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 
 const hash = new Hash();
@@ -66,11 +68,16 @@ function executeHget(context: DataContext): void {
   if (openCollection(context, hash)) replyField(context, 2);
 }
 
-function executeHmget(context: DataContext): void {
-  if (!openCollection(context, hash)) return;
-  const count = context.argv.count;
-  context.reply.array(count - 2);
-  for (let i = 2; i < count; i++) replyField(context, i);
+function* executeHmget(context: DataContext, read: Hash): Steps {
+  if (!openCollection(context, read)) return;
+  const { argv, reply } = context;
+  reply.array(argv.count - 2);
+  for (let i = 2; i < argv.count; i++) {
+    const start = reply.length;
+    if (read.find(argv.buf, argv.start(i), argv.end(i))) reply.bulk(read.value.buf, read.value.start, read.value.end);
+    else reply.nil();
+    if (isPauseDue(reply.length - start)) yield;
+  }
 }
 
 function executeHdel(context: DataContext): void {
@@ -161,7 +168,7 @@ export const hashCommands: readonly DataCommand[] = [
     ["hmset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHmset, byElements(2, "ok")],
     ["hsetnx", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHsetnx],
     ["hget", 3, ["readonly", "fast"], ONE_KEY, executeHget],
-    ["hmget", -3, ["readonly", "fast"], ONE_KEY, executeHmget],
+    ["hmget", -3, ["readonly", "fast"], ONE_KEY, inSteps(() => new Hash(), executeHmget)],
     ["hdel", -3, ["write", "fast"], ONE_KEY, executeHdel, byElements(1, "sum")],
     ["hlen", 2, ["readonly", "fast"], ONE_KEY, executeHlen],
     ["hexists", 3, ["readonly", "fast"], ONE_KEY, executeHexists],

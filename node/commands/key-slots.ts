@@ -3,7 +3,6 @@
 import type { Argv } from "../base/argv.ts";
 import { MAX_USER_KEY_BYTES } from "../engine/key-codec.ts";
 import { slotOf } from "../meta/slot.ts";
-import { ERRORS } from "../resp/error-texts.ts";
 import type { KeySpec } from "./command.ts";
 import { findKeyPositions } from "./key-positions.ts";
 
@@ -16,8 +15,6 @@ export const UNCLEAR_KEYS = -3;
 export const LONG_KEY = -4;
 
 const NO_PREFIXES: readonly Buffer[] = [];
-/** So much of a key is shown in an error. */
-const SHOWN_KEY_BYTES = 64;
 
 /** The slot of all keys in a table of `slotCount` slots, or one of the answers above. */
 export function slotOfKeys(keys: KeySpec, argv: Argv, slotCount: number): number {
@@ -51,38 +48,6 @@ export interface TableReach {
   readonly slots: number;
   /** Whether its slots lead together, so that one transaction may have keys of all of them. */
   readonly isTogether: boolean;
-  /** Its spec says so. The slots may still be on their way. */
-  readonly wantsTogether: boolean;
-}
-
-/** The error for a command that cannot run in one slot. */
-export function crossSlotTextOf(keys: KeySpec, argv: Argv, table: TableReach): string {
-  const isByPattern = findKeyPrefixes(keys, argv).length > 0 && slotOfArguments(keys, argv, table.slots) >= 0;
-  if (!isByPattern) return crossSlotText(findKeys(keys, argv), table);
-  const tag = "put the sorted key's hash tag before the '*', as in SORT {user}:ids BY {user}:rank:*";
-  return `CROSSSLOT BY and GET patterns of SORT may name keys of other slots: ${tag}, or ${wayOut(table)}`;
-}
-
-/** The error for keys of several slots. Where no two of them differ, a command over the whole table is meant. */
-export function crossSlotText(keys: readonly Buffer[], table: TableReach): string {
-  const slotOfName = (key: Buffer) => slotOf(key, 0, key.length, table.slots);
-  const [first] = keys;
-  const other = first && keys.find((key) => slotOfName(key) !== slotOfName(first));
-  if (first === undefined || other === undefined) {
-    return `${ERRORS.crossSlot}: the command concerns all slots; send it alone, or ${wayOut(table)}`;
-  }
-  return `${ERRORS.crossSlot}: '${shown(first)}' and '${shown(other)}'; give them one {hash tag}, or ${wayOut(table)}`;
-}
-
-function wayOut({ wantsTogether }: TableReach): string {
-  return wantsTogether
-    ? "wait until the table's slots are on the same nodes, which 'pika status' shows"
-    : "set 'leaders: Together' for the table";
-}
-
-function shown(key: Buffer): string {
-  const text = key.toString("latin1", 0, SHOWN_KEY_BYTES).replaceAll(/[^ -~]/g, "?");
-  return key.length > SHOWN_KEY_BYTES ? `${text}...` : text;
 }
 
 function slotOfArguments(keys: KeySpec, argv: Argv, slotCount: number): number {

@@ -1,13 +1,14 @@
 /** LPOS: where elements of a list are that are equal to a value. */
 
-import { List } from "../datatypes/list.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
+import { List, type Wanted } from "../datatypes/list.ts";
 import { ERRORS, outsideRangeText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "./argument-reader.ts";
 import type { DataContext } from "./command.ts";
 import { defineCommands, ONE_KEY } from "./command-rows.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 
-const list = new List();
 const RANK = optionWord("rank");
 const COUNT = optionWord("count");
 const MAXLEN = optionWord("maxlen");
@@ -45,7 +46,7 @@ function readOptions({ argv }: DataContext): PositionRequest | string {
   return request;
 }
 
-function executePosition(context: DataContext): void {
+function* executePosition(context: DataContext, list: List): Steps {
   const { argv, reply } = context;
   const request = readOptions(context);
   if (typeof request === "string") {
@@ -53,15 +54,18 @@ function executePosition(context: DataContext): void {
     return;
   }
   if (!openCollection(context, list)) return;
-  const found = list.exists() ? findPositions(request, { buf: argv.buf, start: argv.start(2), end: argv.end(2) }) : [];
+  const found = yield* findPositions(list, request, { buf: argv.buf, start: argv.start(2), end: argv.end(2) });
   if (request.count !== undefined) {
     reply.array(found.length);
-    for (const position of found) reply.integer(position);
+    for (const position of found) {
+      reply.integer(position);
+      if (isPauseDue()) yield;
+    }
   } else if (found[0] === undefined) reply.nil();
   else reply.integer(found[0]);
 }
 
-function findPositions(request: PositionRequest, wanted: { buf: Buffer; start: number; end: number }): number[] {
+function* findPositions(list: List, request: PositionRequest, wanted: Wanted): Steps<number[]> {
   const { rank, count = 1, maxLength } = request;
   const found: number[] = [];
   let skipped = Math.abs(rank) - 1;
@@ -74,9 +78,10 @@ function findPositions(request: PositionRequest, wanted: { buf: Buffer; start: n
     }
     return (count === 0 || found.length < count) && compared !== maxLength;
   };
-  if (rank > 0) list.visitForward(0, visit);
-  else list.visitBackward(list.count() - 1, visit);
+  yield* list.search(rank > 0 ? 0 : list.count() - 1, rank < 0, visit);
   return found;
 }
 
-export const listPositionCommands = defineCommands("list", [["lpos", -3, ["readonly"], ONE_KEY, executePosition]]);
+export const listPositionCommands = defineCommands("list", [
+  ["lpos", -3, ["readonly"], ONE_KEY, inSteps(() => new List(), executePosition)],
+]);

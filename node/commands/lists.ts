@@ -1,10 +1,12 @@
 /** The list commands over one key. LMOVE and its kin, LMPOP and what blocks: list-moves.ts, list-pops.ts. */
 
+import type { Steps } from "../base/steps.ts";
 import { List } from "../datatypes/list.ts";
 import { ERRORS, wrongArityText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
 import { byElements, defineCommands, ONE_KEY } from "./command-rows.ts";
+import { inSteps } from "./in-steps.ts";
 import { listMoveCommands } from "./list-moves.ts";
 import { listPopCommands } from "./list-pops.ts";
 import { listPositionCommands } from "./list-positions.ts";
@@ -151,7 +153,7 @@ function executeSet(context: DataContext): void {
   reply.ok();
 }
 
-function executeInsert(context: DataContext): void {
+function* executeInsert(context: DataContext, list: List): Steps {
   const { argv, reply } = context;
   const isBefore = isWord(argv, 2, BEFORE);
   if (!isBefore && !isWord(argv, 2, AFTER)) {
@@ -165,7 +167,7 @@ function executeInsert(context: DataContext): void {
   }
   const pivot = { buf: argv.buf, start: argv.start(3), end: argv.end(3) };
   let found = -1;
-  list.visitForward(0, (position) => {
+  yield* list.search(0, false, (position) => {
     if (list.isEqual(pivot)) found = position;
     return found < 0;
   });
@@ -178,7 +180,7 @@ function executeInsert(context: DataContext): void {
   reply.integer(list.count());
 }
 
-function executeRemove(context: DataContext): void {
+function* executeRemove(context: DataContext, list: List): Steps {
   const { argv, reply } = context;
   const count = readClampedInteger(argv, 2);
   if (count === undefined) {
@@ -188,7 +190,7 @@ function executeRemove(context: DataContext): void {
   if (!openCollection(context, list)) return;
   const wanted = { buf: argv.buf, start: argv.start(3), end: argv.end(3) };
   const limit = count === 0 ? list.count() : Math.abs(count);
-  const removed = list.exists() ? list.removeEqual(wanted, limit, count < 0) : 0;
+  const removed = list.exists() ? yield* list.removeEqual(wanted, limit, count < 0) : 0;
   list.close();
   reply.integer(removed);
 }
@@ -206,8 +208,8 @@ export const listCommands: readonly DataCommand[] = [
     ["ltrim", 4, ["write"], ONE_KEY, executeTrim],
     ["lindex", 3, ["readonly"], ONE_KEY, executeIndex],
     ["lset", 4, ["write", "denyoom"], ONE_KEY, executeSet],
-    ["linsert", 5, ["write", "denyoom"], ONE_KEY, executeInsert],
-    ["lrem", 4, ["write"], ONE_KEY, executeRemove],
+    ["linsert", 5, ["write", "denyoom"], ONE_KEY, inSteps(() => new List(), executeInsert)],
+    ["lrem", 4, ["write"], ONE_KEY, inSteps(() => new List(), executeRemove)],
   ]),
   ...listPositionCommands,
   ...listMoveCommands,

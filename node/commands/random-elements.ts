@@ -3,6 +3,7 @@
  * many draws, in which elements may come again. Elements are picked by position, O(log n) each, from the entry's seed.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import type { ByteRange, Collection } from "../datatypes/collection.ts";
 import { samplePositions } from "../datatypes/sampling.ts";
 import { ERRORS, outsideRangeText } from "../resp/error-texts.ts";
@@ -31,10 +32,10 @@ interface PickedValues {
 }
 
 /** Answers with random elements of the collection at argument 1. */
-export function executeRandomPick(context: DataContext, collection: PickedCollection, values?: PickedValues): void {
+export function* executeRandomPick(context: DataContext, collection: PickedCollection, values?: PickedValues): Steps {
   const { argv, reply, tx } = context;
   if (argv.count > 2) {
-    pickSeveral(context, collection, values);
+    yield* pickSeveral(context, collection, values);
     return;
   }
   if (!openCollection(context, collection)) return;
@@ -47,7 +48,7 @@ export function executeRandomPick(context: DataContext, collection: PickedCollec
   reply.bulk(collection.element.buf, collection.element.start, collection.element.end);
 }
 
-function pickSeveral(context: DataContext, collection: PickedCollection, values: PickedValues | undefined): void {
+function* pickSeveral(context: DataContext, collection: PickedCollection, values: PickedValues | undefined): Steps {
   const { argv, reply } = context;
   const replyValue = argv.count === 4 && values && isWord(argv, 3, values.word) ? values.reply : undefined;
   const count = readRandomCount(context, replyValue !== undefined);
@@ -61,11 +62,13 @@ function pickSeveral(context: DataContext, collection: PickedCollection, values:
   const replies = countRandom(collection, count);
   reply.array(replyValue !== undefined && !isPaired ? 2 * replies : replies);
   const visit = () => {
+    const start = reply.length;
     if (isPaired) reply.array(2);
     reply.bulk(collection.element.buf, collection.element.start, collection.element.end);
     replyValue?.(reply);
+    return reply.length - start;
   };
-  visitRandom(context, collection, { count, visit });
+  yield* visitRandom(context, collection, { count, visit });
 }
 
 /**
@@ -96,12 +99,12 @@ function countRandom(collection: PickedCollection, count: number): number {
   return count < 0 ? -count : Math.min(count, collection.count());
 }
 
-/** Stands on one element after the other, as `count` wants them, and calls `visit` for each. */
-function visitRandom(
+/** Stands on one element after the other, as `count` wants them, and calls `visit`, which returns the bytes written. */
+function* visitRandom(
   { tx }: DataContext,
   collection: PickedCollection,
-  { count, visit }: { readonly count: number; readonly visit: () => void },
-): void {
+  { count, visit }: { readonly count: number; readonly visit: () => number },
+): Steps {
   const total = collection.count();
   if (count < 0 && total > 0) {
     const places = count < -1 ? collection.places() : undefined;
@@ -110,18 +113,18 @@ function visitRandom(
       if (places === undefined) collection.seek(position);
       else collection.goTo(places[position] as number);
       collection.next();
-      visit();
+      if (isPauseDue(visit())) yield;
     }
   } else if (count >= total) {
     collection.seek(0);
-    while (collection.next()) visit();
+    while (collection.next()) if (isPauseDue(visit())) yield;
   } else {
     let standing = -1;
     for (const position of samplePositions(tx.random, count, total)) {
       if (position !== standing + 1 || standing < 0) collection.seek(position);
       collection.next();
       standing = position;
-      visit();
+      if (isPauseDue(visit())) yield;
     }
   }
 }

@@ -1,6 +1,7 @@
 /** RENAME, RENAMENX and COPY: a value goes to another key of the same slot, its expiry with it. */
 
 import type { Argv } from "../base/argv.ts";
+import type { Steps } from "../base/steps.ts";
 import { copyValue, moveValue } from "../datatypes/move-value.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
@@ -9,9 +10,10 @@ import { isSameArgument, isWord, optionWord } from "./argument-reader.ts";
 import type { DataContext } from "./command.ts";
 import { defineCommands, TWO_KEYS } from "./command-rows.ts";
 import { readDatabase } from "./databases.ts";
+import { inSteps } from "./in-steps.ts";
 
-const source = new LiveRecord();
-const target = new LiveRecord();
+const makeRecords = () => ({ source: new LiveRecord(), target: new LiveRecord() });
+const { source, target } = makeRecords();
 const DB = optionWord("DB");
 const REPLACE = optionWord("REPLACE");
 
@@ -56,7 +58,10 @@ function readCopyOptions(argv: Argv, from: number, level: number): { isReplacing
   return { isReplacing, to };
 }
 
-function executeCopy({ argv, reply, tx, stamp }: DataContext): void {
+function* executeCopy(
+  { argv, reply, tx, stamp }: DataContext,
+  { source, target }: ReturnType<typeof makeRecords>,
+): Steps {
   const from = tx.database;
   // The entry's level decides, because an EXEC of level 1 was logged together with the COPY … DB that it refused.
   const options = readCopyOptions(argv, from, stamp?.level ?? NEW_COMMANDS_LEVEL);
@@ -71,7 +76,7 @@ function executeCopy({ argv, reply, tx, stamp }: DataContext): void {
   const isThere = source.findArgument(tx, argv, 1);
   tx.database = options.to;
   const isCopied = isThere && (!target.findArgument(tx, argv, 2) || options.isReplacing);
-  if (isCopied) copyValue(tx, source, target);
+  if (isCopied) yield* copyValue(tx, source, target);
   tx.database = from;
   reply.integer(Number(isCopied));
 }
@@ -79,5 +84,5 @@ function executeCopy({ argv, reply, tx, stamp }: DataContext): void {
 export const renameCommands = defineCommands("generic", [
   ["rename", 3, ["write"], TWO_KEYS, executeRename],
   ["renamenx", 3, ["write", "fast"], TWO_KEYS, executeRenamenx],
-  ["copy", -3, ["write", "denyoom"], TWO_KEYS, executeCopy],
+  ["copy", -3, ["write", "denyoom"], TWO_KEYS, inSteps(makeRecords, executeCopy)],
 ]);

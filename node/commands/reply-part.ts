@@ -56,6 +56,11 @@ export class ReplyPart {
     return this;
   }
 
+  /** Whether the command may throw LONG. */
+  get isShort(): boolean {
+    return this.#limits === LIMITS.short;
+  }
+
   /** The most bytes that an execution should read. */
   get maxBytes(): number {
     return this.#limits.bytes;
@@ -75,7 +80,7 @@ export class ReplyPart {
   }
 
   #endAt(position: number): void {
-    if (position < this.count && this.#limits === LIMITS.short) throw LONG;
+    if (position < this.count && this.isShort) throw LONG;
     this.to = Math.min(position, this.count);
   }
 }

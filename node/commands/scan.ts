@@ -56,14 +56,18 @@ function executeScan({ argv, reply, tx }: DataContext): void {
  * Looks at about `options.count` records from hash `fromHash` on: copies of the keys that are wanted, and the hash to
  * go on from, -1 at the end of the slot.
  */
-function scanSlot(tx: Transaction, fromHash: number, options: ScanOptions): { next: number; keys: Buffer[] } {
+export function scanSlot(
+  tx: Transaction,
+  fromHash: number,
+  options: ScanOptions,
+): { next: number; keys: Buffer[]; seenCount: number } {
   const keys: Buffer[] = [];
   let seen = 0;
   const next = tx.scanRecords(fromHash, (key, value) => {
     if (isWanted(tx, { key, value, pattern: options.pattern, type: options.type })) keys.push(copyOf(key));
     return ++seen < options.count;
   });
-  return { next, keys };
+  return { next, keys, seenCount: seen };
 }
 
 interface Candidate {

@@ -3,6 +3,7 @@
  * time, so that results of any size are replied or stored without being gathered first.
  */
 
+import type { Steps } from "../base/steps.ts";
 import {
   DifferenceMerge,
   IntersectionMerge,
@@ -10,18 +11,19 @@ import {
   type MergeSource,
   orderBySize,
   UnionMerge,
+  visitMerged,
 } from "../datatypes/member-merge.ts";
 import { MemberStream } from "../datatypes/member-stream.ts";
 import { RedisSet } from "../datatypes/set.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
-import type { DataContext } from "./command.ts";
+import type { DataCommand, DataContext } from "./command.ts";
 import { ALL_KEYS, defineCommands } from "./command-rows.ts";
+import { inSteps, noTools } from "./in-steps.ts";
 import { numberedKeys } from "./numbered-keys.ts";
 
 type Operation = "intersection" | "union" | "difference";
 
-const result = new RedisSet();
 const LIMIT = optionWord("limit");
 
 /** Opens the sets of arguments [from, to); undefined after replying WRONGTYPE. */
@@ -44,31 +46,32 @@ function merge(operation: Operation, sources: readonly MergeSource[]): MemberMer
   return new IntersectionMerge(orderBySize(sources), "max");
 }
 
-function replyMerged(context: DataContext, operation: Operation): void {
+function* replyMerged(context: DataContext, operation: Operation): Steps {
   const { argv, reply } = context;
   const sources = openSets(context, 1, argv.count);
   if (sources === undefined) return;
   const members = merge(operation, sources);
   const mark = reply.mark();
-  let count = 0;
-  for (; members.next(); count++) reply.bulk(members.element.buf, members.element.start, members.element.end);
+  const { element } = members;
+  const count = yield* visitMerged(members, () => reply.bulk(element.buf, element.start, element.end));
   const from = reply.mark();
   reply.set(count);
   reply.putBefore(mark, from);
 }
 
-function storeMerged(context: DataContext, operation: Operation): void {
+function* storeMerged(context: DataContext, operation: Operation, result: RedisSet): Steps {
   const { argv, reply, tx } = context;
   const sources = openSets(context, 2, argv.count);
   if (sources === undefined) return;
   const members = merge(operation, sources);
   result.openEmpty(tx, argv, 1);
-  while (members.next()) result.append(members.element.buf, members.element.start, members.element.end);
+  const { element } = members;
+  yield* visitMerged(members, () => result.append(element.buf, element.start, element.end));
   result.closeReplacing();
   reply.integer(result.count());
 }
 
-function executeSintercard(context: DataContext): void {
+function* executeSintercard(context: DataContext): Steps {
   const { argv, reply } = context;
   const keyCount = readClampedInteger(argv, 1);
   if (keyCount === undefined || keyCount < 1) {
@@ -94,18 +97,26 @@ function executeSintercard(context: DataContext): void {
   }
   const sources = openSets(context, 2, 2 + keyCount);
   if (sources === undefined) return;
-  const members = merge("intersection", sources);
-  let count = 0;
-  while ((limit === 0 || count < limit) && members.next()) count++;
-  reply.integer(count);
+  reply.integer(yield* visitMerged(merge("intersection", sources), () => {}, limit));
+}
+
+function makeReader(operation: Operation): DataCommand["execute"] {
+  return inSteps(noTools, (context) => replyMerged(context, operation), { keepsReply: true });
+}
+
+function makeStore(operation: Operation): DataCommand["execute"] {
+  return inSteps(
+    () => new RedisSet(),
+    (context, result) => storeMerged(context, operation, result),
+  );
 }
 
 export const setAlgebraCommands = defineCommands("set", [
-  ["sinter", -2, ["readonly"], ALL_KEYS, (context) => replyMerged(context, "intersection")],
-  ["sunion", -2, ["readonly"], ALL_KEYS, (context) => replyMerged(context, "union")],
-  ["sdiff", -2, ["readonly"], ALL_KEYS, (context) => replyMerged(context, "difference")],
-  ["sinterstore", -3, ["write", "denyoom"], ALL_KEYS, (context) => storeMerged(context, "intersection")],
-  ["sunionstore", -3, ["write", "denyoom"], ALL_KEYS, (context) => storeMerged(context, "union")],
-  ["sdiffstore", -3, ["write", "denyoom"], ALL_KEYS, (context) => storeMerged(context, "difference")],
-  ["sintercard", -3, ["readonly", "movablekeys"], numberedKeys(1, 0), executeSintercard],
+  ["sinter", -2, ["readonly"], ALL_KEYS, makeReader("intersection")],
+  ["sunion", -2, ["readonly"], ALL_KEYS, makeReader("union")],
+  ["sdiff", -2, ["readonly"], ALL_KEYS, makeReader("difference")],
+  ["sinterstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("intersection")],
+  ["sunionstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("union")],
+  ["sdiffstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("difference")],
+  ["sintercard", -3, ["readonly", "movablekeys"], numberedKeys(1, 0), inSteps(noTools, executeSintercard)],
 ]);

@@ -3,6 +3,7 @@
  * SADD, SREM and SISMEMBER work on the bytes where they lie: no strings, closures or objects are made.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { samplePositions } from "../datatypes/sampling.ts";
 import { RedisSet } from "../datatypes/set.ts";
 import { ERRORS } from "../resp/error-texts.ts";
@@ -11,6 +12,7 @@ import type { DataCommand, DataContext } from "./command.ts";
 import { byElements, defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
 import { INTSET_MAX_ENTRIES } from "./encoding.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 import { executeRandomPick } from "./random-elements.ts";
 import { beginPart, WHOLE_REPLY } from "./reply-part.ts";
@@ -23,8 +25,8 @@ function isMember({ argv }: DataContext, index: number): boolean {
   return set.has(argv.buf, argv.start(index), argv.end(index));
 }
 
-function replyElement({ reply }: DataContext): void {
-  reply.bulk(set.element.buf, set.element.start, set.element.end);
+function replyElement({ reply }: DataContext, { element }: RedisSet): void {
+  reply.bulk(element.buf, element.start, element.end);
 }
 
 function executeSadd(context: DataContext): void {
@@ -66,24 +68,24 @@ function executeSmembers(context: DataContext): void {
   if (openCollection(context, set)) replyAll(context);
 }
 
-function replyAll(context: DataContext): void {
-  const part = beginPart(context, set);
+function replyAll(context: DataContext, all = set): void {
+  const part = beginPart(context, all);
   if (part.from === 0) context.reply.set(part.count);
-  const integers = part.from === 0 && part.to === part.count ? readIntegers() : undefined;
+  const integers = part.from === 0 && part.to === part.count ? readIntegers(all) : undefined;
   if (integers !== undefined) {
     for (const integer of integers.sort((a, b) => (a < b ? -1 : 1))) context.reply.bulkText(String(integer));
     return;
   }
-  set.seek(part.from);
-  for (let i = part.from; part.has(i) && set.next(); i++) replyElement(context);
+  all.seek(part.from);
+  for (let i = part.from; part.has(i) && all.next(); i++) replyElement(context, all);
 }
 
 /** The members of a set that Redis keeps as an intset. It lists these in ascending order, and programs come to rely on that. */
-function readIntegers(): (number | bigint)[] | undefined {
-  if (set.count() > INTSET_MAX_ENTRIES) return undefined;
+function readIntegers(all: RedisSet): (number | bigint)[] | undefined {
+  if (all.count() > INTSET_MAX_ENTRIES) return undefined;
   const integers: (number | bigint)[] = [];
-  for (set.seek(0); set.next(); ) {
-    const integer = parseInteger(set.element.buf, set.element.start, set.element.end);
+  for (all.seek(0); all.next(); ) {
+    const integer = parseInteger(all.element.buf, all.element.start, all.element.end);
     if (integer === undefined) return undefined;
     integers.push(integer);
   }
@@ -115,57 +117,66 @@ function executeSmove(context: DataContext): void {
   reply.integer(1);
 }
 
-function executeSpop(context: DataContext): void {
+function* executeSpop(context: DataContext, popped: RedisSet): Steps {
   const { argv, reply, tx } = context;
   if (argv.count > 3) {
     reply.error(ERRORS.syntax);
     return;
   }
-  if (argv.count === 3) {
-    popSeveral(context);
-    return;
-  }
-  if (!openCollection(context, set)) return;
-  if (!set.exists()) {
+  if (argv.count === 3) return yield* popSeveral(context, popped);
+  if (!openCollection(context, popped)) return;
+  if (!popped.exists()) {
     reply.nil();
     return;
   }
-  const position = tx.random.nextBelow(set.count());
-  set.seek(position);
-  set.next();
-  replyElement(context);
-  set.removeAt(position);
-  set.close();
+  const position = tx.random.nextBelow(popped.count());
+  popped.seek(position);
+  popped.next();
+  replyElement(context, popped);
+  popped.removeAt(position);
+  popped.close();
 }
 
-function popSeveral(context: DataContext): void {
+function* popSeveral(context: DataContext, popped: RedisSet): Steps {
   const { argv, reply, tx } = context;
   const count = readClampedInteger(argv, 2);
   if (count === undefined || count < 0) {
     reply.error(ERRORS.notPositive);
     return;
   }
-  if (!openCollection(context, set)) return;
-  if (count >= set.count()) {
-    replyAll({ ...context, part: WHOLE_REPLY });
-    set.delete();
+  if (!openCollection(context, popped)) return;
+  const { element } = popped;
+  if (count >= popped.count()) {
+    if (popped.count() <= INTSET_MAX_ENTRIES) replyAll({ ...context, part: WHOLE_REPLY }, popped);
+    else {
+      reply.set(popped.count());
+      for (popped.seek(0); popped.next(); ) {
+        replyElement(context, popped);
+        if (isPauseDue(element.end - element.start)) yield;
+      }
+    }
+    popped.delete();
     return;
   }
-  const positions = samplePositions(tx.random, count, set.count());
+  const positions = samplePositions(tx.random, count, popped.count());
   reply.set(count);
   for (const position of positions) {
-    set.seek(position);
-    set.next();
-    replyElement(context);
+    popped.seek(position);
+    popped.next();
+    replyElement(context, popped);
+    if (isPauseDue(element.end - element.start)) yield;
   }
-  for (let i = count - 1; i >= 0; i--) set.removeAt(positions[i] as number);
-  set.close();
+  for (let i = count - 1; i >= 0; i--) {
+    popped.removeAt(positions[i] as number);
+    if (isPauseDue()) yield;
+  }
+  popped.close();
 }
 
-function executeSrandmember(context: DataContext): void {
+function* executeSrandmember(context: DataContext, picked: RedisSet): Steps {
   // Redis refuses further arguments here before it reads the count, and after that for hashes and sorted sets.
   if (context.argv.count > 3) context.reply.error(ERRORS.syntax);
-  else executeRandomPick(context, set);
+  else yield* executeRandomPick(context, picked);
 }
 
 function executeSscan(context: DataContext): void {
@@ -181,8 +192,8 @@ export const setCommands: readonly DataCommand[] = [
     ["scard", 2, ["readonly", "fast"], ONE_KEY, executeScard],
     ["smembers", 2, ["readonly"], ONE_KEY, executeSmembers],
     ["smove", 4, ["write", "fast"], TWO_KEYS, executeSmove],
-    ["spop", -2, ["write", "random", "fast"], ONE_KEY, executeSpop],
-    ["srandmember", -2, ["readonly", "random"], ONE_KEY, executeSrandmember],
+    ["spop", -2, ["write", "random", "fast"], ONE_KEY, inSteps(() => new RedisSet(), executeSpop)],
+    ["srandmember", -2, ["readonly", "random"], ONE_KEY, inSteps(() => new RedisSet(), executeSrandmember)],
     ["sscan", -3, ["readonly"], ONE_KEY, executeSscan],
   ]),
   ...setAlgebraCommands,

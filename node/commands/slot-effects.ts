@@ -9,6 +9,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
+import type { Steps } from "../base/steps.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import { descriptorsOffset } from "../engine/record-format.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
@@ -17,6 +18,7 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import { lineEnd } from "../resp/reply-scan.ts";
 import type { DataCommand } from "./command.ts";
 import { dumpAsRdb } from "./dump-rdb.ts";
+import { finishUnlessLong } from "./in-steps.ts";
 import { readRequest } from "./stream-read-request.ts";
 import { requireMemory } from "./work-memory.ts";
 
@@ -32,7 +34,6 @@ export interface Trial {
 
 type Rule = (trial: Trial) => Argv[];
 
-const record = new LiveRecord();
 /** Where a descriptor has its count of elements and its size (docs/formats/keys.md). */
 const COUNT_OFFSET = 16;
 const SIZE_OFFSET = 24;
@@ -93,24 +94,39 @@ const RULES: Readonly<Record<string, Rule>> = {
   xreadgroup: readGroups,
 };
 
-/** The commands that have the trial's effect, in memory of their own. @throws MISS, or `ReplyTooLong` for want of memory. */
+/** The commands that have the trial's effect, in memory of their own. @throws MISS, LONG, or `ReplyTooLong` for want of memory. */
 export function findEffects(trial: Trial): readonly Argv[] {
-  return RULES[trial.command.name]?.(trial) ?? trial.tx.changes.map((change) => replaceValue(trial, change));
+  return RULES[trial.command.name]?.(trial) ?? finishUnlessLong(replaceValues(trial));
 }
 
-function replaceValue({ command, argv, tx, reply }: Trial, { database, key }: TrialChange): Argv {
+/** The effects of a command that has no rule: a DEL or a RESTORE for each key that it has changed. */
+export function* replaceValues(trial: Omit<Trial, "mark">): Steps<Argv[]> {
+  const effects: Argv[] = [];
+  for (const change of trial.tx.changes) effects.push(yield* replaceValue(trial, change));
+  return effects;
+}
+
+function* replaceValue({ command, argv, tx, reply }: Omit<Trial, "mark">, { database, key }: TrialChange): Steps<Argv> {
+  const record = new LiveRecord();
   const removal = argv.derive("DEL", key);
   // COPY may write to another database than its own.
   removal.database = database;
   tx.database = database;
   if (!record.findArgument(tx, removal, 1)) return removal;
-  requireMemory(reply, command.name, COPIES * estimateBytes());
+  requireMemory(reply, command.name, COPIES * estimateBytes(record));
   const { expireAtMs } = record;
-  return removal.derive("RESTORE", key, expireAtMs, dumpAsRdb({ tx, argv: removal, record }), "REPLACE", "ABSTTL");
+  return removal.derive(
+    "RESTORE",
+    key,
+    expireAtMs,
+    yield* dumpAsRdb({ tx, argv: removal, record }),
+    "REPLACE",
+    "ABSTTL",
+  );
 }
 
 /** Of the value that `record` stands at. The count of a string's tree includes its holes, which a payload fills. */
-function estimateBytes(): number {
+function estimateBytes(record: LiveRecord): number {
   if (!record.isTree) return record.payloadSize;
   const at = record.payloadStart + descriptorsOffset(record.type);
   const descriptor = record.buf.subarray(at, at + DESCRIPTOR_BYTES);

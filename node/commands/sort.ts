@@ -7,6 +7,7 @@
  * With LIMIT, only `offset + count` elements are kept in memory.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { List } from "../datatypes/list.ts";
 import { LiveRecord } from "../datatypes/record.ts";
 import { RedisSet } from "../datatypes/set.ts";
@@ -16,8 +17,9 @@ import type { PositionRange } from "../datatypes/zset-bounds.ts";
 import { RECORD_SET, RECORD_ZSET } from "../engine/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { parseDouble } from "./argument-reader.ts";
-import type { DataContext } from "./command.ts";
+import type { DataCommand, DataContext } from "./command.ts";
 import { defineCommands } from "./command-rows.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 import { readSortOptions, type SortOptions, sortKeys } from "./sort-options.ts";
 import { lookUp, type SortPattern } from "./sort-pattern.ts";
@@ -29,22 +31,26 @@ const ELEMENT_ALONE: readonly SortPattern[] = [{ kind: "element" }];
 /** What a stored element takes beside its bytes. */
 const ELEMENT_BYTES = 8;
 
-const record = new LiveRecord();
-const list = new List();
-const set = new RedisSet();
-const zset = new Zset();
-const result = new List();
+const makeTools = () => ({
+  record: new LiveRecord(),
+  list: new List(),
+  set: new RedisSet(),
+  zset: new Zset(),
+  result: new List(),
+});
 
 type Source = List | RedisSet | Zset;
 
 /** The elements of the result, before GET is applied to them. */
 interface Selection {
   readonly count: number;
-  readonly visit: (take: (element: Bytes) => void) => void;
+  /** The next of them, valid until the next call. */
+  readonly next: () => Bytes;
 }
 
-function executeSort(context: DataContext, mayStore: boolean): void {
+function* executeSort(context: DataContext, tools: ReturnType<typeof makeTools>, mayStore: boolean): Steps {
   const { argv, reply, tx } = context;
+  const { record, list, set, zset, result } = tools;
   const options = readSortOptions(argv, mayStore);
   if (typeof options === "string") {
     reply.error(options);
@@ -54,10 +60,10 @@ function executeSort(context: DataContext, mayStore: boolean): void {
   const source = record.type === RECORD_SET ? set : record.type === RECORD_ZSET ? zset : list;
   if (!openCollection(context, source)) return;
   if (source === set && !options.isSorted) options.isSorted = options.isAlpha = true;
-  const selection = options.isSorted ? selectSorted(context, source, options) : selectInOrder(source, options);
+  const selection = options.isSorted ? yield* selectSorted(context, source, options) : selectInOrder(source, options);
   if (selection === undefined) reply.error(NOT_DOUBLE);
-  else if (options.storeIndex > 0) storeSelection(context, selection, options);
-  else replySelection(context, selection, options);
+  else if (options.storeIndex > 0) yield* storeSelection(context, selection, { options, result });
+  else yield* replySelection(context, selection, options);
 }
 
 /** The positions of the ordered elements that LIMIT leaves. */
@@ -70,41 +76,35 @@ function windowOf(source: Source, { offset, count }: SortOptions): PositionRange
 /** Reads only the elements that are wanted. */
 function selectInOrder(source: Source, options: SortOptions): Selection {
   const { from, to } = windowOf(source, options);
-  const visit: Selection["visit"] = (take) => {
-    let left = to - from;
-    if (left === 0) return;
-    walk(source, { skippedCount: from, isBackward: options.isDescending }, () => {
-      take(source.element);
-      return --left > 0;
-    });
-  };
-  return { count: to - from, visit };
+  return { count: to - from, next: walk(source, { skippedCount: from, isBackward: options.isDescending }) };
 }
 
 /** Undefined where a weight is no number, even that of an element outside of LIMIT. */
-function selectSorted(context: DataContext, source: Source, options: SortOptions): Selection | undefined {
+function* selectSorted(context: DataContext, source: Source, options: SortOptions): Steps<Selection | undefined> {
   const { from, to } = windowOf(source, options);
   const rows = new Shortlist({
     limit: from < to ? to : 1,
     isDescending: options.isDescending,
-    ordersPayloads: source !== list,
+    ordersPayloads: !(source instanceof List),
     checkRoom: context.reply.checkRoom,
   });
-  let areNumbers = true;
-  walk(source, { skippedCount: 0, isBackward: false }, () => {
-    const row = makeRow(options, source.element, lookUp(context, options.by, source.element));
-    if (row === undefined) areNumbers = false;
-    else rows.offer(row);
-    return areNumbers;
-  });
-  if (!areNumbers) return undefined;
-  const visit: Selection["visit"] = (take) => {
-    for (const index of rows.order().subarray(from, to)) {
-      rows.stand(index);
-      take(isByText(options) ? rows.payload : rows.name);
-    }
+  const nextElement = walk(source, { skippedCount: 0, isBackward: false });
+  for (let left = source.count(); left > 0; left--) {
+    const element = nextElement();
+    const weight = lookUp(context, options.by, element);
+    const sizeBytes = element.end - element.start + (weight ? weight.end - weight.start : 0);
+    const row = makeRow(options, element, weight);
+    if (row === undefined) return undefined;
+    if (rows.add(row)) yield* rows.cut();
+    if (isPauseDue(sizeBytes)) yield;
+  }
+  const order = yield* rows.orderInSteps();
+  let position = from;
+  const next = () => {
+    rows.stand(order[position++] as number);
+    return isByText(options) ? rows.payload : rows.name;
   };
-  return { count: to - from, visit };
+  return { count: to - from, next };
 }
 
 function isByText({ isAlpha, by }: SortOptions): boolean {
@@ -133,46 +133,60 @@ function isSpace(byte: number): boolean {
   return byte === 32 || (byte >= 9 && byte <= 13);
 }
 
-/** Stands on one element after the other while `visit` answers true. A set is walked forward only. */
-function walk(source: Source, start: { skippedCount: number; isBackward: boolean }, visit: () => boolean): void {
-  const { skippedCount, isBackward } = start;
-  if (source instanceof List) {
-    if (isBackward) source.visitBackward(source.count() - 1 - skippedCount, visit);
-    else source.visitForward(skippedCount, visit);
-  } else if (source instanceof Zset && isBackward) {
-    source.seekBack(source.count() - skippedCount);
-    while (source.previous()) if (!visit()) return;
-  } else {
-    source.seek(skippedCount);
-    while (source.next()) if (!visit()) return;
-  }
+/** Returns a function that gives one element after the other, as long as there is one. A set is walked forward only. */
+function walk(
+  source: Source,
+  { skippedCount, isBackward }: { skippedCount: number; isBackward: boolean },
+): () => Bytes {
+  let isFirst = true;
+  return () => {
+    if (source instanceof List) {
+      if (isFirst) source.standOn(isBackward ? source.count() - 1 - skippedCount : skippedCount);
+      else source.move(isBackward);
+    } else if (source instanceof Zset && isBackward) {
+      if (isFirst) source.seekBack(source.count() - skippedCount);
+      source.previous();
+    } else {
+      if (isFirst) source.seek(skippedCount);
+      source.next();
+    }
+    isFirst = false;
+    return source.element;
+  };
 }
 
 function patternsOf({ gets }: SortOptions): readonly SortPattern[] {
   return gets.length > 0 ? gets : ELEMENT_ALONE;
 }
 
-function replySelection(context: DataContext, selection: Selection, options: SortOptions): void {
+function* replySelection(context: DataContext, selection: Selection, options: SortOptions): Steps {
   const { reply } = context;
   const patterns = patternsOf(options);
   reply.array(selection.count * patterns.length);
-  selection.visit((element) => {
+  for (let left = selection.count; left > 0; left--) {
+    const element = selection.next();
     for (const pattern of patterns) {
       const value = lookUp(context, pattern, element);
       if (value === undefined) reply.nil();
       else reply.bulk(value.buf, value.start, value.end);
+      if (isPauseDue(value ? value.end - value.start : 0)) yield;
     }
-  });
+  }
 }
 
 /** The destination changes only at the end, so it may be the source or a key of a pattern. */
-function storeSelection(context: DataContext, selection: Selection, options: SortOptions): void {
+function* storeSelection(
+  context: DataContext,
+  selection: Selection,
+  { options, result }: { options: SortOptions; result: List },
+): Steps {
   const { argv, reply, tx } = context;
   const patterns = patternsOf(options);
   let sizeBytes = 0;
   let checkedBytes = 0;
   result.openEmpty(tx, argv, options.storeIndex);
-  selection.visit((element) => {
+  for (let left = selection.count; left > 0; left--) {
+    const element = selection.next();
     for (const pattern of patterns) {
       const { buf, start, end } = lookUp(context, pattern, element) ?? NO_BYTES;
       // GET can name one large value any number of times, so the result may be far larger than all that is stored.
@@ -182,17 +196,22 @@ function storeSelection(context: DataContext, selection: Selection, options: Sor
         checkedBytes = sizeBytes;
       }
       result.insert(result.count(), buf, start, end);
+      if (isPauseDue(end - start)) yield;
     }
-  });
+  }
   result.closeReplacing();
   reply.integer(selection.count * patterns.length);
+}
+
+function makeSort(mayStore: boolean): DataCommand["execute"] {
+  return inSteps(makeTools, (context, tools) => executeSort(context, tools, mayStore));
 }
 
 export const sortCommands = defineCommands(
   "generic",
   [
-    ["sort", -2, ["write", "denyoom"], sortKeys(true), (context) => executeSort(context, true)],
-    ["sort_ro", -2, ["readonly"], sortKeys(false), (context) => executeSort(context, false)],
+    ["sort", -2, ["write", "denyoom"], sortKeys(true), makeSort(true)],
+    ["sort_ro", -2, ["readonly"], sortKeys(false), makeSort(false)],
   ],
   NEW_COMMANDS_LEVEL,
 );

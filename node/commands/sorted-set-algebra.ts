@@ -4,6 +4,7 @@
  * once, packed, and sorted.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import {
   type Aggregate,
   DifferenceMerge,
@@ -12,6 +13,7 @@ import {
   type MergeSource,
   orderBySize,
   UnionMerge,
+  visitMerged,
 } from "../datatypes/member-merge.ts";
 import { MemberStream } from "../datatypes/member-stream.ts";
 import { ScoredMembers } from "../datatypes/scored-members.ts";
@@ -20,6 +22,7 @@ import { ERRORS, noInputKeyText } from "../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readDouble } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
 import { defineCommands } from "./command-rows.ts";
+import { inSteps } from "./in-steps.ts";
 import { numberedKeys } from "./numbered-keys.ts";
 
 type Operation = "union" | "intersection" | "difference";
@@ -40,7 +43,6 @@ interface Request {
   readonly limit: number;
 }
 
-const result = new Zset();
 const WEIGHTS = optionWord("weights");
 const AGGREGATE = optionWord("aggregate");
 const WITHSCORES = optionWord("withscores");
@@ -105,52 +107,50 @@ function merge(operation: Operation, { sources, aggregate }: Request): MemberMer
   return new IntersectionMerge(orderBySize(sources), aggregate);
 }
 
-function gather(members: MemberMerge): ScoredMembers {
+function* gather(members: MemberMerge): Steps<ScoredMembers> {
   const gathered = new ScoredMembers();
-  while (members.next()) {
-    gathered.add(members.element.buf, members.element.start, members.element.end, members.score);
-  }
+  const { element } = members;
+  yield* visitMerged(members, () => gathered.add(element.buf, element.start, element.end, members.score));
   return gathered;
 }
 
-function execute(context: DataContext, form: Form): void {
+function* execute(context: DataContext, form: Form, result: Zset): Steps {
   const request = readRequest(context, form);
   if (typeof request === "string") {
     context.reply.error(request);
     return;
   }
   const members = merge(form.operation, request);
-  if (form.purpose === "count") replyCount(context, members, request.limit);
-  else if (form.purpose === "store") store(context, gather(members));
-  else replyMembers(context, gather(members), request.hasScores);
+  if (form.purpose === "count") context.reply.integer(yield* visitMerged(members, () => {}, request.limit));
+  else if (form.purpose === "store") yield* store(context, yield* gather(members), result);
+  else yield* replyMembers(context, yield* gather(members), request.hasScores);
 }
 
-function replyCount({ reply }: DataContext, members: MemberMerge, limit: number): void {
-  let count = 0;
-  while ((limit === 0 || count < limit) && members.next()) count++;
-  reply.integer(count);
-}
-
-function store({ argv, reply, tx }: DataContext, members: ScoredMembers): void {
+function* store({ argv, reply, tx }: DataContext, members: ScoredMembers, result: Zset): Steps {
   result.openEmpty(tx, argv, 1);
-  if (members.count > 0) result.fill(members);
+  if (members.count > 0) yield* result.fill(members);
   result.closeReplacing();
   reply.integer(members.count);
 }
 
-function replyMembers({ reply }: DataContext, members: ScoredMembers, hasScores: boolean): void {
+function* replyMembers({ reply }: DataContext, members: ScoredMembers, hasScores: boolean): Steps {
   const isPaired = hasScores && reply.protocol === 3;
+  const { element } = members;
   reply.array(hasScores && !isPaired ? 2 * members.count : members.count);
-  for (const index of members.orderByScore()) {
+  for (const index of yield* members.orderByScore()) {
     members.stand(index);
     if (isPaired) reply.array(2);
-    reply.bulk(members.element.buf, members.element.start, members.element.end);
+    reply.bulk(element.buf, element.start, element.end);
     if (hasScores) reply.double(members.score);
+    if (isPauseDue(element.end - element.start)) yield;
   }
 }
 
 function makeMerge(name: string, operation: Form["operation"], purpose: Form["purpose"]): DataCommand["execute"] {
-  return (context) => execute(context, { name, operation, purpose });
+  return inSteps(
+    () => new Zset(),
+    (context, result) => execute(context, { name, operation, purpose }, result),
+  );
 }
 
 const READS = ["readonly", "movablekeys"] as const;

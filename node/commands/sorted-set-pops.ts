@@ -3,14 +3,16 @@
  * A blocking command that finds nothing answers BLOCK; who runs it waits and runs it again, or replies the time-out.
  */
 
+import { finishSteps, isPauseDue, type Steps } from "../base/steps.ts";
 import { Zset } from "../datatypes/zset.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "./argument-reader.ts";
 import { BLOCKING_MULTI_POP, BLOCKING_POP } from "./blocking-hooks.ts";
 import { readTimeoutMs } from "./blocking-timeout.ts";
-import { BLOCK, type DataContext } from "./command.ts";
+import { BLOCK, type DataCommand, type DataContext } from "./command.ts";
 import { type CommandExtras, defineCommands, keyRange, ONE_KEY } from "./command-rows.ts";
+import { inSteps } from "./in-steps.ts";
 import { numberedKeys } from "./numbered-keys.ts";
 import { openCollection } from "./open-collection.ts";
 
@@ -21,27 +23,29 @@ const COUNT = optionWord("count");
 
 type End = "min" | "max";
 
-/** Takes `count` members, which the opened set has, from an end; `visit` is called while each is stood on. */
-function pop(end: End, count: number, visit: () => void): void {
-  const total = zset.count();
-  if (end === "min") zset.seek(0);
-  else zset.seekBack(total);
+/** Takes `count` members, which the opened set has, from an end, and replies with them. */
+function* pop(
+  reply: ReplyWriter,
+  popped: Zset,
+  { end, count, isPaired }: { end: End; count: number; isPaired: boolean },
+): Steps {
+  const total = popped.count();
+  const { element } = popped;
+  if (end === "min") popped.seek(0);
+  else popped.seekBack(total);
   for (let i = 0; i < count; i++) {
-    if (end === "min") zset.next();
-    else zset.previous();
-    visit();
+    if (end === "min") popped.next();
+    else popped.previous();
+    if (isPaired) reply.array(2);
+    reply.bulk(element.buf, element.start, element.end);
+    reply.double(popped.score);
+    if (isPauseDue(element.end - element.start)) yield;
   }
-  if (end === "min") zset.removeRange(0, count);
-  else zset.removeRange(total - count, total);
-  zset.close();
+  yield* end === "min" ? popped.removeRange(0, count) : popped.removeRange(total - count, total);
+  popped.close();
 }
 
-function replyMember(reply: ReplyWriter): void {
-  reply.bulk(zset.element.buf, zset.element.start, zset.element.end);
-  reply.double(zset.score);
-}
-
-function executePop(context: DataContext, end: End): void {
+function* executePop(context: DataContext, end: End, popped: Zset): Steps {
   const { argv, reply } = context;
   if (argv.count > 3) {
     reply.error(ERRORS.syntax);
@@ -53,15 +57,18 @@ function executePop(context: DataContext, end: End): void {
     reply.error(ERRORS.notPositive);
     return;
   }
-  if (!openCollection(context, zset)) return;
-  const count = Math.min(wanted, zset.count());
+  if (!openCollection(context, popped)) return;
+  const count = Math.min(wanted, popped.count());
   const isPaired = hasCount && reply.protocol === 3;
   reply.array(isPaired ? count : 2 * count);
-  if (count === 0) return;
-  pop(end, count, () => {
-    if (isPaired) reply.array(2);
-    replyMember(reply);
-  });
+  if (count > 0) yield* pop(reply, popped, { end, count, isPaired });
+}
+
+function makePop(end: End): DataCommand["execute"] {
+  return inSteps(
+    () => new Zset(),
+    (context, popped) => executePop(context, end, popped),
+  );
 }
 
 function executeBlockingPop(context: DataContext, end: End): typeof BLOCK | undefined {
@@ -77,7 +84,7 @@ function executeBlockingPop(context: DataContext, end: End): typeof BLOCK | unde
     if (!zset.exists()) continue;
     reply.array(3);
     reply.bulk(argv.buf, argv.start(i), argv.end(i));
-    pop(end, 1, () => replyMember(reply));
+    finishSteps(pop(reply, zset, { end, count: 1, isPaired: false }));
     return undefined;
   }
   return BLOCK;
@@ -120,10 +127,7 @@ function popSeveral(context: DataContext, request: SeveralRequest): boolean {
     reply.array(2);
     reply.bulk(argv.buf, argv.start(i), argv.end(i));
     reply.array(count);
-    pop(end, count, () => {
-      reply.array(2);
-      replyMember(reply);
-    });
+    finishSteps(pop(reply, zset, { end, count, isPaired: true }));
     return true;
   }
   return false;
@@ -158,8 +162,8 @@ const BZMPOP_WAIT: CommandExtras = {
 const makeBlockingPop = (end: End) => (context: DataContext) => executeBlockingPop(context, end);
 
 export const sortedSetPopCommands = defineCommands("sorted-set", [
-  ["zpopmin", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "min")],
-  ["zpopmax", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "max")],
+  ["zpopmin", -2, ["write", "fast"], ONE_KEY, makePop("min")],
+  ["zpopmax", -2, ["write", "fast"], ONE_KEY, makePop("max")],
   ["bzpopmin", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("min"), BLOCKING_POP],
   ["bzpopmax", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("max"), BLOCKING_POP],
   ["zmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executeZmpop],

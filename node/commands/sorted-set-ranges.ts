@@ -4,6 +4,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { ScoredMembers } from "../datatypes/scored-members.ts";
 import { Zset } from "../datatypes/zset.ts";
 import {
@@ -20,11 +21,12 @@ import { ERRORS } from "../resp/error-texts.ts";
 import { isWord, optionWord, parseDouble, readClampedInteger } from "./argument-reader.ts";
 import type { DataCommand, DataContext } from "./command.ts";
 import { defineCommands, ONE_KEY, TWO_KEYS } from "./command-rows.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 import { beginPart } from "./reply-part.ts";
 
-const zset = new Zset();
-const result = new Zset();
+/** For the commands that do not pause. */
+const shared = new Zset();
 const WITHSCORES = optionWord("withscores");
 const LIMIT = optionWord("limit");
 const REV = optionWord("rev");
@@ -103,7 +105,7 @@ function readBounds(argv: Argv, by: RangeKind, at: { low: number; high: number }
 }
 
 /** The positions in the opened set that bounds mean. */
-function findRange(bounds: Bounds): PositionRange {
+function findRange(zset: Zset, bounds: Bounds): PositionRange {
   if (bounds.by === "index") return findIndexRange(zset.count(), bounds.first, bounds.last);
   if (bounds.by === "score") return findScoreRange(zset, bounds.min, bounds.max);
   return findNameRange(zset, bounds.min, bounds.max);
@@ -121,14 +123,15 @@ function applyLimit(range: PositionRange, { offset, limit, isReverse }: RangeReq
 }
 
 /**
- * The positions that a command of the ZRANGE family asks for, its key at argument `keyIndex`, opened then;
- * undefined after an error reply.
+ * Opens the key of a command of the ZRANGE family in `zset`, and returns the positions that it asks for.
+ * Undefined after an error reply.
  */
 function readRange(
   context: DataContext,
   form: RangeForm,
-  keyIndex: number,
+  zset: Zset,
 ): { range: PositionRange; request: RangeRequest } | undefined {
+  const keyIndex = form.isStore ? 2 : 1;
   const { argv, reply } = context;
   const request = readRequest(argv, keyIndex + 3, form);
   if (typeof request === "string") {
@@ -145,7 +148,7 @@ function readRange(
     return undefined;
   }
   if (!openCollection(context, zset, keyIndex)) return undefined;
-  const found = findRange(bounds);
+  const found = findRange(zset, bounds);
   if (by !== "index") return { range: applyLimit(found, request), request };
   const count = zset.count();
   const range = isReverse ? { from: count - found.to, to: count - found.from } : found;
@@ -153,12 +156,13 @@ function readRange(
 }
 
 function executeRange(context: DataContext, form: RangeForm): void {
-  const read = readRange(context, form, 1);
+  const read = readRange(context, form, shared);
   if (read !== undefined) replyRange(context, read.range, read.request);
 }
 
 function replyRange(context: DataContext, { from, to }: PositionRange, request: RangeRequest): void {
   const { reply } = context;
+  const zset = shared;
   const count = Math.max(0, to - from);
   const part = beginPart(context, zset, count);
   const { hasScores, isReverse } = request;
@@ -176,41 +180,42 @@ function replyRange(context: DataContext, { from, to }: PositionRange, request: 
   }
 }
 
-function executeRangeStore(context: DataContext): void {
+function* executeRangeStore(context: DataContext, { zset, result }: { zset: Zset; result: Zset }): Steps {
   const { argv, reply, tx } = context;
-  const read = readRange(context, { by: undefined, isReverse: undefined, isStore: true }, 2);
+  const read = readRange(context, { by: undefined, isReverse: undefined, isStore: true }, zset);
   if (read === undefined) return;
   const members = new ScoredMembers();
   const { from, to } = read.range;
   if (from < to) zset.seek(from);
   for (let i = from; i < to && zset.next(); i++) {
     members.add(zset.element.buf, zset.element.start, zset.element.end, zset.score);
+    if (isPauseDue(zset.element.end - zset.element.start)) yield;
   }
   result.openEmpty(tx, argv, 1);
-  if (members.count > 0) result.fill(members);
+  if (members.count > 0) yield* result.fill(members);
   result.closeReplacing();
   reply.integer(members.count);
 }
 
 /** The positions that arguments 2 and 3 bound, the key of argument 1 opened; undefined after an error reply. */
-function readPlainRange(context: DataContext, by: RangeKind): PositionRange | undefined {
+function readPlainRange(context: DataContext, by: RangeKind, zset: Zset): PositionRange | undefined {
   const bounds = readBounds(context.argv, by, { low: 2, high: 3 });
   if (typeof bounds === "string") {
     context.reply.error(bounds);
     return undefined;
   }
-  return openCollection(context, zset) ? findRange(bounds) : undefined;
+  return openCollection(context, zset) ? findRange(zset, bounds) : undefined;
 }
 
 function executeCount(context: DataContext, by: RangeKind): void {
-  const range = readPlainRange(context, by);
+  const range = readPlainRange(context, by, shared);
   if (range !== undefined) context.reply.integer(Math.max(0, range.to - range.from));
 }
 
-function executeRemoveRange(context: DataContext, by: RangeKind): void {
-  const range = readPlainRange(context, by);
+function* executeRemoveRange(context: DataContext, by: RangeKind, zset: Zset): Steps {
+  const range = readPlainRange(context, by, zset);
   if (range === undefined) return;
-  zset.removeRange(range.from, range.to);
+  yield* zset.removeRange(range.from, range.to);
   zset.close();
   context.reply.integer(Math.max(0, range.to - range.from));
 }
@@ -219,9 +224,18 @@ function makeReader(by: RangeForm["by"], isReverse: RangeForm["isReverse"]): Dat
   return (context) => executeRange(context, { by, isReverse, isStore: false });
 }
 
+function makeRemover(by: RangeKind): DataCommand["execute"] {
+  return inSteps(
+    () => new Zset(),
+    (context, zset) => executeRemoveRange(context, by, zset),
+  );
+}
+
+const rangeStore = inSteps(() => ({ zset: new Zset(), result: new Zset() }), executeRangeStore);
+
 export const sortedSetRangeCommands = defineCommands("sorted-set", [
   ["zrange", -4, ["readonly"], ONE_KEY, makeReader(undefined, undefined)],
-  ["zrangestore", -5, ["write", "denyoom"], TWO_KEYS, executeRangeStore],
+  ["zrangestore", -5, ["write", "denyoom"], TWO_KEYS, rangeStore],
   ["zrevrange", -4, ["readonly"], ONE_KEY, makeReader("index", true)],
   ["zrangebyscore", -4, ["readonly"], ONE_KEY, makeReader("score", false)],
   ["zrevrangebyscore", -4, ["readonly"], ONE_KEY, makeReader("score", true)],
@@ -229,7 +243,7 @@ export const sortedSetRangeCommands = defineCommands("sorted-set", [
   ["zrevrangebylex", -4, ["readonly"], ONE_KEY, makeReader("name", true)],
   ["zcount", 4, ["readonly", "fast"], ONE_KEY, (context) => executeCount(context, "score")],
   ["zlexcount", 4, ["readonly", "fast"], ONE_KEY, (context) => executeCount(context, "name")],
-  ["zremrangebyrank", 4, ["write"], ONE_KEY, (context) => executeRemoveRange(context, "index")],
-  ["zremrangebyscore", 4, ["write"], ONE_KEY, (context) => executeRemoveRange(context, "score")],
-  ["zremrangebylex", 4, ["write"], ONE_KEY, (context) => executeRemoveRange(context, "name")],
+  ["zremrangebyrank", 4, ["write"], ONE_KEY, makeRemover("index")],
+  ["zremrangebyscore", 4, ["write"], ONE_KEY, makeRemover("score")],
+  ["zremrangebylex", 4, ["write"], ONE_KEY, makeRemover("name")],
 ]);

@@ -4,6 +4,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import type { Steps } from "../base/steps.ts";
 import { Zset } from "../datatypes/zset.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { formatDouble, type ReplyWriter } from "../resp/reply.ts";
@@ -11,6 +12,7 @@ import { isWord, optionWord, readDouble } from "./argument-reader.ts";
 import type { DataCommand, DataContext, ElementSlicing } from "./command.ts";
 import { byElements, defineCommands, ONE_KEY } from "./command-rows.ts";
 import { executeElementScan } from "./element-scan.ts";
+import { inSteps } from "./in-steps.ts";
 import { openCollection } from "./open-collection.ts";
 import { executeRandomPick } from "./random-elements.ts";
 import { sortedSetAlgebraCommands } from "./sorted-set-algebra.ts";
@@ -195,8 +197,8 @@ function executeZrevrank(context: DataContext): void {
   else reply.nil();
 }
 
-function executeZrandmember(context: DataContext): void {
-  executeRandomPick(context, zset, { word: WITHSCORES, reply: (reply) => reply.double(zset.score) });
+function executeZrandmember(context: DataContext, picked: Zset): Steps {
+  return executeRandomPick(context, picked, { word: WITHSCORES, reply: (reply) => reply.double(picked.score) });
 }
 
 function replyScoreText(reply: ReplyWriter): void {
@@ -217,7 +219,7 @@ export const sortedSetCommands: readonly DataCommand[] = [
     ["zmscore", -3, ["readonly", "fast"], ONE_KEY, executeZmscore],
     ["zrank", 3, ["readonly", "fast"], ONE_KEY, executeZrank],
     ["zrevrank", 3, ["readonly", "fast"], ONE_KEY, executeZrevrank],
-    ["zrandmember", -2, ["readonly", "random"], ONE_KEY, executeZrandmember],
+    ["zrandmember", -2, ["readonly", "random"], ONE_KEY, inSteps(() => new Zset(), executeZrandmember)],
     ["zscan", -3, ["readonly"], ONE_KEY, executeZscan],
   ]),
   ...sortedSetRangeCommands,

@@ -3,7 +3,7 @@
 import type { Stream } from "../datatypes/stream.ts";
 import type { Pending, StreamGroup } from "../datatypes/stream-group.ts";
 import { readId, type StreamId } from "../datatypes/stream-id.ts";
-import { advanceGroup } from "../datatypes/stream-lag.ts";
+import { advanceGroup, advanceGroupAtLevel2, LAG_LEVEL } from "../datatypes/stream-lag.ts";
 import type { DataContext } from "./command.ts";
 import { type Positions, replyEntryAt, replyEntryOf } from "./stream-reply.ts";
 
@@ -16,19 +16,20 @@ interface Recipient {
 
 /** Replies the entries at some positions, at least one. They become pending unless they count as acknowledged. */
 export function deliverNew(
-  { reply, tx }: DataContext,
+  { reply, tx, stamp }: DataContext,
   { stream, group, owner }: Recipient,
   { from, to, isAcknowledged }: Positions & { readonly isAcknowledged: boolean },
 ): void {
   const { entries } = stream;
   const { cursor } = entries;
+  const advance = (stamp?.level ?? LAG_LEVEL) >= LAG_LEVEL ? advanceGroup : advanceGroupAtLevel2;
   reply.array(to - from);
   for (let rank = from; rank < to; rank++) {
     if (rank === from) entries.seek(from);
     else cursor.next();
     const id = readId(cursor.key.buf, cursor.key.start);
     replyEntryAt(reply, cursor);
-    advanceGroup(stream, group, id);
+    advance(stream, group, { id, rank });
     // After XGROUP SETID the entry may be pending already, also for another consumer.
     if (!isAcknowledged)
       group.putPending({ id, owner, deliveredMs: tx.nowMs, deliveryCount: 1n }, group.findPending(id));

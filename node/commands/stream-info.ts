@@ -5,9 +5,9 @@
 
 import type { Argv } from "../base/argv.ts";
 import { Stream } from "../datatypes/stream.ts";
-import { type StreamGroup, UNKNOWN_READ } from "../datatypes/stream-group.ts";
+import type { StreamGroup } from "../datatypes/stream-group.ts";
 import { formatId } from "../datatypes/stream-id.ts";
-import { lagOf } from "../datatypes/stream-lag.ts";
+import { progressOf } from "../datatypes/stream-lag.ts";
 import { NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { ERRORS, wrongSubcommandText } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -52,11 +52,8 @@ function describeStream(): Record<string, Fact> {
 }
 
 function describeProgress(group: StreamGroup): Record<string, Fact> {
-  return {
-    "last-delivered-id": formatId(group.lastId),
-    "entries-read": group.entriesRead === UNKNOWN_READ ? undefined : group.entriesRead,
-    lag: lagOf(stream, group),
-  };
+  const { entriesRead, lag } = progressOf(stream, group);
+  return { "last-delivered-id": formatId(group.lastId), "entries-read": entriesRead, lag };
 }
 
 function replyEntryOrNil(reply: ReplyWriter, rank: number): void {

@@ -1,22 +1,30 @@
 /** The string commands over several keys: MGET, MSET, MSETNX. The first two are split when their slots differ. */
 
 import type { Argv } from "../base/argv.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { LiveRecord } from "../datatypes/record.ts";
-import { writeString } from "../datatypes/string.ts";
+import { stringSize, visitStringInSteps, writeString } from "../datatypes/string.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { wrongArityText } from "../resp/error-texts.ts";
 import type { DataContext } from "./command.ts";
 import { ALL_KEYS, defineCommands, keyRange } from "./command-rows.ts";
-import { replyString } from "./string-reply.ts";
+import { inSteps } from "./in-steps.ts";
 
 const record = new LiveRecord();
 
-function executeMget({ argv, reply, tx }: DataContext): void {
+function* executeMget({ argv, reply, tx }: DataContext, read: LiveRecord): Steps {
   reply.array(argv.count - 1);
   for (let i = 1; i < argv.count; i++) {
-    if (record.findArgument(tx, argv, i) && record.type === RECORD_STRING) replyString(tx, reply, record);
-    else reply.nil();
+    const isString = read.findArgument(tx, argv, i) && read.type === RECORD_STRING;
+    if (!isString) reply.nil();
+    else if (!read.isTree) reply.bulk(read.buf, read.payloadStart, read.payloadEnd);
+    else {
+      reply.bulkBegin(stringSize(read), 0);
+      yield* visitStringInSteps(tx, read, (buf, start, end) => reply.raw(buf, start, end));
+      reply.bulkEnd();
+    }
+    if (isPauseDue(isString ? read.payloadSize : 0)) yield;
   }
 }
 
@@ -55,7 +63,14 @@ function storePairs(tx: Transaction, argv: Argv): void {
 const KEYS_OF_PAIRS = keyRange(1, -1, 2);
 
 export const stringBatchCommands = defineCommands("string", [
-  ["mget", -2, ["readonly", "fast"], ALL_KEYS, executeMget, { fanOut: { over: "keys", join: "array" } }],
+  [
+    "mget",
+    -2,
+    ["readonly", "fast"],
+    ALL_KEYS,
+    inSteps(() => new LiveRecord(), executeMget),
+    { fanOut: { over: "keys", join: "array" } },
+  ],
   ["mset", -3, ["write", "denyoom"], KEYS_OF_PAIRS, executeMset, { fanOut: { over: "keys", join: "ok" } }],
   ["msetnx", -3, ["write", "denyoom"], KEYS_OF_PAIRS, executeMsetnx],
 ]);

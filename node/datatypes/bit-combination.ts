@@ -6,6 +6,7 @@
  * `add` and `plan` read none of the sources' chunks, so the caller can refuse the work by its size before `store` does it.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import type { BytePiece } from "../engine/byte-pieces.ts";
 import { CHUNK_MAX_BYTES } from "../engine/page.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";
@@ -13,12 +14,14 @@ import type { Transaction } from "../engine/transaction.ts";
 import { createLongString, INLINE_STRING_MAX_BYTES, overwriteLongString } from "./long-string.ts";
 import { type LiveRecord, TREE_FORM } from "./record.ts";
 import { stringSize, writeString } from "./string.ts";
-import { listPieces, loadPieces } from "./string-pieces.ts";
+import { listPieces, loadPiecesInSteps } from "./string-pieces.ts";
 
 export type BitOperator = "and" | "or" | "xor" | "not";
 
 /** A multiple of four, so a block is whole words. */
 const BLOCK_BYTES = CHUNK_MAX_BYTES;
+/** Pieces that are listed between two pauses. */
+const LISTED_PIECES = 256;
 const NO_BYTES = Buffer.alloc(0);
 const NO_SOURCES: readonly Source[] = [];
 
@@ -30,7 +33,7 @@ const operandBytes = Buffer.from(operandWords.buffer);
 interface Source {
   readonly record: LiveRecord;
   /** Its pieces that are no holes. */
-  chunks: readonly BytePiece[];
+  chunks: BytePiece[];
   /** The chunks before this one end before the block at hand. */
   next: number;
 }
@@ -52,19 +55,28 @@ export class BitCombination {
   }
 
   /** Adds a string or an absent key. The record must not be used for another lookup. */
-  add(record: LiveRecord): void {
+  *add(record: LiveRecord): Steps {
     const size = record.exists ? stringSize(record) : 0;
-    const pieces = listPieces(this.#tx, record, { from: 0, to: size, maxCount: Number.POSITIVE_INFINITY });
-    const source = { record, chunks: pieces.filter(({ isHole }) => !isHole), next: 0 };
+    const source: Source = { record, chunks: [], next: 0 };
     this.#sources.push(source);
     this.sizeBytes = Math.max(this.sizeBytes, size);
-    for (const { from, to } of source.chunks) {
-      this.storedBytes += to - from;
-      for (let block = blockOf(from); block * BLOCK_BYTES < to; block++) {
-        const sources = this.#blocks.get(block);
-        if (sources === undefined) this.#blocks.set(block, [source]);
-        else if (sources.at(-1) !== source) sources.push(source);
+    for (let position = 0; position < size; ) {
+      if (position > 0) yield;
+      for (const piece of listPieces(this.#tx, record, { from: position, to: size, maxCount: LISTED_PIECES })) {
+        position = piece.to;
+        if (!piece.isHole) this.#addChunk(source, piece);
       }
+    }
+    if (isPauseDue()) yield;
+  }
+
+  #addChunk(source: Source, chunk: BytePiece): void {
+    source.chunks.push(chunk);
+    this.storedBytes += chunk.to - chunk.from;
+    for (let block = blockOf(chunk.from); block * BLOCK_BYTES < chunk.to; block++) {
+      const sources = this.#blocks.get(block);
+      if (sources === undefined) this.#blocks.set(block, [source]);
+      else if (sources.at(-1) !== source) sources.push(source);
     }
   }
 
@@ -77,12 +89,12 @@ export class BitCombination {
   }
 
   /** Makes `target` the result, without an expiry and whatever it held. It may be one of the sources. */
-  store(target: LiveRecord): void {
+  *store(target: LiveRecord): Steps {
     // All is read first, so that a miss throws no computed blocks away.
-    for (const { record, chunks } of this.#sources) loadPieces(this.#tx, record, chunks);
+    for (const { record, chunks } of this.#sources) yield* loadPiecesInSteps(this.#tx, record, chunks);
     target.expireAtMs = 0;
-    if (this.sizeBytes <= INLINE_STRING_MAX_BYTES) this.#storeInline(target);
-    else this.#storeLong(target);
+    if (this.sizeBytes <= INLINE_STRING_MAX_BYTES) yield* this.#storeInline(target);
+    else yield* this.#storeLong(target);
   }
 
   #dropWhatHolesDecide(): void {
@@ -95,13 +107,13 @@ export class BitCombination {
     }
   }
 
-  #storeInline(target: LiveRecord): void {
+  *#storeInline(target: LiveRecord): Steps {
     const bytes = Buffer.allocUnsafe(this.sizeBytes).fill(0);
-    this.#visitResult((offset, size) => resultBytes.copy(bytes, offset, 0, size));
+    yield* this.#visitResult((offset, size) => resultBytes.copy(bytes, offset, 0, size));
     writeString(this.#tx, target, bytes, 0, bytes.length);
   }
 
-  #storeLong(target: LiveRecord): void {
+  *#storeLong(target: LiveRecord): Steps {
     const tx = this.#tx;
     let descriptor = createLongString(tx, NO_BYTES, 0, 0);
     const append = (offset: number, size: number) => {
@@ -111,28 +123,30 @@ export class BitCombination {
         { offset, buf: resultBytes, start: 0, end: size },
       );
     };
-    this.#visitResult(append);
+    yield* this.#visitResult(append);
     append(this.sizeBytes, 0);
     target.replace(tx, RECORD_STRING | TREE_FORM, descriptor, 0, descriptor.length);
   }
 
   /** Calls `visit` for the blocks that may have a set bit, in order, each while it lies in `resultBytes`. */
-  #visitResult(visit: (offset: number, sizeBytes: number) => void): void {
+  *#visitResult(visit: (offset: number, sizeBytes: number) => void): Steps {
     const blocks =
       this.#operator === "not"
-        ? Array.from({ length: Math.ceil(this.sizeBytes / BLOCK_BYTES) }, (_, block) => block)
-        : [...this.#blocks.keys()].sort((a, b) => a - b);
+        ? new Uint32Array(Math.ceil(this.sizeBytes / BLOCK_BYTES)).keys()
+        : Uint32Array.from(this.#blocks.keys()).sort();
     for (const block of blocks) {
       const offset = block * BLOCK_BYTES;
       const size = Math.min(BLOCK_BYTES, this.sizeBytes - offset);
       const wordCount = Math.ceil(size / 4);
       // NOT is the XOR with ones.
       resultWords.fill(this.#operator === "and" || this.#operator === "not" ? -1 : 0, 0, wordCount);
-      for (const source of this.#blocks.get(block) ?? NO_SOURCES) {
+      const sources = this.#blocks.get(block) ?? NO_SOURCES;
+      for (const source of sources) {
         takeOperand(source, offset, 4 * wordCount);
         combine(this.#operator, wordCount);
       }
       if (hasSetBit(wordCount)) visit(offset, size);
+      if (isPauseDue((1 + sources.length) * size)) yield;
     }
   }
 }

@@ -4,10 +4,14 @@
  */
 
 import { type HashKey, hash32 } from "../base/hash.ts";
+import type { Steps } from "../base/steps.ts";
 import type { ByteRange } from "./collection.ts";
 
 /** So many equal hashes are looked into in one pass, which bounds the names that are kept for it. */
 const SUSPECTS_A_PASS = 65_536;
+
+/** Visits the names that were added once more. */
+type WalkAgain = (visit: (name: ByteRange) => void) => Steps;
 
 export class DuplicateNames {
   readonly #key: HashKey;
@@ -27,23 +31,22 @@ export class DuplicateNames {
     this.#hashes[this.#count++] = hash32(this.#key, buf, start, end);
   }
 
-  /** @param walkAgain visits the names that were added once more. */
-  hasAny(walkAgain: (visit: (name: ByteRange) => void) => void): boolean {
+  *hasAny(walkAgain: WalkAgain): Steps<boolean> {
     const hashes = this.#hashes.subarray(0, this.#count).sort();
     for (let at = 1; at < hashes.length; ) {
       const suspects = new Set<number>();
       for (; at < hashes.length && suspects.size < SUSPECTS_A_PASS; at++) {
         if (hashes[at] === hashes[at - 1]) suspects.add(hashes[at] as number);
       }
-      if (suspects.size > 0 && this.#hasAnyAmong(suspects, walkAgain)) return true;
+      if (suspects.size > 0 && (yield* this.#hasAnyAmong(suspects, walkAgain))) return true;
     }
     return false;
   }
 
-  #hasAnyAmong(suspects: ReadonlySet<number>, walkAgain: (visit: (name: ByteRange) => void) => void): boolean {
+  *#hasAnyAmong(suspects: ReadonlySet<number>, walkAgain: WalkAgain): Steps<boolean> {
     const seen = new Map<number, Buffer[]>();
     let isFound = false;
-    walkAgain(({ buf, start, end }) => {
+    yield* walkAgain(({ buf, start, end }) => {
       if (isFound) return;
       const hash = hash32(this.#key, buf, start, end);
       if (!suspects.has(hash)) return;

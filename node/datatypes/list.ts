@@ -4,6 +4,7 @@
  */
 
 import { compareRanges } from "../base/bytes.ts";
+import type { Steps } from "../base/steps.ts";
 import { ListTree } from "../engine/list-tree.ts";
 import { RECORD_LIST } from "../engine/record-format.ts";
 import { View } from "../engine/transaction.ts";
@@ -18,11 +19,15 @@ export interface Wanted {
   readonly end: number;
 }
 
+/** Elements that a search compares between two pauses. */
+const SEARCH_BATCH = 256;
+
 export class List extends Collection {
   readonly element: View = new View();
   readonly #inline: InlineList;
   readonly #tree = new ListTree();
   readonly #cursor = new TreeCursor();
+  #position = 0;
 
   constructor() {
     const inline = new InlineList();
@@ -42,6 +47,22 @@ export class List extends Collection {
     }
     this.#inline.at(position);
     this.#showInline();
+  }
+
+  /** As `get`, for a walk with `move`. */
+  standOn(position: number): void {
+    this.#position = position;
+    if (!this.isTree) this.get(position);
+    else if (this.#cursor.seekRank(this.#tree, position)) this.#showCursor();
+  }
+
+  /** After `standOn`: stands on the next element, or on the one before. There must be one. */
+  move(isBackward: boolean): void {
+    this.#position += isBackward ? -1 : 1;
+    if (this.isTree) {
+      if (isBackward ? this.#cursor.previous() : this.#cursor.next()) this.#showCursor();
+    } else if (isBackward) this.get(this.#position);
+    else if (this.#inline.next()) this.#showInline();
   }
 
   /** Stands on each element from `position` to the end while `visit`, given the position, answers true. */
@@ -75,6 +96,22 @@ export class List extends Collection {
     for (let more = this.#cursor.seekRank(this.#tree, at); more; more = this.#cursor.previous()) {
       this.#showCursor();
       if (!visit(at--)) return;
+    }
+  }
+
+  /** As `visitForward` or `visitBackward`, with pauses. `visit` must do little work. */
+  *search(position: number, isBackward: boolean, visit: (position: number) => boolean): Steps {
+    let next = position;
+    let goesOn = true;
+    const visitBatch = (at: number): boolean => {
+      goesOn = visit(at);
+      next = isBackward ? at - 1 : at + 1;
+      return goesOn && (next - position) % SEARCH_BATCH !== 0;
+    };
+    while (goesOn && next >= 0 && next < this.count()) {
+      if (next !== position) yield;
+      if (isBackward) this.visitBackward(next, visitBatch);
+      else this.visitForward(next, visitBatch);
     }
   }
 
@@ -118,9 +155,9 @@ export class List extends Collection {
   }
 
   /** Removes up to `limit` elements that have the wanted bytes, the first or the last ones. Returns how many. */
-  removeEqual(wanted: Wanted, limit: number, isFromEnd: boolean): number {
+  *removeEqual(wanted: Wanted, limit: number, isFromEnd: boolean): Steps<number> {
     const removed = this.isTree
-      ? this.#tree.removeMatching({ ...wanted, limit, isFromEnd })
+      ? yield* this.#tree.removeMatching({ ...wanted, limit, isFromEnd })
       : this.#removeInline(wanted, limit, isFromEnd);
     if (removed > 0) this.isChanged = true;
     return removed;

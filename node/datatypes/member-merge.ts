@@ -9,6 +9,7 @@
  */
 
 import { compareRanges } from "../base/bytes.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 import type { MemberStream } from "./member-stream.ts";
 
@@ -23,6 +24,8 @@ export interface MemberMerge {
   /** The member that `next` stands on. */
   readonly element: ByteRange;
   readonly score: number;
+  /** Whether that member belongs to the result. The others are shown too, so that each call does little work. */
+  readonly isInResult: boolean;
   /** Stands on the next member; false at the end. */
   next(): boolean;
 }
@@ -50,6 +53,7 @@ function aggregateScores(aggregate: Aggregate, one: number, other: number): numb
 export class IntersectionMerge implements MemberMerge {
   readonly element: ByteRange;
   score = 0;
+  isInResult = false;
   readonly #first: MergeSource;
   readonly #others: readonly MergeSource[];
   readonly #aggregate: Aggregate;
@@ -65,21 +69,15 @@ export class IntersectionMerge implements MemberMerge {
 
   next(): boolean {
     const { stream } = this.#first;
-    while (stream.next()) {
-      let score = weigh(this.#first);
-      let isInAll = true;
-      for (const other of this.#others) {
-        if (!other.stream.find(this.element)) {
-          isInAll = false;
-          break;
-        }
-        score = aggregateScores(this.#aggregate, score, other.weight * other.stream.score);
-      }
-      if (!isInAll) continue;
-      this.score = score;
-      return true;
+    if (!stream.next()) return false;
+    this.score = weigh(this.#first);
+    this.isInResult = false;
+    for (const other of this.#others) {
+      if (!other.stream.find(this.element)) return true;
+      this.score = aggregateScores(this.#aggregate, this.score, other.weight * other.stream.score);
     }
-    return false;
+    this.isInResult = true;
+    return true;
   }
 }
 
@@ -87,6 +85,7 @@ export class IntersectionMerge implements MemberMerge {
 export class DifferenceMerge implements MemberMerge {
   readonly element: ByteRange;
   score = 0;
+  isInResult = false;
   readonly #first: MergeSource;
   readonly #others: readonly MergeSource[];
 
@@ -100,19 +99,31 @@ export class DifferenceMerge implements MemberMerge {
 
   next(): boolean {
     const { stream } = this.#first;
-    while (stream.next()) {
-      if (this.#others.some((other) => other.stream.find(this.element))) continue;
-      this.score = stream.score;
-      return true;
-    }
-    return false;
+    if (!stream.next()) return false;
+    this.isInResult = !this.#others.some((other) => other.stream.find(this.element));
+    this.score = stream.score;
+    return true;
   }
+}
+
+/** Counts the members of the result, up to `limit` unless that is 0, and calls `visit` while the merge stands on each. */
+export function* visitMerged(members: MemberMerge, visit: () => void, limit = 0): Steps<number> {
+  let count = 0;
+  while ((limit === 0 || count < limit) && members.next()) {
+    if (members.isInResult) {
+      count++;
+      visit();
+    }
+    if (isPauseDue(members.element.end - members.element.start)) yield;
+  }
+  return count;
 }
 
 /** What any source has, once. `sources` as `orderBySize` gives them. A binary heap holds the sources' next members. */
 export class UnionMerge implements MemberMerge {
   readonly element: ByteRange = new ByteRange();
   score = 0;
+  readonly isInResult = true;
   readonly #sources: readonly MergeSource[];
   readonly #aggregate: Aggregate;
   /** Indexes of sources that stand on a member, the lowest (hash, member, index) at 0. */

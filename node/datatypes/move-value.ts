@@ -1,6 +1,7 @@
 /** Values that go from one key to another whole: moved with their trees (RENAME) or copied page by page (COPY). */
 
 import { assert } from "../base/assert.ts";
+import type { Steps } from "../base/steps.ts";
 import type { TreeKind } from "../engine/page.ts";
 import { descriptorsOffset } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
@@ -28,24 +29,24 @@ export function giveValue(tx: Transaction, source: LiveRecord, target: LiveRecor
 }
 
 /** Makes `target` a value of its own equal to that of `source`, with the same expiry, in place of whatever it held. */
-export function copyValue(tx: Transaction, source: LiveRecord, target: LiveRecord): void {
+export function* copyValue(tx: Transaction, source: LiveRecord, target: LiveRecord): Steps {
   assert(source.exists, "a value that is copied exists");
   const start = copyPayload(source);
   const end = start + source.payloadSize;
   const { buf } = scratch;
   const first = start + descriptorsOffset(source.type);
-  if (source.isTree) for (let at = first; at < end; at += DESCRIPTOR_BYTES) copyTree(tx, buf, at);
+  if (source.isTree) for (let at = first; at < end; at += DESCRIPTOR_BYTES) yield* copyTree(tx, buf, at);
   target.expireAtMs = source.expireAtMs;
   target.replace(tx, source.kind, buf, start, end);
 }
 
 /** Copies the tree whose descriptor lies at `buf[at]` and puts the copy's descriptor in its place. */
-function copyTree(tx: Transaction, buf: Buffer, at: number): void {
+function* copyTree(tx: Transaction, buf: Buffer, at: number): Steps {
   const kind = buf[at + DESCRIPTOR_KIND_OFFSET] as TreeKind;
   const tree = new TreePages(kind);
   const copy = new TreePages(kind);
   tree.open(tx, buf, at);
-  tree.copyTo(copy);
+  yield* tree.copyTo(copy);
   copy.writeDescriptor(buf, at);
 }
 

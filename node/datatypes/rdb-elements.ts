@@ -4,10 +4,11 @@
  */
 
 import { RDB_TYPE } from "../base/rdb-payload.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../engine/record-format.ts";
 import { ByteRange } from "./collection.ts";
 import { Intset, Listpack, type Pack, Ziplist, Zipmap } from "./rdb-packs.ts";
-import { type RdbReader, RefusedPayload, refuseUnless } from "./rdb-reader.ts";
+import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 /** What a walk stands on. One object serves the whole walk. */
 export class RdbElement {
@@ -17,10 +18,14 @@ export class RdbElement {
   readonly value: ByteRange = new ByteRange();
   /** Of a sorted set; never NaN. */
   score = 0;
+
+  get sizeBytes(): number {
+    return this.name.end - this.name.start + this.value.end - this.value.start;
+  }
 }
 
 /** Calls `visit` each time that `element` is the next one. @throws RefusedPayload */
-type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => void;
+type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => Steps;
 
 export interface CollectionEncoding {
   readonly type: typeof RECORD_LIST | typeof RECORD_SET | typeof RECORD_HASH | typeof RECORD_ZSET;
@@ -42,27 +47,30 @@ function parseScore({ buf, start, end }: ByteRange): number {
   return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
 }
 
+/** Hash fields cannot expire here. */
 function refuseExpiryUnless(isPersistent: boolean): void {
-  if (!isPersistent) throw new RefusedPayload("expiries of hash fields are not supported");
+  refuseUnless(isPersistent);
 }
 
 /** A count, then that many elements. */
 function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
-  return (reader, element, visit) => {
+  return function* (reader, element, visit) {
     for (let left = reader.length(); left > 0; left--) {
       read(reader, element);
       visit();
+      if (isPauseDue(element.sizeBytes)) yield;
     }
   };
 }
 
 /** One string that is a pack. @param readRest takes what belongs to an element behind its name. */
 function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, element: RdbElement) => void): Walk {
-  return (reader, element, visit) => {
+  return function* (reader, element, visit) {
     const pack = new Form(reader.string());
     while (pack.next(element.name)) {
       readRest?.(pack, element);
       visit();
+      if (isPauseDue(element.sizeBytes)) yield;
     }
   };
 }
@@ -71,7 +79,7 @@ function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, el
 function behindTime(walk: Walk): Walk {
   return (reader, element, visit) => {
     reader.skip(8);
-    walk(reader, element, visit);
+    return walk(reader, element, visit);
   };
 }
 
@@ -128,18 +136,19 @@ const walkStrings = counted((reader, element) => reader.string(element.name));
 const walkZiplist = packed(Ziplist);
 const walkListpack = packed(Listpack);
 
-function walkQuicklist1(reader: RdbReader, element: RdbElement, visit: () => void): void {
-  for (let left = reader.length(); left > 0; left--) walkZiplist(reader, element, visit);
+function* walkQuicklist1(reader: RdbReader, element: RdbElement, visit: () => void): Steps {
+  for (let left = reader.length(); left > 0; left--) yield* walkZiplist(reader, element, visit);
 }
 
-function walkQuicklist2(reader: RdbReader, element: RdbElement, visit: () => void): void {
+function* walkQuicklist2(reader: RdbReader, element: RdbElement, visit: () => void): Steps {
   for (let left = reader.length(); left > 0; left--) {
     const container = reader.length();
-    if (container === QUICKLIST_PACKED) walkListpack(reader, element, visit);
+    if (container === QUICKLIST_PACKED) yield* walkListpack(reader, element, visit);
     else {
       const { start, end } = reader.string(element.name);
       refuseUnless(container === QUICKLIST_PLAIN && end > start);
       visit();
+      if (isPauseDue(end - start)) yield;
     }
   }
 }

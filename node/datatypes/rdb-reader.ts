@@ -12,11 +12,10 @@ import { measureLzf, unpackLzf } from "./lzf.ts";
 import { Scratch } from "./scratch.ts";
 import { MAX_STRING_BYTES } from "./string.ts";
 
-/** Its message is the error reply. */
+/** A payload that is damaged, or holds what cannot be stored here. Its message is the error reply. */
 export class RefusedPayload extends Error {
-  /** @param reason what cannot be held, where the payload is not damaged. */
-  constructor(reason?: string) {
-    super(reason === undefined ? ERRORS.badDumpData : `${ERRORS.badDumpData}: ${reason}`);
+  constructor() {
+    super(ERRORS.badDumpData);
   }
 }
 
@@ -112,7 +111,7 @@ export class RdbReader extends ByteCursor {
     const sizeBytes = this.length();
     const start = this.skip(packedBytes);
     refuseUnless(measureLzf(this.buf, start, this.at) === sizeBytes);
-    if (sizeBytes > MAX_STRING_BYTES) throw new RefusedPayload(`a string has more than ${MAX_STRING_BYTES} bytes`);
+    refuseUnless(sizeBytes <= MAX_STRING_BYTES);
     this.#unpackedBytes += sizeBytes;
     this.admit(this.#unpackedBytes);
     const unpacked = Buffer.allocUnsafe(sizeBytes);

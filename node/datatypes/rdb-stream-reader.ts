@@ -4,9 +4,10 @@
  */
 
 import { RDB_TYPE } from "../base/rdb-payload.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 import { Listpack } from "./rdb-packs.ts";
-import { type RdbReader, RefusedPayload, refuseUnless } from "./rdb-reader.ts";
+import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 import type { ConsumerContents, EntryContents, GroupContents, StreamContents } from "./stream-contents.ts";
 
 /** The version of each type that is a stream. */
@@ -26,7 +27,7 @@ const DELETED = 1;
 const OBJECT_BYTES = 128;
 
 /** Reads the stream that `reader` stands before. Its entries are read anew by each walk. @throws RefusedPayload */
-export function readRdbStream(reader: RdbReader, version: number): StreamContents {
+export function readRdbStream(reader: RdbReader, version: number): Steps<StreamContents> {
   return new StreamReader(reader, version).read();
 }
 
@@ -40,7 +41,7 @@ class StreamReader {
     this.#version = version;
   }
 
-  read(): StreamContents {
+  *read(): Steps<StreamContents> {
     const reader = this.#reader;
     const front = reader.fork();
     let length = 0;
@@ -50,6 +51,7 @@ class StreamReader {
       topId = id;
       length++;
       this.#count(fields.reduce((sum, field) => sum + 1 + field.length, RAW_ID_BYTES));
+      if (isPauseDue()) yield;
     }
     refuseUnless(reader.length() === length);
     const lastId = this.#id();
@@ -87,9 +89,8 @@ class StreamReader {
       }
       return consumer;
     });
-    if (this.#version >= 5 && reader.length() > 0) {
-      throw new RefusedPayload("pending entries that XNACK has released are not supported");
-    }
+    // Pending entries that XNACK has released cannot be stored here.
+    if (this.#version >= 5) refuseUnless(reader.length() === 0);
     refuseUnless(areDistinct(consumers) && pending.every(({ consumerIndex }) => consumerIndex >= 0));
     return { name, lastId, entriesRead, pending, consumers };
   }
@@ -99,7 +100,7 @@ class StreamReader {
     const reader = this.#reader;
     reader.length();
     reader.length();
-    if (reader.length() > 0) throw new RefusedPayload("idempotent producers of a stream are not supported");
+    refuseUnless(reader.length() === 0);
     reader.length();
     reader.length();
   }

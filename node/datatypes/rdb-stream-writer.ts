@@ -2,6 +2,7 @@
 
 import { ByteWriter } from "../base/byte-writer.ts";
 import { RDB_TYPE, RdbWriter } from "../base/rdb-payload.ts";
+import type { Steps } from "../base/steps.ts";
 import { LISTPACK_INTEGER_BYTES, PACK_END, UNKNOWN_COUNT } from "./rdb-packs.ts";
 import { RAW_ID_BYTES, SAME_FIELDS } from "./rdb-stream-reader.ts";
 import type { EntryContents, GroupContents, StreamContents } from "./stream-contents.ts";
@@ -11,7 +12,7 @@ const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 const LISTPACK_HEADER_BYTES = 6;
 
-export function writeRdbStream(stream: StreamContents): RdbWriter {
+export function* writeRdbStream(stream: StreamContents): Steps<RdbWriter> {
   const writer = new RdbWriter(RDB_TYPE.stream2);
   // The count of nodes is known last, so it takes the form that has four bytes whatever the number.
   writer.length(0xffffffff);
@@ -21,6 +22,7 @@ export function writeRdbStream(stream: StreamContents): RdbWriter {
   for (const entries of cutIntoNodes(stream.entries)) {
     writeNode(writer, pack, entries);
     nodeCount++;
+    yield;
   }
   writer.bytes.putU32At(countAt, nodeCount);
   writer.length(stream.length);

@@ -4,7 +4,7 @@
  */
 
 import { RDB_TYPE } from "../base/rdb-payload.ts";
-import { type RdbReader, RefusedPayload, refuseUnless } from "./rdb-reader.ts";
+import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 /** That of Redis 7.0, which DUMP writes. */
 export const RDB_VERSION = 10;
@@ -13,9 +13,6 @@ const NEWEST_REDIS_VERSION = 14;
 /** Valkey 9 left Redis's numbers, and gives the types from 22 on meanings of its own. */
 const VALKEY_VERSION = 80;
 
-const MODULE_NAME_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-const MODULE_NAME_LENGTH = 9;
-
 export function isKnownRdbVersion(version: number): boolean {
   return version <= NEWEST_REDIS_VERSION || version === VALKEY_VERSION;
 }
@@ -23,9 +20,7 @@ export function isKnownRdbVersion(version: number): boolean {
 /** Reads the first byte of a payload. @throws RefusedPayload where it is no type that can be held here. */
 export function readRdbType(reader: RdbReader, version: number): number {
   const type = reader.u8();
-  if (type === RDB_TYPE.module || type === RDB_TYPE.oldModule) {
-    throw new RefusedPayload(`modules are not supported, and the value has the type '${moduleName(reader.exact())}'`);
-  }
+  refuseUnless(type !== RDB_TYPE.module && type !== RDB_TYPE.oldModule);
   if (type <= RDB_TYPE.stream2) return type;
   refuseUnless(version > RDB_VERSION);
   if (type <= RDB_TYPE.stream3) return type;
@@ -33,12 +28,6 @@ export function readRdbType(reader: RdbReader, version: number): number {
     version === VALKEY_VERSION
       ? type === RDB_TYPE.valkeyHashWithExpiries
       : type >= RDB_TYPE.hashWithExpiries && type <= RDB_TYPE.stream5;
-  if (!isKnown) throw new RefusedPayload(`type ${type} of RDB version ${version} is not supported`);
+  refuseUnless(isKnown);
   return type;
-}
-
-/** A module's id is its name, six bits a letter, and then ten bits of version. */
-function moduleName(id: bigint): string {
-  const letter = (_: unknown, index: number) => MODULE_NAME_LETTERS[Number((id >> BigInt(58 - 6 * index)) & 63n)];
-  return Array.from({ length: MODULE_NAME_LENGTH }, letter).join("");
 }

@@ -6,6 +6,7 @@
 
 import { compareRanges, copyRange } from "../base/bytes.ts";
 import { type HashKey, hash32 } from "../base/hash.ts";
+import { isPauseDue, type Steps, sortIndexes } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 
 const INITIAL_BYTES = 1024;
@@ -37,9 +38,9 @@ export class ScoredMembers {
   }
 
   /** The indexes of all members by (score, member). */
-  orderByScore(): Uint32Array {
+  orderByScore(): Steps<Uint32Array> {
     const scores = this.#scores;
-    return this.#indexes().sort((a, b) => {
+    return sortIndexes(this.count, (a, b) => {
       const one = scores[a] as number;
       const other = scores[b] as number;
       if (one !== other) return one < other ? -1 : 1;
@@ -48,10 +49,16 @@ export class ScoredMembers {
   }
 
   /** The indexes of all members by (hash, member). */
-  orderByHash(key: HashKey): Uint32Array {
+  *orderByHash(key: HashKey): Steps<Uint32Array> {
     const hashes = new Uint32Array(this.count);
-    for (let i = 0; i < this.count; i++) hashes[i] = hash32(key, this.#buf, this.#startOf(i), this.#endOf(i));
-    return this.#indexes().sort((a, b) => (hashes[a] as number) - (hashes[b] as number) || this.#compareMembers(a, b));
+    for (let i = 0; i < this.count; i++) {
+      hashes[i] = hash32(key, this.#buf, this.#startOf(i), this.#endOf(i));
+      if (isPauseDue(this.#endOf(i) - this.#startOf(i))) yield;
+    }
+    return yield* sortIndexes(
+      this.count,
+      (a, b) => (hashes[a] as number) - (hashes[b] as number) || this.#compareMembers(a, b),
+    );
   }
 
   #startOf(index: number): number {
@@ -64,12 +71,6 @@ export class ScoredMembers {
 
   #compareMembers(a: number, b: number): number {
     return compareRanges(this.#buf, this.#startOf(a), this.#endOf(a), this.#buf, this.#startOf(b), this.#endOf(b));
-  }
-
-  #indexes(): Uint32Array {
-    const indexes = new Uint32Array(this.count);
-    for (let i = 0; i < indexes.length; i++) indexes[i] = i;
-    return indexes;
   }
 
   #reserve(sizeBytes: number): void {

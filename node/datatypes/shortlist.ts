@@ -4,6 +4,7 @@
  */
 
 import { compareRanges, copyRange } from "../base/bytes.ts";
+import { finishSteps, isPauseDue, type Steps, sortIndexes } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 
 /** Bytes `buf[start, end)`. */
@@ -65,17 +66,25 @@ export class Shortlist implements ShortlistRow {
   }
 
   offer(row: ShortlistRow): void {
+    if (this.add(row)) finishSteps(this.cut());
+  }
+
+  /** The first half of `offer`. True: the list is full, and `cut` must follow. */
+  add(row: ShortlistRow): boolean {
     const { limit } = this.#options;
-    if (this.#isCut && this.#compareWith(limit - 1, row) < 0) return;
+    if (this.#isCut && this.#compareWith(limit - 1, row) < 0) return false;
     this.#append(row);
-    if (this.#rowCount >= Math.max(MIN_ROWS, 2 * limit)) this.#cut();
+    return this.#rowCount >= Math.max(MIN_ROWS, 2 * limit);
   }
 
   /** The numbers of the rows that have made the list, the first one first. They are valid until the next offer. */
   order(): Uint32Array {
-    const indexes = new Uint32Array(this.#rowCount);
-    for (let i = 0; i < indexes.length; i++) indexes[i] = i;
-    return indexes.sort((a, b) => this.#compareRows(a, b) || a - b).subarray(0, this.count);
+    return finishSteps(this.orderInSteps());
+  }
+
+  *orderInSteps(): Steps<Uint32Array> {
+    const indexes = yield* sortIndexes(this.#rowCount, (a, b) => this.#compareRows(a, b) || a - b);
+    return indexes.subarray(0, this.count);
   }
 
   stand(index: number): void {
@@ -96,11 +105,13 @@ export class Shortlist implements ShortlistRow {
     this.#numbers[at + PAYLOAD_END] = copyRange(payload.buf, payload.start, payload.end, this.#buf, nameEnd);
   }
 
-  #cut(): void {
+  /** Drops the rows beyond the limit. */
+  *cut(): Steps {
     const kept = new Shortlist(this.#options);
-    for (const index of this.order()) {
+    for (const index of yield* this.orderInSteps()) {
       this.stand(index);
       kept.#append(this);
+      if (isPauseDue(this.payload.end - this.name.start)) yield;
     }
     this.#buf = kept.#buf;
     this.#numbers = kept.#numbers;

@@ -2,6 +2,7 @@
 
 import { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import type { LiveRecord } from "./record.ts";
 import { Stream } from "./stream.ts";
@@ -81,16 +82,20 @@ export function readStreamContents(tx: Transaction, record: LiveRecord): StreamC
  * `record.expireAtMs` says. False, with nothing changed, where the contents are no stream's: ids that do not ascend or lie
  * behind `lastId`, an entry without whole pairs, a name or a pending id twice, a pending entry without its consumer.
  */
-export function writeStreamContents(tx: Transaction, record: LiveRecord, contents: StreamContents): boolean {
+export function* writeStreamContents(tx: Transaction, record: LiveRecord, contents: StreamContents): Steps<boolean> {
   const { groups } = contents;
-  if (!areEntriesValid(contents) || !areNamesDistinct(groups) || !groups.every(isGroupValid)) return false;
+  if (!(yield* areEntriesValid(contents)) || !areNamesDistinct(groups) || !groups.every(isGroupValid)) return false;
   const stream = new Stream(record);
   stream.create(tx);
-  for (const { id, fields } of contents.entries) stream.append(id, { source: Argv.join(fields), first: 0 });
+  for (const { id, fields } of contents.entries) {
+    const source = Argv.join(fields);
+    stream.append(id, { source, first: 0 });
+    if (isPauseDue(source.sizeBytes())) yield;
+  }
   stream.lastId = contents.lastId;
   stream.maxDeletedId = contents.maxDeletedId;
   stream.entriesAdded = contents.entriesAdded;
-  for (const group of groups) writeGroup(stream, group);
+  for (const group of groups) yield* writeGroup(stream, group);
   stream.save();
   return true;
 }
@@ -125,13 +130,14 @@ function readGroup(group: StreamGroup): GroupContents {
   };
 }
 
-function areEntriesValid({ entries, length, lastId }: StreamContents): boolean {
+function* areEntriesValid({ entries, length, lastId }: StreamContents): Steps<boolean> {
   let count = 0;
   let previous = 0n;
   for (const { id, fields } of entries) {
     if (id <= previous || id > lastId || fields.length === 0 || fields.length % 2 !== 0) return false;
     previous = id;
     count++;
+    if (isPauseDue()) yield;
   }
   return count === length;
 }
@@ -150,7 +156,7 @@ function areNamesDistinct(named: readonly { readonly name: Buffer }[]): boolean 
   return new Set(named.map(({ name }) => name.toString("latin1"))).size === named.length;
 }
 
-function writeGroup(stream: Stream, { name, lastId, entriesRead, pending, consumers }: GroupContents): void {
+function* writeGroup(stream: Stream, { name, lastId, entriesRead, pending, consumers }: GroupContents): Steps {
   const group = stream.createGroup(name);
   group.lastId = lastId;
   group.entriesRead = entriesRead ?? countAddedUpTo(stream, lastId);
@@ -159,6 +165,7 @@ function writeGroup(stream: Stream, { name, lastId, entriesRead, pending, consum
   for (const { id, consumerIndex, deliveredMs, deliveryCount } of pending) {
     const owner = numbers[consumerIndex] as number;
     group.putPending({ id, owner, deliveredMs: clampTime(deliveredMs), deliveryCount }, undefined);
+    if (isPauseDue()) yield;
   }
 }
 

@@ -3,7 +3,7 @@
  * So ids compare with `<`, and the next one is `id + 1n`. Stored, an id is its 16 bytes, big-endian.
  */
 
-import { readU32 } from "../base/bytes.ts";
+import { copyRange, readU32 } from "../base/bytes.ts";
 
 export type StreamId = bigint;
 
@@ -16,6 +16,9 @@ export const MAX_ID: StreamId = 2n ** 128n - 1n;
 const SAFE_UPPER_WORD = 2 ** 21;
 /** Redis reads each half with C's `strtoull`, which takes space, a plus and zeros before the number. */
 const ID_TEXT = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
+/** A DataView converts a bigint natively, and keeps its low 64 bits. Buffer's methods make several bigints on the way. */
+const HALVES = new DataView(new ArrayBuffer(ID_BYTES));
+const SCRATCH = Buffer.from(HALVES.buffer);
 
 export function makeId(ms: bigint, sequence: bigint): StreamId {
   return (ms << 64n) | sequence;
@@ -26,13 +29,15 @@ export function msOfId(id: StreamId): bigint {
 }
 
 export function readId(buf: Buffer, at: number): StreamId {
-  return makeId(buf.readBigUInt64BE(at), buf.readBigUInt64BE(at + 8));
+  copyRange(buf, at, at + ID_BYTES, SCRATCH, 0);
+  return makeId(HALVES.getBigUint64(0), HALVES.getBigUint64(8));
 }
 
 /** Returns the position behind the id. */
 export function writeId(buf: Buffer, at: number, id: StreamId): number {
-  buf.writeBigUInt64BE(msOfId(id), at);
-  return buf.writeBigUInt64BE(id & MAX_ID_PART, at + 8);
+  HALVES.setBigUint64(0, msOfId(id));
+  HALVES.setBigUint64(8, id);
+  return copyRange(SCRATCH, 0, ID_BYTES, buf, at);
 }
 
 /** The id that `ms-sequence` or `ms` spells, or undefined. The latter form gets `missingSequence`. */

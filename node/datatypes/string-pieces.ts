@@ -3,6 +3,7 @@
  * The bytes of a loaded piece are valid until the transaction ends or the string is changed.
  */
 
+import { finishSteps, type Steps } from "../base/steps.ts";
 import { type BytePiece, BytePieces, type PieceRange } from "../engine/byte-pieces.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import type { LiveRecord } from "./record.ts";
@@ -22,5 +23,13 @@ export function listPieces(tx: Transaction, record: LiveRecord, range: PieceRang
 export function loadPieces(tx: Transaction, record: LiveRecord, pieces: readonly BytePiece[]): void {
   if (!record.isTree) return;
   tree.open(tx, record.buf, record.payloadStart);
-  tree.load(pieces);
+  finishSteps(tree.load(pieces));
+}
+
+/** As `loadPieces`, with pauses. */
+export function* loadPiecesInSteps(tx: Transaction, record: LiveRecord, pieces: readonly BytePiece[]): Steps {
+  if (!record.isTree) return;
+  const own = new BytePieces();
+  own.open(tx, record.buf, record.payloadStart);
+  yield* own.load(pieces);
 }

@@ -6,6 +6,8 @@
 
 import { assert } from "../base/assert.ts";
 import { copyRange } from "../base/bytes.ts";
+import type { Steps } from "../base/steps.ts";
+import { CHUNK_MAX_BYTES } from "../engine/page.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import {
@@ -22,6 +24,8 @@ import { Scratch } from "./scratch.ts";
 export const MAX_STRING_BYTES = 512 * 1024 * 1024;
 
 const LONG_STRING = RECORD_STRING | TREE_FORM;
+/** The part of a long string that is read or written between two pauses. It fills whole pages. */
+const STEP_BYTES = 8 * CHUNK_MAX_BYTES;
 const NO_BYTES = Buffer.alloc(0);
 const scratch = new Scratch();
 
@@ -38,6 +42,19 @@ export function writeString(tx: Transaction, record: LiveRecord, buf: Buffer, st
   }
   const descriptor = createLongString(tx, buf, start, end);
   record.replace(tx, LONG_STRING, descriptor, 0, descriptor.length);
+}
+
+/** As `writeString`, with pauses. */
+export function* writeStringInSteps(
+  tx: Transaction,
+  record: LiveRecord,
+  { buf, start, end }: Omit<StringPatch, "offset">,
+): Steps {
+  writeString(tx, record, buf, start, Math.min(end, start + STEP_BYTES));
+  for (let at = start + STEP_BYTES; at < end; at += STEP_BYTES) {
+    yield;
+    appendToString(tx, record, buf, at, Math.min(end, at + STEP_BYTES));
+  }
 }
 
 /** Puts `buf[start, end)` at the end of the string; of an absent one it makes a string. */
@@ -113,6 +130,19 @@ export function visitString(
   }
   assert(start >= 0 && start <= end && end <= record.payloadSize, "a part lies within its string");
   visit(record.buf, record.payloadStart + start, record.payloadStart + end);
+}
+
+/** As `visitString` for the whole string, with pauses. */
+export function* visitStringInSteps(
+  tx: Transaction,
+  record: LiveRecord,
+  visit: (buf: Buffer, start: number, end: number) => void,
+): Steps {
+  const sizeBytes = stringSize(record);
+  for (let start = 0; start < sizeBytes; start += STEP_BYTES) {
+    visitString(tx, { record, start, end: Math.min(sizeBytes, start + STEP_BYTES) }, visit);
+    yield;
+  }
 }
 
 /** Fills `out` with the bytes of a string from `offset` on, and with zeros behind its end. An absent string is empty. */

@@ -5,6 +5,7 @@
  * Reads stand on a member: `element` and `score`, valid until the next call.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { RECORD_ZSET } from "../engine/record-format.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
 import { ByteRange, Collection } from "./collection.ts";
@@ -58,9 +59,9 @@ export class Zset extends Collection {
   }
 
   /** Takes all of `members`, which are different, as the elements of a set that `openEmpty` has opened. */
-  fill(members: ScoredMembers): void {
+  *fill(members: ScoredMembers): Steps {
     this.isChanged = true;
-    const order = members.orderByScore();
+    const order = yield* members.orderByScore();
     let index = 0;
     for (; index < order.length; index++) {
       members.stand(order[index] as number);
@@ -72,12 +73,14 @@ export class Zset extends Collection {
     for (const position of order) {
       members.stand(position);
       this.#scores.put(members.score, members.element.buf, members.element.start, members.element.end);
+      if (isPauseDue(members.element.end - members.element.start)) yield;
     }
-    for (const position of members.orderByHash(this.tx.hashKey)) {
+    for (const position of yield* members.orderByHash(this.tx.hashKey)) {
       members.stand(position);
       const { buf, start, end } = members.element;
       writeScore(this.#scoreBytes, 0, members.score);
       this.#members.put(buf, start, end, this.#scoreBytes, 0, SCORE_BYTES);
+      if (isPauseDue(end - start)) yield;
     }
   }
 
@@ -110,7 +113,7 @@ export class Zset extends Collection {
   }
 
   /** Removes the members of positions [from, to). */
-  removeRange(from: number, to: number): void {
+  *removeRange(from: number, to: number): Steps {
     if (from >= to) return;
     if (from === 0 && to === this.count()) {
       this.delete();
@@ -125,6 +128,7 @@ export class Zset extends Collection {
     for (let i = from; i < to && this.#scores.next(); i++) {
       const { buf, start, end } = this.#scores.element;
       this.#members.remove(buf, start, end);
+      if (isPauseDue(end - start)) yield;
     }
     this.#scores.removeRange(from, to);
   }

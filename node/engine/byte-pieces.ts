@@ -3,6 +3,7 @@
  * pages only, so a reader can pass over holes and knows how much is stored before it reads any of that.
  */
 
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { childCount, childPage } from "./inner-page.ts";
 import { BYTES, HEADER_BYTES, HOLE, slotCount } from "./page.ts";
 import { MISS, type PageNumber } from "./transaction.ts";
@@ -45,7 +46,7 @@ export class BytePieces extends TreePages {
   }
 
   /** Reads the chunks among the pieces. Where one is missed, those behind it are read together with it. */
-  load(pieces: readonly BytePiece[]): void {
+  *load(pieces: readonly BytePiece[]): Steps {
     const chunks = pieces.filter(({ isHole }) => !isHole);
     let loadedCount = 0;
     try {
@@ -54,6 +55,7 @@ export class BytePieces extends TreePages {
         chunk.buf = page.buf;
         chunk.start += page.start + HEADER_BYTES;
         loadedCount++;
+        if (isPauseDue(chunk.to - chunk.from)) yield;
       }
     } catch (thrown) {
       if (thrown === MISS) for (const { page } of chunks.slice(loadedCount + 1)) this.tx.missAlso?.(this.id, page);

@@ -2,15 +2,18 @@
  * A node's data directory: whose it is, and that one process at a time uses it.
  *
  *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
+ *                   with RocksDB: "formatVersion": 2, which 0.2.0 refuses, and "engine": "RocksDB"
  *   lock            the process that uses the directory: its pid and start time
  *   crash-check     how far its files were read since a process on it was killed (crash-check.ts)
  *   protected       the mark of data that a node without managers began, to which protected mode applies (standalone-access.ts)
  *   reserve         room for when the disk is full (shard/disk-reserve.ts)
+ *   data-check.json how far the background check is (storage/data-check.ts)
+ *   database.next/  the copy that a conversion makes; identity.json has "isSwitching": true while it replaces database/
  *   database/  binlog/  lost-writes/  topology.json  notifications.json
  *   retired-<node id>/   what a retired id left: the identity, all of the line above, and
  *     set-aside            the mark of it, for people and for who starts on it
  *
- * Invariants: identity.json is there, durably, before anything else is; it changes twice, when the node joins its
+ * Invariants: identity.json is there, durably, before anything else is; it changes with the engine, when the node joins its
  * cluster (the node id is made before the first manager is asked, so that a crash then leaves no second id) and when
  * database and log are there for the first time: from then on they must be. When a retired id returns the mark is made
  * first and the identity set aside last, so that a crash in between is found and finished by the next start, before
@@ -34,21 +37,29 @@ import {
   unlinkSync,
   writeFileSync,
 } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { assert } from "../base/assert.ts";
 import { makeDirectory } from "../base/directories.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { isRunning, markOf } from "../base/process-mark.ts";
 import { replaceFile, syncDirectory } from "../base/whole-file.ts";
 import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from "../meta/ids.ts";
+import { STORAGE_ENGINES, type StorageEngine } from "../meta/storage-engine.ts";
+import { finishForcedClose } from "./rocksdb/forced-close.ts";
 
-const FORMAT_VERSION = 1;
+const FORMAT_VERSION = 2;
+/** That of the releases which know only LevelDB. A directory keeps it for as long as they could open it. */
+const LEVELDB_FORMAT_VERSION = 1;
+const DATABASE = "database";
+const NEXT_DATABASE = "database.next";
 const IDENTITY = "identity.json";
 const LOCK = "lock";
 const MARK = "set-aside";
 /** While another process takes a dead one's lock over, which is a matter of microseconds. */
 const LOCK_ATTEMPTS = 100;
 /** What belongs to a node id, and moves aside with it. */
-const OWNED = ["database", "binlog", "lost-writes", "topology.json", "notifications.json"];
+const OWNED = [DATABASE, "binlog", "lost-writes", "topology.json", "notifications.json"];
 
 export interface DataIdentity {
   /** Undefined until the node has joined one (`join`). */
@@ -56,6 +67,9 @@ export interface DataIdentity {
   readonly node: NodeId;
   /** Whether database and log have been there (`noteData`). */
   readonly hasData: boolean;
+  readonly engine: StorageEngine;
+  /** The database of `engine` is complete, and may still lie beside the former one (`switchDatabase`). */
+  readonly isSwitching?: true;
 }
 
 export interface DataDirectoryOptions {
@@ -82,12 +96,15 @@ export class DataDirectory {
     makeWritable(path);
     lock(path);
     try {
+      for (const name of [DATABASE, NEXT_DATABASE]) finishForcedClose(join(path, name));
       finishSettingAside(path);
       const known = readIdentity(path);
       if (known !== undefined) {
         checkIdentity(path, known, options);
-        refuseLostDatabase(path, known);
         const directory = new DataDirectory(path, known);
+        if (known.isSwitching) directory.#finishSwitch();
+        refuseLostDatabase(path, known);
+        directory.dropNextDatabase();
         if (options.cluster !== undefined) directory.join(options.cluster);
         return directory;
       }
@@ -107,15 +124,53 @@ export class DataDirectory {
     const known = this.#identity;
     checkIdentity(this.path, known, { path: this.path, cluster });
     if (known.cluster === cluster) return;
-    this.#identity = { ...known, cluster };
-    writeIdentity(this.path, this.#identity);
+    this.#replaceIdentity({ ...known, cluster });
   }
 
   /** Notes durably that database and log are there: without them the directory is refused from now on. */
   noteData(): void {
     if (this.#identity.hasData) return;
-    this.#identity = { ...this.#identity, hasData: true };
-    writeIdentity(this.path, this.#identity);
+    this.#replaceIdentity({ ...this.#identity, hasData: true });
+  }
+
+  get hasDatabase(): boolean {
+    return existsSync(join(this.databasePath, "CURRENT"));
+  }
+
+  /** Says durably which engine the database is about to be created with. */
+  setEngine(engine: StorageEngine): void {
+    assert(!this.hasDatabase, "an existing database changes its engine by a conversion");
+    if (engine !== this.#identity.engine) this.#replaceIdentity({ ...this.#identity, engine });
+  }
+
+  /** Replaces the database with the complete, closed one at `nextDatabasePath`. After a crash, the next start finishes this. */
+  async switchDatabase(engine: StorageEngine): Promise<void> {
+    syncDirectory(this.nextDatabasePath);
+    syncDirectory(this.path);
+    this.#replaceIdentity({ ...this.#identity, engine, isSwitching: true });
+    await rm(this.databasePath, { recursive: true, force: true });
+    this.#finishSwitch();
+  }
+
+  /** Removes what a conversion has left that did not finish. */
+  dropNextDatabase(): void {
+    assert(!this.#identity.isSwitching, "the next database is not dropped once it counts");
+    rmSync(this.nextDatabasePath, { recursive: true, force: true });
+  }
+
+  #finishSwitch(): void {
+    if (existsSync(this.nextDatabasePath)) {
+      rmSync(this.databasePath, { recursive: true, force: true });
+      renameSync(this.nextDatabasePath, this.databasePath);
+    }
+    syncDirectory(this.path);
+    const { isSwitching: _, ...identity } = this.#identity;
+    this.#replaceIdentity(identity);
+  }
+
+  #replaceIdentity(identity: DataIdentity): void {
+    writeIdentity(this.path, identity);
+    this.#identity = identity;
   }
 
   /** Whether these are data that a retired id left: no member of a cluster any more. */
@@ -124,7 +179,11 @@ export class DataDirectory {
   }
 
   get databasePath(): string {
-    return join(this.path, "database");
+    return join(this.path, DATABASE);
+  }
+
+  get nextDatabasePath(): string {
+    return join(this.path, NEXT_DATABASE);
   }
 
   get binlogPath(): string {
@@ -200,7 +259,7 @@ function moveOwned(path: string, target: string): void {
     syncDirectory(target);
     syncDirectory(path);
   };
-  for (const name of OWNED) move(name);
+  for (const name of [...OWNED, NEXT_DATABASE, "data-check.json"]) move(name);
   // The identity last, and only once all else is there for good.
   sync();
   move(IDENTITY);
@@ -244,7 +303,9 @@ function readIdentity(path: string): DataIdentity | undefined {
   const node = parseNodeId(String(fields?.nodeId));
   const hasData = fields?.hasData;
   const isClusterRight = cluster !== undefined || fields?.clusterId === null;
-  if (version !== FORMAT_VERSION || !isClusterRight || node === undefined || typeof hasData !== "boolean") {
+  const named = STORAGE_ENGINES.find((name) => version === FORMAT_VERSION && name === fields?.engine);
+  const engine = version === LEVELDB_FORMAT_VERSION ? "LevelDB" : named;
+  if (engine === undefined || !isClusterRight || node === undefined || typeof hasData !== "boolean") {
     throw new OperatingError(
       "DataDirectoryDamaged",
       `${file} is damaged; restore it, or give this node an empty directory`,
@@ -253,7 +314,7 @@ function readIdentity(path: string): DataIdentity | undefined {
       },
     );
   }
-  return { cluster, node, hasData };
+  return { cluster, node, hasData, engine, ...(fields?.isSwitching === true && { isSwitching: true }) };
 }
 
 function parseFields(text: string): Record<string, unknown> | undefined {
@@ -276,25 +337,25 @@ function checkIdentity(path: string, known: DataIdentity, options: DataDirectory
   if (options.node !== undefined && options.node !== known.node) {
     throw new OperatingError(
       "DataOfAnotherNode",
-      `data directory ${path} belongs to node ${known.node}, not to ${options.node}; give this node its own directory back`,
+      `data directory ${path} belongs to node ${known.node}, not to ${options.node}; start this node with its own directory`,
       { data: { path, found: known.node, expected: options.node } },
     );
   }
 }
 
 /**
- * LevelDB would make an empty database, or one of what little it can see without CURRENT, and the node would serve that.
+ * The engine would make an empty database, or one of what little it can see without CURRENT, and the node would serve that.
  * The log is written only after the database is there.
  */
 function refuseLostDatabase(path: string, { hasData }: DataIdentity): void {
-  if (existsSync(join(path, "database", "CURRENT"))) return;
+  if (existsSync(join(path, DATABASE, "CURRENT"))) return;
   const binlog = join(path, "binlog");
   const hasLog = existsSync(binlog) && statSync(binlog).isDirectory() && readdirSync(binlog).length > 0;
   if (!hasLog && !hasData) return;
   const found = hasLog ? "a log but no database" : `the identity of a node that has data, but neither database nor log`;
   throw new OperatingError(
     "DataDirectoryDamaged",
-    `data directory ${path} holds ${found} (database/CURRENT is missing); restore database, or give this node an empty directory and let it fill again`,
+    `data directory ${path} holds ${found} (database/CURRENT is missing); restore database, or give this node an empty directory so that it copies its data from the other replicas`,
     { data: { path } },
   );
 }
@@ -313,13 +374,15 @@ function createIdentity(path: string, options: DataDirectoryOptions): DataIdenti
     );
   }
   const node = options.node ?? (randomBytes(16).toString("hex") as NodeId);
-  const identity = { cluster: options.cluster, node, hasData: false };
+  const identity: DataIdentity = { cluster: options.cluster, node, hasData: false, engine: "LevelDB" };
   writeIdentity(path, identity);
   return identity;
 }
 
-function writeIdentity(path: string, { cluster, node, hasData }: DataIdentity): void {
-  const fields = { formatVersion: FORMAT_VERSION, clusterId: cluster ?? null, nodeId: node, hasData };
+function writeIdentity(path: string, { cluster, node, hasData, engine, isSwitching }: DataIdentity): void {
+  const first = { formatVersion: LEVELDB_FORMAT_VERSION, clusterId: cluster ?? null, nodeId: node, hasData };
+  const isFirst = engine === "LevelDB" && !isSwitching;
+  const fields = isFirst ? first : { ...first, formatVersion: FORMAT_VERSION, engine, isSwitching };
   replaceFile(join(path, IDENTITY), `${JSON.stringify(fields, undefined, 2)}\n`);
 }
 

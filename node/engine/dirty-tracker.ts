@@ -23,6 +23,8 @@ import type { Ref, Slab } from "./slab.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
 
 export class DirtyTracker {
+  /** Bytes of all changes since the start. An entry counts each time it changes. */
+  changedBytes = 0;
   /** Bytes of all dirty entries with their headers, frozen ones and copies of those included. */
   sizeBytes = 0;
   /** Counts the flusher's rounds: the age of what is dirty. */
@@ -82,6 +84,7 @@ export class DirtyTracker {
     }
     list.sizeBytes += sizeBytes;
     this.sizeBytes += sizeBytes;
+    this.changedBytes += sizeBytes;
     if (!space.isQueued) this.enqueue(space);
     if (list.sizeBytes > this.slotLimitBytes || this.sizeBytes > this.limitBytes) this.onLimit();
   }
@@ -98,6 +101,7 @@ export class DirtyTracker {
     if (space.isQueued || space.isDropped) return;
     space.isQueued = true;
     space.queuedSinceTick = this.tick;
+    space.queuedAtBytes = this.changedBytes;
     space.dirtySinceMs = this.tickMs;
     this.queue.push(space);
   }

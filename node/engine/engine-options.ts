@@ -43,8 +43,8 @@ export function openTablesWithin(indexBytes: number): number {
   return Math.max(LEAST_OPEN_TABLES, Math.floor(indexBytes / LEVEL_TABLE_INDEX_BYTES));
 }
 
-/** Threads of libuv's pool that are left for the flusher and the log. */
-const OTHER_POOL_THREADS = 1;
+/** The share of libuv's threads that reads may take. The others are left for the log's fsync and for the flusher. */
+const READ_SHARE = 7 / 8;
 /** libuv's own default. */
 const DEFAULT_POOL_THREADS = 4;
 
@@ -55,10 +55,9 @@ const DEFAULT_POOL_THREADS = 4;
 export function engineOptions(cacheBytes: number, poolThreads = DEFAULT_POOL_THREADS): EngineOptions {
   return {
     cacheBytes,
-    poolReads: Math.max(1, poolThreads - OTHER_POOL_THREADS),
+    poolReads: Math.max(1, Math.floor(READ_SHARE * poolThreads)),
     tickMs: 250,
-    // Three seconds: a record that is written all the time goes to the database twenty times a minute, and a
-    // recovery replays some seconds of log.
+    // Three seconds, and up to fifteen on a busy node. A recovery replays so much of the log.
     ageTicks: 12,
     // An eighth of the cache: a batch, LevelDB's copy of it and the memtable stay small beside the cache, while the pages
     // of a large collection that is written all over are not written back for each command. With 1,000,000 fields HSET

@@ -8,6 +8,7 @@
  *   if (tx.commit()) append the entry; space.setApplied(index, term, crc); space.advanceTime(nowMs)
  *
  * Invariants: one transaction a slot at a time, from `begin` to its end in one turn; a generation is never used twice.
+ * Only a lasting transaction stays open for longer, and other transactions only read its slot meanwhile.
  */
 
 import { assert } from "../base/assert.ts";
@@ -26,6 +27,7 @@ import {
   droppedGenerationKey,
   type Generation,
   incomingGenerationKey,
+  type KeyBytes,
   parseSlotKey,
   slotKey,
   slotKeyRange,
@@ -39,8 +41,8 @@ import { SideTransactions } from "./side-transactions.ts";
 import { Slab } from "./slab.ts";
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
 import { type SlotIdentity, SlotSpace } from "./slot-space.ts";
-import type { Store, StoreBatch } from "./store.ts";
-import type { SlotChanges } from "./transaction-deps.ts";
+import { isStoreDamage, type Store, type StoreBatch } from "./store.ts";
+import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
 import { FIRST_DRAFT_TREE, ValueDraft } from "./value-draft.ts";
 import { type RecordCopy, ValueSnapshot, type ValueSnapshotDeps } from "./value-snapshot.ts";
 
@@ -53,6 +55,8 @@ export interface EngineDeps {
   readonly clock: Clock;
   readonly log: LogGate;
   readonly fatal: FlusherDeps["fatal"];
+  /** Damage does not end the node if this is given. It is told when the database takes no more writes because of damage. */
+  readonly onUnwritable?: FlusherDeps["onUnwritable"];
   /** See FlusherDeps; no ceiling when absent. */
   readonly ceilingOf?: FlusherDeps["ceilingOf"];
   /** See FlusherDeps; always when absent. */
@@ -91,6 +95,7 @@ export class Engine {
   readonly #reads: ReadPath;
   readonly #transaction: OverlayTransaction;
   readonly #sides: SideTransactions;
+  readonly #lastingDeps: TransactionDeps;
   readonly #snapshotDeps: ValueSnapshotDeps;
   /** By the low 32 bits of the generation: what the cache knows entries by. */
   readonly #byGeneration = new Map<number, SlotSpace>();
@@ -105,11 +110,14 @@ export class Engine {
     const slab = new Slab(chunkBytesFor(options.cacheBytes));
     const dirty = new DirtyTracker(slab);
     const cache = new RecordCache(options, { slab, dirty, spaces: this.#byGeneration });
-    const reads = new ReadPath(options, { store, cache, clock, fatal: deps.fatal });
+    const readFailed = (error: unknown): void => {
+      if (deps.onUnwritable === undefined || !isStoreDamage(error)) deps.fatal(error);
+    };
+    const reads = new ReadPath(options, { store, cache, clock, fatal: readFailed });
     this.#store = store;
     this.#cache = cache;
     this.#reads = reads;
-    this.#snapshotDeps = { cache, store, loads: new Map(), fatal: deps.fatal };
+    this.#snapshotDeps = { cache, store, loads: new Map(), fatal: readFailed };
     const changes: SlotChanges = {
       switchGeneration: (space) => this.#switchGeneration(space),
       fail: (error) => {
@@ -119,6 +127,7 @@ export class Engine {
     };
     this.#transaction = new OverlayTransaction({ cache, reads, changes });
     this.#sides = new SideTransactions({ cache, reads, changes });
+    this.#lastingDeps = { cache, reads, changes, isLasting: true };
     this.flusher = new Flusher(options, {
       store,
       cache,
@@ -129,6 +138,7 @@ export class Engine {
       ceilingOf: deps.ceilingOf ?? (() => Number.POSITIVE_INFINITY),
       hasRoom: deps.hasRoom ?? (() => true),
       onDroppedMarked: () => this.garbage.noteMarked(),
+      onUnwritable: deps.onUnwritable ?? deps.fatal,
       fatal: deps.fatal,
     });
     this.incoming = new IncomingGenerations({
@@ -141,7 +151,7 @@ export class Engine {
       },
       onDiscarded: () => this.garbage.noteDropped(),
     });
-    const background = { store, cache, clock, spaces: () => this.#spaces.values(), fatal: deps.fatal };
+    const background = { store, cache, clock, spaces: () => this.#spaces.values(), fatal: readFailed };
     this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runAlone(work) });
     const begin = (space: SlotSpace, nowMs: number, seed: number) => this.begin(space, nowMs, seed);
     this.keyspaces = new KeyspaceCollector({ ...background, begin, isBehind: () => this.flusher.writeDelayMs() > 0 });
@@ -292,6 +302,22 @@ export class Engine {
     return tx;
   }
 
+  /**
+   * Starts a transaction that may stay open over many event-loop iterations, and reads records and pages on this thread.
+   * It may be committed only if the slot has not changed meanwhile. It can always be rolled back.
+   */
+  beginLasting(space: SlotSpace, nowMs: number, seed: number): OverlayTransaction {
+    const tx = new OverlayTransaction(this.#lastingDeps);
+    tx.begin(space, nowMs, seed);
+    tx.readSynchronously();
+    return tx;
+  }
+
+  /** Begins to read a record into the cache on the thread pool. False if it is cached, absent for sure, or quick to read. */
+  readAhead(space: SlotSpace, database: number, key: KeyBytes): boolean {
+    return this.#reads.readAhead(space, space.databases?.keyspaces[database] ?? database, key);
+  }
+
   /** Holds the value of a record that was read just now as it is. The snapshot must be closed. */
   openSnapshot(space: SlotSpace, record: RecordCopy): ValueSnapshot {
     return new ValueSnapshot(space, record, this.#snapshotDeps);
@@ -340,6 +366,16 @@ export class Engine {
   /** What of the slot's log the database has durably: entries up to here are not needed for recovery. */
   durableIndex(space: SlotSpace): number {
     return space.flushed.applied.index;
+  }
+
+  /** Sets the size of the cache, which must leave room for all that may be dirty. It shrinks over the next rounds. */
+  limitCache(sizeBytes: number): void {
+    this.#cache.limitBytes = sizeBytes;
+  }
+
+  /** Lowers the reads that are with the thread pool at once. Infinity restores the option. */
+  limitReads(count: number): void {
+    this.#reads.limit = count;
   }
 
   get stats(): EngineStats {

@@ -96,6 +96,11 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const { cache } = this.deps;
     for (;;) {
       if (space.generation !== generation || space.isDropped || this.isStopped) return false;
+      if (space.lastingCount > 0) {
+        // What is due is looked for again when the transaction has ended.
+        space.nextExpiryMs = space.dirtyExpiryMs = 0;
+        return false;
+      }
       const tx = this.deps.begin(space, space.nowMs, 0);
       let database: number;
       try {
@@ -137,6 +142,6 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   }
 }
 
-function hasDue({ nextExpiryMs, dirtyExpiryMs, nowMs }: SlotSpace): boolean {
-  return nextExpiryMs <= nowMs || dirtyExpiryMs <= nowMs;
+function hasDue({ nextExpiryMs, dirtyExpiryMs, nowMs, lastingCount }: SlotSpace): boolean {
+  return (nextExpiryMs <= nowMs || dirtyExpiryMs <= nowMs) && lastingCount === 0;
 }

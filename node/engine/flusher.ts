@@ -1,7 +1,7 @@
 /**
  * Writes back: brings the dirty records of slots to the database, each slot's together with its slot record in one
  * atomic batch. The loop is never stalled: a dirty set is frozen, encoded in slices between turns,
- * written by LevelDB's thread, and marked clean in slices. New pages of a large set go ahead of it (pages-ahead.ts).
+ * written by the storage engine's thread, and marked clean in slices. New pages of a large set go ahead of it (pages-ahead.ts).
  *
  * Invariants
  * - A batch is written only after the log durably has all that was executed before the freeze (`LogGate`).
@@ -9,7 +9,7 @@
  *   batch would not cover it: after a power loss a slot's older batch could be missing behind a newer one
  *   (docs/decisions/0010-every-flush-is-synced.md). So what is flushed is durable.
  * - One job at a time. A slot is in at most one.
- * - A full disk loses nothing: what could not be written is dirty again, and the database is opened anew once there is
+ * - A full disk loses nothing: what could not be written is dirty again, and the database is reopened once there is
  *   room. Any other failure of the database ends in `fatal`.
  * - A batch that was refused so may be in the database nevertheless, from its next opening on: LevelDB does not know
  *   whether its log has it. `flushed` is read again then. A replay that had begun would find some of what it is to execute
@@ -27,7 +27,7 @@ import type { RecordCache } from "./record-cache.ts";
 import { SaveTime } from "./save-time.ts";
 import { decodeSlotRecord } from "./slot-record.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
-import type { Store, StoreBatch } from "./store.ts";
+import { isStoreDamage, type Store, type StoreBatch, type WriteOptions } from "./store.ts";
 
 /** The log, as the flusher needs it: the database never knows what the log does not. */
 export interface LogGate {
@@ -71,15 +71,22 @@ export interface FlusherDeps {
   readonly hasRoom: () => boolean;
   /** The database has marks of dropped generations that the collector may not have seen. */
   readonly onDroppedMarked: () => void;
+  /** The database is damaged and takes no writes any more. What is dirty stays in the cache, and in the log. */
+  readonly onUnwritable: (error: unknown) => void;
   /** The database failed: ends the node. */
   readonly fatal: (error: unknown) => void;
 }
 
-/** Several slots share a batch up to this size: a node with many busy slots has few syncs. */
-const JOB_BYTES = 1024 * 1024;
+/** Several slots share a batch up to a 32nd of the dirty limit, within these bounds: a node with many busy slots has few syncs. */
+const JOB_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
 /** Share of the dirty limit above which ages and ceilings no longer hold a flush back. */
 const PRESSURE = 0.5;
 const CEILING_PRESSURE = 0.75;
+/**
+ * Flushing a record costs more CPU than a SET does. So a busy node lets slots wait longer, and more rewrites share a flush.
+ * It stops waiting after a number of changes that a recovery replays in a few seconds.
+ */
+const BUSY = { fromDirtyBytes: 2 * 1024 * 1024, ageFactor: 5, maxChangedBytes: 192 * 1024 * 1024 };
 /** The longest delay of a write, when the dirty limit is reached. */
 const MAX_WRITE_DELAY_MS = 50;
 /** So many batches a replay waits for between two slices at most. */
@@ -96,6 +103,7 @@ export class Flusher {
   readonly saveTime: SaveTime;
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
+  readonly #jobBytes: number;
   #timer: Timer | undefined;
   #isRunning = false;
   #isStopped = false;
@@ -116,6 +124,7 @@ export class Flusher {
   constructor(options: FlusherOptions, deps: FlusherDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#jobBytes = Math.min(JOB_BYTES.most, Math.max(JOB_BYTES.least, options.dirtyLimitBytes / 32));
     deps.cache.dirty.slotLimitBytes = options.slotDirtyBytes;
     deps.cache.dirty.limitBytes = PRESSURE * options.dirtyLimitBytes;
     deps.cache.dirty.onLimit = () => this.#schedule();
@@ -167,19 +176,27 @@ export class Flusher {
    */
   async runAlone(work: () => Promise<void>): Promise<void> {
     await this.#exclusively(async () => {
-      if (this.isFull) throw new OperatingError("StoreFull", "the disk is full: the database takes nothing now");
+      if (this.isFull) throw new OperatingError("StoreFull", "the disk is full: the database accepts no writes");
       await work();
     });
   }
 
   /** Writes what is no slot's dirty set. After StoreFull the database is opened anew, as after a flush. */
-  async write(batch: StoreBatch, options: { readonly sync: boolean }): Promise<void> {
+  async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
     try {
       await this.#deps.store.write(batch, options);
     } catch (error) {
       if (codeOf(error) === "StoreFull") this.#noteFull();
       throw error;
     }
+  }
+
+  /** Closes and opens the database between two jobs, so that it takes new options. Its iterators and pins end. */
+  async reopenStore(): Promise<void> {
+    await this.#exclusively(async () => {
+      if (this.isFull || this.#isFailed || this.#isStopped) return;
+      if (!(await this.#closeAndOpen())) this.#noteFull();
+    }).catch((error: unknown) => this.fail(error));
   }
 
   /** How long a write should wait before it is executed, in ms: 0 up to half of the dirty limit, then growing. */
@@ -252,7 +269,7 @@ export class Flusher {
       await this.#exclusively(async () => {
         if (this.#isFailed || (this.isFull && !(await this.#reopen()))) return;
         const job: FlushPart[] = [];
-        for (let bytes = 0; at < spaces.length && bytes < JOB_BYTES; at++) {
+        for (let bytes = 0; at < spaces.length && bytes < this.#jobBytes; at++) {
           const space = spaces[at] as SlotSpace;
           if (space.frozen !== undefined) held.push(space);
           const frozen = this.#take(space);
@@ -263,8 +280,9 @@ export class Flusher {
         dirty.queue = dirty.queue.filter(({ isQueued }) => isQueued);
         await this.#flushJob(job);
       });
-      if (this.isFull) throw new OperatingError("StoreFull", "the disk is full: what is dirty could not be written");
-      if (this.#isFailed) throw new OperatingError("StoreFailed", "what is dirty could not be written");
+      if (this.isFull)
+        throw new OperatingError("StoreFull", "the disk is full: the cached changes could not be written");
+      if (this.#isFailed) throw new OperatingError("StoreFailed", "the cached changes could not be written");
     }
   }
 
@@ -319,14 +337,14 @@ export class Flusher {
       });
   }
 
-  /** Freezes what is due and gathers up to JOB_BYTES of it. */
+  /** Freezes what is due and gathers up to `#jobBytes` of it. */
   #nextJob(): readonly FlushPart[] {
     const { dirty } = this.#deps.cache;
     const job: FlushPart[] = [];
     let bytes = 0;
     const stillHeld: SlotSpace[] = [];
     const offer = (space: SlotSpace, frozen: FrozenSet) => {
-      if (bytes < JOB_BYTES && this.#mayWrite(space, frozen)) {
+      if (bytes < this.#jobBytes && this.#mayWrite(space, frozen)) {
         job.push({ space, frozen });
         bytes += frozen.list.sizeBytes;
       } else {
@@ -337,7 +355,7 @@ export class Flusher {
     const waiting: SlotSpace[] = [];
     for (const space of dirty.queue) {
       if (space.isDropped) continue;
-      if (bytes >= JOB_BYTES || !this.#isDue(space)) {
+      if (bytes >= this.#jobBytes || !this.#isDue(space)) {
         waiting.push(space);
         continue;
       }
@@ -355,7 +373,9 @@ export class Flusher {
     if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
     if (dirty.sizeBytes > PRESSURE * this.#options.dirtyLimitBytes) return true;
     if (space.holdUntilTick > dirty.tick) return false;
-    return dirty.tick - space.queuedSinceTick >= this.#options.ageTicks;
+    const mayWait =
+      dirty.sizeBytes > BUSY.fromDirtyBytes && dirty.changedBytes - space.queuedAtBytes < BUSY.maxChangedBytes;
+    return dirty.tick - space.queuedSinceTick >= (mayWait ? BUSY.ageFactor : 1) * this.#options.ageTicks;
   }
 
   #mayWrite(space: SlotSpace, frozen: FrozenSet): boolean {
@@ -427,6 +447,9 @@ export class Flusher {
         const { index } = frozen.record.applied;
         this.#doubtful.set(space, Math.max(index, this.#doubtful.get(space) ?? 0));
       }
+    } else if (isStoreDamage(error)) {
+      this.#isFailed = true;
+      this.#deps.onUnwritable(error);
     } else if (codeOf(error) !== "LogRefused") {
       this.fail(error);
     }
@@ -439,9 +462,15 @@ export class Flusher {
 
   /** Closes and opens the database, which refuses all writes after a full disk until then. */
   async #reopen(): Promise<boolean> {
-    const { store, reads, hasRoom, cache } = this.#deps;
+    const { hasRoom, cache } = this.#deps;
     if (!hasRoom() || this.#isReplaying()) return false;
     this.#reopenAtTick = cache.dirty.tick + REOPEN_TICKS;
+    return await this.#closeAndOpen();
+  }
+
+  /** False if the disk is too full for that. Reads then stay paused. */
+  async #closeAndOpen(): Promise<boolean> {
+    const { store, reads } = this.#deps;
     reads.pause();
     try {
       await store.close();

@@ -23,12 +23,12 @@ import type { SlotSpace } from "./slot-space.ts";
 import type { StoreBatch, StoreEntry, StoreRange } from "./store.ts";
 
 const REST_MS = 500;
-/** Keys deleted at a time, marks included: pages have 4 KiB. */
-const TURN_KEYS = 256;
+/** Keys deleted at a time, marks included. */
+const TURN_KEYS = 1024;
 /** And their values at most, but for the last: one element of a collection may have any size. */
-const TURN_BYTES = 4 * 1024 * 1024;
+const TURN_BYTES = 1024 * 1024;
 /**
- * Nothing is written to a dropped generation's range again, so LevelDB would keep its tables for good. It is compacted in steps of
+ * Nothing is written to a dropped generation's range again, so the engine would keep its files for good. It is compacted in steps of
  * this size, each of which holds up other compactions for about a second.
  */
 export const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
@@ -49,7 +49,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   #mayHaveGenerations = true;
   /** Marks of generations that were read and are still to be worked off. */
   #generations: readonly Buffer[] = [];
-  /** Where a range goes on that is deleted in part, by its mark: LevelDB would walk over all that was deleted before. */
+  /** Where a range goes on that is deleted in part, by its mark: the engine would walk over all that was deleted before. */
   readonly #reached = new Map<string, Buffer>();
   /** What was deleted of a generation since it was last compacted. */
   #uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;

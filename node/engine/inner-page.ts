@@ -116,6 +116,16 @@ export function setChild(page: View, index: number, child: number): void {
   writeU32(page.buf, innerSlotAt(page, index), child);
 }
 
+/** Where the bytes begin, from the page's start, that `setChildCount` and `setChildSize` change. Keyed pages sum their counts. */
+export function totalsStart(page: View, index: number): number {
+  return innerSlotAt(page, isKeyed(page) ? slotCount(page) - 1 : index) - page.start;
+}
+
+/** Where they end. */
+export function totalsEnd(page: View, index: number): number {
+  return innerSlotAt(page, index - 1) - page.start;
+}
+
 /** Sets how many elements lie below child `index`. */
 export function setChildCount(page: View, index: number, count: number): void {
   assert(count > 0, "a child of an inner page holds elements");

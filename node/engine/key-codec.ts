@@ -98,6 +98,13 @@ export function incomingGenerationRange(): StoreRange {
   return kindRange(0, NODE_INCOMING_GENERATION);
 }
 
+/** A user's key, where it lies. */
+export interface KeyBytes {
+  readonly buf: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
 /** Where the records of one database are stored. */
 export interface RecordPlace {
   readonly generation: Generation;
@@ -113,11 +120,7 @@ function newRecordKey({ generation, keyspace }: RecordPlace, restBytes: number):
 }
 
 /** The key of the record of user key `buf[start, end)` with that hash, which is not salted. */
-export function recordKey(
-  place: RecordPlace,
-  hash: number,
-  userKey: { readonly buf: Buffer; readonly start: number; readonly end: number },
-): Buffer {
+export function recordKey(place: RecordPlace, hash: number, userKey: KeyBytes): Buffer {
   const key = newRecordKey(place, 4 + userKey.end - userKey.start);
   const offset = recordKeyOffset(key);
   writeU32(key, offset - 4, hash);
@@ -187,7 +190,7 @@ export function treeRange(generation: Generation, tree: TreeId, limit?: number):
 export function expiryKey(
   generation: Generation,
   due: { readonly expireAtMs: number; readonly hash: number },
-  userKey: { readonly buf: Buffer; readonly start: number; readonly end: number },
+  userKey: KeyBytes,
 ): Buffer {
   const key = newKey(generation, KIND_EXPIRY, 12 + userKey.end - userKey.start);
   writeU64(key, PREFIX_BYTES, due.expireAtMs);

@@ -59,7 +59,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   }
 
   #hasWork(space: SlotSpace): boolean {
-    if (space.databases === undefined || space.isDropped) return false;
+    if (space.databases === undefined || space.isDropped || space.lastingCount > 0) return false;
     const pass = this.#passOf(space);
     if (pass?.compaction !== undefined) {
       return space.settleCount >= pass.compaction.settleCount || (!space.isQueued && space.frozen === undefined);
@@ -123,6 +123,11 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
 
   async #remove(space: SlotSpace, generation: Generation, entries: readonly StoreEntry[]): Promise<void> {
     while (space.generation === generation && !space.isDropped && !this.isStopped) {
+      if (space.lastingCount > 0) {
+        // A new pass finds these records when the transaction has ended.
+        this.#passes.delete(space);
+        return;
+      }
       const tx = this.deps.begin(space, space.nowMs, 0);
       // These records were read a moment ago, so reading them again does not wait for the disk.
       tx.readSynchronously();

@@ -8,10 +8,11 @@
 
 import { assert } from "../base/assert.ts";
 import { compareRanges } from "../base/bytes.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { ElementTree } from "./element-tree.ts";
 import { childCount, childHolding, childPage, countBefore } from "./inner-page.ts";
 import { elementAt, viewValue } from "./leaf-page.ts";
-import { LIST, slotCount } from "./page.ts";
+import { LEAF_MAX_BYTES, LIST, slotCount } from "./page.ts";
 import { type PageNumber, View } from "./transaction.ts";
 
 /** What an element of a list is to be compared with, and how many that are equal are removed. */
@@ -69,7 +70,7 @@ export class ListTree extends ElementTree {
   }
 
   /** Removes elements that are equal to the given bytes. Returns how many. O(n), O(log n) more for each run of them. */
-  removeMatching(what: RemoveMatching): number {
+  *removeMatching(what: RemoveMatching): Steps<number> {
     let removed = 0;
     let position = what.isFromEnd ? this.count - 1 : 0;
     while (removed < what.limit && position >= 0 && position < this.count) {
@@ -81,6 +82,8 @@ export class ListTree extends ElementTree {
       this.removeRange(from, from + run.count);
       removed += run.count;
       position = what.isFromEnd ? from - 1 : from;
+      // Without a match, a whole leaf was searched.
+      if (isPauseDue(run.count === 0 ? LEAF_MAX_BYTES : 0)) yield;
     }
     return removed;
   }

@@ -65,7 +65,7 @@ class MemorySnapshot implements StoreSnapshot {
     this.#checkOpen = checkOpen;
   }
 
-  getSync(key: Buffer): Buffer | undefined {
+  read(key: Buffer): Buffer | undefined {
     this.#checkOpen();
     return copyOf(this.data.get(key.toString("latin1")));
   }
@@ -137,7 +137,7 @@ export class MemoryStore implements Store {
   async getMany(keys: readonly Buffer[], snapshot?: StoreSnapshot): Promise<readonly (Buffer | undefined)[]> {
     this.#checkOpen();
     const values = keys.map((key) =>
-      snapshot ? snapshot.getSync(key) : copyOf(this.#data.get(key.toString("latin1"))),
+      snapshot instanceof MemorySnapshot ? snapshot.read(key) : copyOf(this.#data.get(key.toString("latin1"))),
     );
     await this.faults.delayRead?.();
     return values;
@@ -170,9 +170,8 @@ export class MemoryStore implements Store {
     return new MemorySnapshot(new Map(this.#data), this.#opening());
   }
 
-  pin(): StorePin {
-    const snapshot = this.snapshot();
-    return { getMany: (keys) => this.getMany(keys, snapshot), close: () => snapshot.close() };
+  pin(snapshot = this.snapshot()): StorePin {
+    return { getMany: (keys) => this.getMany(keys, snapshot), close: async () => {} };
   }
 
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {

@@ -15,6 +15,8 @@ import { MISS, type PageNumber, type TreeId } from "./transaction.ts";
 /** Records that a scan reads at first; eight times as many each time it needs more. */
 const FIRST_RANGE_ENTRIES = 128;
 const RANGE_GROWTH = 8;
+/** A lasting transaction has a time limit, and each read costs it some event-loop iterations. So it reads further ahead. */
+const LASTING_RANGE_ENTRIES = { first: 1024, later: 8192 };
 /** Longer pieces are not kept for the next scan. */
 const KEPT_RANGE_ENTRIES = 1024;
 /** Pages read ahead of a command at once: 8 MiB. */
@@ -33,9 +35,11 @@ export class Misses {
   /** Long pieces that the attempt has read to the end. */
   readonly #scanned: LoadedRange[] = [];
   #hasMissed = false;
+  readonly #isLasting: boolean;
 
-  constructor(reads: ReadPath) {
+  constructor(reads: ReadPath, isLasting: boolean) {
     this.#reads = reads;
+    this.#isLasting = isLasting;
   }
 
   /** Another attempt begins. */
@@ -47,7 +51,7 @@ export class Misses {
 
   /** The attempt has what it wanted of the piece: unless it misses something else, a long one is of no more use. */
   noteScanned(range: LoadedRange): void {
-    if (range.limit > KEPT_RANGE_ENTRIES) this.#scanned.push(range);
+    if (range.limit > KEPT_RANGE_ENTRIES && !this.#isLasting) this.#scanned.push(range);
   }
 
   #dropScanned(): void {
@@ -61,6 +65,7 @@ export class Misses {
     this.#missed = undefined;
     assert(missed !== undefined, "something was missed");
     if (missed.kind === "range") return this.#reads.loadRange(missed.start, missed.limit);
+    if (missed.entries.length === 1) return this.#reads.load(missed.entries[0] as MissedEntry);
     return Promise.all(missed.entries.map((entry) => this.#reads.load(entry))).then(() => undefined);
   }
 
@@ -96,13 +101,18 @@ export class Misses {
     const found = ranges.find(start);
     if (found !== undefined) return found;
     // Of a range that a flush has made stale so much is wanted again: a long scan would not end if it began anew.
-    return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? FIRST_RANGE_ENTRIES);
+    return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? this.#firstRangeEntries());
   }
 
   /** Ends the attempt of a scan that needs more records than were read. */
   missRange(start: ScanStart): never {
     const tooShort = this.#reads.ranges.lastFrom(start);
-    this.#missRecords(start, tooShort ? tooShort.limit * RANGE_GROWTH : FIRST_RANGE_ENTRIES);
+    this.#missRecords(start, tooShort ? tooShort.limit * RANGE_GROWTH : this.#firstRangeEntries());
+  }
+
+  #firstRangeEntries(): number {
+    if (!this.#isLasting) return FIRST_RANGE_ENTRIES;
+    return this.#hasMissed ? LASTING_RANGE_ENTRIES.later : LASTING_RANGE_ENTRIES.first;
   }
 
   #missRecords(start: ScanStart, limit: number): never {

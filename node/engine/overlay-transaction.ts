@@ -8,15 +8,19 @@
  *   database is held here meanwhile.
  * - Whoever writes a record knows whether it existed and whether it had an expiry, so that both counts are exact.
  * - A command on cached small records makes no garbage: overlay entries are pooled, the last lookup is remembered.
+ *
+ * A lasting transaction is an object of its own that stays open over many event-loop iterations. Between two of its commands
+ * the cache may evict, move and flush entries, and others may read the slot. Nobody may change the slot. So it copies what
+ * it writes, edits no page in place, puts what it reads straight into the cache, and finds its cache entries again at the commit.
  */
 
 import { assert } from "../base/assert.ts";
 import { type HashKey, hash32 } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
 import type { Keyspace, ReplacedDatabases } from "../meta/databases.ts";
-import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PARITY, PageKey } from "./cache-entry.ts";
+import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "./cache-entry.ts";
 import { DatabaseOverlay } from "./database-overlay.ts";
-import { pageKey, recordKey } from "./key-codec.ts";
+import { pageKey, recordKey, recordKeyOffset } from "./key-codec.ts";
 import { lostPage, Misses } from "./misses.ts";
 import { Overlay, type TouchedVisitor } from "./overlay.ts";
 import { OverlayCommit } from "./overlay-commit.ts";
@@ -33,6 +37,7 @@ import type { ReadPath } from "./read-path.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { recordExpireAtMs } from "./record-format.ts";
 import { scanKeyspace } from "./record-scan.ts";
+import { ScanOrder } from "./scan-order.ts";
 import type { Ref } from "./slab.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "./transaction.ts";
@@ -52,6 +57,7 @@ export class OverlayTransaction implements Transaction {
   readonly #misses: Misses;
   readonly #changes: SlotChanges;
   readonly #isBeside: boolean;
+  readonly #isLasting: boolean;
   readonly #overlay = new Overlay();
   readonly #databases = new DatabaseOverlay();
   readonly #edits: PageEdits;
@@ -62,9 +68,13 @@ export class OverlayTransaction implements Transaction {
   readonly #discarded: TreeId[] = [];
   #space: SlotSpace | undefined;
   #hasWrites = false;
-  /** Where nothing is written the slot's next tree id is this again: a replay finds the trees that the first run made. */
-  #firstTreeId = 1;
+  /** The slot takes it over with a commit that writes, and only then: a replay finds the trees that the first run made. */
+  #nextTreeId = 1;
+  /** Made by the first scan. */
+  #scanOrder: ScanOrder | undefined;
   #countDelta = 0;
+  /** A lasting transaction adds to the cache only what it reads from the database. */
+  #trimmedAtReads = 0;
   /** The last record that was looked up in the cache, for the write that follows a read. */
   #lastBuf: Buffer = EMPTY;
   #lastStart = 0;
@@ -75,11 +85,12 @@ export class OverlayTransaction implements Transaction {
 
   constructor(deps: TransactionDeps) {
     this.#isBeside = deps.isBeside ?? false;
+    this.#isLasting = deps.isLasting ?? false;
     this.#cache = deps.cache;
     this.#edits = new PageEdits(deps.cache);
     this.#commit = new OverlayCommit(this.#overlay, deps.cache, this.#edits);
     this.#reads = deps.reads;
-    this.#misses = new Misses(deps.reads);
+    this.#misses = new Misses(deps.reads, this.#isLasting);
     this.#changes = deps.changes;
   }
 
@@ -93,11 +104,19 @@ export class OverlayTransaction implements Transaction {
     assert(this.#space === undefined, "a transaction ends before the next begins");
     this.#space = space;
     this.#databases.begin(space);
-    this.#firstTreeId = space.nextTreeId;
+    this.#nextTreeId = space.nextTreeId;
     this.nowMs = nowMs;
     this.hashKey = space.hashKey;
     this.random.reseed(seed);
     this.#misses.forget();
+    if (this.#isLasting) space.lastingCount++;
+  }
+
+  /** Of a lasting transaction, after each of its commands: Views into the cache end here. */
+  endCommand(): void {
+    if (this.#trimmedAtReads === this.#reads.syncReadCount) return;
+    this.#trimmedAtReads = this.#reads.syncReadCount;
+    this.#cache.trim();
   }
 
   /** From here to the end reads are made on this thread: for recovery, replication, and after many misses. */
@@ -147,15 +166,17 @@ export class OverlayTransaction implements Transaction {
   #keep(): boolean {
     const space = this.#activeSpace();
     const hadWrites = this.#hasWrites;
-    if (!hadWrites) space.nextTreeId = this.#firstTreeId;
-    if (this.#overlay.count === 0 && !hadWrites) {
+    if (this.#isLasting) this.#findEntriesAgain(space);
+    else if (this.#overlay.count === 0 && !hadWrites) {
       this.#space = undefined;
+      this.#scanOrder = undefined;
       this.#misses.isForcedSync = false;
       this.#lastEnd = -1;
       return false;
     }
     const abandoned = this.#databases.isEmptied ? this.#changes.switchGeneration(space) : undefined;
     if (hadWrites) {
+      space.nextTreeId = this.#nextTreeId;
       space.databases = this.#databases.map;
       this.#commit.writeTo(space);
       space.keyCount += this.#countDelta;
@@ -172,7 +193,6 @@ export class OverlayTransaction implements Transaction {
     const space = this.#activeSpace();
     try {
       this.#undoEdits(space);
-      space.nextTreeId = this.#firstTreeId;
       this.#databases.isEmptied = false;
       this.#end(space);
     } catch (error) {
@@ -197,9 +217,10 @@ export class OverlayTransaction implements Transaction {
     }
     if (this.#databases.isEmptied) return false;
     const space = this.#activeSpace();
-    const ref = this.#cache.index.find(space.generation, hash, buf, start, end);
-    if (ref === 0 && !space.isComplete) return this.#loadRecord(hash, buf, start, end).viewPresent(out);
-    this.hitCount++;
+    let ref = this.#cache.index.find(space.generation, hash, buf, start, end);
+    if (ref !== 0 || !this.#cache.mayBeStored(space, hash)) this.hitCount++;
+    else if (this.#isLasting) ref = this.#cacheRecord(hash, buf, start, end);
+    else return this.#loadRecord(hash, buf, start, end).viewPresent(out);
     this.#lastBuf = buf;
     this.#lastStart = start;
     this.#lastEnd = end;
@@ -221,7 +242,8 @@ export class OverlayTransaction implements Transaction {
     entry.database = this.#databases.database;
     if (entry.database !== 0) this.#databases.requireMap(this.#activeSpace());
     entry.state = OVERLAY_WRITTEN;
-    entry.setValue(head, body, bodyStart, bodyEnd);
+    if (this.#isLasting) entry.setWhole(Buffer.concat([head, body.subarray(bodyStart, bodyEnd)]));
+    else entry.setValue(head, body, bodyStart, bodyEnd);
     this.#hasWrites = true;
   }
 
@@ -236,7 +258,7 @@ export class OverlayTransaction implements Transaction {
   }
 
   newTreeId(): TreeId {
-    return this.#activeSpace().nextTreeId++;
+    return this.#nextTreeId++;
   }
 
   readPage(tree: TreeId, page: PageNumber, out: View): void {
@@ -255,7 +277,8 @@ export class OverlayTransaction implements Transaction {
     }
     if (ref !== 0 || this.#databases.isEmptied || this.#activeSpace().isComplete)
       throw lostPage(this.#activeSpace(), tree, page);
-    this.#loadPage(tree, page).viewPresent(out);
+    if (this.#isLasting) this.#cache.view(this.#cachePage(tree, page), out);
+    else this.#loadPage(tree, page).viewPresent(out);
   }
 
   missAlso(tree: TreeId, page: PageNumber): boolean {
@@ -297,7 +320,8 @@ export class OverlayTransaction implements Transaction {
     const space = this.#activeSpace();
     const { keyspace, isEmptied } = this.#databases;
     const isBlank = isEmptied || (space.databases === undefined && keyspace !== 0);
-    const sources = { cache: this.#cache, misses: this.#misses, overlay: this.#overlay.list() };
+    this.#scanOrder ??= new ScanOrder(this.#overlay, this.#cache);
+    const sources = { cache: this.#cache, misses: this.#misses, order: this.#scanOrder };
     return scanKeyspace({ ...sources, space, keyspace, isBlank }, fromHash, visit);
   }
 
@@ -324,6 +348,7 @@ export class OverlayTransaction implements Transaction {
     if (this.#hasWrites) this.#databases.empty();
     this.#undoEdits(space);
     this.#overlay.clear();
+    this.#scanOrder = undefined;
     this.#discarded.length = 0;
     this.#countDelta = 0;
     this.#lastEnd = -1;
@@ -344,7 +369,9 @@ export class OverlayTransaction implements Transaction {
         if (entry.state === OVERLAY_LOADED) this.#cache.insertLoaded(space, entry);
       }
     }
+    if (this.#isLasting) space.lastingCount--;
     this.#overlay.clear();
+    this.#scanOrder = undefined;
     this.#edits.end();
     if (this.#discarded.length > 0) this.#discarded.length = 0;
     this.#space = undefined;
@@ -365,8 +392,9 @@ export class OverlayTransaction implements Transaction {
   /** The overlay's entry of a record that is about to be written or deleted; its earlier state is known then. */
   #recordToChange(buf: Buffer, start: number, end: number): OverlayEntry {
     const { salt, keyspace } = this.#databases;
-    const isLast =
+    const isSameKey =
       buf === this.#lastBuf && start === this.#lastStart && end === this.#lastEnd && salt === this.#lastSalt;
+    const isLast = isSameKey && !this.#isLasting;
     const hash = isLast ? this.#lastHash : (hash32(this.hashKey, buf, start, end) ^ salt) >>> 0;
     if (this.#overlay.count !== 0) {
       const known = this.#overlay.findRecord(hash, buf, start, end);
@@ -376,9 +404,14 @@ export class OverlayTransaction implements Transaction {
     let ref: Ref = 0;
     if (!this.#databases.isEmptied) {
       ref = isLast ? this.#lastRef : this.#cache.index.find(space.generation, hash, buf, start, end);
-      if (ref === 0 && !space.isComplete) return this.#loadRecord(hash, buf, start, end);
+      if (ref === 0 && this.#cache.mayBeStored(space, hash)) {
+        if (!this.#isLasting) return this.#loadRecord(hash, buf, start, end);
+        ref = this.#cacheRecord(hash, buf, start, end);
+      }
     }
-    const entry = this.#overlay.addRecord(hash, buf, start, end);
+    const entry = this.#isLasting
+      ? this.#overlay.addRecord(hash, Buffer.from(buf.subarray(start, end)), 0, end - start)
+      : this.#overlay.addRecord(hash, buf, start, end);
     entry.keyspace = keyspace;
     this.#setPrevious(entry, ref);
     entry.state = OVERLAY_KNOWN;
@@ -391,22 +424,52 @@ export class OverlayTransaction implements Transaction {
     entry.setPrevious(ref, existed, existed ? this.#cache.sizeOf(ref) : 0);
     if (!existed || entry.pageFlag !== 0) return;
     const isNew = (flags & FLAG_DIRTY) !== 0 && (flags & FLAG_PARITY) === this.#activeSpace().parity;
-    entry.setPreviousExpiry(this.#cache.expireAtMs(ref), !isNew);
+    // Before a lasting transaction commits, a flush may store the record.
+    entry.setPreviousExpiry(this.#cache.expireAtMs(ref), !isNew || this.#isLasting);
+  }
+
+  /** The cache may have moved or evicted any entry since a lasting transaction met it. */
+  #findEntriesAgain(space: SlotSpace): void {
+    if (this.#databases.isEmptied) return;
+    const { index, readers } = this.#cache;
+    for (let i = 0; i < this.#overlay.count; i++) {
+      const entry = this.#overlay.at(i);
+      const { tree, page, hash, keyBuf, keyStart, keyEnd } = entry;
+      // A long read may have begun since the page was written.
+      if (entry.pageFlag !== 0) readers.beforeChange(space.generation, tree, page);
+      entry.ref =
+        entry.pageFlag === 0
+          ? index.find(space.generation, hash, keyBuf, keyStart, keyEnd)
+          : this.#findPage(tree, page, 0);
+      if (entry.ref !== 0) this.#setPrevious(entry, entry.ref);
+    }
   }
 
   #loadRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry {
+    const value = this.#readStored(hash, buf, start, end);
+    const entry = this.#overlay.addRecord(hash, buf, start, end);
+    entry.keyspace = this.#databases.keyspace;
+    this.#setLoaded(entry, value);
+    return entry;
+  }
+
+  /** Adding an entry evicts and moves nothing, so the command's Views stay valid. */
+  #cacheRecord(hash: number, buf: Buffer, start: number, end: number): Ref {
+    const { generation } = this.#activeSpace();
+    const value = this.#readStored(hash, buf, start, end);
+    this.#cache.insertRead({ generation, pageFlag: 0, hash, key: buf.subarray(start, end), value });
+    return this.#cache.index.find(generation, hash, buf, start, end);
+  }
+
+  #readStored(hash: number, buf: Buffer, start: number, end: number): Buffer | undefined {
     const space = this.#activeSpace();
     const { salt, keyspace } = this.#databases;
     const databaseKey = recordKey({ generation: space.generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
     if (this.#misses.mustMiss()) {
-      const key = Buffer.from(buf.subarray(start, end));
+      const key = databaseKey.subarray(recordKeyOffset(databaseKey));
       this.#misses.missEntry({ space, pageFlag: 0, hash, key, databaseKey });
     }
-    const value = this.#reads.readSync(databaseKey);
-    const entry = this.#overlay.addRecord(hash, buf, start, end);
-    entry.keyspace = keyspace;
-    this.#setLoaded(entry, value);
-    return entry;
+    return this.#reads.readSync(databaseKey);
   }
 
   #findPage(tree: TreeId, page: PageNumber, lookBeforeEnd: number): Ref {
@@ -418,15 +481,29 @@ export class OverlayTransaction implements Transaction {
   }
 
   #loadPage(tree: TreeId, page: PageNumber): OverlayEntry {
+    const value = this.#readStoredPage(tree, page);
+    const entry = this.#overlay.addPage(tree, page);
+    this.#setLoaded(entry, value);
+    return entry;
+  }
+
+  #cachePage(tree: TreeId, page: PageNumber): Ref {
+    const { generation } = this.#activeSpace();
+    const value = this.#readStoredPage(tree, page);
+    this.#pageKey.set(tree, page);
+    const { hash, bytes } = this.#pageKey;
+    this.#cache.insertRead({ generation, pageFlag: FLAG_PAGE, hash, key: bytes, value });
+    return this.#findPage(tree, page, 0);
+  }
+
+  #readStoredPage(tree: TreeId, page: PageNumber): Buffer {
     const { origin } = this.#activeSpace();
     const space = origin ?? this.#activeSpace();
     let value = origin && this.#cachedPage(origin, tree, page);
     if (value === undefined && this.#misses.mustMiss()) this.#misses.missPage(space, tree, page);
     value ??= this.#reads.readSync(pageKey(space.generation, tree, page));
     if (value === undefined) throw lostPage(space, tree, page);
-    const entry = this.#overlay.addPage(tree, page);
-    this.#setLoaded(entry, value);
-    return entry;
+    return value;
   }
 
   #cachedPage(space: SlotSpace, tree: TreeId, page: PageNumber): Buffer | undefined {
@@ -464,7 +541,7 @@ export class OverlayTransaction implements Transaction {
     if (ref !== 0 && this.#cache.view(ref, view)) {
       entry = this.#overlay.addPage(tree, page);
       this.#setPrevious(entry, ref);
-      const isInPlace = this.#edits.editInPlace(this.#activeSpace(), entry, change);
+      const isInPlace = !this.#isLasting && this.#edits.editInPlace(this.#activeSpace(), entry, change);
       if (!isInPlace) this.#edits.editCopy(entry, view, change.capacity);
     } else {
       this.readPage(tree, page, view);

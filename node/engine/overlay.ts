@@ -32,11 +32,6 @@ export class Overlay {
     return this.#pool[index] as OverlayEntry;
   }
 
-  /** The entries in use. */
-  list(): OverlayEntry[] {
-    return this.#pool.slice(0, this.count);
-  }
-
   /** Visits the user keys of the records that are written or deleted, but for internal ones. Nothing may be written meanwhile. */
   forEachTouched(visit: TouchedVisitor): void {
     for (let i = 0; i < this.count; i++) {

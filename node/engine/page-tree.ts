@@ -10,7 +10,7 @@
  * Byte ranges that are given must not lie in pages of the same tree; Views that are given out are valid until the
  * tree is changed.
  *
- * Invariants (checked in tests by support/tree-invariants.ts)
+ * Invariants (checked by test/support/tree-invariants.ts)
  * - Descriptor and inner pages have the exact counts and sizes of what is below them.
  * - No page but an empty tree's root is empty; two neighbours under one parent that fit into one page of
  *   MERGE_LEAF_BYTES (MERGE_INNER_BYTES) have been merged. The root of a tree with height has two children at least.
@@ -30,6 +30,8 @@ import {
   setChild,
   setChildCount,
   setChildSize,
+  totalsEnd,
+  totalsStart,
   viewSeparator,
 } from "./inner-page.ts";
 import { appendElements } from "./leaf-page.ts";
@@ -144,8 +146,11 @@ export abstract class PageTree extends TreePages {
       return;
     }
     if (this.deltaCount === 0 && this.deltaSize === 0 && !hasChildShrunk) return;
-    this.edit(this.numberOf(level), page, 0);
     const count = childCount(page, index) + this.deltaCount;
+    const mayMerge = this.deltaSize < 0 || hasChildShrunk;
+    // What is made editable is copied for a rollback, and most inserts change a single slot.
+    if (count === 0 || mayMerge) this.edit(this.numberOf(level), page, 0);
+    else this.editBytes(this.numberOf(level), page, totalsStart(page, index), totalsEnd(page, index));
     if (count === 0) {
       this.tx.deletePage(this.id, childPage(page, index));
       removeEntries(page, index, 1);
@@ -155,7 +160,7 @@ export abstract class PageTree extends TreePages {
     }
     setChildCount(page, index, count);
     setChildSize(page, index, childSize(page, index) + this.deltaSize);
-    if (this.deltaSize < 0 || hasChildShrunk) {
+    if (mayMerge) {
       this.#mergeAround(page, level, { from: index - 1, to: index + 1, areInnerChecked: hasChildShrunk });
     }
   }

@@ -6,17 +6,22 @@
  */
 
 import type { Clock } from "../base/clock.ts";
-import { recordRange } from "./key-codec.ts";
+import { hash32 } from "../base/hash.ts";
+import type { Keyspace } from "../meta/databases.ts";
+import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "./key-codec.ts";
+import { saltOf } from "./keyspace-salt.ts";
 import { LoadedRanges, type ScanStart } from "./loaded-range.ts";
-import { FIRST_READ_MODE, nextReadMode, type ReadMode } from "./read-mode.ts";
+import { FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { RecordPack } from "./record-pack.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import type { Store } from "./store.ts";
 
 /** While reads are asynchronous, every so manieth is made here all the same, to see whether the disk became fast: at 1 ms
- * a read that costs 2 µs for each miss. */
-const PROBE_EVERY = 512;
+ * a read that costs 8 µs for each miss. */
+const PROBE_EVERY = 128;
+/** So many reads in one event-loop iteration may be those of a single command, which would gain nothing from the pool. */
+const LONE_READS = 4;
 /** Ticks of the flusher during which a slot whose range is read is not frozen, from the last slice on. */
 const SCAN_HOLD_TICKS = 8;
 /** Entries read from an iterator at a time. */
@@ -32,15 +37,17 @@ export interface MissedEntry {
   readonly databaseKey: Buffer;
 }
 
-interface Wanted extends MissedEntry {
-  readonly resolve: () => void;
-  readonly reject: (error: unknown) => void;
+interface Wanted {
+  readonly entry: MissedEntry;
+  readonly loaded: PromiseWithResolvers<void>;
 }
 
 export class ReadPath {
   mode: ReadMode = FIRST_READ_MODE;
   syncReadCount = 0;
   asyncReadCount = 0;
+  /** See Engine.limitReads. */
+  limit = Number.POSITIVE_INFINITY;
   /** What `loadRange` has read. */
   readonly ranges = new LoadedRanges();
   readonly #store: Store;
@@ -50,7 +57,10 @@ export class ReadPath {
   readonly #poolReads: number;
   #isStopped = false;
   #missCount = 0;
+  #turnReadCount = 0;
   #waiting: Wanted[] = [];
+  /** What is waiting or in flight, by its hash. If two keys share one, they may be read twice. */
+  readonly #loads = new Map<number, Wanted>();
   #inFlightCount = 0;
   #isScheduled = false;
   /** Set while the database is closed for a reopen: only the pool's reads can wait for it. */
@@ -78,8 +88,20 @@ export class ReadPath {
   /** Whether the next read should be thrown as a MISS rather than made here. */
   shouldMiss(isForcedSync: boolean): boolean {
     if (this.#paused !== undefined) return true;
-    if (isForcedSync || !this.mode.isAsynchronous) return false;
-    return ++this.#missCount % PROBE_EVERY !== 0;
+    if (isForcedSync) return false;
+    return (this.mode.isAsynchronous || this.#hasCompany()) && ++this.#missCount % PROBE_EVERY !== 0;
+  }
+
+  /** Whether the read could overlap with others. */
+  #hasCompany(): boolean {
+    if (!shouldOverlap(this.mode)) return false;
+    if (this.#loads.size > 0) return true;
+    if (this.#turnReadCount++ === 0) {
+      setImmediate(() => {
+        this.#turnReadCount = 0;
+      });
+    }
+    return this.#turnReadCount > LONE_READS;
   }
 
   /** The database is about to be closed and opened again: reads wait. */
@@ -114,15 +136,35 @@ export class ReadPath {
     } catch (error) {
       throw this.#failed(error);
     }
-    this.mode = nextReadMode(this.mode, (this.#clock.monotonicMs() - startMs) * 1000);
+    this.mode = nextReadMode(this.mode, (this.#clock.monotonicMs() - startMs) * 1000, this.#inFlightCount > 0);
     this.syncReadCount++;
     return value;
   }
 
+  /** See Engine.readAhead. */
+  readAhead(space: SlotSpace, keyspace: Keyspace, key: KeyBytes): boolean {
+    if (space.isComplete || !shouldOverlap(this.mode)) return false;
+    const { buf, start, end } = key;
+    const { generation } = space;
+    const plainHash = hash32(space.hashKey, buf, start, end) >>> 0;
+    const hash = (plainHash ^ saltOf(keyspace)) >>> 0;
+    if (this.#cache.index.find(generation, hash, buf, start, end) !== 0 || !this.#cache.mayBeStored(space, hash))
+      return false;
+    const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
+    // The command that wants the record meets the same failure.
+    this.load({ space, pageFlag: 0, hash, key: databaseKey.subarray(recordKeyOffset(databaseKey)), databaseKey }).catch(
+      () => undefined,
+    );
+    return true;
+  }
+
   /** Reads one missed entry on the pool, together with what else is missed in this turn; resolves when it is cached. */
-  load(missed: MissedEntry): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    this.#waiting.push({ ...missed, resolve, reject });
+  load(entry: MissedEntry): Promise<void> {
+    const known = this.#loads.get(entry.hash | 0);
+    if (known?.entry.databaseKey.equals(entry.databaseKey)) return known.loaded.promise;
+    const wanted = { entry, loaded: Promise.withResolvers<void>() };
+    this.#loads.set(entry.hash | 0, wanted);
+    this.#waiting.push(wanted);
     if (!this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => {
@@ -130,7 +172,7 @@ export class ReadPath {
         this.#dispatch();
       });
     }
-    return promise;
+    return wanted.loaded.promise;
   }
 
   /** Reads the key space's next `limit` records from `fromHash` on and keeps them for the scan that missed them. */
@@ -165,14 +207,12 @@ export class ReadPath {
   }
 
   #dispatch(): void {
-    while (this.#waiting.length > 0 && this.#inFlightCount < this.#poolReads) {
-      const share = Math.ceil(this.#waiting.length / (this.#poolReads - this.#inFlightCount));
-      const batch = this.#waiting.splice(0, share);
+    const limit = Math.min(this.#poolReads, this.limit);
+    while (this.#waiting.length > 0 && this.#inFlightCount < limit) {
+      const share = Math.ceil(this.#waiting.length / (limit - this.#inFlightCount));
+      const batch = this.#waiting.splice(0, Math.max(share, keysPerPoolRead(this.mode)));
       this.#inFlightCount++;
-      void this.#read(batch).finally(() => {
-        this.#inFlightCount--;
-        this.#dispatch();
-      });
+      void this.#read(batch);
     }
   }
 
@@ -180,20 +220,23 @@ export class ReadPath {
     try {
       // What is with the pool is read to its end before the database closes.
       while (this.#paused !== undefined) await this.#paused.resumed;
-      const settleCounts = batch.map(({ space }) => space.settleCount);
-      const generations = batch.map(({ space }) => space.generation);
-      const values = await this.#store.getMany(batch.map(({ databaseKey }) => databaseKey));
+      const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
+      const generations = batch.map(({ entry }) => entry.space.generation);
+      const values = await this.#store.getMany(batch.map(({ entry }) => entry.databaseKey));
       this.asyncReadCount += batch.length;
-      for (const [i, wanted] of batch.entries()) {
-        const { space, pageFlag, hash, key } = wanted;
+      for (const [i, { entry }] of batch.entries()) {
+        const { space, pageFlag, hash, key } = entry;
         const generation = space.generation;
         if (settleCounts[i] !== space.settleCount || generations[i] !== generation || space.isDropped) continue;
         this.#cache.insertRead({ generation, pageFlag, hash, key, value: values[i] });
       }
       this.#cache.trim();
-      for (const { resolve } of batch) resolve();
+      for (const { loaded } of batch) loaded.resolve();
     } catch (error) {
-      for (const { reject } of batch) reject(error);
+      for (const { loaded } of batch) loaded.reject(error);
     }
+    for (const { entry } of batch) this.#loads.delete(entry.hash | 0);
+    this.#inFlightCount--;
+    this.#dispatch();
   }
 }

@@ -27,6 +27,7 @@ import {
 } from "./cache-entry.ts";
 import type { DirtyList } from "./dirty-list.ts";
 import type { DirtyTracker } from "./dirty-tracker.ts";
+import { EvictedFilter } from "./evicted-filter.ts";
 import type { Generation } from "./key-codec.ts";
 import type { OverlayEntry } from "./overlay-entry.ts";
 import { PageReaders } from "./page-readers.ts";
@@ -41,8 +42,12 @@ const LOOP_COPY_BYTES = 40;
 const LARGE_TOMBSTONE_BYTES = 256;
 /** Items that one `trim` looks at, so that it takes at most some 100 µs; what is left over is done by the next ones. */
 const TRIM_STEPS = 4096;
+/** After the rest of one round of the clock's hand and two whole ones, all that can be evicted has been. */
+const TRIM_ROUNDS = 3;
 /** Chunks of room that are kept free once the cache is full, so that an insert finds an item of its class. */
 const RESERVE_CHUNKS = 4;
+/** With the default cache, the filter spares 97 % of the lookups of new keys after 6 million evictions, and half after 30 million. */
+const FILTER_SHARE = 1 / 32;
 
 /** What is to become an entry without a transaction: read from the database on the thread pool. */
 export interface LoadedEntry {
@@ -60,13 +65,16 @@ export class RecordCache {
   readonly dirty: DirtyTracker;
   readonly readers: PageReaders;
   evictionCount = 0;
+  /** `cacheBytes`, less what is lent to the storage engine. */
+  limitBytes: number;
   /** Slots by the low 32 bits of their generation (signed). */
   readonly #spaces: ReadonlyMap<number, SlotSpace>;
-  readonly #cacheBytes: number;
   readonly #reserveBytes: number;
+  readonly #evicted: EvictedFilter;
   readonly #moved: (from: Ref, to: Ref) => void;
   #handChunk = 1;
   #handItem = 0;
+  #roundCount = 0;
   /** Items that a commit of several entries replaced: freed at its end, since Views may still lie in them. */
   readonly #retired: Ref[] = [];
 
@@ -79,14 +87,20 @@ export class RecordCache {
     this.#spaces = deps.spaces;
     this.index = new ByteIndex(deps.slab);
     this.readers = new PageReaders(deps.slab);
-    this.#cacheBytes = options.cacheBytes;
+    this.limitBytes = options.cacheBytes;
     this.#reserveBytes = Math.min(RESERVE_CHUNKS * deps.slab.chunkBytes, options.cacheBytes / 4);
+    this.#evicted = new EvictedFilter(FILTER_SHARE * options.cacheBytes);
     this.#moved = (from, to) => this.#entryMoved(from, to);
   }
 
-  /** Bytes of memory that the cache holds: chunks and index. */
+  /** Bytes of memory that the cache holds: chunks, index and filter. */
   get sizeBytes(): number {
-    return this.slab.usedBytes + this.index.sizeBytes;
+    return this.slab.usedBytes + this.index.sizeBytes + this.#evicted.sizeBytes;
+  }
+
+  /** Whether the database may have a record that is not cached. */
+  mayBeStored(space: SlotSpace, hash: number): boolean {
+    return !space.isComplete && (!space.isTracked || this.#evicted.mayHave(space.generation, hash));
   }
 
   /** Points `out` at the value of the entry at `ref`; false, with `out` untouched, if it says that there is none. */
@@ -222,15 +236,17 @@ export class RecordCache {
 
   /** Frees what the commit of several entries replaced. */
   endCommit(): void {
+    if (this.#retired.length === 0) return;
     for (const ref of this.#retired) this.slab.free(ref);
     this.#retired.length = 0;
   }
 
-  /** Takes in what a transaction read from the database. */
+  /** Takes in what a transaction read from the database. It gets no second chance until it is read again, so one-off reads evict each other. */
   insertLoaded(space: SlotSpace, entry: OverlayEntry): void {
     const made = this.#make(space.generation, entry, entry.bodyEnd - entry.bodyStart);
     if (entry.existed) this.#copyValue(made, entry);
     else this.#setAbsent(made);
+    this.slab.chunkOf(made).words[this.slab.wordOf(made) + WORD_FLAGS] = this.flagsOf(made) & ~FLAG_REFERENCED;
     this.index.insert(made);
   }
 
@@ -299,16 +315,20 @@ export class RecordCache {
    */
   trim(): void {
     const { slab } = this;
-    const limit = this.#cacheBytes;
+    const limit = this.limitBytes;
     if (this.sizeBytes + slab.chunkBytes <= limit && !slab.isCrowded) return;
-    for (let steps = 0; slab.usedBytes - slab.liveBytes < this.#reserveBytes && steps < TRIM_STEPS; steps++)
+    const lastRound = this.#roundCount + TRIM_ROUNDS;
+    for (let steps = 0; slab.usedBytes - slab.liveBytes < this.#reserveBytes && steps < TRIM_STEPS; steps++) {
+      if (this.#roundCount === lastRound) break;
       this.#advance();
+    }
     for (let steps = 0; (this.sizeBytes > limit || slab.isCrowded) && steps < TRIM_STEPS; ) {
       if (slab.compact(this.#moved)) {
         steps += 64;
         continue;
       }
-      for (let i = 0; i < 64; i++) this.#advance();
+      if (this.#roundCount === lastRound) return;
+      for (let i = 0; i < 64 && this.#roundCount < lastRound; i++) this.#advance();
       steps += 64;
     }
   }
@@ -341,6 +361,7 @@ export class RecordCache {
       this.#handChunk++;
       if (this.#handChunk >= chunks.length) {
         this.#handChunk = 0;
+        this.#roundCount++;
         return;
       }
       chunk = chunks[this.#handChunk];
@@ -362,6 +383,9 @@ export class RecordCache {
         return;
       }
       if ((flags & FLAG_ABSENT) === 0) space.isComplete = false;
+      if ((flags & (FLAG_ABSENT | FLAG_PAGE)) === 0 && space.isTracked) {
+        this.#evicted.add(space.generation, chunk.words[at + WORD_HASH] as number);
+      }
     }
     this.evictionCount++;
     this.drop(chunk.refOf(index));

@@ -4,16 +4,13 @@
  * Invariant: nothing between `fromHash` and the hash that is answered is left out or visited twice.
  */
 
-import { hash32 } from "../base/hash.ts";
 import type { Keyspace } from "../meta/databases.ts";
-import { FLAG_PAGE } from "./cache-entry.ts";
-import { type DirtyList, orderByKey } from "./dirty-list.ts";
-import { saltOf } from "./keyspace-salt.ts";
 import { HASHES, rangePiece, type StoredPiece } from "./loaded-range.ts";
 import type { Misses } from "./misses.ts";
-import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
+import { OVERLAY_DELETED, type OverlayEntry } from "./overlay-entry.ts";
 import type { RecordCache } from "./record-cache.ts";
 import type { RecordPack } from "./record-pack.ts";
+import type { ScanOrder } from "./scan-order.ts";
 import type { Ref } from "./slab.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { View } from "./transaction.ts";
@@ -32,8 +29,7 @@ export interface ScanTarget {
   readonly misses: Misses;
   readonly space: SlotSpace;
   readonly keyspace: Keyspace;
-  /** The overlay's records; others are ignored. */
-  readonly overlay: readonly OverlayEntry[];
+  readonly order: ScanOrder;
   /** The key space has no records but the overlay's. */
   readonly isBlank: boolean;
 }
@@ -61,18 +57,18 @@ export function scanKeyspace(target: ScanTarget, fromHash: number, visit: (key: 
 
 /** Visits until `visit` answers false. Answers the hash to go on from (`endHash` at most), or END. */
 function scanMerged(sources: ScanSources, fromHash: number, visit: (key: View, value: View) => boolean): number {
-  const cached = dirtyRecords(sources, fromHash);
-  const overlay = changedRecords(sources, fromHash);
+  const { space, keyspace, order, isBlank } = sources;
   const { pack, endHash } = sources.stored;
+  const dirtyRecords = order.dirty({ space, keyspace, fromHash, endHash });
+  const changedRecords = order.changed({ space, keyspace, fromHash, endHash });
   let storedAt = sources.stored.from;
   const key = new View();
   const value = new View();
-  let cachedAt = 0;
-  let overlayAt = 0;
+  let dirty = isBlank ? undefined : dirtyRecords.next().value;
+  let changed = changedRecords.next().value;
   for (;;) {
     const storedHash = storedAt < pack.count ? pack.hashAt(storedAt) : END;
-    const cachedHash = cached.hashes[cached.order[cachedAt] as number] ?? END;
-    const changedHash = Math.min(cachedHash, overlay[overlayAt]?.hash ?? END);
+    const changedHash = Math.min(dirty?.hash ?? END, changed?.hash ?? END);
     const hash = Math.min(storedHash, changedHash);
     if (hash >= endHash) return endHash;
     if (hash !== changedHash && (storedAt + 1 === pack.count || pack.hashAt(storedAt + 1) !== hash)) {
@@ -84,11 +80,8 @@ function scanMerged(sources: ScanSources, fromHash: number, visit: (key: View, v
     }
     const group = new Map<string, Candidate>();
     for (; storedAt < pack.count && pack.hashAt(storedAt) === hash; storedAt++) addStored(group, pack, storedAt);
-    for (; cached.hashes[cached.order[cachedAt] as number] === hash; cachedAt++) {
-      addCached(group, sources, cached.refs[cached.order[cachedAt] as number] as Ref);
-    }
-    for (let next = overlay[overlayAt]; next && next.hash === hash; next = overlay[++overlayAt])
-      addOverlay(group, next.entry);
+    for (; dirty?.hash === hash; dirty = dirtyRecords.next().value) addCached(group, sources, dirty.ref);
+    for (; changed?.hash === hash; changed = changedRecords.next().value) addOverlay(group, changed.entry);
     if (!visitGroup(group, visit)) return nextHash(hash, endHash);
   }
 }
@@ -135,59 +128,6 @@ function addOverlay(group: Map<string, Candidate>, entry: OverlayEntry): void {
   const value = new View();
   entry.view(value);
   addTo(group, key, value);
-}
-
-function isRecordChange(entry: OverlayEntry): boolean {
-  return entry.pageFlag === 0 && (entry.state === OVERLAY_WRITTEN || entry.state === OVERLAY_DELETED);
-}
-
-/** The overlay's records within the scan, by their hashes without the salt. */
-function changedRecords({ overlay, keyspace, stored }: ScanSources, fromHash: number) {
-  return overlay
-    .filter((entry) => isRecordChange(entry) && entry.keyspace === keyspace)
-    .map((entry) => ({ entry, hash: (entry.hash ^ saltOf(keyspace)) >>> 0 }))
-    .filter(({ hash }) => hash >= fromHash && hash < stored.endHash)
-    .sort((left, right) => left.hash - right.hash);
-}
-
-/** The slot's dirty records within the scan: `order` has the numbers of `hashes` and `refs` by hash. */
-interface DirtyRecords {
-  readonly fromHash: number;
-  readonly hashes: number[];
-  readonly refs: Ref[];
-  order: Uint32Array;
-}
-
-function dirtyRecords(sources: ScanSources, fromHash: number): DirtyRecords {
-  const { space, isBlank } = sources;
-  const found: DirtyRecords = { fromHash, hashes: [], refs: [], order: new Uint32Array(0) };
-  if (isBlank) return found;
-  if (space.frozen !== undefined && !space.frozen.isAbandoned) collect(sources, space.frozen.list, found);
-  if (space.dirty !== undefined) collect(sources, space.dirty, found);
-  found.order = orderByKey(found.hashes, found.hashes.length);
-  return found;
-}
-
-function collect({ cache, stored, space, keyspace }: ScanSources, list: DirtyList, into: DirtyRecords): void {
-  const { endHash } = stored;
-  const { fromHash } = into;
-  const salt = saltOf(keyspace);
-  const key = new View();
-  for (let position = 0; position < list.count; position++) {
-    const sortKey = list.sortKeys[position] as number;
-    const hash = (sortKey ^ salt) >>> 0;
-    const ref = list.refs[position] as Ref;
-    // Pages sort behind all hashes.
-    if (hash < fromHash || hash >= endHash || sortKey >= END || ref === 0) continue;
-    if (cache.flagsOf(ref) & FLAG_PAGE) continue;
-    if (space.databases !== undefined) {
-      // Taking this salt off leaves the key's hash only where the record is of this key space.
-      cache.viewKey(ref, key);
-      if (hash32(space.hashKey, key.buf, key.start, key.end) !== hash) continue;
-    }
-    into.hashes.push(hash);
-    into.refs.push(ref);
-  }
 }
 
 function rangeView(buf: Buffer, start: number, end: number): View {

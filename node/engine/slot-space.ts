@@ -6,6 +6,7 @@
  * - `flushed` is exactly what the database's slot record says (or would say: a slot that was never flushed has none).
  * - A dirty entry is in `dirty` when its parity flag equals `parity`, else in `frozen.list`.
  * - `isComplete` means: every record and page of the generation is cached, so what is not cached does not exist.
+ * - `isTracked` means: it was complete once, and every record that has left the cache since then is in the EvictedFilter.
  */
 
 import { assert } from "../base/assert.ts";
@@ -79,6 +80,7 @@ export class SlotSpace {
   /** Keys and values of records and pages, estimated. */
   sizeBytes: number;
   isComplete: boolean;
+  isTracked: boolean;
   parity = 0;
   dirty: DirtyList | undefined;
   frozen: FrozenSet | undefined;
@@ -88,6 +90,8 @@ export class SlotSpace {
   /** Whether it waits in the queue of slots that differ from the database, and since which tick. */
   isQueued = false;
   queuedSinceTick = 0;
+  /** DirtyTracker.changedBytes at that time. */
+  queuedAtBytes = 0;
   /** No change that waits in `dirty` is older than this. Wall clock, milliseconds since 1970. */
   dirtySinceMs = 0;
   /** Grows whenever dirty entries became clean: what was read from the database before may be out of date. */
@@ -108,6 +112,8 @@ export class SlotSpace {
   /** Whether the database may have marks of dropped trees in the generation. */
   mayHaveDroppedTrees = false;
   isDropped = false;
+  /** Lasting transactions that are open on it. No record is removed in the background meanwhile. */
+  lastingCount = 0;
   /** Generations that were marked as incoming, because pages of them were written before a slot record named them. */
   markedGenerations: ReadonlySet<Generation> | undefined;
   /** In the space of a draft (value-draft.ts): the slot from which it reads the pages that it has not changed. */
@@ -131,6 +137,7 @@ export class SlotSpace {
     this.nextTreeId = record.nextTreeId;
     this.sizeBytes = record.sizeBytes;
     this.isComplete = isComplete;
+    this.isTracked = isComplete;
     this.flushed = record;
   }
 
@@ -195,6 +202,7 @@ export class SlotSpace {
     this.databases = undefined;
     this.sizeBytes = 0;
     this.isComplete = true;
+    this.isTracked = true;
     this.droppedTrees = [];
     this.#settledBefore = Math.max(this.#settledBefore, this.settleCount);
     this.settleCount = 0;
@@ -221,6 +229,7 @@ export class SlotSpace {
     this.nextTreeId = flushed.nextTreeId;
     this.sizeBytes = flushed.sizeBytes;
     this.isComplete = false;
+    this.isTracked = false;
     this.nextExpiryMs = 0;
     this.dirtyExpiryMs = Number.POSITIVE_INFINITY;
     this.staleExpiryKeys = new KeyPack();

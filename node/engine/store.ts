@@ -1,6 +1,6 @@
 /**
  * The database as a port: an ordered map of byte strings with atomic batches and snapshots.
- * Implementations: LevelStore (LevelDB) and MemoryStore (tests, simulation).
+ * Implementations: RocksStore (RocksDB), LevelStore (LevelDB) and MemoryStore (tests, simulation).
  * Keys and their meaning are in docs/formats/keys.md; nothing here knows them.
  */
 
@@ -17,6 +17,16 @@ export interface StoreBatch {
   discard(): void;
 }
 
+export interface WriteOptions {
+  /** The batch is durable when the write returns. */
+  readonly sync: boolean;
+  /**
+   * Readers may see only the first part of the batch, and a crash or a failure may leave only that. RocksDB is faster then.
+   * The batch must have no key twice.
+   */
+  readonly mayBeSplit?: boolean;
+}
+
 /** A half-open range of keys: from `gte`, up to but without `lt`. */
 export interface StoreRange {
   readonly gte: Buffer;
@@ -25,14 +35,14 @@ export interface StoreRange {
   readonly limit?: number;
 }
 
+/** Key and value may lie in a buffer that other entries share. */
 export interface StoreEntry {
   readonly key: Buffer;
   readonly value: Buffer;
 }
 
-/** A view of the database at one moment. Must be closed at once where writes go on: see leveldb-store.ts. */
+/** One moment of the database, from which iterators and pins are made. Must be closed at once: see leveldb-store.ts. */
 export interface StoreSnapshot {
-  getSync(key: Buffer): Buffer | undefined;
   close(): Promise<void>;
 }
 
@@ -55,10 +65,10 @@ export function isStoreDamage(error: unknown): boolean {
 }
 
 /**
- * All methods but `getSync` are asynchronous and work on the library's threads. There is no synchronous read of a range:
- * LevelDB's iterators are asynchronous. `close` and then `open` again is allowed, and is the way out of StoreFull.
+ * All methods but `getSync` are asynchronous and work on the library's threads. There is no synchronous read of a range.
+ * `close` and then `open` again is allowed, and is the way out of StoreFull.
  * Errors: OperatingError `StoreFull` (no space: closed and opened again once there is room),
- * `StoreCorrupt`, `StoreUnreadable` (the disk gives errors), `StoreFailed`; after the last three the node stops.
+ * `StoreCorrupt`, `StoreUnreadable` (the disk gives errors), `StoreFailed`.
  */
 export interface Store {
   open(): Promise<void>;
@@ -68,10 +78,11 @@ export interface Store {
   /** Reads values on the thread pool, in the order of `keys`. */
   getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]>;
   newBatch(): StoreBatch;
-  /** Writes a batch atomically; durable on return only with `sync`. A batch can be written once. */
-  write(batch: StoreBatch, options: { readonly sync: boolean }): Promise<void>;
+  /** Writes a batch, atomically unless it may be split. A batch can be written once. */
+  write(batch: StoreBatch, options: WriteOptions): Promise<void>;
   snapshot(): StoreSnapshot;
-  pin(): StorePin;
+  /** Pins the moment of `snapshot`, or the present. The pin outlives the snapshot, and so does an iterator. */
+  pin(snapshot?: StoreSnapshot): StorePin;
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator;
   /** Gives the disk back what deleted keys of the range still take. */
   compact(range: StoreRange): Promise<void>;

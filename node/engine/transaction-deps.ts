@@ -19,4 +19,6 @@ export interface TransactionDeps {
   readonly changes: SlotChanges;
   /** It is open only while the engine's first transaction is, so it must evict nothing at its end. */
   readonly isBeside?: boolean;
+  /** It stays open while other work uses the cache (overlay-transaction.ts). */
+  readonly isLasting?: boolean;
 }

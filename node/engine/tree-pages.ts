@@ -5,6 +5,7 @@
 
 import { assert, present } from "../base/assert.ts";
 import { readU32, readU48, writeU32, writeU48 } from "../base/bytes.ts";
+import { isPauseDue, type Steps } from "../base/steps.ts";
 import { appendEntries, childPage, entriesContentBytes } from "./inner-page.ts";
 import { appendElements } from "./leaf-page.ts";
 import {
@@ -122,7 +123,7 @@ export class TreePages {
   }
 
   /** Makes `target` a new tree with the same elements: page by page, O(pages). */
-  copyTo(target: TreePages): void {
+  *copyTo(target: TreePages): Steps {
     target.create(this.tx);
     target.#nextPage = this.#nextPage;
     target.height = this.height;
@@ -130,7 +131,7 @@ export class TreePages {
     target.count = this.count;
     target.sizeBytes = this.sizeBytes;
     if (this.root !== 1) this.tx.deletePage(target.id, 1);
-    this.#copySubtree(this.root, this.height, target.id);
+    yield* this.#copySubtree(this.root, this.height, target.id);
   }
 
   /**
@@ -267,11 +268,12 @@ export class TreePages {
     for (let i = 0; i < slotCount(page); i++) this.#listSubtree(childPage(page, i), level - 1, numbers);
   }
 
-  #copySubtree(number: PageNumber, level: number, target: TreeId): void {
+  *#copySubtree(number: PageNumber, level: number, target: TreeId): Steps {
     if (number === HOLE) return;
     const page = this.read(number, level);
     this.tx.writePage(target, number, Buffer.from(page.buf.subarray(page.start, page.end)));
+    if (isPauseDue(page.end - page.start)) yield;
     if (level === 0) return;
-    for (let i = 0; i < slotCount(page); i++) this.#copySubtree(childPage(page, i), level - 1, target);
+    for (let i = 0; i < slotCount(page); i++) yield* this.#copySubtree(childPage(page, i), level - 1, target);
   }
 }

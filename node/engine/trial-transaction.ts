@@ -16,6 +16,8 @@ import { type PageChange, type PageNumber, type Transaction, type TreeId, View }
 import { DESCRIPTOR_BYTES } from "./tree-pages.ts";
 
 const TREE_ID_BYTES = 6;
+/** Where a descriptor has the number of its next new page (docs/formats/keys.md). */
+const NEXT_PAGE_OFFSET = 12;
 
 /** The transactions below, one a slot. */
 export interface SlotTransactions {
@@ -24,10 +26,13 @@ export interface SlotTransactions {
   transactionOf(slot: number): Transaction;
 }
 
-interface TrialTree {
-  /** Absent for a tree that was made here. */
-  readonly origin?: { readonly slot: number; readonly tree: TreeId };
+export interface TrialTree {
+  /** Absent for a tree that was made here. `pageEnd` is the number that its next new page gets. */
+  readonly origin?: { readonly slot: number; readonly tree: TreeId; readonly pageEnd: PageNumber };
   readonly written: Map<PageNumber, Buffer>;
+  /** Pages of the origin that the command has deleted. */
+  readonly deleted: PageNumber[];
+  isDiscarded: boolean;
 }
 
 /** A key that the command has written or deleted. */
@@ -68,6 +73,11 @@ export class TrialTransaction implements Transaction {
     return [...this.#changes.values()];
   }
 
+  /** The tree with the id n is at n − 1. */
+  get trees(): readonly TrialTree[] {
+    return this.#trees;
+  }
+
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
     const change = this.#changes.size === 0 ? undefined : this.#changes.get(nameOfKey(this.database, buf, start, end));
     if (change !== undefined) return change.value !== undefined && show(change.value, out);
@@ -87,7 +97,7 @@ export class TrialTransaction implements Transaction {
   }
 
   newTreeId(): TreeId {
-    return this.#trees.push({ written: new Map() });
+    return this.#trees.push({ written: new Map(), deleted: [], isDiscarded: false });
   }
 
   readPage(tree: TreeId, page: PageNumber, out: View): void {
@@ -123,10 +133,14 @@ export class TrialTransaction implements Transaction {
   }
 
   deletePage(tree: TreeId, page: PageNumber): void {
-    this.#treeOf(tree).written.delete(page);
+    const { origin, written, deleted } = this.#treeOf(tree);
+    written.delete(page);
+    if (page < (origin?.pageEnd ?? 0)) deleted.push(page);
   }
 
-  discardTree(): void {}
+  discardTree(tree: TreeId): void {
+    this.#treeOf(tree).isDiscarded = true;
+  }
 
   #change(key: Buffer, value: Buffer | undefined): void {
     const { database } = this;
@@ -143,7 +157,9 @@ export class TrialTransaction implements Transaction {
     for (let at = first; at + DESCRIPTOR_BYTES <= copy.length; at += DESCRIPTOR_BYTES) {
       const tree = copy.readUIntBE(at, TREE_ID_BYTES);
       const name = `${slot}/${tree}`;
-      const id = this.#ids.get(name) ?? this.#trees.push({ origin: { slot, tree }, written: new Map() });
+      const origin = { slot, tree, pageEnd: copy.readUInt32BE(at + NEXT_PAGE_OFFSET) };
+      const id =
+        this.#ids.get(name) ?? this.#trees.push({ origin, written: new Map(), deleted: [], isDiscarded: false });
       this.#ids.set(name, id);
       copy.writeUIntBE(id, at, TREE_ID_BYTES);
     }

@@ -65,7 +65,7 @@ export class ValueDraft {
   claimTrees(tx: Transaction, descriptors: Buffer): Buffer {
     this.#trees = Array.from({ length: this.#space.nextTreeId - FIRST_DRAFT_TREE }, () => tx.newTreeId());
     const copy = Buffer.from(descriptors);
-    for (let at = 0; at < copy.length; at += DESCRIPTOR_BYTES) writeU48(copy, at, this.#inSlot(readU48(copy, at)));
+    for (let at = 0; at < copy.length; at += DESCRIPTOR_BYTES) writeU48(copy, at, this.inSlot(readU48(copy, at)));
     return copy;
   }
 
@@ -128,14 +128,15 @@ export class ValueDraft {
     }
     const view = this.#view;
     cache.viewKey(ref, view);
-    const tree = this.#inSlot(readU48(view.buf, view.start));
+    const tree = this.inSlot(readU48(view.buf, view.start));
     const page = readU32(view.buf, view.start + 6);
     cache.readers.beforeChange(this.#origin.generation, tree, page);
     this.#key.set(tree, page);
     cache.movePage(ref, this.#origin, this.#key);
   }
 
-  #inSlot(tree: TreeId): TreeId {
+  /** After `claimTrees`: the id that a tree of the draft has in the slot. */
+  inSlot(tree: TreeId): TreeId {
     return tree < FIRST_DRAFT_TREE ? tree : (this.#trees[tree - FIRST_DRAFT_TREE] as TreeId);
   }
 }

@@ -68,7 +68,7 @@ export class DiskUse implements Service {
     this.#tableLimit = undefined;
     log.warn(
       { tableCount, openTables },
-      "the database has more files than this node's memory keeps open, so uncached reads are slow: raise its memory limit",
+      "the database has more SST files than this node can keep open, so uncached reads are slow: raise its memory limit",
     );
   }
 }

@@ -1,5 +1,5 @@
 /**
- * How a node shares out the memory that it may take: the cache, LevelDB, and what clients can fill. So that the node
+ * How a node shares out the memory that it may take: the cache, the storage engine, and what clients can fill. So that the node
  * stays within its limit whatever they send, and is not ended by the kernel.
  * A cache that was chosen larger than the limit allows is kept: then clients get what a cache of the right size would leave.
  */
@@ -17,6 +17,8 @@ export interface MemoryBudget {
   readonly blockCacheBytes: number;
   /** Indexes of the database's open tables. */
   readonly indexBytes: number;
+  /** RocksDB's counterparts of `writeBufferBytes` and `indexBytes`. Its indexes may also borrow from the cache. */
+  readonly rocks: { readonly writeBufferBytes: number; readonly indexBytes: number };
   /** What the process may take when a client asks for more: the kernel needs some of the limit for files and sockets. */
   readonly processBytes: number;
   /** What all buffers together may take beside the cache: those of clients, and what is being executed, logged and flushed. */
@@ -46,6 +48,9 @@ const MAX_REPLY_BYTES = GIB;
 const OTHER_BUFFER_BYTES = 16 * MIB;
 /** This is enough for the 50,000 tables that LevelDB keeps open at most. */
 const MAX_INDEX_BYTES = 13 * GIB;
+const MAX_ROCKS_BUFFER_BYTES = 64 * MIB;
+/** RocksStore's own JavaScript thread. */
+const STORE_THREAD_BYTES = 12 * MIB;
 const PROCESS_SHARE = 0.82;
 const LEAST_KERNEL_BYTES = 64 * MIB;
 const LEAST_COMMAND_BYTES = 4 * MIB;
@@ -71,12 +76,20 @@ export function memoryBudget(limitBytes: number, chosenCacheBytes: number): Memo
     writeBufferBytes,
     blockCacheBytes: Math.min(LEVEL_BLOCK_CACHE_BYTES, writeBufferBytes / 2),
     indexBytes: between(0, leftBytes / 8, MAX_INDEX_BYTES),
+    rocks: rocksBudget(leftBytes / 4, writeBufferBytes),
     processBytes: Math.max(limitBytes * PROCESS_SHARE, limitBytes - LEAST_KERNEL_BYTES),
     bufferBytes,
     clientBytes: Math.max(2 * LEAST_COMMAND_BYTES, Math.floor(leftBytes / 5)),
     commandBytes: between(1.5 * LEAST_COMMAND_BYTES, (bufferBytes - OTHER_BUFFER_BYTES) / 4, MAX_COMMAND_BYTES),
     replyBytes: between(2 * LEAST_COMMAND_BYTES, leftBytes / 4, MAX_REPLY_BYTES),
   };
+}
+
+/** @param spareBytes what the buffers leave. Larger memtables mean fewer compactions. */
+function rocksBudget(spareBytes: number, countedBufferBytes: number): MemoryBudget["rocks"] {
+  const writeBufferBytes = between(countedBufferBytes, 0.4 * spareBytes, MAX_ROCKS_BUFFER_BYTES);
+  const extraBytes = 2 * writeBufferBytes - WRITE_BUFFERS * countedBufferBytes + STORE_THREAD_BYTES;
+  return { writeBufferBytes, indexBytes: between(0, spareBytes - extraBytes, Number.MAX_SAFE_INTEGER) };
 }
 
 function between(least: number, value: number, most: number): number {

@@ -32,6 +32,6 @@ export function findLimits(chosen: ChosenLimits, place: Place, log: Logger): Nod
       "cacheBytes is more than the memory limit allows: the node may be killed; raise the limit, or choose a smaller cache",
     );
   }
-  log.info({ memoryLimit, ...memory, openFileLimit: place.openFiles }, "limits of this place");
+  log.info({ memoryLimit, ...memory, openFileLimit: place.openFiles }, "resource limits");
   return { openFileLimit: place.openFiles, openFiles: openFileBudget(place.openFiles), memoryLimit, memory };
 }

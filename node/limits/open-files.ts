@@ -10,7 +10,7 @@ export interface OpenFileBudget {
   /**
    * Files of the database. Its option `maxOpenFiles` is another number: LevelDB 1.20 maps its first thousand tables and closes
    * their files, keeps a fifth of the limit open for others, and opens those beyond anew for each read. What it leaves of
-   * that fifth holds its newest files open (engine/held-files.ts).
+   * that fifth holds its newest files open (engine/leveldb/held-files.ts).
    */
   readonly database: number;
   /** Files of the binlog: the one that is written, and those that recovery and followers read. */

@@ -32,6 +32,8 @@ export const RAISE = -1;
 export const RAISE_FOR_ARGUMENT = -2;
 /** Less the address of one of Lua's own functions, which goes on with the same arguments. */
 export const DELEGATE = -0x10000;
+/** The script pauses, and then the host function is called again with the same stack. Only under `callPausable`. */
+export const PAUSE_AND_REPEAT = 0x4000_0000;
 
 export const PAGE_BYTES = 64 * 1024;
 /** The binary's constants and its stack of 4 MiB, of which only what is used takes memory, and a first heap. */
@@ -134,7 +136,10 @@ class Patcher {
     const message = [state, op.constant(-1), op.constant(0), this.#callExport("lua_tolstring")];
     const argument = [op.constant(RAISE_FOR_ARGUMENT), answer, op.subtract];
     return [
-      ...[state, this.#callHost("call"), op.setLocal(1)],
+      op.loop(
+        ...[state, this.#callHost("call"), op.setLocal(1)],
+        ...[answer, op.constant(PAUSE_AND_REPEAT), op.isAtLeast, op.when(this.#callHost("pause"), op.branch(1))],
+      ),
       whenAtLeast(0, answer),
       whenAtLeast(RAISE, state, this.#callExport("lua_error")),
       whenAtLeast(DELEGATE, state, ...argument, ...message, this.#callExport("luaL_argerror")),

@@ -5,7 +5,7 @@ import { Argv } from "../base/argv.ts";
 import { copyRange } from "../base/bytes.ts";
 import { formatDouble, type Protocol, ReplyWriter } from "../resp/reply.ts";
 import { untilZero } from "./arguments.ts";
-import { RAISE } from "./interpreter-module.ts";
+import { PAUSE_AND_REPEAT, RAISE } from "./interpreter-module.ts";
 import { TYPE } from "./lua-api.ts";
 import type { HostFunction, LuaMachine, Supervisor } from "./machine.ts";
 import { pushErrorTable, pushReply } from "./reply-to-lua.ts";
@@ -15,8 +15,11 @@ export type ScriptLogLevel = (typeof LOG_LEVELS)[number];
 
 /** What a running script reaches of the node. Whatever a method throws ends the script, and Lua cannot catch it. */
 export interface ScriptWorld extends Supervisor {
-  /** Runs a command and writes one reply. `argv` stays valid, and may be changed. */
-  call(argv: Argv, reply: ReplyWriter): void;
+  /**
+   * Runs a command and writes one reply. `argv` stays valid, and may be changed. False, without a reply: the script must
+   * pause and then make the same call again.
+   */
+  call(argv: Argv, reply: ReplyWriter): boolean | void;
   /** Whether the script's client may run the command; undefined where there is no such command. */
   mayCall(argv: Argv): boolean | undefined;
   log(level: ScriptLogLevel, message: string): void;
@@ -50,11 +53,8 @@ export class RedisLibrary {
   fields(): Record<string, HostFunction | string | number> {
     return {
       ...this.commonFields(),
-      call: (lua) => (this.#call(lua) ? 1 : RAISE),
-      pcall: (lua) => {
-        this.#call(lua);
-        return 1;
-      },
+      call: (lua) => this.#call(lua, RAISE),
+      pcall: (lua) => this.#call(lua, 1),
       setresp: (lua) => this.#setProtocol(lua),
       acl_check_cmd: (lua) => this.#checkCommand(lua),
       sha1hex,
@@ -65,10 +65,10 @@ export class RedisLibrary {
     };
   }
 
-  /** Pushes the reply. False if that is an error. */
-  #call(lua: LuaMachine): boolean {
+  /** Pushes the reply, and gives the host function's answer, which is `onError` if the reply is an error. */
+  #call(lua: LuaMachine, onError: number): number {
     const argv = readCommand(lua);
-    if (argv === undefined) return false;
+    if (argv === undefined) return onError;
     // Asked before the command, so that a script whose one slow command is its last need not begin again.
     if (lua.supervisor.wantsPause()) lua.askSoon();
     scratch.reply ??= new ReplyWriter();
@@ -77,9 +77,9 @@ export class RedisLibrary {
     reply.rewind(0);
     reply.begin();
     try {
-      this.world.call(argv, reply);
+      if (this.world.call(argv, reply) === false) return PAUSE_AND_REPEAT;
       pushReply(lua, reply.buf, 0);
-      return reply.buf[0] !== ERROR_REPLY;
+      return reply.buf[0] === ERROR_REPLY ? onError : 1;
     } finally {
       reply.clear();
     }

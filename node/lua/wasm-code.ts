@@ -36,6 +36,9 @@ export const op = {
   callIndirect: (type: number): Bytes => [0x11, ...unsigned(type), 0],
   loadByte: (offset: number): Bytes => [0x2d, 0, offset],
   when: (...body: Bytes[]): Bytes => [0x04, NO_RESULT, ...body.flat(), END],
+  loop: (...body: Bytes[]): Bytes => [LOOP, NO_RESULT, ...body.flat(), END],
+  /** To the block or loop that lies so many levels further out. */
+  branch: (depth: number): Bytes => [0x0c, depth],
   /** Runs `body`, and goes on behind it if that throws the tag. */
   catching: (tag: number, ...body: Bytes[]): Bytes => [
     ...[0x02, NO_RESULT, 0x1f, NO_RESULT, 1, 0, tag, 0],

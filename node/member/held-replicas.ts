@@ -39,9 +39,9 @@ export class HeldReplicas {
     this.#missing = new Set(away.map(({ replica }) => replica));
     const [first] = away;
     if (first === undefined) return undefined;
-    const lacks = { follower: "is not in sync", leader: "is being applied", recovering: "has no role" }[first.role];
+    const lacks = { follower: "is not in sync", leader: "is replaying its log", recovering: "has no role" }[first.role];
     const { slot, table } = first;
-    return `${away.length} replicas that it held at its start: that of slot ${slot}, table ${table}, ${lacks} yet`;
+    return `${away.length} replicas to recover: the replica of slot ${slot}, table ${table}, ${lacks}`;
   }
 
   /** Resolves when nothing is missing, or after `limitMs`; rejects with the signal's reason. */

@@ -1,7 +1,7 @@
 /** What a node wants of its topology while it starts. */
 
 import type { HashKey } from "../base/hash.ts";
-import type { TableId } from "../meta/ids.ts";
+import type { NodeId, TableId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 
@@ -22,4 +22,15 @@ export function hashKeyOf(topology: Topology | undefined, table: TableId): HashK
   const seed = topology?.tables.get(table)?.hashSeed;
   if (seed === undefined) return undefined;
   return { k0: Number.parseInt(seed.slice(0, 8), 16) | 0, k1: Number.parseInt(seed.slice(8), 16) | 0 };
+}
+
+/** Whether some slot has no replica but the one on this node. Replicas that are still being copied do not count. */
+export function holdsOnlyReplica(topology: Topology | undefined, self: NodeId): boolean {
+  return [...(topology?.assignments.values() ?? [])].some((slots) =>
+    slots.some(
+      ({ replicas }) =>
+        replicas.some(({ node }) => node === self) &&
+        replicas.every(({ node, isLearner }) => node === self || isLearner),
+    ),
+  );
 }

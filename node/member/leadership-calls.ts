@@ -72,7 +72,7 @@ export class LeadershipCalls implements ManagerPort {
       }
       const slots = reply.pending + reply.kept;
       if (slots > 0)
-        this.#logger.info({ slots }, "no other node can take some slots: they pause until this one is back");
+        this.#logger.info({ slots }, "some slots cannot be handed over, and are unavailable until this node is back");
     } catch (error) {
       this.#logger.warn({ reason: messageOf(error) }, "the node stops without handing its slots over");
     }

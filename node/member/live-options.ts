@@ -66,11 +66,11 @@ export class LiveOptions implements Service {
     if (text === undefined || text === this.#declared.get(name)) return;
     const fault = this.#deps.set([[nodeOptions[name].configName, text]]);
     if (fault !== undefined) {
-      this.#deps.log.warn({ option: name, value: text, fault }, "a declared option could not be taken over");
+      this.#deps.log.warn({ option: name, value: text, fault }, "could not apply an option from the cluster spec");
       return;
     }
     this.#declared.set(name, text);
-    this.#deps.log.info({ option: name, value: text }, "a declared option was taken over");
+    this.#deps.log.info({ option: name, value: text }, "applied an option from the cluster spec");
   }
 
   #read(name: LiveOption, declared: string): string | undefined {
@@ -78,7 +78,10 @@ export class LiveOptions implements Service {
     try {
       return configTextOf(name, { ...this.#started, ...readOptions({ [name]: nodeOptions[name] }, [layer]) });
     } catch (error) {
-      this.#deps.log.warn({ option: name, fault: messageOf(error) }, "a declared option is not understood: it stays");
+      this.#deps.log.warn(
+        { option: name, fault: messageOf(error) },
+        "an option in the cluster spec is invalid; keeping the current value",
+      );
       return undefined;
     }
   }

@@ -47,6 +47,7 @@ export interface ManagerAgentOptions extends ManagerLinkOptions, Omit<TopologyNo
   readonly nodeId: NodeId;
   /** The cluster that the data directory belongs to; undefined before the first registration. */
   readonly clusterId: ClusterId | undefined;
+  readonly machine?: string | undefined;
   readonly programVersion: string;
 }
 
@@ -60,6 +61,8 @@ export interface NodeReport {
   promises(kept: Topology | undefined): [NodeId, number][];
   /** What the manager plans and watches moves by. */
   moves?(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies">;
+  /** See HeartbeatRequest. */
+  suspects?(): Pick<HeartbeatRequest, "suspectReplicas">;
   /** Whether clients are served. */
   isReady(): boolean;
 }
@@ -194,7 +197,7 @@ export class ManagerAgent implements Service, TopologySource {
       this.#received = kept && this.#topology === kept && this.#displaced.length === 0 ? kept : undefined;
     } catch (error) {
       // The managers have it; only a start without any of them needs the file.
-      this.#deps.logger.error({ error }, "the persisted topology is not used");
+      this.#deps.logger.error({ error }, "ignoring the stored topology");
     }
     if (this.#topology !== undefined) {
       this.#link.learn(this.#topology.managers, undefined);
@@ -247,11 +250,13 @@ export class ManagerAgent implements Service, TopologySource {
       startId: this.#startId,
       knownEpoch: this.#topology?.epoch ?? 0,
       sequence: ++this.#sequence,
+      machine: this.#options.machine,
       isReady: report.isReady(),
       isFull,
       positions,
       load: report.load(),
       ...report.moves?.(isFull),
+      ...report.suspects?.(),
       peers: [...report.peers()],
       keptEpoch: kept?.epoch ?? 0,
       promises: report.promises(kept),
@@ -328,10 +333,7 @@ export class ManagerAgent implements Service, TopologySource {
     const body: TellTopologyRequest = { topology: encodeTopology(topology) };
     try {
       const { epoch } = await this.ask("POST", "/v1/topology", { schema: tellTopologyReplySchema, body });
-      this.#deps.logger.info(
-        { told: topology.epoch, epoch },
-        "the managers did not know this node's topology: told it",
-      );
+      this.#deps.logger.info({ told: topology.epoch, epoch }, "sent this node's newer topology to the managers");
     } catch (error) {
       // One of 0.1.0 or older cannot be told.
       throw codeOf(error) === "MethodNotAllowed" ? refusal : error;
@@ -344,14 +346,14 @@ export class ManagerAgent implements Service, TopologySource {
     const known = this.#topology;
     const base = this.#received;
     if (reply.kind === "delta" && base === undefined) {
-      throw new OperatingError("BadTopology", "a manager sent what changed, and the whole is not known");
+      throw new OperatingError("BadTopology", "a manager sent a topology delta, but this node has no base topology");
     }
     const decoded = reply.kind === "whole" ? decodeTopology(reply.topology) : applyDelta(base as Topology, reply.delta);
     const fault = decoded.ok
-      ? decoded.value.clusterId !== this.#clusterId && `it is of cluster ${decoded.value.clusterId}`
+      ? decoded.value.clusterId !== this.#clusterId && `it belongs to cluster ${decoded.value.clusterId}`
       : `${decoded.path}: ${decoded.message}`;
     if (!decoded.ok || fault !== false) {
-      throw new OperatingError("BadTopology", `a manager's topology is refused: ${fault}`);
+      throw new OperatingError("BadTopology", `rejected a manager's topology: ${fault}`);
     }
     if (decoded.value.epoch < (known?.epoch ?? 0)) return;
     if (this.#isRetiredIn(decoded.value)) {
@@ -369,7 +371,7 @@ export class ManagerAgent implements Service, TopologySource {
   #noteDisplaced(topology: Topology): void {
     const displaced = listDisplaced(topology);
     if (displaced.length > this.#displaced.length) {
-      const text = "tables here have ids that other tables have now: their data stay, and are not served";
+      const text = "the ids of local tables now belong to other tables; their data is kept but not served";
       this.#deps.logger.error({ displaced }, `${text} (docs/operations/restore.md)`);
     }
     this.#displaced = displaced;
@@ -408,6 +410,7 @@ export class ManagerAgent implements Service, TopologySource {
       announceHost: options.announceHost,
       announcePort: options.announcePort,
       zone: options.zone,
+      machine: options.machine,
       programVersion: options.programVersion,
       maxFeatureLevel: MAX_FEATURE_LEVEL,
       knownEpoch: this.#topology?.epoch ?? 0,
@@ -461,7 +464,7 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   #retiredText(): string {
-    return `node id ${this.#options.nodeId} was retired by its cluster: its data are to be set aside, and it joins as a new node`;
+    return `node id ${this.#options.nodeId} was retired by its cluster: its data will be quarantined, and it will join as a new node`;
   }
 
   #fail(code: string, message: string): void {

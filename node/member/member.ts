@@ -6,6 +6,7 @@
 import { type Clock, delay } from "../base/clock.ts";
 import { SecretFile, type SecretSource } from "../base/cluster-secret.ts";
 import { OperatingError } from "../base/errors.ts";
+import { HttpClient } from "../base/http-client.ts";
 import { InnerTls } from "../base/inner-tls.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
@@ -14,10 +15,13 @@ import type { Calls } from "../calls/calls.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
+import { makeEngineReport } from "../meta/engine-report.ts";
 import type { ClusterId, NodeId } from "../meta/ids.ts";
+import type { StorageReport } from "../meta/storage-engine.ts";
 import type { Topology, TopologyNode } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { NodeOptions } from "../options/node-options.ts";
+import { createStallProbe } from "../peers/busy-peers.ts";
 import { HeldReplicas } from "./held-replicas.ts";
 import { topologyOf } from "./known-topology.ts";
 import { LeadershipCalls } from "./leadership-calls.ts";
@@ -26,6 +30,7 @@ import { ManagerAgent } from "./manager-agent.ts";
 import { NodeReporter } from "./node-report.ts";
 import { Peering } from "./peering.ts";
 import { readTopologyFile } from "./topology-file.ts";
+import { VerifyAgent } from "./verify/verify-agent.ts";
 
 /** How long clients wait at a start for the replicas that the node held to get their roles. */
 const ROLES_WAIT_MS = 10_000;
@@ -62,6 +67,8 @@ export interface MemberHost {
   readonly plane: () => DataPlane | undefined;
   readonly server: () => ClientServer | undefined;
   readonly diskBytes: () => number;
+  /** Undefined until the database is open. */
+  readonly storage: () => StorageReport | undefined;
   readonly hasFailed: () => boolean;
   readonly fatal: (error: unknown) => void;
 }
@@ -84,7 +91,7 @@ export class Member {
     if (this.#options.passwordFile !== "") {
       throw new OperatingError(
         "InvalidOption",
-        "--password-file goes without --managers: tables have their passwords from these",
+        "--password-file works only without --managers: in a cluster, the managers supply the tables' passwords",
       );
     }
     const secret = new SecretFile(this.#options.secretFile, { clock: this.#node.clock, logger: this.#node.log });
@@ -113,7 +120,7 @@ export class Member {
     const [scheme, when] = innerTlsDir === "" ? ["http://", "without"] : ["https://", "with"];
     const wrong = managers.find((url) => !url.startsWith(scheme));
     if (wrong !== undefined) {
-      const text = `--managers ${wrong}: ${when} --inner-tls-dir managers are called by ${scheme}`;
+      const text = `--managers ${wrong}: ${when} --inner-tls-dir, manager URLs must start with ${scheme}`;
       throw new OperatingError("InvalidOption", text);
     }
     if (innerTlsDir === "") return undefined;
@@ -143,11 +150,13 @@ export class Member {
         random: Math.random,
         source: agent,
         host: plane.replicas,
+        syncMark: plane.syncMark,
         manager,
         calls,
         onLostWrites: ({ table, slot }, count, path) =>
-          this.#node.log.warn({ table, slot, count, path }, "writes that the new leader does not have were set aside"),
+          this.#node.log.warn({ table, slot, count, path }, "saved lost writes that the new leader does not have"),
         tls,
+        probeStall: createStallProbe(new HttpClient(this.#node.clock)),
       },
     );
     this.#peering = peering;
@@ -163,10 +172,11 @@ export class Member {
     await this.#node.run(calls);
     await this.#node.run({ start: async () => {}, stop: async () => this.#node.showPeering(false) });
     await this.#node.run(peering);
+    await this.#node.run(new VerifyAgent(agent, plane.replicas, this.#node.clock));
     const roles = Promise.race([peering.settled(), delay(this.#node.clock, ROLES_WAIT_MS)]);
     const greeted = peering.greeted();
     await this.#node.wait.until("the replicas to get their roles", roles);
-    await this.#node.wait.until("its peers to tell what their clients listen to", greeted);
+    await this.#node.wait.until("its peers to report their clients' subscriptions", greeted);
     await this.#node.run(server);
     await this.#node.run({
       start: async () => {},
@@ -200,6 +210,7 @@ export class Member {
         announceHost,
         announcePort,
         zone,
+        machine: this.#options.machine || undefined,
         programVersion: this.#node.programVersion,
       },
       {
@@ -213,6 +224,7 @@ export class Member {
           featureLevel: () => agent.current()?.featureLevel ?? 1,
           isReady: () => this.#node.wait.isDone,
           diskBytes: this.#node.diskBytes,
+          storage: () => makeEngineReport(this.#node.storage(), this.#options.engine),
           busyMs: () => performance.eventLoopUtilization().active,
         }),
         onJoined: async (cluster) => {

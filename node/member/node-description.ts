@@ -1,6 +1,7 @@
 /** How a node is named and reached by others: what it tells the managers, its peers and smart clients. */
 
 import { hostname } from "node:os";
+import { isWildcard } from "../base/host-port.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { TopologyNode } from "../meta/topology.ts";
 import type { NodeOptions } from "../options/node-options.ts";
@@ -29,5 +30,5 @@ export function nameOf(options: NodeOptions): string {
 /** An address that is listened on is what others can reach; a wildcard is none. */
 function announcedHost({ announceHost, host }: NodeOptions): string {
   if (announceHost !== "") return announceHost;
-  return ["0.0.0.0", "::", ""].includes(host) ? hostname() : host;
+  return isWildcard(host) ? hostname() : host;
 }

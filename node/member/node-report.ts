@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { measureMemory } from "../base/process-memory.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
+import type { EngineReport } from "../meta/engine-report.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import {
   type HeartbeatRequest,
@@ -42,6 +43,7 @@ export interface ReportSources {
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
   readonly diskBytes: () => number;
+  readonly storage?: () => EngineReport;
   /** For how long the thread has worked since its start; absent where nobody measures that. */
   readonly busyMs?: () => number;
 }
@@ -102,6 +104,11 @@ export class NodeReporter implements NodeReport {
     return this.#sources.peering()?.replication.granter.promises(kept) ?? [];
   }
 
+  suspects(): Pick<HeartbeatRequest, "suspectReplicas"> {
+    const suspectReplicas = this.#sources.peering()?.replication.suspects.list() ?? [];
+    return suspectReplicas.length > 0 ? { suspectReplicas } : {};
+  }
+
   moves(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies"> {
     const { plane, peering, clock, featureLevel } = this.#sources;
     if (featureLevel() < FAILOVER_LEVEL) return {};
@@ -132,6 +139,8 @@ export class NodeReporter implements NodeReport {
       memoryBytes: measureMemory().rss,
       diskBytes: this.#sources.diskBytes(),
       roomBytes: data?.room.roomBytes,
+      disk: data?.room.health.report,
+      storage: this.#sources.storage?.(),
       tables: [...tables].map(([table, { keys, bytes }]) => [table, keys, bytes]),
       thread: busyMs && this.#thread.report({ nowMs: clock.monotonicMs(), busyMs: busyMs() }, rates),
       lostWrites: this.#lostWrites(data?.lostEntryCount ?? 0),

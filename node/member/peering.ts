@@ -12,6 +12,7 @@ import type { TlsSource } from "../base/tls-credentials.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { DEFAULT_DETECTION_MS, RENEW_MS } from "../meta/lease-rules.ts";
+import { BusyPeers, type StallProbe } from "../peers/busy-peers.ts";
 import type { PeerLink, PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
 import { createPeerSecret } from "../peers/peer-secret.ts";
@@ -39,6 +40,8 @@ export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles"> {
   readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "followerReads" | "bus" | "noteRoles">;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
+  /** Without it, a silent peer never counts as busy. */
+  readonly probeStall?: StallProbe;
 }
 
 export class Peering implements Service {
@@ -61,7 +64,14 @@ export class Peering implements Service {
     const { follower, grants } = this.replication;
     deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.heardMs(node) });
     const secret = createPeerSecret(options.secret);
-    const shared = { clock, logger, secret, tls: deps.tls };
+    const probe = deps.probeStall ?? (async () => 0);
+    const { explainsSilence, isBusy } = new BusyPeers({
+      clock,
+      probe,
+      findNode: (id) => source.current()?.nodes.get(id),
+    });
+    held.isBusy = isBusy;
+    const shared = { clock, logger, secret, tls: deps.tls, explainsSilence };
     const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };
     this.#pool = new PeerPool(linkOptions, {
       ...shared,

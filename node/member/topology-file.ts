@@ -1,6 +1,6 @@
 /**
  * The last topology in the data directory (`topology.json`, docs/formats/metadata.md): a node that starts while all
- * managers are away serves by it. Written to a temporary file, synced and renamed, so it is whole or the one before.
+ * managers are down serves with it. Written to a temporary file, synced and renamed, so it is whole or the one before.
  */
 
 import { readFile } from "node:fs/promises";
@@ -32,7 +32,10 @@ export async function readTopologyFile(
   const decoded = decodeTopology(data);
   if (!decoded.ok) throw badFile(path, `${decoded.path}: ${decoded.message}`);
   if (clusterId !== undefined && decoded.value.clusterId !== clusterId) {
-    throw badFile(path, `it is of cluster ${decoded.value.clusterId}, the data directory is of ${clusterId}`);
+    throw badFile(
+      path,
+      `it belongs to cluster ${decoded.value.clusterId}, but the data directory belongs to ${clusterId}`,
+    );
   }
   return decoded.value;
 }

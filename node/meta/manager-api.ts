@@ -5,6 +5,9 @@
  */
 
 import { z } from "zod";
+import { diskReportSchema } from "./disk-report.ts";
+import { engineReportSchema } from "./engine-report.ts";
+import { machineSchema, machineZonesSchema, replicaSpreadSchema } from "./machines-api.ts";
 import {
   clusterPlacementSchema,
   copyReportSchema,
@@ -59,6 +62,8 @@ export const registerRequestSchema = z.object({
   /** New at every process start. */
   startId: startIdSchema,
   ...topologyNodeSchema.omit({ id: true, state: true }).shape,
+  /** The machine that it runs on; absent if it was not given one. */
+  machine: machineSchema.optional(),
   /** Version of the program. */
   programVersion: z.string().max(64),
   maxFeatureLevel: z.int().min(1),
@@ -95,6 +100,8 @@ const nodeLoadSchema = z.object({
   diskBytes: countSchema,
   /** What its disk takes before writes are refused; absent: not known. */
   roomBytes: countSchema.optional(),
+  disk: diskReportSchema.optional(),
+  storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
   /** How busy its one thread was in the last minute, and the table that has more than half of its commands now. */
@@ -124,6 +131,8 @@ export const heartbeatRequestSchema = z.object({
   knownEpoch: countSchema,
   /** Counts the heartbeats of this start, so that a late one is not taken. Absent from 0.1.0. */
   sequence: countSchema.optional(),
+  /** As in the registration. */
+  machine: machineSchema.optional(),
   /** Whether clients are served (recovered, a topology known). */
   isReady: z.boolean(),
   /** `positions` are all, not only those that changed. */
@@ -142,6 +151,8 @@ export const heartbeatRequestSchema = z.object({
     .array(z.tuple([nodeIdSchema, countSchema]))
     .max(MAX_NODES)
     .optional(),
+  /** Replicas that may have lost acknowledged entries when the machine went down, and have not caught up since. */
+  suspectReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
   /** Of all slots that it leads and that have data or load. Sent with every full report, and every few seconds. */
   slotLoads: z.array(slotLoadSchema).max(MAX_POSITIONS).optional(),
   /** The copies that it is taking, or has failed to take. */
@@ -199,6 +210,8 @@ export const clusterSpecSchema = z.object({
   failover: z.object({ mode: z.enum(["Automatic", "Manual"]), detectionSeconds: z.int().min(1).max(300) }).optional(),
   /** Absent: DEFAULT_PLACEMENT. */
   placement: clusterPlacementSchema.optional(),
+  /** Absent: none is known. Placement uses them from feature level 3 on. */
+  machineZones: machineZonesSchema.optional(),
 });
 export type ClusterSpec = z.infer<typeof clusterSpecSchema>;
 
@@ -296,6 +309,9 @@ export type LeadPause = z.infer<typeof leadPauseSchema>;
 
 export const nodeReplySchema = z.object({
   ...topologyNodeSchema.shape,
+  /** The machine that it last reported, and the zone of that machine; each absent if unknown. */
+  machine: machineSchema.optional(),
+  machineZone: z.string().optional(),
   programVersion: z.string(),
   /** Heard of within the last few heartbeats. */
   isAlive: z.boolean(),
@@ -305,6 +321,8 @@ export const nodeReplySchema = z.object({
   leads: countSchema,
   replicas: countSchema,
   load: nodeLoadSchema.nullable(),
+  /** Its storage engine. Absent until this manager has heard the node, and while an empty database has none. */
+  engine: z.string().max(32).optional(),
   /** Of the cluster's secrets that it accepts, the one in use first; absent: it did not say. */
   secretIds: secretIdsSchema.optional(),
   /** What it says of its peers. */
@@ -329,6 +347,10 @@ export type NodeReply = z.infer<typeof nodeReplySchema>;
 const incidentSchema = z.object({ kind: z.string(), atMs: countSchema, text: z.string() });
 export type Incident = z.infer<typeof incidentSchema>;
 
+/** `reason` is `DiskFull`, `DiskWriteFailed`, `DataDamaged` or `PeerUnreachable`, and later versions may add others. */
+const writeFaultSchema = z.object({ reason: z.string(), text: z.string() });
+export type WriteFault = z.infer<typeof writeFaultSchema>;
+
 export const statusReplySchema = z.object({
   clusterId: clusterIdSchema,
   epoch: countSchema,
@@ -350,11 +372,15 @@ export const statusReplySchema = z.object({
   failoverObstacles: z.array(z.string()).optional(),
   /** Absent at feature level 1, where nothing moves, and while the manager is settling. */
   moves: moveSummarySchema.optional(),
+  /** Absent while no node reports a machine. */
+  spread: replicaSpreadSchema.optional(),
   /** The latest of the last hour. */
   incidents: z.array(incidentSchema).optional(),
   /** Why the metadata store takes no writes; absent while it does. */
   storeFault: z.string().optional(),
-  /** All expected nodes are ready and have taken over what is wanted of them, and every table is ready. */
+  /** Why writes fail although their slots have a leader; absent while none do. These are among the notes, too. */
+  writeFaults: z.array(writeFaultSchema).optional(),
+  /** All expected nodes are ready and have applied the desired state, every table is ready, and there is no write fault. */
   isReady: z.boolean(),
   notes: z.array(z.string()),
   ...settlingSchema,

@@ -4,7 +4,7 @@
  * The highest feature level that this program knows: forms of log entries, metadata and messages. The one place that says it.
  * The cluster's own level rises to it once every process knows it (operator/manager/level-raiser.ts).
  */
-export const MAX_FEATURE_LEVEL = 2;
+export const MAX_FEATURE_LEVEL = 3;
 
 /** The level that brought leases, failover, hand-overs, `minInSyncReplicas` and version 2 of the assignment. */
 export const FAILOVER_LEVEL = 2;
@@ -13,7 +13,17 @@ export const FAILOVER_LEVEL = 2;
 export const NEW_COMMANDS_LEVEL = 2;
 
 /** The release that first knew each level. */
-const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = { 1: "0.1.0", 2: "0.2.0" };
+const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = { 1: "0.1.0", 2: "0.2.0", 3: "0.3.0" };
+
+/** The oldest release that can run a cluster at this level. Undefined for a level that this program does not know. */
+export function releaseOfLevel(level: number): string | undefined {
+  return RELEASE_OF_LEVEL[level];
+}
+
+/** Tells a user which versions a cluster at this level can no longer be rolled back to. */
+export function rollbackLimitText(level: number): string {
+  return `no way back to a version before ${releaseOfLevel(level) ?? `the one that introduced level ${level}`}`;
+}
 
 /** A node of an older release may still be in the cluster, and would not know the command. */
 export function levelTooLowText(command: string, level: number): string {

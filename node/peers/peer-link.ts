@@ -10,6 +10,7 @@
  *    cannot ask for more. A dialer always reads, or both would wait for each other for ever.
  * 5. A link is alive while bytes come, while a full socket takes more, and while this side chooses not to read.
  *    An acceptor that does not read sends pongs unasked. A long message gives the peer more time to be silent in.
+ * 6. Silence does not count while the peer reports that its main thread is blocked (busy-peers.ts).
  */
 
 import type { Socket } from "node:net";
@@ -69,12 +70,18 @@ export interface PeerLinkOptions {
   readonly clock: Clock;
   /** Calls `run` once, at the end of this turn and after its append: when answers may leave the node. */
   readonly atTurnEnd: (run: () => void) => void;
+  readonly explainsSilence?: ExplainsSilence | undefined;
 }
+
+/** Resolves to true if the peer is alive and only too busy to answer. Never rejects. */
+export type ExplainsSilence = (peer: NodeId, silentMs: number) => Promise<boolean>;
 
 /** How long a closed link may take to write its last words (why it refused), ms. */
 const FAREWELL_MS = 1000;
 /** A message of this size gives the peer one more interval to be silent in: it may execute it in one turn. */
 const BYTES_AN_INTERVAL = 16 * 1024 * 1024;
+/** From this many silent intervals on, the link asks once per interval whether the peer is busy. */
+const PROBE_FROM_INTERVALS = 2;
 const MARKS_FROM_VERSION = 4;
 
 /** The messages that links handle themselves, at either side. */
@@ -107,6 +114,8 @@ export class PeerLink {
   #wasBulkFull = false;
   #hasHeard = false;
   #silentIntervals = 0;
+  /** Those of them in which the peer was busy. */
+  #excusedIntervals = 0;
   /** Intervals of silence that are allowed beyond the limit, for long messages; one less with each that was not silent. */
   #extraIntervals = 0;
   /** The system's buffer was full: what it takes next, the peer has taken before. */
@@ -182,7 +191,7 @@ export class PeerLink {
     socket.on("drain", () => this.#drained());
     socket.on("error", (error) => this.close(messageOf(error)));
     socket.on("close", () => this.close("the peer closed the connection"));
-    this.#handshakeTimer = clock.after(limits.handshakeMs, () => this.close("the handshake took too long"));
+    this.#handshakeTimer = clock.after(limits.handshakeMs, () => this.close("the handshake timed out"));
     this.#take(handshake.start());
   }
 
@@ -325,17 +334,26 @@ export class PeerLink {
     const isNotListening = this.#reader.isPaused && (this.role === "dialer" || this.hasRoom);
     if (this.#hasHeard || isNotListening) {
       this.#silentIntervals = 0;
+      this.#excusedIntervals = 0;
       if (this.queuedBytes < BYTES_AN_INTERVAL && this.#extraIntervals > 0) this.#extraIntervals--;
     } else this.#silentIntervals++;
     this.#hasHeard = false;
     // A TLS socket waits for every write; one that is full for long is.
     if (this.#isTls) this.#isBlocked = this.#socket.writableNeedDrain;
-    if (this.#silentIntervals >= this.#options.limits.maxSilentIntervals + this.#extraIntervals) {
+    const allowedIntervals = this.#options.limits.maxSilentIntervals + this.#extraIntervals + this.#excusedIntervals;
+    if (this.#silentIntervals >= allowedIntervals) {
       this.#socket.destroy();
       this.close("the peer is silent");
       return;
     }
+    if (this.#silentIntervals >= PROBE_FROM_INTERVALS) void this.#excuseIfBusy();
     if (this.role === "dialer") this.sendUrgent("ping", 0, {});
     else if (isNotListening) this.sendUrgent("pong", 0, {});
+  }
+
+  async #excuseIfBusy(): Promise<void> {
+    const { explainsSilence, limits } = this.#options;
+    const isBusy = await explainsSilence?.(this.#peer as NodeId, this.#silentIntervals * limits.pingIntervalMs);
+    if (isBusy) this.#excusedIntervals = this.#silentIntervals;
   }
 }

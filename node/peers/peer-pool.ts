@@ -21,6 +21,7 @@ import { DialerHandshake } from "./core/handshake.ts";
 import { InboundTable } from "./inbound-table.ts";
 import {
   DEFAULT_LINK_LIMITS,
+  type ExplainsSilence,
   type OwnMessage,
   PeerLink,
   type PeerLinkEvents,
@@ -54,6 +55,7 @@ export interface PeerPoolDeps {
   readonly listeners: readonly PeerLinkEvents[];
   /** What peers are shown and known by, each by the host that was dialled; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
+  readonly explainsSilence?: ExplainsSilence | undefined;
 }
 
 /** How one node is reached, for the readiness of this one and for people. */
@@ -108,7 +110,7 @@ export class PeerPool implements Service {
 
   async stop(): Promise<void> {
     this.#isRunning = false;
-    for (const peer of this.#peers.values()) this.#hangUp(peer, "this node stops");
+    for (const peer of this.#peers.values()) this.#hangUp(peer, "this node is shutting down");
   }
 
   /** Dials the nodes of a new topology and hangs up on those that are gone or retired. */
@@ -189,7 +191,9 @@ export class PeerPool implements Service {
       socket.destroy();
       this.#failed(peer, reason);
     };
-    peer.timer = clock.after(this.#options.connectMs ?? DEFAULT_CONNECT_MS, () => fail("connecting took too long"));
+    peer.timer = clock.after(this.#options.connectMs ?? DEFAULT_CONNECT_MS, () =>
+      fail("the connection attempt timed out"),
+    );
     socket.on("error", (error) => fail(explainFailure(error)));
     socket.once(this.#deps.tls === undefined ? "connect" : "secureConnect", () => {
       if (peer.socket !== socket) return;
@@ -244,6 +248,7 @@ export class PeerPool implements Service {
       events,
       clock,
       atTurnEnd,
+      explainsSilence: this.#deps.explainsSilence,
     });
     peer.link = link;
     link.start();

@@ -1,6 +1,6 @@
 /**
  * The links that other nodes dial: accepts, proves, and keeps one for each node. With TLS the dialer must show a
- * certificate of the cluster's authority; one that does not is told why before anything it says is looked at.
+ * certificate of the cluster's CA; one that does not is told why before its messages are read.
  * A newer link of a node replaces its older one: the dialer has only one, so the old one is half-open.
  * Limits: links that have not proved themselves and links in all; beyond them a dialer is turned away.
  */
@@ -8,6 +8,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import { hostPort, socketAddress } from "../base/host-port.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { TlsAcceptor } from "../base/tls-acceptor.ts";
@@ -18,6 +19,7 @@ import { AcceptorHandshake } from "./core/handshake.ts";
 import { InboundTable } from "./inbound-table.ts";
 import {
   DEFAULT_LINK_LIMITS,
+  type ExplainsSilence,
   type OwnMessage,
   PeerLink,
   type PeerLinkEvents,
@@ -45,6 +47,7 @@ export interface PeerServerDeps {
   readonly listeners: readonly PeerLinkEvents[];
   /** What dialers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
+  readonly explainsSilence?: ExplainsSilence | undefined;
 }
 
 /** Four times the largest cluster: each node dials once, and may do so anew before its old link is noticed dead. */
@@ -88,7 +91,7 @@ export class PeerServer implements Service {
       tls &&
       new TlsAcceptor(tls, {
         onSecure: (socket, refusal) => this.#greet(socket, refusal?.text),
-        onFailed: (from, reason) => logger.warn({ from, reason }, "a dialer was turned away"),
+        onFailed: (from, reason) => logger.warn({ from, reason }, "refused a peer connection"),
       });
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     server.once("error", reject);
@@ -100,7 +103,7 @@ export class PeerServer implements Service {
       const why = codeOf(cause) === "EADDRINUSE" ? "another process uses it" : messageOf(cause);
       throw new OperatingError(
         "PeerPortUnavailable",
-        `cannot listen for peers on ${host}:${port}: ${why}; stop the other process or choose another peer port`,
+        `cannot listen for peers on ${hostPort(host, port)}: ${why}; stop the other process or choose another peer port`,
         { data: { host, port }, cause },
       );
     }
@@ -111,7 +114,7 @@ export class PeerServer implements Service {
     const server = this.#server;
     this.#server = undefined;
     this.#acceptor?.close();
-    for (const link of [...this.#links]) link.close("this node stops");
+    for (const link of [...this.#links]) link.close("this node is shutting down");
     if (server === undefined) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     server.close(() => resolve());
@@ -150,7 +153,7 @@ export class PeerServer implements Service {
       refuseAll,
       badCertificate,
     });
-    const from = `${socket.remoteAddress}:${socket.remotePort}`;
+    const from = socketAddress(socket.remoteAddress, socket.remotePort);
     const link = new PeerLink({
       role: "acceptor",
       socket,
@@ -159,6 +162,7 @@ export class PeerServer implements Service {
       limits,
       clock,
       atTurnEnd,
+      explainsSilence: this.#deps.explainsSilence,
       events: this.#eventsOf(from),
     });
     this.#links.add(link);
@@ -181,7 +185,7 @@ export class PeerServer implements Service {
       onClose: (link, reason) => {
         this.#links.delete(link);
         if (link.peer === undefined) {
-          logger.warn({ from, reason }, "a dialer was turned away");
+          logger.warn({ from, reason }, "refused a peer connection");
           return;
         }
         if (this.#byNode.get(link.peer) === link) this.#byNode.delete(link.peer);

@@ -14,23 +14,19 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Clock, delay } from "../base/clock.ts";
-import { wasLeftByCrash } from "../engine/data-directory.ts";
-import {
-  type DamagedFile,
-  findShortTable,
-  type LevelTable,
-  listLevelTables,
-  readTable,
-} from "../engine/level-tables.ts";
+import type { DamagedFile } from "../base/level-files/checksum.ts";
+import { findShortTable, type LevelTable, listLevelTables } from "../base/level-files/level-tables.ts";
+import { readTable } from "../base/level-files/table-blocks.ts";
+import { identityOf, wasLeftByCrash } from "../engine/data-directory.ts";
 
 const NOTE = "crash-check";
 /** From so many ends in a row on the files are read first. */
 const SUSPICIOUS_ENDS = 3;
 /** No longer than this: whoever supervises the process may end one that is not ready. */
 const FIRST_READ_MS = 20_000;
-const PART_BYTES = 1024 * 1024;
+const PART_BYTES = 256 * 1024;
 /** Between two parts beside the node's work: 32 MiB a second, an hour for 100 GB. */
-const PAUSE_MS = 32;
+const PAUSE_MS = 8;
 /** The note is written each time that so many tables were read. */
 const NOTE_EVERY = 16;
 
@@ -51,7 +47,8 @@ export class CrashCheck {
     const [ends = 0, readUpTo = 0, wasRefused = 0] = readNumbers(this.#notePath);
     this.#wasRefused = wasRefused === 1;
     this.#ends = ends + 1;
-    this.#all = listLevelTables(join(directory, "database"));
+    // RocksDB maps no files, and reports what it cannot read.
+    this.#all = identityOf(directory)?.engine === "RocksDB" ? [] : listLevelTables(join(directory, "database"));
     const behind = this.#all.filter(({ number }) => number > readUpTo);
     this.#readUpTo = readUpTo;
     this.#unread = behind;

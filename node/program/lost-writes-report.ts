@@ -79,7 +79,7 @@ function findFiles(path: string, files: FileSystem): string[] {
 function explain(path: string, error: unknown): string {
   if (error instanceof OperatingError) return error.message;
   if (codeOf(error) !== "ENOENT") return `${path}: ${messageOf(error)}`;
-  return `${path}: does not exist; a node makes <data directory>/lost-writes when it first sets writes aside`;
+  return `${path}: does not exist; a node creates <data directory>/lost-writes when it first saves lost writes`;
 }
 
 function reportFile(path: string, files: FileSystem, report: LostWritesReport): void {
@@ -108,7 +108,7 @@ function readBody(file: LogFile, where: { path: string; offset: number; sizeByte
   if (RECORD_HEADER_BYTES + length > leftBytes) throw torn(path, offset, leftBytes);
   const body = Buffer.alloc(length);
   if (file.read(body, offset + RECORD_HEADER_BYTES) < length) throw torn(path, offset, leftBytes);
-  if (crc32(body, 0, length) !== head.readUInt32BE(4)) throw damaged(path, offset, "does not have its checksum");
+  if (crc32(body, 0, length) !== head.readUInt32BE(4)) throw damaged(path, offset, "has a wrong checksum");
   return body;
 }
 
@@ -123,7 +123,7 @@ function torn(path: string, offset: number, leftBytes: number): OperatingError {
 function damaged(path: string, offset: number, what: string): OperatingError {
   return new OperatingError(
     "LostWritesDamaged",
-    `${path}: damaged, or no file of lost writes: the record at offset ${offset} ${what}; nothing behind it can be read`,
+    `${path}: damaged, or no file of lost writes: the record at offset ${offset} ${what}; nothing after it can be read`,
   );
 }
 

@@ -40,7 +40,7 @@ function growthPercent(heapBytes: number, memoryBytes: number): number {
   return percent < 100 ? 0 : percent;
 }
 
-/** These are the threads of LevelDB, of file I/O, and of V8's collector and compiler. The HTTP thread must answer in time. */
+/** These are the threads of the storage engine, of file I/O, and of V8's collector and compiler. The HTTP thread must answer in time. */
 function lowerOtherThreads(): void {
   try {
     const priority = Math.min(NICEST, getPriority() + NICER_BY);

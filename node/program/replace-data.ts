@@ -1,6 +1,6 @@
 /**
  * A member whose data are damaged asks its managers to retire its id, as `pika retire --force` does: then what it holds is put
- * on other nodes, or back on this one once it has joined anew. Managers refuse where that would take the last copy of
+ * on other nodes, or back on this one once it has rejoined. Managers refuse where that would take the last copy of
  * a slot away: then the data stay in use, as far as they can be read.
  * The node must not run: managers wait until they have not heard from it for some seconds.
  */
@@ -52,8 +52,8 @@ export interface ReplaceDeps {
 /** Answers undefined once the managers have retired the node, or why they have not. */
 export async function askToBeReplaced(options: NodeOptions, deps: ReplaceDeps): Promise<string | undefined> {
   const identity = identityOf(options.dataDir);
-  if (options.managers.length === 0) return "it is no member of a cluster, so there is no other copy";
-  if (identity?.cluster === undefined) return "its data directory does not say who it is";
+  if (options.managers.length === 0) return "it does not belong to a cluster, so there is no other copy";
+  if (identity?.cluster === undefined) return "its data directory has no node or cluster id";
   const { clock, signal } = deps;
   const damage = deps.damage.slice(0, MAX_TEXT);
   const untilMs = clock.monotonicMs() + ASK_FOR_MS;

@@ -9,12 +9,13 @@
 import { AdminHttp } from "../base/admin-http.ts";
 import { delay, SystemClock } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import type { DamagedFile } from "../base/level-files/checksum.ts";
 import { createLogger, type Logger } from "../base/log.ts";
 import { Metrics } from "../base/metrics.ts";
 import { setAsideRetired } from "../engine/data-directory.ts";
-import type { DamagedFile } from "../engine/level-tables.ts";
 import { createNode } from "../node.ts";
 import type { NodeOptions } from "../options/node-options.ts";
+import { DAMAGE_FOUND } from "../storage/damage-watch.ts";
 import { CrashCheck } from "./crash-check.ts";
 import { askToBeReplaced, isDataFault } from "./replace-data.ts";
 
@@ -22,13 +23,14 @@ import { askToBeReplaced, isDataFault } from "./replace-data.ts";
 const STOP_LIMIT_MS = 45_000;
 /** Found by the look at the files: the node itself has not met it, and may go on. */
 const UNREADABLE = "FileUnreadable";
-const DAMAGE_TEXT = "a file of the database cannot be read whole: the disk fails, or the file was cut short";
+const DAMAGE_TEXT = "a database file cannot be read completely: the disk is failing, or the file is damaged";
 const clock = new SystemClock({ keepsAlive: true });
 
 export interface RunDeps {
   /** Aborts when the process is told to end. */
   readonly signal: AbortSignal;
   readonly programVersion: string;
+  readonly poolThreads?: number | undefined;
   /** How long the node may take to stop. */
   readonly stopLimitMs?: number;
 }
@@ -48,9 +50,9 @@ export async function runNode(options: NodeOptions, deps: RunDeps): Promise<void
       if (await replaceDamaged(options, unreadable(found), { signal: deps.signal, check })) continue;
       keepsDamaged = true;
     }
-    const reason = await runOnce(options, deps, keepsDamaged ? undefined : check);
+    const reason = await runOnce(options, { ...deps, keepsDamaged }, keepsDamaged ? undefined : check);
     if (reason === undefined) return;
-    const isFound = codeOf(reason) === UNREADABLE;
+    const isFound = codeOf(reason) === UNREADABLE || codeOf(reason) === DAMAGE_FOUND;
     if (codeOf(reason) === "NodeRetired") setAside(options, reason);
     else if (!isFound && !isDataFault(reason)) throw reason;
     else if (await replaceDamaged(options, reason, { signal: deps.signal, check })) continue;
@@ -60,13 +62,23 @@ export async function runNode(options: NodeOptions, deps: RunDeps): Promise<void
 }
 
 /** One life of the node; answers what ended it, undefined for an order. */
-async function runOnce(options: NodeOptions, deps: RunDeps, check: CrashCheck | undefined): Promise<unknown> {
+async function runOnce(
+  options: NodeOptions,
+  deps: RunDeps & { readonly keepsDamaged: boolean },
+  check: CrashCheck | undefined,
+): Promise<unknown> {
   const ended = Promise.withResolvers<unknown>();
   deps.signal.addEventListener("abort", () => ended.resolve(undefined), { once: true });
   const stopping = new AbortController();
   void ended.promise.then(() => stopping.abort());
-  const { programVersion } = deps;
-  const node = createNode(options, { programVersion, signal: stopping.signal, onStop: ended.resolve });
+  const { programVersion, poolThreads, keepsDamaged } = deps;
+  const node = createNode(options, {
+    programVersion,
+    poolThreads,
+    keepsDamaged,
+    signal: stopping.signal,
+    onStop: ended.resolve,
+  });
   const started = node.start();
   started.catch(ended.resolve);
   const checked = check?.readRest(stopping.signal).then((found) => {
@@ -84,7 +96,7 @@ async function runOnce(options: NodeOptions, deps: RunDeps, check: CrashCheck | 
   await withinLimit(stopped, deps.stopLimitMs ?? STOP_LIMIT_MS).catch((error: unknown) => {
     if (codeOf(error) === "NotStopped") loggerOf(options).error({}, messageOf(error));
     // With damaged data it may not be able to flush: what ended it counts.
-    else if (isDataFault(reason)) return;
+    else if (isDataFault(reason) || codeOf(reason) === DAMAGE_FOUND) return;
     throw error;
   });
   if (reason === undefined) CrashCheck.forget(options.dataDir);
@@ -111,7 +123,7 @@ async function replaceDamaged(
     return true;
   }
   check?.noteRefused();
-  logger.error({ refusal }, "no other node takes over from the damaged data: they stay where they are");
+  logger.error({ refusal }, "no other node can replace the damaged data, so the data directory is left unchanged");
   return false;
 }
 
@@ -141,7 +153,10 @@ async function whileAlive<T>(options: NodeOptions, waitingFor: string, work: () 
 async function withinLimit(stopped: Promise<void>, limitMs: number): Promise<void> {
   const isOver = new AbortController();
   const limit = delay(clock, limitMs, isOver.signal).then(() => {
-    throw new OperatingError("NotStopped", `the node did not stop within ${limitMs} ms and is ended as by a crash`);
+    throw new OperatingError(
+      "NotStopped",
+      `the node did not stop within ${limitMs} ms and exits without a clean shutdown`,
+    );
   });
   try {
     await Promise.race([stopped, limit]);
@@ -160,6 +175,6 @@ function setAside(options: NodeOptions, reason: unknown): void {
   const aside = setAsideRetired(options.dataDir);
   loggerOf(options).warn(
     { reason: messageOf(reason), aside },
-    "this node's data were set aside: it joins as a new node",
+    "this node's data were quarantined: it joins as a new node",
   );
 }

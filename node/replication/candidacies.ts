@@ -28,6 +28,7 @@ export interface CandidaciesDeps {
   readonly follower: ReplicationFollower;
   /** Whether a node is known to have gone away, and so is not waited for. */
   readonly hasLeft: (node: NodeId) => boolean;
+  readonly isSuspect: (replica: ReplicaId) => boolean;
   /** Some replicas may lead now: `termOf` says which. */
   readonly onMayLead: () => void;
 }
@@ -224,6 +225,7 @@ export class Candidacies {
       seenTerm: log.term,
       last: log.last,
       minInSync: candidate.wanted.minInSync,
+      isSuspect: this.#deps.isSuspect(log.replica),
       others: candidate.others.map((other) => ({
         node: other.node,
         standing: other.standing,
@@ -249,7 +251,7 @@ export class Candidacies {
         candidate.state = "yielded";
         this.#deps.logger.warn(
           { table: log.table, slot: log.slot, term },
-          "the term to lead in is used; waits for a newer",
+          "the assigned term is already in use; waiting for a newer one",
         );
         return;
       case "lead":
@@ -279,7 +281,7 @@ export class Candidacies {
     this.#fetchedCount++;
     this.#deps.logger.debug(
       { table: log.table, slot: log.slot, node, from: log.last.index, to: other.standing?.last.index },
-      "another replica has more than this one, which is to lead: it is fetched first",
+      "fetching missing entries from another replica before leading",
     );
     candidate.state = "fetching";
     candidate.fetch = { other, stalledSinceMs: this.#deps.clock.monotonicMs(), index: log.last.index };
@@ -310,12 +312,12 @@ export class Candidacies {
       const { table, slot } = log;
       this.#deps.logger.warn(
         { table, slot, node: fetch.other.node },
-        "what another replica has more could not be fetched",
+        "could not fetch missing entries from another replica",
       );
       fetch.other.isGivenUp = !needsAll && candidate.wanted.minInSync === 0;
       // It counts as unheard until it answers again.
       if (candidate.wanted.minInSync > 0) Object.assign(fetch.other, { standing: undefined, askedTerm: 0 });
-    } else fetch.other.standing = { kind: "standing", term: fetch.other.standing?.term ?? 0, last: log.last };
+    } else fetch.other.standing = afterFetch(fetch.other.standing, log.last);
     this.#occupy(candidate, async () => {
       await this.#deps.follower.unfollow(log.table, log.slot);
       candidate.fetch = undefined;
@@ -346,7 +348,7 @@ export class Candidacies {
       const { table, slot } = candidate.log;
       this.#deps.logger.error(
         { table, slot, reason: messageOf(error) },
-        "a replica could not prepare to lead; tries again",
+        "a replica could not prepare to lead; retrying",
       );
       candidate.fetch = undefined;
       candidate.state = "asking";
@@ -389,8 +391,9 @@ export class Candidacies {
     this.#fetchedCount = 0;
     this.#raisedCount = 0;
     const { logger } = this.#deps;
-    if (fetched > 0) logger.info({ slots: fetched }, "what other replicas had more was fetched before leading");
-    if (raised > 0) logger.info({ slots: raised }, "leads without a manager: all other replicas have promised");
+    if (fetched > 0) logger.info({ slots: fetched }, "fetched missing entries from other replicas before leading");
+    if (raised > 0)
+      logger.info({ slots: raised }, "leading without a manager: all other replicas accepted the new term");
   }
 
   #isUnsettled(): boolean {
@@ -406,6 +409,11 @@ export class Candidacies {
     if (this.#waiting.length === 0 || this.#isUnsettled()) return;
     for (const wake of this.#waiting.splice(0)) wake();
   }
+}
+
+/** A fetch does not make a suspect source complete. If the source has reconnected meanwhile, its new answer is awaited. */
+function afterFetch(standing: Standing | undefined, last: Standing["last"]): Standing | undefined {
+  return standing && { kind: standing.kind === "suspect" ? "suspect" : "standing", term: standing.term, last };
 }
 
 /** Names the table of a fetch, and the node that it comes from. */

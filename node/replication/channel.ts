@@ -9,6 +9,8 @@ import type { MessageName, MessageOf } from "../wire/messages.ts";
 export interface Channel {
   /** The node at the other side; known once it is open. */
   readonly peer: NodeId | undefined;
+  /** The protocol version of the link. Absent: the newest. */
+  readonly version?: number;
   readonly isOpen: boolean;
   /** Whether more bulk may be put on it now; `onDrain` of its listener tells when there is room again. */
   readonly hasBulkRoom: boolean;

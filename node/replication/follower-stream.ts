@@ -1,5 +1,5 @@
 /**
- * One followed replica: opens a stream at its leader (or where a candidate fetches what another replica has more), takes what comes, opens anew when the stream ended.
+ * One followed replica: opens a stream at its leader (or where a candidate fetches what another replica has more), applies what arrives, and reopens a stream that has ended.
  *
  * ```
  * away → opening → streaming            the usual life
@@ -257,7 +257,7 @@ export class FollowerStream {
     }
     this.#host.logger.error(
       { table: this.log.table, slot: this.log.slot, result, last: this.log.last },
-      "entries of the leader do not fit the log; the stream is opened anew",
+      "the leader's entries do not match the local log; reopening the stream",
     );
     this.#closeAndRetry();
   }
@@ -294,7 +294,10 @@ export class FollowerStream {
     this.unledSinceMs = undefined;
     this.#state = "copying";
     if (this.#isBehindCopy) {
-      this.#host.logger.warn({ table, slot, reason: LOG_OUTRUN }, "the last snapshot was in vain");
+      this.#host.logger.warn(
+        { table, slot, reason: LOG_OUTRUN },
+        "the last snapshot became outdated before the replica caught up",
+      );
       this.copy.fail(LOG_OUTRUN);
     }
     this.#isBehindCopy = false;
@@ -345,7 +348,7 @@ export class FollowerStream {
 
   #giveCopyUp(reason: string): void {
     const { table, slot } = this.log;
-    this.#host.logger.warn({ table, slot, reason }, "a copy failed; it is asked for again");
+    this.#host.logger.warn({ table, slot, reason }, "a snapshot transfer failed; retrying");
     this.#channel?.send("snapshotAbort", this.id, { text: reason });
     this.#retryCopy(reason);
   }
@@ -434,7 +437,10 @@ export class FollowerStream {
         else this.#wantsSnapshot = true;
       } catch (error) {
         const { table, slot } = this.log;
-        this.#host.logger.error({ table, slot, reason: messageOf(error) }, "the divergent tail could not be set aside");
+        this.#host.logger.error(
+          { table, slot, reason: messageOf(error) },
+          "could not save the divergent end of the log as lost writes",
+        );
         if (this.#state === "cutting") this.#closeAndRetry();
         return;
       }

@@ -5,7 +5,7 @@
  * 1. A leader steps down only when its successor has every entry, and the mark is on this node's disk. A replica that
  *    finds the mark at its start does not raise its own term, so a request that reaches the manager late is still true.
  * 2. A fence ends by itself at a deadline. After stepping down, only a new term gives the slot a leader.
- * 3. A fence begins only right after the manager has answered, so managers that are away cost no slot its leader.
+ * 3. A fence begins only right after the manager has answered, so an outage of the managers costs no slot its leader.
  * 4. Of a table whose slots lead together, all that are marked step down in one turn, or none does.
  */
 

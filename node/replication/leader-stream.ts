@@ -4,6 +4,7 @@
  * States are those of the FollowerTrack; behind a snapshot the stream waits for the follower to open a new one.
  */
 
+import { codeOf } from "../base/errors.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type {
   BinlogSyncOpen,
@@ -154,7 +155,7 @@ export class LeaderStream {
   /** Sends one message, and returns the bytes of its entries. */
   #sendEntries(): number {
     const { channel, log, track, term, id } = this.#options;
-    const entries = log.entriesFrom(track.sentIndex + 1, Math.min(MESSAGE_BYTES, track.roomBytes), this.#onLoading);
+    const entries = this.#readEntries();
     if (entries === undefined) this.#copy("logGone");
     if (entries === undefined || entries.length === 0) return 0;
     let sizeBytes = 0;
@@ -165,6 +166,17 @@ export class LeaderStream {
     track.sent(entries.length, sizeBytes, isAll);
     if (isAll) this.#usedBytes = undefined;
     return sizeBytes;
+  }
+
+  /** Undefined where the log no longer has the next entry, or has it damaged: the follower needs a snapshot then. */
+  #readEntries(): readonly Buffer[] | undefined {
+    const { log, track } = this.#options;
+    try {
+      return log.entriesFrom(track.sentIndex + 1, Math.min(MESSAGE_BYTES, track.roomBytes), this.#onLoading);
+    } catch (error) {
+      if (codeOf(error) === "BinlogCorrupt") return undefined;
+      throw error;
+    }
   }
 
   /** False where the follower claims what it was not sent. */

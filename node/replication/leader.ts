@@ -121,7 +121,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       if (this.#stream(channel, id)?.offerAnswered(message) === false) throw protocolError("an answer to no offer");
     },
     snapshotAbort: (channel: Channel, id: number, message: SnapshotAbort): void => {
-      this.#logger.warn({ node: channel.peer, reason: message.text }, "a follower gave a snapshot up");
+      this.#logger.warn({ node: channel.peer, reason: message.text }, "a follower aborted a snapshot transfer");
       this.#stream(channel, id)?.close();
     },
   };

@@ -17,6 +17,7 @@ import { isBarred } from "../meta/lease-rules.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../wire/positions.ts";
+import { SUSPECT_VERSION } from "../wire/protocol-version.ts";
 import type { Channel } from "./channel.ts";
 import { isLearnerIn } from "./core/learners.ts";
 import { compareLogs, NO_POSITION } from "./core/log-comparison.ts";
@@ -29,6 +30,7 @@ export interface PositionAnswererDeps {
   readonly follower: ReplicationFollower;
   readonly source: TopologySource;
   readonly logger: Logger;
+  readonly isSuspect: (replica: ReplicaId) => boolean;
   /** Promises were made: who is followed may have changed. */
   readonly onPromised: () => void;
 }
@@ -86,7 +88,10 @@ export class PositionAnswerer {
       await follower.unfollow(log.table, log.slot);
       return log.term === asked.term;
     } catch (error) {
-      logger.error({ table: log.table, slot: log.slot, reason: messageOf(error) }, "a promise could not be kept");
+      logger.error(
+        { table: log.table, slot: log.slot, reason: messageOf(error) },
+        "could not persist the vote for a new term",
+      );
       return false;
     }
   }
@@ -107,6 +112,7 @@ export class PositionAnswerer {
     // `last` leaves out the turn that is being made.
     await nextTurn();
     const standings: SlotStanding[] = [];
+    const knowsSuspects = (channel.version ?? SUSPECT_VERSION) >= SUSPECT_VERSION;
     const tornTables = [...new Set(slots.map(({ table }) => tableId(table)))].filter((table) => this.#isTorn(table));
     for (const asked of slots) {
       const log = this.#deps.host.find(tableId(asked.table), asked.slot);
@@ -116,7 +122,8 @@ export class PositionAnswerer {
         continue;
       }
       const isWithheld = tornTables.includes(log.table) && needsSnapshot(asked, log);
-      const kind = this.#kindOf(log, refused.has(asked), isWithheld);
+      const usual = this.#kindOf(log, refused.has(asked), isWithheld);
+      const kind = usual === "standing" && knowsSuspects && this.#deps.isSuspect(log.replica) ? "suspect" : usual;
       const { term, last } = log;
       if (kind !== "standing" || term > asked.term || last.index !== asked.last.index || last.crc !== asked.last.crc) {
         standings.push({ table, slot, kind, term, last });

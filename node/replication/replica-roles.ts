@@ -180,7 +180,7 @@ export class ReplicaRoles {
   /** What is left of tables that were deleted while the node was away. */
   async #dropUnknown(topology: Topology): Promise<void> {
     const count = await this.#deps.host.dropUnknown(deletedTables(topology));
-    if (count > 0) this.#deps.logger.info({ count }, "replicas of tables that are gone were dropped");
+    if (count > 0) this.#deps.logger.info({ count }, "dropped the replicas of deleted tables");
   }
 
   /** Those that may lead at once, and those that ask the others first. */
@@ -214,7 +214,7 @@ export class ReplicaRoles {
       leader.unlead(table, slot);
       await follower.unfollow(table, slot);
     }
-    logger.info({ count: ended.length }, "replicas are not wanted here any more and are dropped");
+    logger.info({ count: ended.length }, "dropping replicas that are no longer assigned to this node");
     const dropped = host.drop(ended);
     if (plan.create.some(({ table, slot }) => host.find(table, slot) !== undefined)) await dropped;
     else this.#dropBeside(ended, dropped);

@@ -5,7 +5,7 @@
 
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
-import type { NodeId } from "../meta/ids.ts";
+import type { NodeId, ReplicaId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
@@ -24,6 +24,7 @@ import { PositionAnswerer } from "./position-answerer.ts";
 import { PositionAsker } from "./position-asker.ts";
 import { ReplicaRoles } from "./replica-roles.ts";
 import { ShownReplicas } from "./shown-replicas.ts";
+import { SuspectReplicas, type SuspectReplicasDeps } from "./suspect-replicas.ts";
 
 export interface ReplicationDeps {
   readonly self: NodeId;
@@ -34,6 +35,7 @@ export interface ReplicationDeps {
   readonly source: TopologySource;
   readonly host: ReplicaHost;
   readonly manager: ManagerPort;
+  readonly syncMark?: SuspectReplicasDeps["syncMark"];
   /** Entries were set aside because the new leader does not have them; `path` is their file. */
   readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
   /** Replicas here may have other roles than before. */
@@ -53,6 +55,7 @@ export class Replication {
   readonly roles: ReplicaRoles;
   readonly grants: GrantAsker;
   readonly granter: Granter;
+  readonly suspects: SuspectReplicas;
   readonly #deps: ReplicationDeps;
   readonly #asker: PositionAsker;
   readonly #answerer: PositionAnswerer;
@@ -86,14 +89,16 @@ export class Replication {
     const grants = new GrantAsker({ ...deps, lease: host.lease });
     const asker = new PositionAsker({ epoch, defer });
     const hasLeft = (node: NodeId) => grants.hasLeft(node);
-    const candidacies = new Candidacies({ clock, logger, asker, follower, hasLeft, onMayLead: recheck });
+    const isSuspect = (replica: ReplicaId) => this.suspects.has(replica);
+    const candidacies = new Candidacies({ clock, logger, asker, follower, hasLeft, isSuspect, onMayLead: recheck });
     this.#deps = deps;
     this.leader = leader;
     this.follower = follower;
     this.grants = grants;
     this.granter = new Granter(source, clock);
+    this.suspects = new SuspectReplicas({ ...deps, follower });
     this.#asker = asker;
-    this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, onPromised: recheck });
+    this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, isSuspect, onPromised: recheck });
     this.#applies = new ApplyCalls(clock, follower);
     this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
     this.roles = new ReplicaRoles({ ...deps, leader, follower, candidacies, onCarriedOut: this.#carriedOut });
@@ -134,6 +139,7 @@ export class Replication {
       host.lease.onRegained(() => this.#beginLogs()),
     ];
     apply();
+    this.suspects.start();
     this.roles.start();
     this.grants.start();
   }
@@ -148,6 +154,7 @@ export class Replication {
     for (const forget of this.#subscriptions.splice(0)) forget();
     this.#handOvers.stop();
     this.grants.stop();
+    this.suspects.stop();
     await this.roles.stop();
     this.#report?.cancel();
     await this.#answerer.stop();

@@ -141,7 +141,7 @@ export class SnapshotReceiver {
         if (!this.#isOver) this.#deps.onCompared(comparison);
       } else {
         chunks.push(next);
-        sizeBytes += sizeOfEntries(next.entries);
+        sizeBytes += next.entries.sizeBytes ?? sizeOfEntries(next.entries);
       }
     }
     timer.cancel();

@@ -93,6 +93,11 @@ export class Decoder {
     return this.#buf.length;
   }
 
+  /** Up to `maxBytes` of what follows the command that `next` has just found. */
+  undecoded(maxBytes: number): Buffer {
+    return this.#buf.subarray(this.#pos, Math.min(this.#end, this.#pos + maxBytes));
+  }
+
   /** Gives the next bytes. The chunk must not change while commands of it are in use. */
   feed(chunk: Buffer): void {
     const rest = this.#end - this.#start;
@@ -238,7 +243,7 @@ export class Decoder {
     const stop = lineEnd > start && this.#buf[lineEnd - 1] === CR ? lineEnd - 1 : lineEnd;
     if (!splitInline(this.#buf.subarray(start, stop), this.argv)) return this.#fail("unbalanced quotes in request");
     if (this.argv.count === 0) return undefined;
-    return isHttp(this.argv) ? this.#fail("this is HTTP, and Redis's protocol is spoken here") : "command";
+    return isHttp(this.argv) ? this.#fail("got an HTTP request on the Redis port") : "command";
   }
 
   /** All is consumed: lets go of the buffers, so that an idle connection holds none. */

@@ -1,7 +1,8 @@
 /**
  * The error replies of Redis 7 that our command families give, in one place, so that no two commands say the same
  * thing in two ways. Each starts with its code word. Source: the replies of redis-server 7.0 and the command pages
- * at redis.io; clients and test suites match on them, so they are part of the interface.
+ * at redis.io. Some clients match the whole text, so nothing may be appended: advice belongs in docs/develop/errors.md
+ * and in clients/error-hints.ts.
  */
 
 /** Fixed texts, by what went wrong. */
@@ -45,9 +46,15 @@ export const ERRORS = {
   limitNegative: "ERR LIMIT can't be negative",
   noAuth: "NOAUTH Authentication required.",
   wrongPassword: "WRONGPASS invalid username-password pair or user is disabled.",
-  notAdmin: "NOPERM this connection has no administrator's rights: AUTH admin <password>",
+  noPasswordSet:
+    "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
+  notInTransaction: "ERR Command not allowed inside a transaction",
   execAbort: "EXECABORT Transaction discarded because of previous errors.",
   crossSlot: "CROSSSLOT Keys in request don't hash to the same slot",
+  nonLocalKey: "ERR Script attempted to access a non local key in a cluster node",
+  slotNotServed: "CLUSTERDOWN Hash slot not served",
+  clusterDown: "CLUSTERDOWN The cluster is down",
+  outOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
   hashNotInteger: "ERR hash value is not an integer",
   hashNotFloat: "ERR hash value is not a float",
   listRankZero:
@@ -63,6 +70,14 @@ export const ERRORS = {
   zrangeLimitOnly: "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
   zrangeScoresByLex: "ERR syntax error, WITHSCORES not supported in combination with BYLEX",
 } as const;
+
+/** How the error of `noPermissionText` begins. */
+export const NO_PERMISSION = "NOPERM this user has no permissions to run";
+
+/** For a command of lower-case `name` that the connection's user may not run. */
+export function noPermissionText(name: string): string {
+  return `${NO_PERMISSION} the '${name}' command`;
+}
 
 /** For a command of lower-case `name` (`get`, `config|get`) with too few or too many arguments. */
 export function wrongArityText(name: string): string {

@@ -5,7 +5,7 @@
  * Source: the RESP specification, redis.io/docs/latest/develop/reference/protocol-spec.
  *
  * A reply that grows beyond `replyLimit` ends its command there and then, whatever command it is: a few bytes can ask for more
- * than any memory holds (SRANDMEMBER, MGET of one key again and again, EXEC).
+ * than any memory holds (SRANDMEMBER, MGET of one key again and again, EXEC). The same holds for the output limit of its client.
  */
 
 import { OperatingError } from "../base/errors.ts";
@@ -14,6 +14,8 @@ import { replyLimit } from "./limits.ts";
 const INITIAL_BYTES = 64 * 1024;
 /** A writer that is cleared keeps no more room than this: enough for a turn of a thousand connections. */
 const KEPT_BYTES = 4 * 1024 * 1024;
+/** It never reaches a client: the connection is closed instead, as in Redis. */
+export const OUTPUT_LIMIT_TEXT = "ERR the reply exceeds the hard limit of client-output-buffer-limit";
 const CR = 13;
 const LF = 10;
 /** Whole numbers of at most this many digits are written digit by digit. */
@@ -26,6 +28,8 @@ export class ReplyWriter {
   /** What was written lies in `buf[0, length)`. */
   buf: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   length = 0;
+  /** The hard output limit of the client whose reply is being written. Whoever sets it sets it back. */
+  outputLimitBytes = Number.POSITIVE_INFINITY;
   /** Where the reply began whose size is limited; Infinity while none is. */
   #start = 0;
   /** False in a replay, where nothing may be refused for want of memory. */
@@ -268,14 +272,17 @@ export class ReplyWriter {
   /** @throws OperatingError `ReplyTooLong`; what was written before this reply is kept. */
   #grow(sizeBytes: number): void {
     const needed = this.length + sizeBytes;
-    const isTooLong = this.isLimited && isBeyondLimit(needed - this.#start);
+    const isOverOutput = needed - this.#start > this.outputLimitBytes;
+    const isTooLong = isOverOutput || (this.isLimited && isBeyondLimit(needed - this.#start));
     if (isTooLong) this.length = this.#start;
     const old = this.buf;
-    this.buf = Buffer.allocUnsafeSlow(isTooLong ? this.length + INITIAL_BYTES : Math.max(needed, 2 * old.length));
+    // The limit is checked only here, so the buffer must not grow far beyond it.
+    const doubled = Math.min(2 * old.length, this.#start + this.outputLimitBytes);
+    this.buf = Buffer.allocUnsafeSlow(isTooLong ? this.length + INITIAL_BYTES : Math.max(needed, doubled));
     old.copy(this.buf, 0, 0, this.length);
     // At once, and not when garbage is collected: else a large reply takes its room twice.
     if (old.length > KEPT_BYTES && old.buffer instanceof ArrayBuffer) old.buffer.transfer(0);
-    if (isTooLong) throw replyTooLong();
+    if (isTooLong) throw isOverOutput ? outputLimitPassed() : replyTooLong();
   }
 }
 
@@ -286,6 +293,10 @@ function isBeyondLimit(sizeBytes: number): boolean {
 /** Holds the memory in which a command prepares its result to the limit of a reply. @throws OperatingError `ReplyTooLong` */
 export function checkReplyRoom(sizeBytes: number): void {
   if (isBeyondLimit(sizeBytes)) throw replyTooLong();
+}
+
+export function outputLimitPassed(): OperatingError {
+  return new OperatingError("ReplyTooLong", OUTPUT_LIMIT_TEXT);
 }
 
 export function replyTooLong(): OperatingError {

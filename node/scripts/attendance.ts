@@ -5,7 +5,6 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { ScriptKind } from "../lua/sandbox.ts";
-import type { Journal } from "./journal.ts";
 import type { Workplace } from "./sandboxes.ts";
 
 /** A script or function whose arguments were checked. */
@@ -23,15 +22,15 @@ export interface PreparedScript {
 export type ScriptNeed =
   /** Something from other nodes. It resolves with an error text where that cannot be had. */
   | { readonly ready: Promise<string | undefined | void> }
-  /** More time than one turn has. */
-  | { readonly long: PreparedScript };
+  /** To run in slices. It names the script where one has asked for that, and not an EXEC or a scan. */
+  | { readonly long: PreparedScript | undefined };
 
 /** What lasts from one try of an attended call to the next. */
 export class Attendance {
   /** Scripts that the other nodes were asked for. */
   readonly searched = new Set<string>();
-  /** While the call holds its table: the scripts of it that have ended, by their commands. They do not run again. */
-  journals: Map<Argv, Journal> | undefined;
+  /** The call runs in slices, so each of its scripts is handed over to be run that way. */
+  isSliced = false;
   /** The reply waits for these. */
   readonly announcements: Promise<unknown>[] = [];
 }

@@ -3,7 +3,7 @@
 import type { Argv } from "../base/argv.ts";
 import type { CommandRunner } from "../commands/command.ts";
 import type { ScriptWorld } from "../lua/redis-library.ts";
-import { wrongSubcommandText } from "../resp/error-texts.ts";
+import { ERRORS, wrongSubcommandText } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import {
   type Catalog,
@@ -25,8 +25,8 @@ import { readLibraryName } from "./shebang.ts";
 const LOAD_TIMEOUT = "ERR Error registering functions: ERR FUNCTION LOAD timeout";
 /** A library that was accepted once must load on a slower or busier node, too. */
 const RELOAD_MS = 2 * LOAD_MS;
-const NOT_IN_REACH =
-  "CROSSSLOT FUNCTION runs in slot 0: send it outside the transaction, or set 'leaders: Together' for the table";
+/** FUNCTION runs in slot 0, which a transaction of another slot cannot reach. */
+const NOT_IN_REACH = ERRORS.crossSlot;
 
 /** The other nodes. */
 export interface FunctionSharing {

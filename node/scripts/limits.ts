@@ -1,5 +1,6 @@
 /** What scripts may take of a node. All of it is in docs/reference/limits.md. */
 
+import { getHeapStatistics } from "node:v8";
 import { OperatingError } from "../base/errors.ts";
 import { commandLimit, replyLimit } from "../resp/limits.ts";
 
@@ -17,6 +18,10 @@ export const MAX_SANDBOXES = 64;
 /** Every node has room for so much, and measuring memory costs more than a small script. */
 const UNMEASURED_BYTES = 4 * MIB;
 const UNMEASURED_STEP_BYTES = MIB / 4;
+/** What a write takes of V8's heap until the commit, and of the log or the cache beside its arguments afterwards. */
+const WRITE_OBJECT_BYTES = 768;
+const COMMITTED_OVERHEAD_BYTES = 48;
+const HEAP_LIMIT_BYTES = getHeapStatistics().heap_size_limit;
 
 /** The texts of all tables' scripts. */
 export function cacheLimitBytes(): number {
@@ -33,9 +38,30 @@ export function keptLimitBytes(): number {
   return scriptLimitBytes() / 4;
 }
 
-/** The arguments of one script's writes: as much as a transaction may queue. */
-export function writeLimitBytes(): number {
-  return Math.min(256 * MIB, Math.floor((2 * commandLimit.bytes) / 3));
+/** Counts what a script keeps until its commit: its writes and its messages. */
+export class KeptWrites {
+  #count = 0;
+  #argumentBytes = 0;
+  #measuredAtBytes = UNMEASURED_BYTES;
+
+  /** @throws a refusal where the node has no memory for one more. */
+  add(argumentBytes: number): void {
+    this.#argumentBytes += argumentBytes;
+    const objectBytes = ++this.#count * WRITE_OBJECT_BYTES;
+    if (objectBytes + this.#argumentBytes < this.#measuredAtBytes) return;
+    this.#measuredAtBytes = objectBytes + this.#argumentBytes + UNMEASURED_STEP_BYTES;
+    // As much as a transaction may queue.
+    const limitBytes = Math.min(256 * MIB, Math.floor((2 * commandLimit.bytes) / 3));
+    if (this.#argumentBytes > limitBytes)
+      throw refusal(`ERR Script writes more than ${limitBytes} bytes, and was rolled back`);
+    // The commit copies each write into the log and into the cache.
+    const commitBytes = 2 * (this.#argumentBytes + this.#count * COMMITTED_OVERHEAD_BYTES);
+    if (objectBytes > HEAP_LIMIT_BYTES / 2 || !replyLimit.hasRoom(commitBytes)) {
+      throw refusal(
+        `OOM Script has made ${this.#count} writes, this node has no memory for more, and it was rolled back: let each call write less`,
+      );
+    }
+  }
 }
 
 /** Ends the whole transaction with an error reply, as a reply that is too long does. Nothing of it is kept. */

@@ -2,20 +2,21 @@
 
 import type { Argv } from "../base/argv.ts";
 import { readClampedInteger } from "../commands/argument-reader.ts";
-import type { Command, CommandRunner, DataCommand } from "../commands/command.ts";
+import {
+  type Command,
+  type CommandRunner,
+  type DataCommand,
+  type LaterReply,
+  UNFINISHED,
+} from "../commands/command.ts";
 import type { ScriptWorld } from "../lua/redis-library.ts";
 import { DATABASE_COUNT } from "../meta/databases.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import { isRefusedForRoom, type Journal } from "./journal.ts";
-import { refusal, requireScriptMemory, writeLimitBytes } from "./limits.ts";
+import { KeptWrites, requireScriptMemory } from "./limits.ts";
 
-/** Counted for each write beside its arguments. */
-const COMMAND_BYTES = 256;
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
-const NOT_LOCAL =
-  "ERR Script attempted to access a non local key in a cluster node: give all keys one {hash tag} and declare one of them, or set 'leaders: Together' for the table";
 /** Redis lets a script call BLMPOP and BZMPOP, which then do not wait. */
 const WAITING: ReadonlySet<string> = new Set(["blpop", "brpop", "brpoplpush", "blmove", "bzpopmin", "bzpopmax"]);
 
@@ -24,13 +25,16 @@ export interface CallingScript {
   readonly table: number;
   /** Calls `effect` if the script's transaction is kept. It keeps `sizeBytes` until then. */
   afterCommit(effect: () => void, sizeBytes: number): void;
+  /** Runs a data command in the script's transaction. Whatever it throws must be thrown on. */
+  callData(argv: Argv, reply: ReplyWriter): void;
 }
 
 /** A command that is not about data, as scripts call it. */
 export interface NodeCommand {
   /** Others see what it does, so a read-only script may not call it. */
   readonly hasEffect?: boolean;
-  readonly execute: (script: CallingScript, argv: Argv, reply: ReplyWriter) => void;
+  /** As that of a SessionCommand. The script pauses for a reply that comes later. */
+  readonly execute: (script: CallingScript, argv: Argv, reply: ReplyWriter) => void | Promise<LaterReply>;
 }
 
 /** The commands that a node knows. */
@@ -42,7 +46,10 @@ export interface CommandDirectory {
 }
 
 /** Says when a script has run long enough. */
-export type Pacer = Pick<ScriptWorld, "wantsPause" | "notePauseIsLate" | "pause">;
+export interface Pacer extends Pick<ScriptWorld, "wantsPause" | "notePauseIsLate" | "pause"> {
+  /** The script must pause now. Where this run cannot, it throws, and the script begins again in slices. */
+  requirePause?(): void;
+}
 
 /** Follows one run of a script. */
 export interface ScriptWatch {
@@ -57,21 +64,22 @@ export interface ContextParts {
   readonly directory: CommandDirectory;
   readonly pacer: Pacer;
   readonly log: ScriptWorld["log"];
-  /** Where what it does must be repeated in later transactions. */
-  readonly journal: Journal | undefined;
 }
 
 export class ScriptContext implements ScriptWorld, CallingScript {
-  /** A script that takes many turns has another one in each. */
-  run: CommandRunner;
+  readonly run: CommandRunner;
   hasWritten = false;
   readonly log: ScriptWorld["log"];
   readonly requireMemory = requireScriptMemory;
   readonly #parts: ContextParts;
   readonly #isReadOnly: boolean;
   #database: number;
-  #keptBytes = 0;
+  readonly #kept = new KeptWrites();
   #isCommitAwaited = false;
+  #hasEffects = true;
+  /** Of the command that the script is paused for. */
+  #awaited: Promise<LaterReply> | undefined;
+  #laterReply: LaterReply | undefined;
 
   constructor(run: CommandRunner, script: { readonly argv: Argv; readonly isReadOnly: boolean }, parts: ContextParts) {
     this.run = run;
@@ -93,11 +101,34 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     this.#parts.pacer.notePauseIsLate?.();
   }
 
-  pause(): Promise<void> {
-    return this.#parts.pacer.pause();
+  async pause(): Promise<void> {
+    if (this.#awaited !== undefined) this.#laterReply = await this.#awaited;
+    this.#awaited = undefined;
+    await this.#parts.pacer.pause();
   }
 
-  call(argv: Argv, reply: ReplyWriter): void {
+  call(argv: Argv, reply: ReplyWriter): boolean {
+    try {
+      this.#call(argv, reply);
+      return true;
+    } catch (thrown) {
+      if (thrown !== UNFINISHED) throw thrown;
+      return false;
+    }
+  }
+
+  callData(argv: Argv, reply: ReplyWriter): void {
+    argv.database = this.#database;
+    const error = this.#callData(this.#parts.directory.resolve(argv) as DataCommand, argv, reply);
+    if (error !== undefined) reply.error(error);
+  }
+
+  /** The script was killed: what it has published is not sent when the EXEC around it commits. */
+  dropEffects(): void {
+    this.#hasEffects = false;
+  }
+
+  #call(argv: Argv, reply: ReplyWriter): void {
     const command = this.#parts.directory.resolve(argv);
     argv.database = this.#database;
     let error: string | undefined;
@@ -118,9 +149,8 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   }
 
   afterCommit(effect: () => void, sizeBytes: number): void {
-    this.#keep(sizeBytes);
-    this.run.afterCommit(effect);
-    this.#parts.journal?.add(effect);
+    this.#kept.add(sizeBytes);
+    this.run.afterCommit(() => this.#hasEffects && effect());
   }
 
   #tell(watch: ScriptWatch, command: Command<never>, argv: Argv): void {
@@ -135,11 +165,9 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     const isWrite = flags.includes("write");
     if (isWrite && this.#isReadOnly) return READ_ONLY;
     if (reading?.asksToWait(argv)) return `ERR ${argv.text(0)} command is not allowed with BLOCK option from scripts`;
-    if (isWrite) this.#keep(argv.sizeBytes());
-    if (!this.run.call(command, argv, reply)) return NOT_LOCAL;
-    if (!isWrite || isRefusedForRoom(reply)) return undefined;
-    this.hasWritten = true;
-    this.#parts.journal?.add({ command, argv });
+    if (isWrite) this.#kept.add(argv.sizeBytes());
+    if (!this.run.call(command, argv, reply)) return ERRORS.nonLocalKey;
+    if (isWrite && !isRefusedForRoom(reply)) this.hasWritten = true;
     return undefined;
   }
 
@@ -147,8 +175,12 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     const command = this.#parts.directory.nodeCommands.get(name);
     if (command === undefined) return NOT_ALLOWED;
     if (command.hasEffect && this.#isReadOnly) return READ_ONLY;
-    command.execute(this, argv, reply);
-    return undefined;
+    const laterReply = this.#laterReply;
+    this.#laterReply = undefined;
+    this.#awaited = (laterReply === undefined ? command.execute(this, argv, reply) : laterReply(reply)) ?? undefined;
+    if (this.#awaited === undefined) return undefined;
+    this.#parts.pacer.requirePause?.();
+    throw UNFINISHED;
   }
 
   /** Only numbers: a script stays in its table. */
@@ -160,13 +192,11 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     reply.ok();
     return undefined;
   }
+}
 
-  #keep(sizeBytes: number): void {
-    this.#keptBytes += sizeBytes + COMMAND_BYTES;
-    const limitBytes = writeLimitBytes();
-    if (this.#keptBytes > limitBytes)
-      throw refusal(`ERR Script writes more than ${limitBytes} bytes, and was rolled back`);
-  }
+/** Whether the only reply in the writer begins with `-OOM`: the command was not executed. */
+function isRefusedForRoom({ buf }: ReplyWriter): boolean {
+  return buf[0] === 45 && buf.toString("latin1", 1, 5) === "OOM ";
 }
 
 function isWrongArity(error: string): boolean {

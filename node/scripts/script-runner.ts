@@ -9,16 +9,9 @@ import type { ScriptLogLevel, ScriptWorld } from "../lua/redis-library.ts";
 import type { Invocation } from "../lua/sandbox.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { Attendance, PreparedScript, ScriptNeed } from "./attendance.ts";
-import { Journal } from "./journal.ts";
 import { LOAD_MS, SHORT_RUN_MS } from "./limits.ts";
 import { loadingWorld, Sandboxes } from "./sandboxes.ts";
-import {
-  type CommandDirectory,
-  type ContextParts,
-  type Pacer,
-  ScriptContext,
-  type ScriptWatch,
-} from "./script-context.ts";
+import { type CommandDirectory, type Pacer, ScriptContext, type ScriptWatch } from "./script-context.ts";
 
 const LOG_METHODS = { debug: "debug", verbose: "debug", notice: "info", warning: "warn" } as const;
 /** Lines of `redis.log` beyond these are dropped. */
@@ -34,7 +27,7 @@ export class ScriptRunner {
   directory: CommandDirectory;
   /** Says whether tracking or MONITOR follow a script. `origin` is whose call it is, where that is not the running one. */
   watch: ((table: number, script: PreparedScript, origin: object | undefined) => ScriptWatch | undefined) | undefined;
-  /** Scripts that were begun again because they took longer than a turn. */
+  /** Scripts that were begun again to run in slices. */
   longCount = 0;
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -58,8 +51,8 @@ export class ScriptRunner {
   }
 
   /** Why the last transaction was interrupted. */
-  takeNeed(): ScriptNeed | undefined {
-    const need = this.#need;
+  takeNeed(): ScriptNeed {
+    const need = this.#need ?? { long: undefined };
     this.#need = undefined;
     return need;
   }
@@ -73,30 +66,24 @@ export class ScriptRunner {
   }
 
   run(run: CommandRunner, script: PreparedScript, reply: ReplyWriter): void {
+    if (this.attendance?.isSliced) this.interrupt({ long: script });
     const seed = this.#nextSeed(run);
-    const journals = this.attendance?.journals;
-    const ended = journals?.get(script.argv);
-    if (ended !== undefined) {
-      ended.repeat(run);
-      reply.raw(ended.reply);
-      return;
-    }
-    const journal = journals && new Journal();
-    const mark = reply.length;
     this.sandboxes.use(run.table, script.kind, (place) => {
       const reference = script.enter(place);
       if (typeof reference === "string") return reply.error(reference);
-      const context = this.createContext(run, script, { pacer: this.#shortPacer(script), journal });
+      const context = this.createContext(run, script, { pacer: this.#shortPacer(script) });
       return place.sandbox.run(invocationOf(script, reference, seed), context, reply);
     });
-    if (journal === undefined) return;
-    journal.reply = Buffer.from(reply.buf.subarray(mark, reply.length));
-    journals?.set(script.argv, journal);
   }
 
-  /** Runs a script whose context may pause it. */
-  runLong(context: ScriptContext, script: PreparedScript, reply: ReplyWriter): Promise<void> {
-    const seed = this.#nextSeed(context.run);
+  /** Runs a script whose context may pause it. `position` is its place among the commands of its call. */
+  runLong(
+    context: ScriptContext,
+    script: PreparedScript & { readonly position: number },
+    reply: ReplyWriter,
+  ): Promise<void> {
+    const seed = seedAt(context.run, script.position);
+    this.longCount++;
     return this.sandboxes.borrow(context.table, script.kind, async (place) => {
       const reference = script.enter(place);
       if (typeof reference === "string") reply.error(reference);
@@ -107,11 +94,11 @@ export class ScriptRunner {
   createContext(
     run: CommandRunner,
     script: PreparedScript,
-    { pacer, journal, origin }: Pick<ContextParts, "pacer" | "journal"> & { readonly origin?: object | undefined },
+    { pacer, origin }: { readonly pacer: Pacer; readonly origin?: object | undefined },
   ): ScriptContext {
     const log: ScriptWorld["log"] = (level, text) => this.#writeLog(run.table, level, text);
     const watch = this.watch?.(run.table, script, origin);
-    return new ScriptContext(run, script, { directory: this.directory, log, pacer, journal, watch });
+    return new ScriptContext(run, script, { directory: this.directory, log, pacer, watch });
   }
 
   #shortPacer(script: PreparedScript): Pacer {
@@ -120,16 +107,15 @@ export class ScriptRunner {
       const nowMs = this.#clock.monotonicMs();
       deadlineMs ??= nowMs + SHORT_RUN_MS;
       if (nowMs < deadlineMs) return false;
-      this.longCount++;
       return this.interrupt({ long: script });
     };
-    return { wantsPause, pause: neverPaused };
+    return { wantsPause, pause: neverPaused, requirePause: () => this.interrupt({ long: script }) };
   }
 
   #nextSeed(run: CommandRunner): number {
     if (run !== this.#lastRun) this.#scriptCount = 0;
     this.#lastRun = run;
-    return (run.seed + Math.imul(SEED_STEP, this.#scriptCount++)) | 0;
+    return seedAt(run, this.#scriptCount++);
   }
 
   #writeLog(table: number, level: ScriptLogLevel, text: string): void {
@@ -137,8 +123,12 @@ export class ScriptRunner {
     if (second !== this.#logSecond) this.#logLineCount = 0;
     this.#logSecond = second;
     if (++this.#logLineCount <= MAX_LOG_LINES_A_SECOND)
-      this.#log[LOG_METHODS[level]]({ table, text }, "a script has logged");
+      this.#log[LOG_METHODS[level]]({ table, text }, "message from a script (redis.log)");
   }
+}
+
+function seedAt({ seed }: CommandRunner, position: number): number {
+  return (seed + Math.imul(SEED_STEP, position)) | 0;
 }
 
 function neverPaused(): Promise<void> {

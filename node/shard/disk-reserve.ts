@@ -13,6 +13,8 @@ import type { FileSystem } from "../binlog/file-system.ts";
 /** Written in one go: about a millisecond. */
 const SLICE_BYTES = 1024 * 1024;
 export const RESERVE_NAME = "reserve";
+const PROBE_NAME = "write-probe";
+const PROBE_BYTES = 4096;
 
 export class DiskReserve {
   /** What it holds now. */
@@ -74,6 +76,19 @@ export function openWithReserve<T>(files: FileSystem, directory: string, open: (
   } catch (error) {
     if (!isDiskFull(error) || !new DiskReserve(files, directory).release()) throw error;
     return open();
+  }
+}
+
+/** Writes and removes a small file in the data directory. @throws the file system's error. */
+export function probeDisk(files: FileSystem, directory: string): void {
+  const path = `${directory}/${PROBE_NAME}`;
+  // A crash may have left the last one.
+  const file = files.open(path, files.list(directory).includes(PROBE_NAME) ? "write" : "create");
+  try {
+    file.write(randomBytes(PROBE_BYTES), { start: 0, end: PROBE_BYTES }, 0);
+  } finally {
+    file.close();
+    files.remove(path);
   }
 }
 

@@ -6,19 +6,26 @@
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
+import type { Logger } from "../base/log.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
-import { DiskReserve } from "./disk-reserve.ts";
+import { DiskHealth } from "./disk-health.ts";
+import { DiskReserve, probeDisk } from "./disk-reserve.ts";
 
 const CHECK_EVERY_MS = 1000;
 const MIB = 1024 * 1024;
-/** What the database needs to be opened: two memtables of 16 MiB become tables, and the log goes on beside it. */
+/** What the database needs to be opened: two memtables of 16 MiB become SST files, and the log goes on beside it. */
 const OPEN_BYTES = 48 * MIB;
+/** The same for larger memtables, as a share of the reserve, which grows with them. */
+const OPEN_SHARE = 3 / 4;
 /** The reserve takes no more than this share of a disk. */
 const RESERVE_SHARE = 1 / 16;
 /** Copies leave this much room to clients, or the reserve's share of a small disk. */
 const COPY_MARGIN_BYTES = 256 * MIB;
 
-/** What LevelDB needs to compact, and the log to go on, while nobody may write. */
+/** A database that finds the disk full twice within this time, although space is free, is out of inodes or quota. */
+const REOPEN_AGAIN_MS = 30_000;
+
+/** What the database needs to compact, and the log to go on, while nobody may write. */
 function defaultWatermarkBytes(diskBytes: number): number {
   return Math.max(512 * MIB, diskBytes / 20);
 }
@@ -31,11 +38,19 @@ export interface DiskRoomOptions {
   readonly reserveLimitBytes: number;
 }
 
+export interface DiskRoomDeps {
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, "info" | "warn" | "error">;
+}
+
 export class DiskRoom {
+  readonly health: DiskHealth;
   availableBytes = 0;
   sizeBytes = 0;
-  /** See DiskRoomOptions; a change holds from the next look on. */
-  watermarkBytes: number | undefined;
+  /** What the database says that its largest compaction needs. It raises the default watermark. */
+  compactionBytes = 0;
+  #watermarkBytes: number | undefined;
   readonly #options: DiskRoomOptions;
   readonly #files: FileSystem;
   readonly #clock: Clock;
@@ -44,11 +59,14 @@ export class DiskRoom {
   /** Writes are refused where less than this is available. */
   #floorBytes = 0;
   #error: string | undefined;
+  #lastingError: string | undefined;
   #timer: Timer | undefined;
+  #reopenedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: DiskRoomOptions, deps: { readonly files: FileSystem; readonly clock: Clock }) {
+  constructor(options: DiskRoomOptions, deps: DiskRoomDeps) {
+    this.health = new DiskHealth({ ...deps, probe: () => probeDisk(deps.files, options.directory) });
     this.#options = options;
-    this.watermarkBytes = options.watermarkBytes;
+    this.#watermarkBytes = options.watermarkBytes;
     this.#files = deps.files;
     this.#clock = deps.clock;
   }
@@ -72,6 +90,17 @@ export class DiskRoom {
     this.#timer?.cancel();
   }
 
+  /** See DiskRoomOptions. A change applies at once. */
+  get watermarkBytes(): number | undefined {
+    return this.#watermarkBytes;
+  }
+
+  set watermarkBytes(bytes: number | undefined) {
+    const isChanged = bytes !== this.#watermarkBytes;
+    this.#watermarkBytes = bytes;
+    if (isChanged && this.#timer !== undefined) this.#check();
+  }
+
   get hasRoom(): boolean {
     return this.#hasRoom;
   }
@@ -91,11 +120,18 @@ export class DiskRoom {
 
   /** The error text for commands that need room; undefined while there is some. */
   refuse(): string | undefined {
-    return this.#error;
+    return this.#lastingError ?? this.#error;
   }
 
-  /** A write found the disk full: refuses until the next look, whatever the watermark. */
-  noteFull(): void {
+  /** Commands that need room get this error from now on. */
+  refuseAll(error: string): void {
+    this.#lastingError = error;
+  }
+
+  /** A write of the log has failed. If the disk was full, writes are refused until the next check, whatever the watermark. */
+  noteFailedWrite(errorCode: string): void {
+    this.health.noteFailure(errorCode);
+    if (errorCode !== "ENOSPC" && errorCode !== "EDQUOT") return;
     this.#reserve?.release();
     this.#setFull("the disk is full");
   }
@@ -104,7 +140,13 @@ export class DiskRoom {
   makeRoom(): boolean {
     this.#reserve?.release();
     this.#check();
-    return this.#hasRoom || this.availableBytes >= OPEN_BYTES;
+    if (this.#hasRoom) {
+      const nowMs = this.#clock.monotonicMs();
+      if (nowMs - this.#reopenedMs < REOPEN_AGAIN_MS) this.health.noteFailure("ENOSPC");
+      this.#reopenedMs = nowMs;
+    }
+    const openBytes = Math.max(OPEN_BYTES, OPEN_SHARE * this.#reserveTargetBytes(this.sizeBytes));
+    return this.#hasRoom || this.availableBytes >= openBytes;
   }
 
   #measure(): void {
@@ -120,7 +162,7 @@ export class DiskRoom {
   #check(): void {
     this.#measure();
     const { availableBytes, sizeBytes } = this;
-    const wantedBytes = this.watermarkBytes ?? defaultWatermarkBytes(sizeBytes);
+    const wantedBytes = this.#watermarkBytes ?? Math.max(defaultWatermarkBytes(sizeBytes), this.compactionBytes);
     const targetBytes = this.#reserveTargetBytes(sizeBytes);
     const lackingBytes = Math.max(0, targetBytes - (this.#reserve?.heldBytes ?? targetBytes));
     this.#floorBytes = wantedBytes + lackingBytes;
@@ -132,6 +174,8 @@ export class DiskRoom {
       const reserve = lackingBytes > 0 ? ` and ${toMib(lackingBytes)} MiB for the reserve` : "";
       this.#setFull(`${toMib(availableBytes)} MiB are left on the disk, less than ${toMib(wantedBytes)} MiB${reserve}`);
     }
+    const { roomBytes } = this;
+    this.health.update({ availableBytes, sizeBytes, roomBytes, floorBytes: this.#floorBytes, isFull: !this.#hasRoom });
   }
 
   #reserveTargetBytes(diskBytes: number): number {

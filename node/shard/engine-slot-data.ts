@@ -2,12 +2,13 @@
 
 import { nextTurn } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { KeyBytes } from "../engine/key-codec.ts";
 import type { OverlayTransaction } from "../engine/overlay-transaction.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
-import type { SlotData, SlotState, TransactionStamp } from "./slot-data.ts";
+import type { LastingTransaction, SlotData, SlotState, TransactionStamp } from "./slot-data.ts";
 
 export class EngineSlotData implements SlotData {
   readonly space: SlotSpace;
@@ -50,6 +51,20 @@ export class EngineSlotData implements SlotData {
       ? this.#engine.beginBeside(this.space, stamp.nowMs, stamp.seed)
       : this.#engine.begin(this.space, stamp.nowMs, stamp.seed);
     if (!stamp.mayMiss) this.tx.readSynchronously();
+  }
+
+  beginLasting({ nowMs, seed, level }: TransactionStamp): LastingTransaction {
+    const tx = this.#engine.beginLasting(this.space, nowMs, seed);
+    const resume = () => {
+      this.#level = level;
+      this.tx = tx;
+    };
+    resume();
+    return { resume, endCommand: () => tx.endCommand(), loadMissed: () => tx.loadMissed() };
+  }
+
+  readAhead(database: number, key: KeyBytes): boolean {
+    return this.#engine.readAhead(this.space, database, key);
   }
 
   hasChanges(): boolean {

@@ -13,20 +13,25 @@ import {
   LARGE_ENTRY_BYTES,
   readCommand,
   readHeader,
+  viewOf,
 } from "../binlog/entry.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import type { DataCommand } from "../commands/command.ts";
-import { WHOLE_REPLY } from "../commands/reply-part.ts";
-import { LONG_WRITE_ARGUMENTS, sliceWrite } from "../commands/write-slices.ts";
+import { beginShortTry, endShortTry } from "../commands/in-steps.ts";
+import { LONG, WHOLE_REPLY } from "../commands/reply-part.ts";
+import { LONG_WRITE_ARGUMENTS, sliceWrite, type WriteSlices } from "../commands/write-slices.ts";
 import { MISS } from "../engine/transaction.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import type { DraftedWrite, SlicedCommand } from "./drafted-write.ts";
+import type { DraftedWrite } from "./drafted-write.ts";
+import type { BatchStep } from "./executor.ts";
 import type { ShardNode } from "./shard-node.ts";
-import type { SlotData, SlotState } from "./slot-data.ts";
+import type { SlotData, SlotState, TransactionStamp } from "./slot-data.ts";
 
 /** No smaller entry is long: each argument takes four bytes for its length. */
 const LEAST_LONG_BYTES = 4 * LONG_WRITE_ARGUMENTS;
+/** An entry of more commands is replayed in slices. A long script leaves such entries in many slots at once. */
+const MAX_SHORT_COMMANDS = 256;
 
 /** The position behind the last entry executed. One object of a slot, changed in place. */
 export interface MutableState extends SlotState {
@@ -40,12 +45,22 @@ interface ReplayTarget {
   readonly data: SlotData;
   readonly state: MutableState;
   readonly mayMiss: boolean;
+  /** The entry may throw LONG. Nothing has happened then, and `readSteppedEntry` gives what is to be executed in steps. */
+  readonly mayBeLong?: boolean;
 }
 
 /** An entry of one large write, in memory that stays valid. */
-export interface LongEntry extends SlicedCommand {
+export interface LongEntry extends BatchStep {
+  /** Undefined for a command that has steps of its own (commands/in-steps.ts). */
+  readonly slices: WriteSlices | undefined;
   readonly header: EntryHeader;
   readonly crc: number;
+}
+
+/** An entry of several commands that are too much work for one go, in memory that stays valid. */
+export interface LongBatch {
+  readonly header: EntryHeader;
+  readonly bytes: EntryBytes;
 }
 
 /** Executes `entry` and moves `state` behind it. False: something must be read first (`data.loaded()`), nothing happened. */
@@ -53,31 +68,83 @@ export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryB
   const { header } = node;
   readHeader(entry.view, entry.start, header);
   begin(node, target, header);
-  if (header.kind === KIND_COMMANDS && !executeCommands(node, target.data, entry)) return false;
+  if (header.kind === KIND_COMMANDS && !executeCommands(node, target, entry)) return false;
   commit(target, header, entry.crc);
   return true;
 }
 
 /** The entry's write where that can be executed in slices. Undefined for all others, which `replayEntry` executes or refuses. */
 export function readLongEntry(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
-  if (entry.end - entry.start < LEAST_LONG_BYTES) return undefined;
+  const only = entry.end - entry.start < LEAST_LONG_BYTES ? undefined : readOnlyCommand(node, entry);
+  if (only === undefined || !sliceWrite(only.command, only.argv)) return undefined;
+  const kept = keep(only, entry);
+  return { ...kept, slices: sliceWrite(kept.command, kept.argv) };
+}
+
+/** The entry for which `replayEntry` has thrown LONG. */
+export function readSteppedEntry(node: ShardNode, entry: EntryBytes): LongEntry | LongBatch {
+  const only = readOnlyCommand(node, entry);
+  if (only !== undefined) return keep(only, entry);
   const header = new EntryHeader();
-  const read = new Argv(entry.buf);
+  readHeader(entry.view, entry.start, header);
+  const body = entry.buf.subarray(entry.start, entry.end);
+  const buf = body.length >= LARGE_ENTRY_BYTES ? body : Buffer.from(body);
+  return { header, bytes: { ...entry, buf, view: viewOf(buf), start: 0, end: buf.length } };
+}
+
+/**
+ * Executes a long batch in a lasting transaction, and yields before each command. Nothing changes unless it runs to its end.
+ * Returns as `replayEntry` does.
+ */
+export function* replayLongBatch(node: ShardNode, target: ReplayTarget, batch: LongBatch): Generator<void, boolean> {
+  const { data } = target;
+  const { header, bytes } = batch;
+  const lasting = data.beginLasting(stampOf(node, target, header));
+  let isOpen = true;
+  try {
+    for (let position = 0, at = ENTRY_HEADER_BYTES; position < header.count; position++) {
+      yield;
+      lasting.resume();
+      stampOf(node, target, header);
+      at = executeNext(node, data, { header, bytes, at, position });
+      lasting.endCommand();
+    }
+    isOpen = false;
+    commit(target, header, bytes.crc);
+    return true;
+  } catch (thrown) {
+    if (!isOpen) throw thrown;
+    isOpen = false;
+    return abort(data, thrown);
+  } finally {
+    if (isOpen) {
+      lasting.resume();
+      data.rollback();
+    }
+  }
+}
+
+function readOnlyCommand(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
+  const header = new EntryHeader();
+  const argv = new Argv(entry.buf);
   readHeader(entry.view, entry.start, header);
   if (header.kind !== KIND_COMMANDS || header.count !== 1) return undefined;
-  if (readCommand(entry, { at: entry.start + ENTRY_HEADER_BYTES, end: entry.end }, read) < 0) return undefined;
-  const command = node.deps.resolve(read);
-  if (typeof command === "string" || command.scope !== "data" || !sliceWrite(command, read)) return undefined;
-  const argv = entry.end - entry.start >= LARGE_ENTRY_BYTES ? read : read.own();
-  const slices = sliceWrite(command, argv);
-  return slices && { command, argv, slices, header, crc: entry.crc };
+  if (readCommand(entry, { at: entry.start + ENTRY_HEADER_BYTES, end: entry.end }, argv) < 0) return undefined;
+  const command = node.deps.resolve(argv);
+  if (typeof command === "string" || command.scope !== "data") return undefined;
+  return { command, argv, slices: undefined, header, crc: entry.crc };
+}
+
+/** Only a large entry lies in memory of its own. */
+function keep(read: LongEntry, entry: EntryBytes): LongEntry {
+  return entry.end - entry.start >= LARGE_ENTRY_BYTES ? read : { ...read, argv: read.argv.own() };
 }
 
 /** As `replayEntry`, for a long entry whose draft is ready. */
 export function commitLongEntry(
   node: ShardNode,
   target: ReplayTarget,
-  { argv, header, crc, drafted }: LongEntry & { readonly drafted: DraftedWrite },
+  { argv, header, crc, drafted }: LongEntry & { readonly drafted: Pick<DraftedWrite, "execute" | "beforeCommit"> },
 ): boolean {
   begin(node, target, header);
   try {
@@ -93,13 +160,18 @@ export function commitLongEntry(
   return true;
 }
 
-function begin({ stamp }: ShardNode, { data, mayMiss }: ReplayTarget, header: EntryHeader): void {
+function begin(node: ShardNode, target: ReplayTarget, header: EntryHeader): void {
+  target.data.begin(stampOf(node, target, header));
+}
+
+/** Makes the node's stamp that of the entry. */
+function stampOf({ stamp }: ShardNode, { mayMiss }: ReplayTarget, header: EntryHeader): TransactionStamp {
   if (header.level > MAX_FEATURE_LEVEL) throw unknownEntry(`feature level ${header.level}`, header);
   stamp.nowMs = header.nowMs;
   stamp.seed = header.seed;
   stamp.level = header.level;
   stamp.mayMiss = mayMiss;
-  data.begin(stamp);
+  return stamp;
 }
 
 function commit({ data, state }: ReplayTarget, header: EntryHeader, crc: number): void {
@@ -120,31 +192,41 @@ function abort(data: SlotData, thrown: unknown): false {
   throw thrown;
 }
 
-function executeCommands(node: ShardNode, data: SlotData, entry: EntryBytes): boolean {
-  const { context, replayArgv, replayReply, header } = node;
-  const { end, crc } = entry;
-  let at = entry.start + ENTRY_HEADER_BYTES;
-  const { count } = header;
-  context.argv = replayArgv;
-  context.reply = replayReply;
-  context.tx = data.tx;
+function executeCommands(node: ShardNode, { data, mayBeLong }: ReplayTarget, bytes: EntryBytes): boolean {
+  const { header } = node;
+  if (mayBeLong) beginShortTry();
   try {
-    for (let i = 0; i < count; i++) {
-      at = readCommand(entry, { at, end }, replayArgv);
-      if (at < 0) throw unknownEntry(`a damaged command in an entry with crc ${crc}`, header);
-      const command = node.deps.resolve(replayArgv);
-      if (typeof command === "string" || command.scope !== "data") {
-        throw unknownEntry(`the command '${replayArgv.text(0)}'`, header);
-      }
-      replayReply.rewind(0);
-      data.tx.random.reseed(seedInBatch(header.seed, i));
-      data.tx.database = replayArgv.database;
-      command.execute(context);
-    }
+    if (mayBeLong && header.count > MAX_SHORT_COMMANDS) throw LONG;
+    for (let position = 0, at = bytes.start + ENTRY_HEADER_BYTES; position < header.count; position++)
+      at = executeNext(node, data, { header, bytes, at, position });
     return true;
   } catch (thrown) {
     return abort(data, thrown);
+  } finally {
+    endShortTry();
   }
+}
+
+/** Executes the entry's command that lies `at` and has that `position` among them. Returns where the next one lies. */
+function executeNext(
+  { context, replayArgv, replayReply, deps }: ShardNode,
+  { tx }: SlotData,
+  { header, bytes, at, position }: LongBatch & { readonly at: number; readonly position: number },
+): number {
+  const next = readCommand(bytes, { at, end: bytes.end }, replayArgv);
+  if (next < 0) throw unknownEntry(`a damaged command in an entry with crc ${bytes.crc}`, header);
+  const command = deps.resolve(replayArgv);
+  if (typeof command === "string" || command.scope !== "data") {
+    throw unknownEntry(`the command '${replayArgv.text(0)}'`, header);
+  }
+  context.argv = replayArgv;
+  context.reply = replayReply;
+  context.tx = tx;
+  replayReply.rewind(0);
+  tx.random.reseed(seedInBatch(header.seed, position));
+  tx.database = replayArgv.database;
+  command.execute(context);
+  return next;
 }
 
 /**

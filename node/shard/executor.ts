@@ -45,6 +45,8 @@ export interface LongRun {
   loaded(): Promise<void>;
   /** Ends the run without a trace and lets go of what it holds. Does nothing once the run has ended. */
   cancel(): void;
+  /** Once it is done, of a command over several slots: those that it has changed. */
+  readonly writtenSlots?: readonly number[];
 }
 
 export interface BatchStep {
@@ -88,8 +90,11 @@ export interface SlotExecutor {
   /**
    * Begins a command for which `execute` answered `long`, at any later time and whatever its key holds by then.
    * `argv` must stay valid and unchanged until the run ends.
+   * @param reach given where it was `executeAcross` that answered `long`.
    */
-  beginLong(command: DataCommand, argv: Argv): LongRun;
+  beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun;
+  /** Begins to read the record of a key into the cache. False if that is not needed, or this replica does not serve. */
+  readAhead(argv: Argv, position: number): boolean;
   /** Resolves when what the last `miss` needed has been read. */
   loaded(): Promise<void>;
   /**

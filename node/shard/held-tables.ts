@@ -1,10 +1,10 @@
 /** The port ScriptRuns over the slots of this node. */
 
-import { present } from "../base/assert.ts";
+import { assert, present } from "../base/assert.ts";
 import type { ScriptHost } from "../commands/command.ts";
 import type { TableReach } from "../commands/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
-import type { PinnedStamp, ScriptRuns, TrialRun } from "./script-runs.ts";
+import type { HeldTable, ScriptRuns } from "./script-runs.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotShard } from "./slot-shard.ts";
 import { TableRun } from "./table-run.ts";
@@ -22,42 +22,46 @@ export class HeldTables implements ScriptRuns {
     this.#node.scripts = host;
   }
 
-  hold(table: TableId): PinnedStamp {
-    this.#node.heldTables.add(table);
+  hold({ table, slot }: { table: TableId; slot: number }, reach: TableReach): HeldTable {
+    const node = this.#node;
     let nowMs = 0;
     for (const shard of this.#leading(table)) nowMs = Math.max(nowMs, shard.nowMs());
-    return { nowMs, seed: this.#node.deps.seeds.nextUint32() };
+    const lastingStamp = { nowMs, seed: node.deps.seeds.nextUint32(), level: node.deps.level(), mayMiss: false };
+    const home = present(node.findSlot(table, slot), "the slot of a held call");
+    const run = new TableRun(node, home, { reach, lastingStamp });
+    const version = this.#versionOf(table);
+    const isIntact = () => this.#versionOf(table) === version;
+    const commit = () => {
+      assert(isIntact(), "a lasting run is committed on the data that it began with");
+      return run.commit();
+    };
+    node.heldTables.add(table);
+    return {
+      run,
+      get isIntact() {
+        return isIntact();
+      },
+      commitIn: (replies, work) => {
+        node.finished = { replies, commit };
+        try {
+          return work();
+        } finally {
+          node.finished = undefined;
+        }
+      },
+      release: () => {
+        void run.rollback();
+        node.heldTables.delete(table);
+      },
+    };
   }
 
-  release(table: TableId): void {
-    this.#node.heldTables.delete(table);
-  }
-
-  versionOf(table: TableId): string {
-    let [servedCount, sum] = [0, 0];
-    for (const { isServing, state, interruptionCount } of this.#leading(table)) {
-      if (isServing) servedCount++;
+  #versionOf(table: TableId): string {
+    let [ledCount, sum] = [0, 0];
+    for (const { isLeading, state, interruptionCount } of this.#leading(table)) {
+      if (isLeading) ledCount++;
       sum += state.index + interruptionCount;
     }
-    return `${servedCount}:${sum}`;
-  }
-
-  beginTrial(at: { table: TableId; slot: number }, reach: TableReach, pinned: PinnedStamp): TrialRun {
-    const node = this.#node;
-    const home = present(node.findSlot(at.table, at.slot), "the slot of a held call");
-    Object.assign(node.stamp, pinned, { level: node.deps.level(), mayMiss: false });
-    home.data.begin(node.stamp);
-    const run = new TableRun(node, home, reach);
-    run.isPinned = true;
-    return run;
-  }
-
-  withStamp<Result>(stamp: PinnedStamp, work: () => Result): Result {
-    this.#node.pinned = stamp;
-    try {
-      return work();
-    } finally {
-      this.#node.pinned = undefined;
-    }
+    return `${ledCount}:${sum}`;
   }
 }

@@ -4,18 +4,21 @@
  * Invariants
  * 1. What was left is read once, in the order of its keys. Each entry is in a range that matches the snapshot's, or is deleted.
  * 2. An entry is written only after all that was left up to its key has been read, and behind the deletions from that.
+ * 3. One batch is written while the next one is made. If it fails, so does the next call, and nothing more is written.
  */
 
 import { writeU64 } from "../base/bytes.ts";
 import { nextTurn } from "../base/clock.ts";
+import { ScratchBuffer } from "../base/scratch-buffer.ts";
 import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../engine/key-codec.ts";
 import type { Store, StoreIterator } from "../engine/store.ts";
 import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
 import type { RangeComparison, SnapshotEntry, SnapshotRange } from "./replica-log.ts";
 
 const GENERATION_BYTES = 8;
-/** What is read from the database, or put into a batch, in one turn: some tenths of a millisecond. */
-const SLICE_ENTRIES = 256;
+const USUAL_KEY_BYTES = 512;
+/** What is read from the database, or put into a batch, in one turn: less than a millisecond. */
+const SLICE_ENTRIES = 1024;
 const SLICE_BYTES = 256 * 1024;
 /** Deletions wait for the next write, up to so many. */
 const MAX_STALE_KEYS = 1024;
@@ -38,6 +41,8 @@ export class IncomingCopy {
   /** Above the id of every tree that was written or kept. */
   nextTreeId = 1;
   readonly #deps: IncomingCopyDeps;
+  readonly #key = new ScratchBuffer(USUAL_KEY_BYTES);
+  #written: Promise<void> = Promise.resolve();
   #isAllRead: boolean;
   #iterator: StoreIterator | undefined;
   /** Read and not looked at yet, the highest key first. */
@@ -67,7 +72,7 @@ export class IncomingCopy {
     return { isWanted, hasMore: !this.#isAllRead, keptCount, keptBytes };
   }
 
-  /** Durable when it resolves. It walks `entries` once. */
+  /** Durable once `finish` has resolved. It walks `entries` once. */
   async write(entries: Iterable<SnapshotEntry>): Promise<void> {
     if (this.#isAllRead) return await this.#writeBatch(entries);
     const all = [...entries];
@@ -80,9 +85,19 @@ export class IncomingCopy {
   async finish(): Promise<void> {
     this.#markStale(await this.#takeThrough(undefined));
     if (this.#staleKeys.length > 0) await this.#writeBatch([]);
+    await this.#written;
   }
 
-  async close(): Promise<void> {
+  /** Resolves with whether all that it was given is written. */
+  async close(): Promise<boolean> {
+    await this.#closeIterator();
+    return await this.#written.then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async #closeIterator(): Promise<void> {
     await this.#iterator?.close();
     this.#iterator = undefined;
   }
@@ -111,7 +126,7 @@ export class IncomingCopy {
     this.#iterator ??= store.iterate(generationRange(this.generation));
     this.#ahead = (await readSlice(this.#iterator)).reverse();
     this.#isAllRead = this.#ahead.length === 0;
-    if (this.#isAllRead) await this.close();
+    if (this.#isAllRead) await this.#closeIterator();
   }
 
   #markStale(entries: readonly SnapshotEntry[]): void {
@@ -120,6 +135,8 @@ export class IncomingCopy {
 
   async #writeBatch(entries: Iterable<SnapshotEntry>): Promise<void> {
     const batch = this.#deps.store.newBatch();
+    // A resumed copy compares whatever it finds, so half a batch does no harm. A stale key may be put again, though.
+    const mayBeSplit = this.#staleKeys.length === 0;
     for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key));
     let sliceEndBytes = SLICE_BYTES;
     for (const { key, value } of entries) {
@@ -129,12 +146,18 @@ export class IncomingCopy {
       sliceEndBytes = batch.sizeBytes + SLICE_BYTES;
       await nextTurn();
     }
+    await this.#written.catch((error: unknown) => {
+      batch.discard();
+      throw error;
+    });
     // LevelDB's later synced batches do not cover it (docs/decisions/0010): it must be durable before the switch.
-    await this.#deps.write(batch, { sync: true });
+    this.#written = this.#deps.write(batch, { sync: true, mayBeSplit });
+    this.#written.catch(() => undefined);
   }
 
+  /** Valid until the next call. */
   #storeKey(key: Buffer): Buffer {
-    const whole = Buffer.allocUnsafe(GENERATION_BYTES + key.length);
+    const whole = this.#key.first(GENERATION_BYTES + key.length);
     writeU64(whole, 0, this.generation);
     whole.set(key, GENERATION_BYTES);
     return whole;

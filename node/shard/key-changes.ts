@@ -1,6 +1,7 @@
 /** How a node learns what happens to the keys of the slots that it leads. It costs one test while nobody listens. */
 
 import type { TableId } from "../meta/ids.ts";
+import { KeyLocks } from "./key-locks.ts";
 import type { SlotData } from "./slot-data.ts";
 
 /** It is called in the middle of a command, so it only takes note. */
@@ -17,10 +18,12 @@ export interface KeyListener {
 
 export class KeyChanges {
   listener: KeyListener | undefined;
+  readonly locks = new KeyLocks();
 
   /** To be called before the slot's open transaction is committed. */
   noteCommit(table: TableId, data: SlotData): void {
-    const { listener } = this;
+    const { listener, locks } = this;
+    if (locks.isAny) locks.noteCommit(table, data);
     if (!listener?.listensTo(table)) return;
     const areListed = data.visitTouched((buf, start, end) =>
       listener.onChanged(table, buf.toString("latin1", start, end)),

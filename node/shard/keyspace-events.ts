@@ -5,14 +5,15 @@
 
 import { BLOCK, type DataCommand, type DataContext } from "../commands/command.ts";
 import { findEvents } from "../commands/event-rules.ts";
-import type { KeyEvent } from "../commands/key-events.ts";
+import type { FinishedCommand, KeyEvent } from "../commands/key-events.ts";
 import { KeyJournal } from "../commands/key-journal.ts";
+import type { Transaction } from "../engine/transaction.ts";
 import { hasClass } from "../meta/event-classes.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Announcer } from "./announcer.ts";
 
 /** Enough of a reply for its kind, and for an integer. */
-const REPLY_HEAD_BYTES = 24;
+export const REPLY_HEAD_BYTES = 24;
 const NOTHING = (): void => {};
 
 export class KeyspaceEvents {
@@ -36,10 +37,10 @@ export class KeyspaceEvents {
     command: Pick<DataCommand, "name" | "flags" | "keys" | "execute">,
     context: DataContext,
   ): typeof BLOCK | void {
-    const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
+    const classes = this.#classesFor(table, command);
     this.announceLast = NOTHING;
     this.lastCount = 0;
-    if (classes === 0 || !(command.flags.includes("write") || hasClass(classes, "m"))) return command.execute(context);
+    if (classes === 0) return command.execute(context);
     const { argv, reply } = context;
     const mark = reply.mark();
     const journal = new KeyJournal(context.tx);
@@ -50,10 +51,35 @@ export class KeyspaceEvents {
     if (events.length > 0) this.announceLast = () => this.#announce(table, events);
   }
 
+  /**
+   * As `run`, for a command that runs in steps: it is to use the returned `tx`. `finish` takes the beginning of its reply, and
+   * returns what announces its events. Undefined where nobody wants them.
+   */
+  follow(
+    table: TableId,
+    { command, argv }: Pick<FinishedCommand, "command" | "argv">,
+    tx: Transaction,
+  ): { readonly tx: Transaction; finish(reply: Buffer): () => void } | undefined {
+    const classes = this.#classesFor(table, command);
+    if (classes === 0) return undefined;
+    const journal = new KeyJournal(tx);
+    const finish = (reply: Buffer) => {
+      const events = findEvents({ command, argv, journal, reply }, classes);
+      return () => this.#announce(table, events);
+    };
+    return { tx: journal, finish };
+  }
+
   /** The expirer has removed a key of a slot that is led here. */
   noteExpired(table: TableId, database: number, key: Buffer): void {
     if (!hasClass(this.#node.announcer?.heardClassesOf(table) ?? 0, "x")) return;
     this.#announce(table, [{ event: "expired", database, key: key.toString("latin1") }]);
+  }
+
+  /** The classes of events that are wanted, or 0 where the command can have none of them. */
+  #classesFor(table: TableId, command: Pick<DataCommand, "flags">): number {
+    const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
+    return command.flags.includes("write") || hasClass(classes, "m") ? classes : 0;
   }
 
   #announce(table: TableId, events: readonly KeyEvent[]): void {

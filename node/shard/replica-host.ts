@@ -1,5 +1,5 @@
 /**
- * The port by which replication makes, finds and drops the replicas of this node. Implemented by shards.ts.
+ * The port by which replication makes, finds and drops the replicas of this node. Implemented by slot-host.ts.
  * Invariants: at most one replica for each slot of a table; a dropped replica's log is never used again.
  */
 

@@ -81,6 +81,7 @@ export interface RangeComparison {
 export interface SnapshotSink {
   /** Which of the snapshot's next ranges an interrupted copy has not left here as they are now. */
   compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison>;
+  /** It may resolve before the disk has the entries. A failure is then thrown by a later `write`, or by `commit`. */
   write(entries: Iterable<SnapshotEntry>): Promise<void>;
   /** Switches the slot to the snapshot, durably, in one step; its log goes on behind `position`. */
   commit(): Promise<void>;

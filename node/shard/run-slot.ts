@@ -7,6 +7,10 @@ export interface RunSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
   readonly isServing: boolean;
+  /** It would serve if the node held its lease. */
+  readonly isLeading: boolean;
+  /** Grows whenever the data may change other than by a command of this leader. */
+  readonly interruptionCount: number;
   commandCount: number;
   nowMs(): number;
   /** Its entry is in the turn's buffer: keeps the changes of its open transaction. */

@@ -1,6 +1,6 @@
 /**
- * What scripts need of the slots beyond one transaction. A script that takes longer than a turn holds its table: the table's
- * time stands still, and in each turn the script gets a transaction that is taken back at the end of that turn.
+ * What a script or an EXEC needs of the slots when it takes longer than one event-loop iteration. It holds its table, whose time
+ * stands still, and runs in lasting transactions that nobody else sees until they are committed.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -9,34 +9,37 @@ import type { TableReach } from "../commands/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 
-/** The time and the seed of all transactions of one held call. */
-export interface PinnedStamp {
-  readonly nowMs: number;
-  readonly seed: number;
+/**
+ * Commands that run as one, with other work between any two of them. `call` and `executeStep` may throw UNFINISHED; the caller
+ * then waits for `loaded` and repeats the call. After any other throw from a data command, the run can only be released.
+ */
+export interface LastingRun extends CommandRunner {
+  /** Runs one of the commands of an EXEC, or a script by itself. A command that would block replies as at a timeout. */
+  executeStep(
+    batch: readonly { readonly command: DataCommand; readonly argv: Argv }[],
+    index: number,
+    reply: ReplyWriter,
+  ): void;
+  /** Resolves when all that has been missed is read. */
+  loaded(): Promise<void>;
 }
 
-/** A transaction that is never committed. Nothing else may run on any slot until it is rolled back. */
-export interface TrialRun extends CommandRunner {
-  executeAll(
-    request: {
-      batch: readonly { readonly command: DataCommand; readonly argv: Argv }[];
-      reach: TableReach;
-      mayBlock: false;
-    },
-    reply: ReplyWriter,
-  ): unknown;
-  rollback(): unknown;
+/** One hold of a table. Whoever has it keeps other calls away. */
+export interface HeldTable {
+  readonly run: LastingRun;
+  /**
+   * False once the table's data have changed here, or one of its slots has begun or ceased to be led. The run must not go on
+   * then. An expired lease does not matter here: only the commit needs the lease.
+   */
+  readonly isIntact: boolean;
+  /** The first transaction over slots that begins within `work` commits the run in place of its commands, and answers `replies`. */
+  commitIn<Result>(replies: Buffer, work: () => Result): Result;
+  /** Rolls the run back unless it is committed, and lets the table's time go on. */
+  release(): void;
 }
 
 export interface ScriptRuns {
-  /** Stops the time of a table's slots. Whoever holds it keeps calls away. */
-  hold(table: TableId): PinnedStamp;
-  release(table: TableId): void;
-  /** Changes whenever data of the table change here, or a slot of it begins or ends to be served. */
-  versionOf(table: TableId): string;
   /** The slot must be served. */
-  beginTrial(at: { readonly table: TableId; readonly slot: number }, reach: TableReach, stamp: PinnedStamp): TrialRun;
-  /** Transactions over slots that begin within `work` have this stamp, and read the disk at once instead of missing. */
-  withStamp<Result>(stamp: PinnedStamp, work: () => Result): Result;
+  hold(at: { readonly table: TableId; readonly slot: number }, reach: TableReach): HeldTable;
   useHost(host: ScriptHost): void;
 }

@@ -22,7 +22,6 @@ import { KeyspaceEvents } from "./keyspace-events.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
 import type { RunSlot } from "./run-slot.ts";
-import type { PinnedStamp } from "./script-runs.ts";
 import { SteadyTime } from "./steady-time.ts";
 
 /** A DataContext that is filled anew for each command. */
@@ -38,6 +37,13 @@ export interface MutableStamp {
   seed: number;
   level: number;
   mayMiss: boolean;
+}
+
+/** A lasting run whose commands have all been executed. The next transaction over slots commits it. */
+export interface FinishedRun {
+  readonly replies: Buffer;
+  /** Answers the slots that were changed. @throws `ReplyTooLong` before it changes any. */
+  commit(): readonly number[];
 }
 
 export interface ShardNodeDeps {
@@ -94,7 +100,7 @@ export class ShardNode {
   /** These three are set through ScriptRuns. */
   scripts: ScriptHost | undefined;
   readonly heldTables = new Set<TableId>();
-  pinned: PinnedStamp | undefined;
+  finished: FinishedRun | undefined;
   /** Long writes wait here by their key, and the replays of long writes under one name. */
   readonly draftQueues = new NamedQueues();
   /** Of the replay: its header, arguments, and replies that nobody reads. */

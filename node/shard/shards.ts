@@ -3,7 +3,7 @@
  * Invariant: after `endTurn` every effect of the turn is in the log's file, or none is anywhere.
  */
 
-import { messageOf, OperatingError } from "../base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Announcer } from "./announcer.ts";
@@ -22,8 +22,8 @@ export class Shards implements Executors {
   #listenerCount = 0;
   /** Turns that could not be logged. */
   failedTurnCount = 0;
-  /** Called when the log found the disk full. */
-  onLogFull: () => void = () => undefined;
+  /** Called with the system error code when the log could not be written. */
+  onLogFailed: (errorCode: string) => void = () => undefined;
   #isEndRequested = false;
   /** Of a turn that ended without its clients: what they are told. */
   #carriedError: string | undefined;
@@ -147,7 +147,7 @@ export class Shards implements Executors {
       if (!(thrown instanceof OperatingError)) throw thrown;
       this.failedTurnCount++;
       this.#node.endTurnTime();
-      if (thrown.code === "BinlogFull") this.onLogFull();
+      this.onLogFailed(codeOf(thrown.cause) ?? thrown.code);
       const undone = [...log.writer.touched];
       for (const { table, slot } of undone) this.find(table, slot)?.undoTurn();
       for (const { table } of undone) this.changes.listener?.onLost(table);

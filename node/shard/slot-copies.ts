@@ -1,6 +1,6 @@
 /**
- * Copies of a slot as a whole, over the engine: snapshots to send and to take in, and the digest by which replicas
- * are compared.
+ * Copies of a slot as a whole, over the engine: snapshots to send and to take in, and to hash when replicas are
+ * compared.
  *
  * Invariants
  * 1. A snapshot is the state at the applied index that the slot record read in it says; writes go on meanwhile.
@@ -8,22 +8,17 @@
  *    A commit that the log refuses has not happened; one that the database refuses behind the log ends the node.
  */
 
-import { createHash } from "node:crypto";
-import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { writeU64 } from "../base/bytes.ts";
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
-import type { Command, DataCommand } from "../commands/command.ts";
 import type { Engine } from "../engine/engine.ts";
-import { generationRange, recordKeyOffset, recordRange, slotKey } from "../engine/key-codec.ts";
-import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
+import { generationRange, slotKey } from "../engine/key-codec.ts";
 import { decodeSlotRecord, type SlotRecord } from "../engine/slot-record.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { Store, StoreSnapshot } from "../engine/store.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
-import { ReplyWriter } from "../resp/reply.ts";
 import type { DiskRoom } from "./disk-room.ts";
+import { StoredSlot } from "./hash/stored-slot.ts";
 import { IncomingCopy } from "./incoming-copy.ts";
 import { OutgoingCopy } from "./outgoing-copy.ts";
 import type {
@@ -38,11 +33,6 @@ import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
 import type { SlotCopies } from "./slot-replica.ts";
 import type { SlotShard } from "./slot-shard.ts";
-import { SnapshotTransaction } from "./snapshot-transaction.ts";
-
-const DIGEST_BYTES = 32;
-/** Records digested between two turns of the event loop. */
-const DIGEST_SLICE = 256;
 
 export interface SlotCopiesDeps {
   readonly engine: Engine;
@@ -64,11 +54,11 @@ export class EngineSlotCopies implements SlotCopies {
   }
 
   /** @throws OperatingError StoreFull, when what is dirty cannot be flushed. */
-  async open(shard: SlotShard): Promise<SnapshotSource> {
-    const { snapshot, record } = await this.#freeze(shard);
-    const iterator = record && this.#deps.store.iterate(generationRange(record.generation), snapshot);
-    await snapshot.close();
-    return new OutgoingCopy(iterator, record);
+  open(shard: SlotShard): Promise<SnapshotSource> {
+    return this.#freeze(shard, (snapshot, record) => {
+      const iterator = record && this.#deps.store.iterate(generationRange(record.generation), snapshot);
+      return new OutgoingCopy(iterator, record);
+    });
   }
 
   async install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
@@ -95,48 +85,28 @@ export class EngineSlotCopies implements SlotCopies {
     return this.#deps.node.deps.level() >= FAILOVER_LEVEL;
   }
 
-  /**
-   * The exclusive or of a SHA-256 of each record: database, key, expiry, and what DUMP says of it, which does not depend on the
-   * layout. Of records that have not expired by the slot's own time.
-   */
-  async digest(shard: SlotShard): Promise<string> {
-    const { store, engine } = this.#deps;
-    const { snapshot, record } = await this.#freeze(shard);
-    const sum = Buffer.alloc(DIGEST_BYTES);
-    const space = spaceOf(engine, shard);
-    for (const [database, { keyspace }] of (record?.databases?.states ?? [{ keyspace: 0 }]).entries()) {
-      if (record === undefined) break;
-      const { generation, nowMs } = record;
-      const tx = new SnapshotTransaction({ snapshot, generation, keyspace, nowMs, hashKey: space.hashKey });
-      tx.database = database;
-      const dump = this.#dumpCommand();
-      const iterator = store.iterate(recordRange({ generation, keyspace }, 0), snapshot);
-      for (;;) {
-        const entries = await iterator.next(DIGEST_SLICE);
-        if (entries.length === 0) break;
-        for (const { key, value } of entries) {
-          if (!isRecordExpired(value, 0, nowMs)) addToDigest(sum, { key, value, dump, tx });
-        }
-      }
-      await iterator.close();
-    }
-    await snapshot.close();
-    return sum.toString("hex");
+  /** @throws OperatingError StoreFull, as `open`. */
+  openStored(shard: SlotShard): Promise<StoredSlot> {
+    const { engine, store } = this.#deps;
+    const { hashKey } = spaceOf(engine, shard);
+    return this.#freeze(shard, (snapshot, record) => StoredSlot.open(store, { snapshot, record, hashKey }));
   }
 
-  /** Flushes the slot and takes a snapshot; the record is undefined where the slot has never had data. */
-  async #freeze(shard: SlotShard): Promise<{ snapshot: StoreSnapshot; record: SlotRecord | undefined }> {
+  /** Flushes the slot, and lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */
+  async #freeze<T>(
+    shard: SlotShard,
+    open: (snapshot: StoreSnapshot, record: SlotRecord | undefined) => T | Promise<T>,
+  ): Promise<T> {
     const { engine, store } = this.#deps;
     await engine.flusher.flush(spaceOf(engine, shard));
     const snapshot = store.snapshot();
-    const value = snapshot.getSync(slotKey(shard.table, shard.slot));
-    return { snapshot, record: value && decodeSlotRecord(value) };
-  }
-
-  #dumpCommand(): DataCommand {
-    const command: Command<never> | string = this.#deps.node.deps.resolve(Argv.of("DUMP", "key"));
-    assert(typeof command !== "string" && command.scope === "data", "DUMP is a command over data");
-    return command;
+    try {
+      const pin = store.pin(snapshot);
+      const [value] = await pin.getMany([slotKey(shard.table, shard.slot)]).finally(() => pin.close());
+      return await open(snapshot, value && decodeSlotRecord(value));
+    } finally {
+      await snapshot.close();
+    }
   }
 }
 
@@ -220,8 +190,9 @@ class EngineSnapshotSink implements SnapshotSink {
   async suspend(): Promise<void> {
     if (this.#isEnded || !this.#isResumable) return await this.abort();
     this.#isEnded = true;
-    await this.#copy.close();
-    await this.#deps.engine.incoming.keep(this.#shard, this.#copy.generation);
+    const { incoming } = this.#deps.engine;
+    if (await this.#copy.close()) await incoming.keep(this.#shard, this.#copy.generation);
+    else await incoming.discard(this.#copy.generation);
   }
 
   /** The log knows of the switch, durably, before the database. */
@@ -236,7 +207,7 @@ class EngineSnapshotSink implements SnapshotSink {
     writer.appendPosition(log, log.replica, { ...this.#state.position, replacedCrc });
     while (writer.hasUnwritten) await endTurn(shards);
     if (shards.failedTurnCount !== failedTurnCount) {
-      throw new OperatingError("SnapshotRefused", "the log could not take the snapshot's position; it is tried again");
+      throw new OperatingError("SnapshotRefused", "cannot write the snapshot's position to the binlog; retrying");
     }
     await syncer.sync();
   }
@@ -251,30 +222,4 @@ function spaceOf(engine: Engine, shard: SlotShard): SlotSpace {
   const space = engine.slot(shard.table, shard.slot);
   assert(space !== undefined, "a replica's slot is open");
   return space;
-}
-
-const reply = new ReplyWriter();
-/** DUMP gives the format of 0.1.0 at this level, so a digest is the same in every release. */
-const FIRST_LEVEL = { level: 1 };
-
-function addToDigest(
-  sum: Buffer,
-  record: {
-    readonly key: Buffer;
-    readonly value: Buffer;
-    readonly dump: DataCommand;
-    readonly tx: SnapshotTransaction;
-  },
-): void {
-  const { key, value, dump, tx } = record;
-  const userKey = key.subarray(recordKeyOffset(key));
-  reply.rewind(0);
-  dump.execute({ argv: Argv.of("DUMP", userKey), reply, tx, stamp: FIRST_LEVEL });
-  const head = Buffer.alloc(16);
-  writeU64(head, 0, userKey.length);
-  // No key is long enough to use this byte, so database 0 has the digest that it had before there were others.
-  head[0] = tx.database;
-  writeU64(head, 8, recordExpireAtMs(value, 0));
-  const hash = createHash("sha256").update(head).update(userKey).update(reply.buf.subarray(0, reply.length)).digest();
-  for (let at = 0; at < DIGEST_BYTES; at++) sum[at] = (sum[at] as number) ^ (hash[at] as number);
 }

@@ -3,11 +3,12 @@
  * The engine stands behind it (engine-slot-data.ts), in tests a map (test/support/map-slot-data.ts).
  *
  * Invariants
- * 1. `begin` and then `commit` or `rollback`; never two transactions at once.
+ * 1. `begin` and then `commit` or `rollback`; never two transactions at once, but for readers beside a lasting one.
  * 2. After `commit` the data is the state behind the entry of that position, and no other.
  */
 
 import { MAX_BODY_BYTES } from "../binlog/segment.ts";
+import type { KeyBytes } from "../engine/key-codec.ts";
 import type { AppliedPosition, SlotRecord } from "../engine/slot-record.ts";
 import { MISS, type Transaction, View } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";
@@ -37,6 +38,16 @@ export interface SlotState extends AppliedPosition {
   readonly nowMs: number;
 }
 
+/** A transaction that stays open over many event-loop iterations. Meanwhile the slot may be read, but not changed. */
+export interface LastingTransaction {
+  /** Makes it the slot's open transaction again, for `tx`, `commit` and the other methods of SlotData. */
+  resume(): void;
+  /** A command has ended, and with it all Views that it was given. */
+  endCommand(): void;
+  /** Resolves when what the last MISS needed has been read. Only scans miss, unless the database is closed. */
+  loadMissed(): Promise<void>;
+}
+
 export interface SlotData {
   readonly tx: Transaction;
   /** Records of the databases that clients see, expired ones that are not collected yet included. */
@@ -48,6 +59,10 @@ export interface SlotData {
   readonly termEnds?: SlotRecord["termEnds"];
   /** @param isBeside the transaction of another slot is open, and ends after this one. */
   begin(stamp: TransactionStamp, isBeside?: boolean): void;
+  /** As `begin`. The transaction can be rolled back whatever has happened to the slot since. */
+  beginLasting(stamp: TransactionStamp): LastingTransaction;
+  /** See Engine.readAhead. Absent where all data are in memory. */
+  readAhead?(database: number, key: KeyBytes): boolean;
   /** Whether the transaction would change anything. */
   hasChanges(): boolean;
   /**

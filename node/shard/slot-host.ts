@@ -100,7 +100,7 @@ export class SlotHost implements ReplicaHost {
     await this.#written();
     if (shards.failedTurnCount !== failedTurnCount) {
       for (const { shard } of created) this.#forget(shard);
-      throw new OperatingError("ReplicaNotMade", "the log could not take the new replicas; they are tried again");
+      throw new OperatingError("ReplicaNotMade", "cannot record the new replicas in the binlog; retrying");
     }
     await node.log.syncer.sync();
   }
@@ -148,10 +148,7 @@ export class SlotHost implements ReplicaHost {
     shards.requestEnd();
     await this.#written();
     if (shards.failedTurnCount !== failedTurnCount) {
-      throw new OperatingError(
-        "ReplicaNotDropped",
-        "the log could not take that replicas were dropped; it is tried again",
-      );
+      throw new OperatingError("ReplicaNotDropped", "cannot record the dropped replicas in the binlog; retrying");
     }
     await node.log.syncer.sync();
   }

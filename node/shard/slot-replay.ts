@@ -8,12 +8,22 @@ import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
+import { LONG } from "../commands/reply-part.ts";
 import { DraftedWrite } from "./drafted-write.ts";
-import { commitLongEntry, type LongEntry, type MutableState, readLongEntry } from "./entry-replay.ts";
+import {
+  commitLongEntry,
+  type LongBatch,
+  type LongEntry,
+  type MutableState,
+  readLongEntry,
+  readSteppedEntry,
+  replayLongBatch,
+} from "./entry-replay.ts";
 import type { QueuePlace } from "./named-queues.ts";
 import type { ReplicaRole } from "./replica-log.ts";
 import type { ShardNode } from "./shard-node.ts";
 import { MAX_MISSES, type SlotData } from "./slot-data.ts";
+import { SteppedReplay } from "./stepped-replay.ts";
 
 /** Entries, and bytes of them, that are replayed in one go before others get their turn: about a millisecond. */
 const SLICE_ENTRIES = 200;
@@ -28,26 +38,26 @@ export interface ReplayedSlot {
   readonly state: MutableState;
   readonly isClosed: boolean;
   readonly role: ReplicaRole;
-  replay(entry: EntryBytes, mayMiss: boolean): boolean;
+  replay(entry: EntryBytes, mayMiss: boolean, mayBeLong: boolean): boolean;
   /** The data is about to change by an entry of the log. */
   touchAll(): void;
 }
 
 /** Why a slice ended before its time: at an entry that is long or is being loaded, or by a miss. */
 interface SliceEnd {
-  long?: LongEntry | undefined;
+  long?: LongEntry | LongBatch | undefined;
   loading?: Promise<void>;
   /** How often the next entry has missed. */
   missCount: number;
 }
 
-/** Executes what is written in the log, up to the index `limit`. */
-export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: number): Promise<void> {
+/** Executes what is written in the log, up to the index that `limit` gives before each slice. */
+export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () => number): Promise<void> {
   const { state, data } = slot;
   let place: QueuePlace | undefined;
   try {
     for (let missCount = 0; ; ) {
-      const to = Math.min(limit, node.log.writer.writtenIndex(slot.log));
+      const to = Math.min(limit(), node.log.writer.writtenIndex(slot.log));
       if (slot.isClosed || state.index >= to) return;
       const end = replaySlice(node, slot, { to, missCount });
       missCount = end.missCount;
@@ -58,7 +68,8 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: num
         await place.before;
       } else if (end.loading) await end.loading;
       else {
-        if (end.long) await replayLong(node, slot, end.long);
+        if (end.long)
+          await ("bytes" in end.long ? replayBatch(node, slot, end.long) : replayLong(node, slot, end.long));
         end.long = undefined;
         const pause = missCount > 0 ? data.loaded() : data.relief();
         if (pause !== undefined) await pause;
@@ -92,7 +103,14 @@ function replaySlice(
       if (end.long !== undefined) return false;
       untilMs ||= clock.monotonicMs() + SLICE_MS;
     }
-    end.missCount = slot.replay(entry, end.missCount < MAX_MISSES) ? 0 : end.missCount + 1;
+    try {
+      end.missCount = slot.replay(entry, end.missCount < MAX_MISSES, true) ? 0 : end.missCount + 1;
+    } catch (thrown) {
+      if (thrown !== LONG) throw thrown;
+      end.long = readSteppedEntry(node, entry);
+      end.missCount = 0;
+      return false;
+    }
     sizeBytes += entry.end - entry.start;
     if (end.missCount > 0 || (isTimed && clock.monotonicMs() > untilMs)) return false;
     return ++count < SLICE_ENTRIES && sizeBytes < SLICE_BYTES;
@@ -101,9 +119,28 @@ function replaySlice(
   return end;
 }
 
+async function replayBatch(node: ShardNode, slot: ReplayedSlot, batch: LongBatch): Promise<void> {
+  const { data, state } = slot;
+  const { clock } = node.deps;
+  const commands = replayLongBatch(node, { data, state, mayMiss: false }, batch);
+  try {
+    for (; !slot.isClosed; await nextTurn()) {
+      slot.touchAll();
+      const untilMs = clock.monotonicMs() + SLICE_MS;
+      let next = commands.next();
+      while (!next.done && clock.monotonicMs() < untilMs) next = commands.next();
+      if (next.done) return next.value ? undefined : await data.loaded();
+    }
+  } finally {
+    commands.return(false);
+  }
+}
+
 async function replayLong(node: ShardNode, slot: ReplayedSlot, entry: LongEntry): Promise<void> {
   const { data, state } = slot;
-  const drafted = new DraftedWrite(entry, data, node.deps.clock);
+  const { slices } = entry;
+  const { clock } = node.deps;
+  const drafted = slices ? new DraftedWrite({ ...entry, slices }, data, clock) : new SteppedReplay(entry, data, clock);
   try {
     for (let misses = 0; !slot.isClosed; ) {
       const fromMs = node.deps.clock.monotonicMs();

@@ -22,6 +22,8 @@ import { appendAsOne } from "../binlog/group-writer.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { DurableIndex } from "./durable-index.ts";
+import { hashSlot } from "./hash/slot-hash.ts";
+import type { StoredSlot } from "./hash/stored-slot.ts";
 import { findLastShared, writeLostWrites } from "./lost-writes.ts";
 import type {
   AppendResult,
@@ -46,7 +48,7 @@ export interface SlotCopies {
   install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
   hasPartial(shard: SlotShard): boolean;
   dropPartial(shard: SlotShard): void;
-  digest(shard: SlotShard): Promise<string>;
+  openStored(shard: SlotShard): Promise<StoredSlot>;
 }
 
 export interface SlotReplicaDeps {
@@ -172,7 +174,10 @@ export class SlotReplica implements ReplicaLog {
     await nextTurn();
     if (shards.failedTurnCount === failedTurnCount) await node.log.syncer.sync();
     if (shards.failedTurnCount !== failedTurnCount) {
-      throw new OperatingError("PromiseNotKept", "the log could not take a promise; it is asked for again");
+      throw new OperatingError(
+        "PromiseNotKept",
+        "cannot write a term promise to the binlog; the request will be retried",
+      );
     }
     if (vote === this.replica && this.term === term) this.#ownTerm = term;
   }
@@ -183,6 +188,7 @@ export class SlotReplica implements ReplicaLog {
 
   async applyAll(): Promise<void> {
     await this.#settle();
+    this.shard.resumeReplay();
     await this.shard.replayRest();
   }
 
@@ -328,8 +334,13 @@ export class SlotReplica implements ReplicaLog {
     };
   }
 
-  digest(): Promise<string> {
-    return this.#deps.copies.digest(this.shard);
+  /** Flushes the slot, and opens its data at the applied index or a later one. */
+  openStored(): Promise<StoredSlot> {
+    return this.#deps.copies.openStored(this.shard);
+  }
+
+  async digest(): Promise<string> {
+    return (await hashSlot(await this.openStored(), { pause: () => undefined })).hash;
   }
 
   /** From the first time that someone replicates this slot on. */

@@ -14,10 +14,12 @@ import { codeOf, messageOf } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { BLOCK, type DataCommand } from "../commands/command.ts";
+import { beginShortTry, endShortTry, steppingOf } from "../commands/in-steps.ts";
 import type { TableReach } from "../commands/key-slots.ts";
 import { LONG, WHOLE_REPLY } from "../commands/reply-part.ts";
 import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/write-slices.ts";
 import { lookups } from "../datatypes/record.ts";
+import { isStoreDamage } from "../engine/store.ts";
 import { MISS } from "../engine/transaction.ts";
 import { type DatabaseKey, nameOfKey } from "../meta/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
@@ -30,12 +32,14 @@ import { LongRead } from "./long-read.ts";
 import type { PreparedWrite, RunHost } from "./long-run.ts";
 import { isLongWrite, LongWrite } from "./long-write.ts";
 import { ReplayLock } from "./replay-lock.ts";
+import { ReplayPause } from "./replay-pause.ts";
 import type { ReplicaRole } from "./replica-log.ts";
 import type { RunSlot } from "./run-slot.ts";
-import type { ShardNode } from "./shard-node.ts";
+import type { FinishedRun, ShardNode } from "./shard-node.ts";
 import { MAX_ENTRY_BYTES, MAX_MISSES, type SlotData, type SlotState, TOO_LARGE } from "./slot-data.ts";
 import { replayUpTo } from "./slot-replay.ts";
 import { SlotTime } from "./slot-time.ts";
+import { SteppedRun } from "./stepped-run.ts";
 import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./table-run.ts";
 import { areUnchanged, isAbsent, markKeys, readExpireAtMs } from "./watch-marks.ts";
 
@@ -72,6 +76,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** What the last miss waits for where it was that of a TableRun, which may have missed in other slots. */
   #runLoading: Promise<void> | undefined;
   readonly #replays = new ReplayLock();
+  #pause: ReplayPause | undefined;
   #undoing: Promise<void> = Promise.resolve();
   #time = new SlotTime();
 
@@ -96,6 +101,10 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
 
   get isServing(): boolean {
     return this.#isReady && this.#node.isLeased;
+  }
+
+  get isLeading(): boolean {
+    return this.#isReady;
   }
 
   get recordCount(): number {
@@ -152,10 +161,18 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome {
-    return this.#runTogether({ batch: [step], reach, mayBlock: true }, reply, 0);
+    if (step.command.program === undefined) beginShortTry();
+    try {
+      return this.#runTogether({ batch: [step], reach, mayBlock: true }, reply, 0);
+    } finally {
+      endShortTry();
+    }
   }
 
-  beginLong(command: DataCommand, argv: Argv): LongRun {
+  beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun {
+    if (reach !== undefined || steppingOf(command) !== undefined) {
+      return new SteppedRun(this, this.#node, { command, argv, slotCount: reach?.slots });
+    }
     const Run = this.#node.traits.of(command).isWrite ? LongWrite : LongRead;
     return new Run(this, this.#node, { command, argv });
   }
@@ -193,8 +210,14 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** A fault of a command ends the command, whoever waits for it, and not the node: all it did was an overlay. */
   refuseFault(thrown: unknown): "refused" {
     if (codeOf(thrown) === "ReplyTooLong") return this.#refuseWith(messageOf(thrown));
+    if (isStoreDamage(thrown)) return this.#refuseWith(`ERR ${messageOf(thrown)}`);
     this.#node.deps.onCommandFailed(thrown);
     return this.#refuseWith(`ERR internal error: ${messageOf(thrown)}`);
+  }
+
+  readAhead(argv: Argv, position: number): boolean {
+    const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
+    return this.isServing && this.data.readAhead?.(argv.database, key) === true;
   }
 
   loaded(): Promise<void> {
@@ -260,6 +283,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** Takes the role. A leader serves once it is `ready`; see SlotReplica for the protocol around it. */
   setRole(role: ReplicaRole): void {
     this.interruptionCount++;
+    this.resumeReplay();
     // Under another leader the data may change, or be taken back, without a command here.
     this.touchAll();
     if (this.#role === "leader") this.#node.changes.listener?.onLost(this.table);
@@ -287,19 +311,32 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     if (this.#watchers?.isActive) this.#watchers.touchAll();
   }
 
-  /** Executes one entry of the log; false where something must be read first. */
-  replay(entry: EntryBytes, mayMiss: boolean): boolean {
+  /** Executes one entry of the log; false where something must be read first. See ReplayTarget for `mayBeLong`. */
+  replay(entry: EntryBytes, mayMiss: boolean, mayBeLong = false): boolean {
     this.touchAll();
-    return replayEntry(this.#node, { data: this.data, state: this.state, mayMiss }, entry);
+    return replayEntry(this.#node, { data: this.data, state: this.state, mayMiss, mayBeLong }, entry);
   }
 
   /** Executes all that is written in the log, in slices between turns. Resolves when there is nothing left. */
   async replayRest(): Promise<void> {
+    const limit = (): number => this.#pause?.limit ?? Number.POSITIVE_INFINITY;
     for (;;) {
       if (this.#replays.held) await this.#replays.held;
       else if (!this.hasRestToReplay) return;
-      else await this.#replays.hold(replayUpTo(this.#node, this, Number.POSITIVE_INFINITY));
+      else if (this.state.index >= limit()) await this.#pause?.changed;
+      else await this.#replays.hold(replayUpTo(this.#node, this, limit));
     }
+  }
+
+  /** Stops a follower's replay after the current entry. Undefined where it does not follow, or is paused already. */
+  pauseReplay(): ReplayPause | undefined {
+    if (this.#role !== "follower" || this.#pause?.isEnded === false) return undefined;
+    this.#pause = new ReplayPause();
+    return this.#pause;
+  }
+
+  resumeReplay(): void {
+    this.#pause?.end();
   }
 
   get hasRestToReplay(): boolean {
@@ -333,6 +370,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
    * False: neither was done, the database is past `index`.
    */
   async rewind(index: number, work = async () => {}): Promise<boolean> {
+    this.resumeReplay();
     while (this.#replays.held) await this.#replays.held;
     let isPast = false;
     const rewindAndWork = async () => {
@@ -346,6 +384,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** Runs `work`, which replaces the slot's data, while nothing is replayed. The replica is not ready. */
   async whileIdle(work: () => Promise<void>): Promise<void> {
     assert(!this.#isReady, "a slot's data is replaced while it serves nobody");
+    this.resumeReplay();
     while (this.#replays.held) await this.#replays.held;
     await this.#replays.hold(work());
   }
@@ -386,13 +425,12 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.#keptSeeds.keep(argvs, this.#node.stamp.seed, this.loaded());
   }
 
-  #begin(seed: number, leastMs = 0, pinned?: ShardNode["pinned"]): void {
+  #begin(seed: number, leastMs = 0): void {
     const { stamp, deps } = this.#node;
     stamp.nowMs = Math.max(this.nowMs(), leastMs);
     stamp.seed = seed;
     stamp.level = deps.level();
     stamp.mayMiss = this.#missCount < MAX_MISSES;
-    if (pinned !== undefined) Object.assign(stamp, pinned, { mayMiss: false });
     this.data.begin(stamp);
     lookups.found = 0;
     lookups.absent = 0;
@@ -403,10 +441,11 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     const node = this.#node;
     const { batch, reach } = what;
     if (batch.some(({ command }) => node.traits.of(command).isLimited) && this.#isLimited()) return "refused";
+    if (node.finished !== undefined) return this.#commitFinished(node.finished, reply);
     const mark = reply.begin();
     const isRandom = batch.some(({ command }) => node.traits.of(command).isRandom);
-    this.#begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, leastMs, node.pinned);
-    const run = new TableRun(node, this, reach);
+    this.#begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, leastMs);
+    const run = new TableRun(node, this, { reach });
     let outcome: Outcome;
     try {
       outcome = run.executeAll(what, reply);
@@ -427,6 +466,22 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.#missCount = 0;
     node.countLookups();
     return outcome;
+  }
+
+  #commitFinished(finished: FinishedRun, reply: ReplyWriter): Outcome {
+    // The commit wakes blocked commands, which must run as themselves.
+    this.#node.finished = undefined;
+    const mark = reply.begin();
+    try {
+      reply.raw(finished.replies);
+      this.writtenSlots = finished.commit();
+      return "done";
+    } catch (thrown) {
+      reply.rewind(mark);
+      return this.refuseFault(thrown);
+    } finally {
+      reply.end();
+    }
   }
 
   #commit(): void {
@@ -483,7 +538,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** False: the database is past `index`. */
   async #dropAndReplay(index: number): Promise<boolean> {
     Object.assign(this.state, await this.data.dropUnflushed(index));
-    await replayUpTo(this.#node, this, index);
+    await replayUpTo(this.#node, this, () => index);
     return this.state.index <= index;
   }
 }

@@ -5,24 +5,20 @@
  * Invariants
  * 1. An entry names only keys of its slot, and holds exactly the writes that were executed there, in their order.
  * 2. All slots see one time, which is not before that of any of them.
- * 3. It ends by `commit` or by `rollback` before anything else runs. After a throw only `rollback` is left.
+ * 3. It ends by `commit` or by `rollback` before anything else runs. After a throw only `rollback` is left. A lasting run
+ *    (script-runs.ts) lets other work run between its commands instead.
  * 4. Entries of several slots are a group, which the log and the followers keep whole (binlog/group-link.ts).
  */
 
 import type { Argv } from "../base/argv.ts";
 import { assert, present } from "../base/assert.ts";
+import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
+import { Prng } from "../base/prng.ts";
 import { appendGroup } from "../binlog/group-writer.ts";
-import { BLOCK, type CommandRunner, type DataCommand, type ScriptHost } from "../commands/command.ts";
-import {
-  crossSlotText,
-  findKeys,
-  LONG_KEY,
-  NO_KEYS,
-  SEVERAL_SLOTS,
-  slotOfKeys,
-  type TableReach,
-} from "../commands/key-slots.ts";
+import { BLOCK, type DataCommand, type ScriptHost, UNFINISHED } from "../commands/command.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, slotOfKeys, type TableReach } from "../commands/key-slots.ts";
+import { LONG } from "../commands/reply-part.ts";
 import { findEffects } from "../commands/slot-effects.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
@@ -35,9 +31,10 @@ import { isErrorReply } from "../resp/reply-scan.ts";
 import { seedInBatch, writeTimeout } from "./entry-replay.ts";
 import type { BatchStep } from "./executor.ts";
 import type { RunSlot } from "./run-slot.ts";
-import type { ShardNode } from "./shard-node.ts";
-import { MAX_ENTRY_BYTES, TOO_LARGE } from "./slot-data.ts";
-import { runOverTable, type TableSlots } from "./whole-table.ts";
+import type { LastingRun } from "./script-runs.ts";
+import type { MutableStamp, ShardNode } from "./shard-node.ts";
+import { type LastingTransaction, MAX_ENTRY_BYTES, type SlotData, TOO_LARGE } from "./slot-data.ts";
+import { type TableSlots, type TableWalk, walkTable } from "./whole-table.ts";
 
 /** Thrown where a slot that the run needs is not served here now. */
 export const NOT_SERVED: unique symbol = Symbol("not served");
@@ -46,6 +43,10 @@ export const TOO_EARLY: unique symbol = Symbol("too early");
 /** What `execute` answers for keys of slots that the table does not let one transaction have. */
 const OUT_OF_REACH: unique symbol = Symbol("out of reach");
 
+/** An EXEC that takes longer begins again as a lasting run. */
+const SHORT_BATCH_MS = 30;
+/** Reading the clock costs a tenth of a fast command, so it is read only after this many of those. */
+const UNTIMED_COMMANDS = 32;
 /** Keyspace events that a run keeps until its commit. Later ones are dropped, as they would be while they wait to be sent. */
 const MAX_EVENTS = 262_144;
 
@@ -56,21 +57,31 @@ export interface RunRequest {
   readonly mayBlock: boolean;
 }
 
+interface RunShape {
+  readonly reach: TableReach;
+  readonly lastingStamp?: MutableStamp;
+}
+
 /** What a run has in one slot. */
 interface Share {
   readonly slot: RunSlot;
   readonly log: RunSlot["log"];
   readonly commands: { readonly argv: Argv }[];
+  readonly lasting: LastingTransaction | undefined;
   hasMissed: boolean;
 }
 
-export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
+export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   readonly reach: TableReach;
   /** See TOO_EARLY. */
   laterMs = 0;
-  /** Its table is held, and its time is that of the hold's beginning (script-runs.ts). */
-  isPinned: boolean;
   readonly #node: ShardNode;
+  /** Of a lasting run. Others use the node's stamp between its commands. */
+  readonly #lastingStamp: MutableStamp | undefined;
+  /** The command over the whole table that has thrown UNFINISHED. */
+  #walk: TableWalk | undefined;
+  #stepIndex = 0;
+  #missed: Share[] = [];
   /** The share of the slot that the call was routed by. It is the first of all. */
   readonly #home: Share;
   readonly #shares: Share[];
@@ -83,12 +94,12 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   #eventCount = 0;
   #afterCommit: (() => void)[] | undefined;
 
-  /** The transaction of `home` has begun, with the node's stamp. */
-  constructor(node: ShardNode, home: RunSlot, reach: TableReach) {
+  /** Without a stamp of its own, the transaction of `home` has begun with the node's. With one, it is a lasting run. */
+  constructor(node: ShardNode, home: RunSlot, { reach, lastingStamp }: RunShape) {
     this.reach = reach;
-    this.isPinned = node.pinned !== undefined;
     this.#node = node;
-    this.#home = shareOf(home);
+    this.#lastingStamp = lastingStamp;
+    this.#home = shareOf(home, lastingStamp && home.data.beginLasting(lastingStamp));
     this.#shares = [this.#home];
     this.#current = this.#home;
   }
@@ -98,11 +109,11 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   }
 
   get nowMs(): number {
-    return this.#node.stamp.nowMs;
+    return (this.#lastingStamp ?? this.#node.stamp).nowMs;
   }
 
   get seed(): number {
-    return this.#node.stamp.seed;
+    return (this.#lastingStamp ?? this.#node.stamp).seed;
   }
 
   get scripts(): ScriptHost {
@@ -110,43 +121,67 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   }
 
   get hasWrites(): boolean {
-    return this.#shares.some(({ slot }) => slot.data.hasChanges());
+    return this.#shares.some((share) => dataOf(share).hasChanges());
   }
 
-  /** Writes the replies one after the other. @throws `ReplyTooLong` with a CROSSSLOT where a command is out of reach. */
+  /**
+   * Writes the replies one after the other.
+   * @throws `ReplyTooLong` with a CROSSSLOT where a command is out of reach, and LONG where the commands need a lasting run.
+   */
   executeAll({ batch, mayBlock }: RunRequest, reply: ReplyWriter): "done" | "block" {
-    for (const { command, argv } of batch) {
-      const result = this.execute(command, argv, reply);
-      if (result === OUT_OF_REACH) {
-        const keys = batch.flatMap((step) => findKeys(step.command.keys, step.argv));
-        throw new OperatingError("ReplyTooLong", crossSlotText(keys, this.reach));
+    const { deps } = this.#node;
+    const endMs = batch.length > 1 ? deps.clock.monotonicMs() + SHORT_BATCH_MS : 0;
+    for (let index = 0; index < batch.length; index++) {
+      const { command } = batch[index] as BatchStep;
+      if (this.#executeAt(batch, index, reply) === BLOCK) {
+        if (mayBlock) return "block";
+        writeTimeout(command, reply);
       }
-      if (result === BLOCK && mayBlock) return "block";
-      if (result === BLOCK) writeTimeout(command, reply);
+      const isTimed = !command.flags.includes("fast") || index % UNTIMED_COMMANDS === UNTIMED_COMMANDS - 1;
+      if (isTimed && index < batch.length - 1 && deps.clock.monotonicMs() > endMs) throw LONG;
     }
     return "done";
+  }
+
+  executeStep(batch: readonly BatchStep[], index: number, reply: ReplyWriter): void {
+    // A script may have been killed in the middle of a walk.
+    if (index !== this.#stepIndex) this.#walk = undefined;
+    this.#stepIndex = index;
+    if (this.#executeAt(batch, index, reply) === BLOCK) writeTimeout((batch[index] as BatchStep).command, reply);
+  }
+
+  #executeAt(batch: readonly BatchStep[], index: number, reply: ReplyWriter): typeof BLOCK | void {
+    const { command, argv } = batch[index] as BatchStep;
+    const result = this.execute(command, argv, reply);
+    if (result === OUT_OF_REACH) throw new OperatingError("ReplyTooLong", ERRORS.crossSlot);
+    return result;
   }
 
   /** Runs a command, which may be a program. BLOCK: it has found nothing, and has written no reply. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
     const { slots, isTogether } = this.reach;
     const slot = slotOfKeys(command.keys, argv, slots);
-    const isOverTable = slot === NO_KEYS && command.fanOut !== undefined && slots > 1;
-    const isAway = isOverTable || slot === SEVERAL_SLOTS || (slot >= 0 && slots > 1 && slot !== this.#home.log.slot);
+    const isOverTable = slot === NO_KEYS && command.fanOut !== undefined;
+    const isAway = slots > 1 && (isOverTable || slot === SEVERAL_SLOTS || (slot >= 0 && slot !== this.#home.log.slot));
     if (isAway && !isTogether) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
     // As in Redis, trackers hear of a flush also where it finds nothing to remove.
     const { listener } = this.#node.changes;
     if (listener && command.name.startsWith("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
     if (command.program !== undefined) return command.program(this, argv, reply);
+    if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
     const { found, absent } = lookups;
     let result: typeof BLOCK | void;
-    if (isOverTable) result = runOverTable(this, { command, argv }, reply);
+    if (isOverTable) result = this.#walkOn({ command, argv }, reply);
     else if (slot === SEVERAL_SLOTS) result = this.#runAcross(command, argv, reply);
     else result = this.runIn(isAway ? slot : this.#home.log.slot, { command, argv }, reply);
     if (!this.#node.traits.of(command).countsLookups || argv.database === INTERNAL_DATABASE) {
       lookups.found = found;
       lookups.absent = absent;
+    }
+    if (this.#home.lasting !== undefined) {
+      this.#node.countLookups();
+      this.#home.lasting.endCommand();
     }
     return result;
   }
@@ -181,29 +216,45 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
     context.tx.database = step.argv.database;
     const { isWrite } = traits.of(step.command);
     // A write draws by its place in the entry, as its replay will. Two reads in a row must not draw the same.
-    context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -++this.#readCount));
+    context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -1 - this.#readCount));
     share.slot.commandCount++;
     const result = this.#isInEffects ? step.command.execute(context) : this.#executeWithEvents(step.command);
-    if (result !== BLOCK && isWrite) share.commands.push(step);
+    // Only now, since a read that has missed must draw the same again.
+    if (!isWrite) this.#readCount++;
+    else if (result !== BLOCK) share.commands.push(step);
     return result;
   }
 
+  drawSlot(): number {
+    return new Prng(seedInBatch(this.seed, -++this.#readCount)).nextBelow(this.reach.slots);
+  }
+
   noteMiss(): void {
+    if (!this.#current.hasMissed) this.#missed.push(this.#current);
     this.#current.hasMissed = true;
+  }
+
+  async loaded(): Promise<void> {
+    const missed = this.#missed;
+    this.#missed = [];
+    for (const share of missed) share.hasMissed = false;
+    // A read that failed is made again with the command. If the database is damaged, that has ended the node.
+    await Promise.all(missed.map(({ lasting }) => lasting?.loadMissed().catch(nextTurn)));
   }
 
   /** Makes the entries and keeps the changes. Answers the slots that were changed. @throws `ReplyTooLong` before it does. */
   commit(): readonly number[] {
     const { log, stamp } = this.#node;
     const shares = this.#shares;
-    const changed = shares.filter(({ slot }) => slot.data.hasChanges());
+    if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
+    const changed = shares.filter((share) => dataOf(share).hasChanges());
     if (sizeOf(changed) > MAX_ENTRY_BYTES) throw new OperatingError("ReplyTooLong", TOO_LARGE);
     appendGroup(log.writer, stamp, changed);
     // The first transaction ends last, because its end may evict what the others point to.
     for (let i = shares.length - 1; i >= 0; i--) {
-      const { slot } = shares[i] as Share;
-      if (slot.data.hasChanges()) slot.keepChanges();
-      else slot.data.rollback();
+      const share = shares[i] as Share;
+      if (dataOf(share).hasChanges()) share.slot.keepChanges();
+      else share.slot.data.rollback();
     }
     shares.length = 0;
     for (const { slot } of changed) slot.notifyWatchers();
@@ -214,28 +265,49 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   /** Leaves no trace. Resolves when all that was noted as missed has been read. */
   rollback(): Promise<void> {
     const loads: Promise<void>[] = [];
-    for (const { slot, hasMissed } of this.#shares.splice(0).reverse()) {
-      if (hasMissed) {
-        slot.data.rollbackMiss();
-        loads.push(slot.data.loaded());
-      } else slot.data.rollback();
+    for (const share of this.#shares.splice(0).reverse()) {
+      const data = dataOf(share);
+      if (share.hasMissed) {
+        data.rollbackMiss();
+        loads.push(data.loaded());
+      } else data.rollback();
     }
     return Promise.all(loads).then(() => undefined);
   }
 
   #enter(slot: number): Share {
     this.#current = slot === this.#home.log.slot ? this.#home : (this.#others?.get(slot) ?? this.#open(slot));
+    this.#current.lasting?.resume();
     return this.#current;
+  }
+
+  /** Other commands have run since this run's last one. */
+  #resume(stamp: MutableStamp): void {
+    Object.assign(this.#node.stamp, stamp);
+    lookups.found = 0;
+    lookups.absent = 0;
+  }
+
+  /** Goes on with the walk that the same command began before, if there is one. */
+  #walkOn(step: BatchStep, reply: ReplyWriter): void {
+    this.#walk ??= walkTable(this, step, reply.protocol);
+    const { done, value: answer } = this.#walk.next();
+    if (!done) throw this.#lastingStamp === undefined ? LONG : UNFINISHED;
+    this.#walk = undefined;
+    answer(reply);
   }
 
   #open(number: number): Share {
     const { stamp } = this.#node;
     const slot = this.#node.findSlot(this.#home.log.table, number);
-    if (!slot?.isServing) throw NOT_SERVED;
-    this.laterMs = slot.nowMs();
-    if (this.laterMs > stamp.nowMs && !this.isPinned) throw TOO_EARLY;
-    slot.data.begin(stamp, true);
-    const share = shareOf(slot);
+    const lastingStamp = this.#lastingStamp;
+    if (slot === undefined || !(lastingStamp ? slot.isLeading : slot.isServing)) throw NOT_SERVED;
+    if (lastingStamp === undefined) {
+      this.laterMs = slot.nowMs();
+      if (this.laterMs > stamp.nowMs) throw TOO_EARLY;
+      slot.data.begin(stamp, true);
+    }
+    const share = shareOf(slot, lastingStamp && slot.data.beginLasting(lastingStamp));
     this.#shares.push(share);
     this.#others ??= new Map();
     this.#others.set(number, share);
@@ -253,7 +325,7 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
 
   #runAcross(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | void {
     const { context, replayReply, deps } = this.#node;
-    const tx = new TrialTransaction(this, this.#home.slot.data.tx);
+    const tx = new TrialTransaction(this, dataOf(this.#home).tx);
     tx.database = argv.database;
     const mark = reply.mark();
     context.argv = argv;
@@ -277,8 +349,14 @@ export class TableRun implements CommandRunner, SlotTransactions, TableSlots {
   }
 }
 
-function shareOf(slot: RunSlot): Share {
-  return { slot, log: slot.log, commands: [], hasMissed: false };
+function shareOf(slot: RunSlot, lasting: LastingTransaction | undefined): Share {
+  return { slot, log: slot.log, commands: [], lasting, hasMissed: false };
+}
+
+/** The slot's data, with the run's transaction as its open one. */
+function dataOf({ slot, lasting }: Share): SlotData {
+  lasting?.resume();
+  return slot.data;
 }
 
 function sizeOf(shares: readonly Share[]): number {

@@ -29,6 +29,6 @@ export class TurnLogGate implements LogGate {
       return shard === undefined || index <= log.writer.writtenIndex(shard.log);
     };
     if (shards.failedTurnCount === failedTurnCount && spaces.every(isWritten)) return;
-    throw new OperatingError("LogRefused", "the log could not take what was executed; it is undone");
+    throw new OperatingError("LogRefused", "cannot write to the binlog; the executed commands are rolled back");
   }
 }

@@ -13,6 +13,7 @@ import { FollowedFile } from "../base/followed-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { sha256 } from "../base/mac.ts";
+import { decodeText, hasUtf8Mark } from "../base/text-encoding.ts";
 import { replaceFile } from "../base/whole-file.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { Topology } from "../meta/topology.ts";
@@ -62,7 +63,8 @@ export class PasswordedTopology implements TopologySource, Service {
       deps.log.info({ count: hashes.length }, "the password has changed");
       for (const changed of [...this.#listeners]) changed();
     };
-    const onFault = (fault: string) => deps.log.warn({ fault }, "the password cannot be read: the one in use stays");
+    const onFault = (fault: string) =>
+      deps.log.warn({ fault }, "the password cannot be read: the current one stays in use");
     this.#hashes = new FollowedFile({ read: () => readHashes(file), onChange, onFault }, deps.clock);
   }
 
@@ -91,18 +93,21 @@ export class PasswordedTopology implements TopologySource, Service {
 }
 
 function readHashes(file: string): readonly string[] {
-  let text: string;
+  let bytes: Buffer;
   try {
-    text = readFileSync(file, "utf8");
+    bytes = readFileSync(file);
   } catch (cause) {
     throw new OperatingError("InvalidOption", `--password-file cannot be read: ${messageOf(cause)}`, { cause });
   }
-  const passwords = text.split(/\r?\n/).filter((line) => line !== "");
+  const passwords = decodeText(bytes)
+    .split("\n")
+    .filter((line) => line !== "");
   if (passwords.length === 0) {
     throw new OperatingError(
       "InvalidOption",
       `--password-file ${file} is empty: it holds a password, or several, one a line`,
     );
   }
-  return passwords.map(sha256);
+  // Earlier releases took a byte-order mark as part of the first password, and clients may send it.
+  return [...passwords, ...(hasUtf8Mark(bytes) ? [`\uFEFF${passwords[0]}`] : [])].map(sha256);
 }

@@ -89,7 +89,7 @@ export class HttpThread implements Service {
     this.#options = { ...this.#options, port: listening.port };
     worker.once("exit", () => {
       if (this.#worker !== worker) return;
-      log.error({ error: fault }, "the HTTP thread is started again");
+      log.error({ error: fault }, "restarting the HTTP thread");
       this.#spawn().catch(fatal);
     });
   }

@@ -30,7 +30,7 @@ export interface Answer {
 const HANGING_MS = 30_000;
 /** How long the data's thread is waited for. Without its answer a probe lacks only the reason. */
 const PATIENCE_MS: Readonly<Record<Question, number>> = { metrics: HANGING_MS, unready: 500 };
-const BUSY = "the node is in a long turn";
+const BUSY = "the node's event loop is blocked";
 /** A caller may send requests without waiting for replies, and this thread's heap is small. */
 const MAX_WAITING = 256;
 
@@ -59,12 +59,12 @@ async function ask(question: Question): Promise<string> {
 
 function hanging(): string[] {
   const turnMs = signs.turnMs(clock.monotonicMs());
-  return turnMs < HANGING_MS ? [] : [`one turn has lasted ${Math.floor(turnMs / 1000)} s`];
+  return turnMs < HANGING_MS ? [] : [`the event loop has been blocked for ${Math.floor(turnMs / 1000)} s`];
 }
 
 async function unready(): Promise<string[]> {
   if (signs.has("isReady")) return hanging();
-  const reason = await ask("unready").catch(() => "waiting for a long turn to end");
+  const reason = await ask("unready").catch(() => "waiting for the blocked event loop");
   return reason === "" ? [] : [reason];
 }
 

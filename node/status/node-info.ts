@@ -6,11 +6,13 @@ import type { Peering } from "../member/peering.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { FollowerLag } from "../replication/leader.ts";
+import type { NodeStorage } from "../storage/node-storage.ts";
 
 /** The parts that are asked. */
 export interface NodeInfoSources {
   readonly programVersion: string;
   readonly plane: DataPlane;
+  readonly storage?: Pick<NodeStorage, "report" | "damage" | "check">;
   /** Undefined for a node on its own. */
   readonly peering: Pick<Peering, "followerLags" | "following" | "peers"> | undefined;
   readonly topology: () => Topology | undefined;
@@ -40,7 +42,7 @@ function describeMemory({ engine }: DataPlane): InfoLines {
   return { cache_used_bytes: cacheBytes, cache_entries: cacheEntries, cache_dirty_bytes: dirtyBytes };
 }
 
-function describePersistence({ plane }: NodeInfoSources): InfoLines {
+function describePersistence({ plane, storage }: NodeInfoSources): InfoLines {
   const { log, engine, room } = plane;
   const { flushes, flushedBytes, dirtyBytes } = engine.stats;
   return {
@@ -54,6 +56,11 @@ function describePersistence({ plane }: NodeInfoSources): InfoLines {
     binlog_bytes: log.sizeBytes(),
     binlog_late_syncs: log.syncer.lateSyncCount,
     binlog_recovered_entries: log.recovered.entryCount,
+    ...(storage && {
+      storage_engine: storage.report?.engine.toLowerCase() ?? "none",
+      data_damaged: Number(storage.damage.damage !== undefined),
+      data_check_last_time: Math.floor(storage.check.finishedMs / 1000),
+    }),
     flushes,
     flushed_bytes: flushedBytes,
     unflushed_bytes: dirtyBytes,

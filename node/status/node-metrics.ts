@@ -4,10 +4,14 @@ import type { Metrics } from "../base/metrics.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { Peering } from "../member/peering.ts";
+import type { DiskState } from "../meta/disk-report.ts";
+import type { DiskHealth } from "../shard/disk-health.ts";
+import type { NodeStorage } from "../storage/node-storage.ts";
 
 export interface ObservedNode {
   readonly server: ClientServer;
   readonly plane: DataPlane;
+  readonly storage: NodeStorage;
   readonly peering: Peering | undefined;
   readonly isReady: () => boolean;
 }
@@ -24,10 +28,10 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("clients", "connected clients", () => clients.count);
   observe("clients_blocked", "clients that wait in a blocking command", () => clients.blockedCount);
   const publisher = () => server.pubsub.publisher;
-  observe("clients_subscribed", "clients that listen to a channel or a pattern", () => server.pubsub.active.size);
-  observe("pubsub_published_total", "messages published here that had a listener", () => publisher().publishedCount);
+  observe("clients_subscribed", "clients subscribed to a channel or a pattern", () => server.pubsub.active.size);
+  observe("pubsub_published_total", "messages published here that had a subscriber", () => publisher().publishedCount);
   observe("pubsub_delivered_total", "messages given to subscribers of this node", () => publisher().deliveredCount);
-  observe("pubsub_dropped_total", "messages that a limit kept from their listeners", () => publisher().droppedCount);
+  observe("pubsub_dropped_total", "messages dropped because of a limit", () => publisher().droppedCount);
   observeScripts(observe, server);
   observe("connections_total", "connections accepted or rejected", () => statistics.connectionCount);
   observe(
@@ -37,8 +41,12 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   );
   observe("clients_plain", "connected clients that use no TLS", () => server.tlsCounts.plainClients);
   observe("tls_failures_total", "clients' handshakes that failed", () => server.tlsCounts.failedHandshakes);
-  observe("tls_refusals_total", "changed files of --tls-dir that were not taken", () => server.tls.refusalCount);
-  observe("tls_expiry_timestamp_seconds", "end of the certificate for clients, or 0", () => server.tls.untilMs / 1000);
+  observe("tls_refusals_total", "changes in --tls-dir that were refused", () => server.tls.refusalCount);
+  observe(
+    "tls_expiry_timestamp_seconds",
+    "expiry of the certificate for clients, or 0",
+    () => server.tls.untilMs / 1000,
+  );
   observe("logins_refused_total", "AUTH and HELLO with a wrong password or user", () => clients.refusedLoginCount);
   observe("commands_total", "commands answered to clients", () => statistics.commandCount);
   observe("command_errors_total", "error replies to clients", () => statistics.errorCount);
@@ -48,17 +56,15 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("replicas", "replicas held", () => [...plane.replicas.all()].length);
   observe("replicas_leading", "replicas that lead", () => count(plane, "leader"));
   observe("cache_bytes", "bytes of the record cache: slabs and index", () => plane.engine.stats.cacheBytes);
-  observe(
-    "cache_dirty_bytes",
-    "bytes of records that the database does not have yet",
-    () => plane.engine.stats.dirtyBytes,
-  );
+  observe("cache_dirty_bytes", "bytes of records not yet flushed to the database", () => plane.engine.stats.dirtyBytes);
   observe(
     "lost_entries_total",
-    "log entries set aside in lost-writes: a new leader never had them",
+    "log entries saved in lost-writes because the new leader never received them",
     () => plane.lostEntryCount,
   );
-  observe("write_delay_seconds", "by how much writes are slowed now", () => plane.writeDelayMs() / 1000);
+  observe("write_delay_seconds", "current throttling delay of writes", () => plane.writeDelayMs() / 1000);
+  observeDisk(observe, plane);
+  observeStorage(observe, node.storage);
   if (peering === undefined) return;
   const copies = () => peering.replication.follower.totals;
   observe(
@@ -68,7 +74,7 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   );
   observe(
     "copy_resumed_bytes_total",
-    "bytes of snapshots that an interrupted copy had brought already",
+    "bytes of snapshots reused from an interrupted copy",
     () => copies().resumedBytes,
   );
   observe(
@@ -78,13 +84,42 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   );
   observe("forwards_in_flight", "commands sent to peers and not answered", () => peering.forwardsInFlight);
   observe("peers_linked", "peers with a link", () => peering.peers().filter(({ isLinked }) => isLinked).length);
-  observe("followers_lag_entries", "entries that followers of led slots lack, together", () =>
+  observe("followers_lag_entries", "total replication lag of this node's followers, in log entries", () =>
     peering.followerLags().reduce((sum, { lagEntries }) => sum + lagEntries, 0),
   );
 }
 
+function observeDisk(observe: (name: string, help: string, read: () => number) => void, plane: DataPlane): void {
+  const health = (): DiskHealth => plane.room.health;
+  const isIn = (...states: DiskState[]): number => Number(states.includes(health().state));
+  observe("disk_size_bytes", "size of the data volume", () => health().report.sizeBytes);
+  observe("disk_available_bytes", "free space on the data volume", () => health().report.availableBytes);
+  observe("disk_writable_bytes", "bytes that can be written before writes are refused", () => plane.room.roomBytes);
+  observe("disk_space_low", "1 while disk space is low or the disk is full", () => isIn("Low", "Full"));
+  observe("disk_full", "1 while writes are refused because the disk is full", () => isIn("Full"));
+  observe("disk_write_failing", "1 while the disk fails writes with an I/O error", () => isIn("WriteFailed"));
+  observe("disk_write_errors_total", "writes to the disk that failed", () => health().failureCount);
+}
+
+function observeStorage(observe: (name: string, help: string, read: () => number) => void, storage: NodeStorage): void {
+  observe("data_damaged", "1 once the node has found damage in its database or binlog", () =>
+    Number(storage.damage.damage !== undefined),
+  );
+  observe("data_check_bytes_total", "bytes that the background check has read", () => storage.check.checkedBytes);
+  observe(
+    "data_check_finished_timestamp_seconds",
+    "when the background check last read all data without finding damage, or 0",
+    () => storage.check.finishedMs / 1000,
+  );
+  observe("index_bytes", "memory that RocksDB needs to keep all its SST files open", () => storage.indexBytes);
+}
+
 function observeScripts(observe: (name: string, help: string, read: () => number) => void, server: ClientServer): void {
-  observe("long_scripts_total", "scripts that were begun again in slices", () => server.scripting.runner.longCount);
+  observe(
+    "long_scripts_total",
+    "scripts that were restarted to run in time slices",
+    () => server.scripting.runner.longCount,
+  );
   observe("tables_held", "tables that wait for a long script on this node", () => server.scripting.holds.count);
 }
 

@@ -20,6 +20,7 @@ import { forwardRunCodec, forwardRunReplyCodec } from "./forward-run.ts";
 import { challengeCodec, handshakeRefusedCodec, helloCodec, proofCodec } from "./handshake-messages.ts";
 import { grantSetCodec, heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
 import { emptyCodec, type MessageCodec } from "./message-codec.ts";
+import { outputLimitCodec } from "./output-limit.ts";
 import { positionsAnswerCodec, positionsAskCodec } from "./positions.ts";
 import {
   snapshotAbortCodec,
@@ -61,6 +62,7 @@ export const MESSAGES = {
   forwardRunLargeReply: { type: 0x18, sentBy: "acceptor", codec: forwardRunReplyCodec },
   laneWatch: { type: 0x19, sentBy: "dialer", codec: laneWatchCodec },
   watchMade: { type: 0x1a, sentBy: "acceptor", codec: watchMadeCodec },
+  outputLimit: { type: 0x1b, sentBy: "dialer", codec: outputLimitCodec },
   binlogSyncOpen: { type: 0x20, sentBy: "dialer", codec: binlogSyncOpenCodec },
   binlogSync: { type: 0x21, sentBy: "acceptor", codec: binlogSyncCodec },
   binlogSyncAck: { type: 0x22, sentBy: "dialer", codec: binlogSyncAckCodec },

@@ -43,6 +43,8 @@ const STANDING_KIND = oneOf("standing of a replica", [
   "absent",
   // It does not promise, because it knows this term or a higher one, or another leader.
   "refusing",
+  // As `standing`, but its log may have lost entries that it had acknowledged. From protocol 7 on.
+  "suspect",
 ]);
 export type StandingKind = ValueOf<typeof STANDING_KIND>;
 

@@ -77,7 +77,8 @@ export interface SnapshotEntry {
 export interface SnapshotChunk {
   /** From 0, without a gap. */
   readonly number: number;
-  readonly entries: Iterable<SnapshotEntry> & { readonly length: number };
+  /** `sizeBytes` is that of all keys and values, where it is known without a walk. */
+  readonly entries: Iterable<SnapshotEntry> & { readonly length: number; readonly sizeBytes?: number };
 }
 
 /**
@@ -86,13 +87,18 @@ export interface SnapshotChunk {
  */
 class ReceivedEntries {
   readonly length: number;
+  readonly sizeBytes: number = 0;
   readonly #bytes: Buffer;
 
   /** Reads past the entries, so that walking them cannot fail. */
   constructor(input: ByteReader) {
     this.length = input.count(2);
     const start = input.at;
-    for (let i = 0; i < 2 * this.length; i++) input.skip(input.byteLength());
+    for (let i = 0; i < 2 * this.length; i++) {
+      const sizeBytes = input.byteLength();
+      input.skip(sizeBytes);
+      this.sizeBytes += sizeBytes;
+    }
     this.#bytes = input.buf.subarray(start, input.at);
   }
 

@@ -1,4 +1,4 @@
-/** `pika accept-loss`: lets the slots of a table whose data no node has any more start again empty. */
+/** `pika accept-loss`: recreates, as empty slots, those slots of a table whose data is on no node. */
 
 import type { AcceptLossRequest, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { atEpoch } from "./at-epoch.ts";
@@ -19,8 +19,8 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
       isChanged: slots.lost > 0 && (await source.acceptLoss(table, { expectedEpoch })).epoch !== expectedEpoch,
     };
   });
-  if (isChanged) output.line(`${lost} of ${total} slots of ${table} start again empty`);
+  if (isChanged) output.line(`${lost} of ${total} slots of ${table} were recreated empty`);
   else output.line(`no slot of ${table} is known to be lost: nothing was changed`);
   const waiting = total - withLeader - (isChanged ? lost : 0);
-  if (waiting > 0) output.line(`${waiting} slots without a leader stay as they are: a node may still have their data`);
+  if (waiting > 0) output.line(`${waiting} slots without a leader are unchanged: a node may still have their data`);
 }

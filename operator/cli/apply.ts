@@ -51,17 +51,17 @@ export async function runApply(
   state.writeManifest(files);
   process.kill(record.supervisor.pid, "SIGHUP");
   const deadlineMs = longestApplyMs(draft.tables.length) + GRACE_MS;
-  await untilApplied(state, { generation: record.generation, deadlineMs, waits: options.waits }, deps);
-  const plan = planManifest(manifest, { portBase: record.portBase, hasEtcd: true, nodeOptions });
+  const applied = await untilApplied(state, { generation: record.generation, deadlineMs, waits: options.waits }, deps);
+  const plan = planManifest(manifest, { portBase: record.portBase, host: record.host, hasEtcd: true, nodeOptions });
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
-  for (const line of describeReady(plan, state)) deps.output.line(line);
+  for (const line of describeReady(plan, state, applied.deferred)) deps.output.line(line);
 }
 
 function refuseUnbuilt(plan: LocalPlan, record: ClusterRecord): void {
   if (plan.heldLevel.featureLevel === 1 && plan.nodes.length < record.nodes.length) {
     throw new OperatingError(
       "NotSupported",
-      `spec.nodes.replicas: ${record.nodes.length} → ${plan.nodes.length} is not supported: spec.featureLevel holds the cluster at 1, where nothing moves`,
+      `spec.nodes.replicas: ${record.nodes.length} → ${plan.nodes.length} is not supported: spec.featureLevel holds the cluster at 1, where replicas cannot move`,
     );
   }
 }
@@ -81,7 +81,7 @@ function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
   );
   for (const flag of [...changed].toSorted()) {
     if (plan.startFlags[flag] === record.startFlags[flag]) continue;
-    lines.push(`--${flag} takes effect where nodes start again: \`pika down\`, then \`pika up\``);
+    lines.push(`--${flag} takes effect when the nodes restart: run \`pika down\`, then \`pika up\``);
   }
   const wanted = new Set(plan.tables.map(({ name }) => name));
   for (const { name } of record.tables) {
@@ -95,7 +95,10 @@ function describeGrowth({ heldLevel, placement }: LocalPlan): string {
   return `replicas move there ${placement.placement?.rebalance === "Manual" ? "with `pika rebalance`" : "until the nodes are even"}`;
 }
 
-/** Copies and moves take as long as their data need, so with `waits` the deadline ends once the manifests are taken up. */
+/**
+ * Copies and moves take as long as their data need, so with `waits` the deadline ends once the manifests are taken up.
+ * A conversion to another engine always suspends it.
+ */
 async function untilApplied(
   state: StateDirectory,
   {
@@ -104,23 +107,23 @@ async function untilApplied(
     waits,
   }: { readonly generation: number; readonly deadlineMs: number; readonly waits: boolean },
   deps: ApplyDeps,
-): Promise<void> {
+): Promise<ClusterRecord> {
   let endMs = deps.clock.monotonicMs() + deadlineMs;
   let told = "";
   while (deps.clock.monotonicMs() < endMs) {
     const record = state.readRecord();
     if (!record || !isRunning(record.supervisor))
-      throw new OperatingError("NotRunning", "the cluster was stopped meanwhile");
+      throw new OperatingError("NotRunning", "the cluster was stopped before the manifests were applied");
     const moves = record.generation > generation && record.phase === "ready" && waits ? record.moves : undefined;
     if (moves?.obstacle !== undefined) {
       deps.output.status("");
       throw new OperatingError("MovesBlocked", moves.obstacle);
     }
-    if (waits && record.generation > generation) endMs = deps.clock.monotonicMs() + deadlineMs;
+    if ((waits || record.isConverting) && record.generation > generation) endMs = deps.clock.monotonicMs() + deadlineMs;
     if (!moves && record.generation > generation && record.phase === "ready") {
       deps.output.status("");
       for (const note of record.message.split("\n").filter((line) => line !== "")) deps.output.line(`note: ${note}`);
-      return;
+      return record;
     }
     if (record.generation > generation && record.phase === "failed") {
       throw new OperatingError("NotApplied", record.message);

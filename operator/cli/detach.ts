@@ -44,13 +44,15 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
     resolve(options.dataDir),
     "--port-base",
     `${options.portBase}`,
+    "--host",
+    plan.host,
     ...etcdArgs,
   ];
   const background = markOf(deps.detach(args, logFile));
   const { pid } = background;
   deps.output.status(`starting ${plan.cluster}`);
   const longestMs = longestApplyMs(plan.tables.length) + GRACE_MS;
-  const deadlineMs = deps.clock.monotonicMs() + longestMs;
+  let deadlineMs = deps.clock.monotonicMs() + longestMs;
   let told = "";
   while (deps.clock.monotonicMs() < deadlineMs) {
     const record = state.readRecord();
@@ -58,11 +60,12 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
       told = record.message;
       if (told !== "") deps.output.line(describeWaiting(told));
     }
+    if (record?.supervisor.pid === pid && record.isConverting) deadlineMs = deps.clock.monotonicMs() + longestMs;
     if (record?.supervisor.pid === pid && record.progress) deps.output.status(record.progress);
     if (record?.supervisor.pid === pid && record.phase === "ready") {
       deps.output.status("");
       for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
-      for (const line of describeReady(plan, state)) deps.output.line(line);
+      for (const line of describeReady(plan, state, record.deferred)) deps.output.line(line);
       deps.output.line(
         `runs in the background (process ${pid}, log ${logFile}); stop it with ${state.commandFor("down")}`,
       );

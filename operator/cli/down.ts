@@ -43,5 +43,5 @@ export async function runDown(
   }
   state.removeRecord();
   deps.output.status("");
-  deps.output.line(`stopped ${options.cluster}; its data stay in ${state.path}`);
+  deps.output.line(`stopped ${options.cluster}; its data are kept in ${state.path}`);
 }

@@ -8,11 +8,11 @@ export interface ProcessExit {
 /** What a signal mostly means to a process that supervises nothing and is debugged by nobody. */
 const MEANINGS: Readonly<Record<string, string>> = {
   SIGBUS:
-    "the disk gave a read error, or a file of its data was cut short: see `dmesg`; its next start looks for the file and says in its log " +
-    "what is lost, if anything",
+    "the disk gave a read error, or a data file was truncated: check `dmesg`; at its next start the node checks its files and logs " +
+    "any lost data",
   SIGKILL:
-    "somebody killed it, often the kernel since memory ran out: see `dmesg`; lower cacheBytes in spec.nodes.config, or run fewer nodes",
-  SIGABRT: "it gave up, often since its own memory was full: the end of its log says more",
+    "it was killed, often by the kernel because memory ran out: check `dmesg`; lower cacheBytes in spec.nodes.config, or run fewer nodes",
+  SIGABRT: "it aborted, often because its heap was full: check the end of its log",
   SIGSEGV: "it crashed: please report it with the end of its log",
 };
 

@@ -42,14 +42,14 @@ export async function runHandOver(
   const { output, clock, signal } = deps;
   const ask = () => untilAnswered(deps, () => source.handOver(node, { isRelieved: !isUndone }));
   let reply = await ask();
-  if (isUndone) return output.line(`${node} is handed its share of leaders again`);
+  if (isUndone) return output.line(`${node} will lead its share of slots again`);
   for (let untilMs = clock.monotonicMs() + PATIENCE_MS; reply.pending > 0 && clock.monotonicMs() < untilMs; ) {
     const { pending } = reply;
     await delay(clock, POLL_MS, signal);
     reply = await ask();
     if (reply.pending < pending) untilMs = clock.monotonicMs() + PATIENCE_MS;
   }
-  output.line(`${node} is relieved until its next start, or until \`pika handover ${node} --undo\``);
+  output.line(`leaders are evicted from ${node} until it restarts, or until \`pika handover ${node} --undo\``);
   const { pending, kept } = reply;
   if (pending + kept === 0) return output.line("it leads no slot");
   const reasons = [
@@ -57,6 +57,6 @@ export async function runHandOver(
     ...(kept > 0 ? [`no other node can take ${kept}, which will pause if it stops`] : []),
   ];
   const { isAlive } = await source.node(node);
-  const why = isAlive ? reasons.join("; ") : `it is silent, so use \`pika failover ${node}\``;
+  const why = isAlive ? reasons.join("; ") : `it is unreachable, so use \`pika failover ${node}\``;
   throw new OperatingError("SlotsLeft", `${node} still leads ${formatCount(pending + kept, "slot")}: ${why}`);
 }

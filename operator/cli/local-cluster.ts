@@ -1,7 +1,8 @@
 /**
  * Brings a local cluster to a plan and keeps it there: the local stand-in for the Kubernetes operator.
  * Flow of `apply`: start the processes that are missing → tell the manager the desired state → wait until every slot
- * has a leader and every follower is in sync. Each step is idempotent, so a newer plan simply starts over. The manager is
+ * has a leader and every follower is in sync → convert the nodes to the plan's engine.
+ * Each step is idempotent, so a newer plan simply starts over. The manager is
  * told of tables only where it has them otherwise: each table that is put is planned and stored.
  * `settle` follows: it waits for the moves, and takes out the nodes that leave.
  */
@@ -19,7 +20,10 @@ import type {
 import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
 import { minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { tablePlacementOf } from "../api/v1alpha1/placement.ts";
-import type { LocalPlan, LocalTable } from "./local-plan.ts";
+import { describeBlockers, ENGINE_FIELD, LEVEL_OF_ENGINE } from "../api/v1alpha1/storage-engines.ts";
+import { type DeferredField, putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
+import { isConverting, LocalEngines, needsRestart } from "./local-engines.ts";
+import type { LocalNode, LocalPlan, LocalTable } from "./local-plan.ts";
 import { findMembers, type ScalingDeps, shrink, steerDrains } from "./local-scaling.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, Standstill } from "./move-wait.ts";
 import type { ClusterRecord } from "./state-directory.ts";
@@ -28,7 +32,7 @@ import type { ProcessSpec, Supervisor } from "./supervisor.ts";
 /** What is asked of the manager; the API's client fits. */
 export type ManagerPort = ScalingDeps["manager"] & {
   moves(): Promise<Pick<MovesReply, "count">>;
-  cluster(): Promise<Pick<ClusterReply, "generation">>;
+  cluster(): Promise<Pick<ClusterReply, "generation"> & Partial<Pick<ClusterReply, "spec">>>;
   putCluster(request: PutClusterRequest): Promise<unknown>;
   tables(): Promise<readonly Pick<TableReply, "name" | "owner" | "generation" | "spec" | "isTogether">[]>;
   putTable(name: string, request: PutTableRequest): Promise<unknown>;
@@ -42,12 +46,16 @@ export interface LocalClusterDeps extends ScalingDeps {
   readonly hashPassword: (password: string) => string;
   /** Processes of a plan. */
   readonly specify: (plan: LocalPlan) => readonly ProcessSpec[];
+  /** What a node's start waits for; undefined once it is ready. */
+  readonly askReadiness: (node: LocalNode) => Promise<string | undefined>;
 }
 
 export interface Progress {
   readonly text: string;
   /** What is in the way outside of this cluster: the metadata store does not answer, and why. */
   readonly fault?: string;
+  /** The wait is part of a conversion to another engine, and may take hours. */
+  readonly isConverting?: boolean;
 }
 
 /** Between two questions to the manager while starting. */
@@ -57,8 +65,12 @@ const SLOTS_PER_POLL_MS = 40;
 const MAX_POLL_MS = 1000;
 /** Without any progress for this long it is an error that says what is missing; the processes go on. */
 const STALLED_MS = 60_000;
+/** A manager that was just started refuses connections for a moment. That is reported as an error only after this time. */
+const MANAGER_START_MS = 10_000;
 /** Time without the metadata store does not count to that, as somebody must start it; but there is an end to it, too. */
 export const STORE_DEADLINE_MS = 600_000;
+/** A node that is restarted for its engine may need this long before and after the conversion itself. */
+const RESTART_MS = 600_000;
 /** What each table adds to the longest time: it is stored, planned and given its slots. */
 const TABLE_MS = 1000;
 /** The manager has planned again within this time. */
@@ -82,6 +94,7 @@ class Patience {
   readonly #onProgress: (progress: Progress) => void;
   #latestEndMs: number;
   #endMs = 0;
+  #conversionEndMs = 0;
   #copiedMs: number | undefined;
   #doneCount = 0;
 
@@ -122,6 +135,15 @@ class Patience {
     this.#goOn();
   }
 
+  /** A conversion takes as long as the data need, and so does catching up afterwards. */
+  noteConversion(): void {
+    this.#conversionEndMs = this.#clock.monotonicMs() + RESTART_MS;
+  }
+
+  get isConverting(): boolean {
+    return this.#clock.monotonicMs() < this.#conversionEndMs;
+  }
+
   #goOn(): void {
     this.#endMs = Math.min(this.#clock.monotonicMs() + STALLED_MS, this.#latestEndMs);
   }
@@ -135,8 +157,14 @@ class Patience {
     const nowMs = this.#clock.monotonicMs();
     const isStoreAway = cause instanceof OperatingError && cause.code === "StoreUnavailable";
     if (isStoreAway) this.#goOn();
-    this.#onProgress({ text: missing, ...(isStoreAway ? { fault: missing } : {}) });
-    if (nowMs >= this.#endMs) {
+    const { isConverting } = this;
+    const isStarting = codeOf(cause) === "ManagerUnavailable" && nowMs - this.#startMs < MANAGER_START_MS;
+    this.#onProgress({
+      text: isStarting ? STARTING : missing,
+      ...(isStoreAway ? { fault: missing } : {}),
+      ...(isConverting && { isConverting }),
+    });
+    if (nowMs >= this.#endMs && !isConverting) {
       const seconds = Math.round((nowMs - this.#startMs) / 1000);
       throw new OperatingError("NotReady", `not ready after ${seconds} s: ${missing}`, { cause });
     }
@@ -146,6 +174,7 @@ class Patience {
 
 export class LocalCluster {
   readonly #deps: LocalClusterDeps;
+  readonly #engines = new LocalEngines();
   /** The generation that the manager had before the first plan of this process: plans are counted on from there. */
   #former: number | undefined;
 
@@ -154,42 +183,117 @@ export class LocalCluster {
   }
 
   /**
-   * Makes the plan true. `generation` grows with each plan, from 1 in each life of the supervising process.
+   * Makes the plan true, except for the `deferred` fields, which need a higher feature level.
+   * `generation` grows with each plan, from 1 in each life of the supervising process.
    * @throws OperatingError `NotReady` with what is missing, after 60 s without progress while the metadata store answers, or
-   *   after `longestApplyMs` while nothing is copied; the manager's own error when it refuses the plan; the signal's reason when it aborts.
+   *   after `longestApplyMs` while nothing is copied or converted; the manager's own error when it refuses the plan; the signal's reason when it aborts.
    */
   async apply(options: {
     readonly plan: LocalPlan;
     readonly generation: number;
     readonly onProgress: (progress: Progress) => void;
     readonly signal: AbortSignal;
-  }): Promise<StatusReply> {
+  }): Promise<StatusReply & { readonly deferred: readonly DeferredField[] }> {
     const { plan, onProgress, signal } = options;
     const longestMs = longestApplyMs(plan.tables.length);
     const patience = new Patience(this.#deps.clock, { signal, onProgress, longestMs });
-    this.#deps.supervisor.ensure(this.#deps.specify(plan));
+    await this.#startProcesses(plan);
     const owner = `local/${plan.cluster}`;
-    patience.tell("waiting for the manager");
-    this.#former ??= (await this.#untilAccepted(patience, () => this.#deps.manager.cluster())).generation;
+    patience.tell(STARTING);
+    const stored = await this.#untilAccepted(patience, () => this.#deps.manager.cluster());
+    this.#former ??= stored.generation;
     const generation = this.#former + options.generation;
-    await this.#untilAccepted(patience, () =>
-      this.#deps.manager.putCluster({
-        owner,
-        generation,
-        spec: {
-          nodes: plan.nodes.length,
-          adminPasswordHashes: this.#hashesOf(plan.adminPassword),
-          nodeConfig: plan.liveConfig,
-          ...plan.heldLevel,
-          ...plan.failover,
-          ...plan.placement,
-        },
-      }),
+    const wanted: PutClusterRequest["spec"] = {
+      nodes: plan.nodes.length,
+      adminPasswordHashes: this.#hashesOf(plan.adminPassword),
+      nodeConfig: plan.liveConfig,
+      ...plan.heldLevel,
+      ...plan.failover,
+      ...plan.placement,
+    };
+    // A new cluster needs the rest of its spec to reach its feature level.
+    const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
+      this.#untilAccepted(patience, () => this.#deps.manager.putCluster({ owner, generation, spec })),
     );
     await this.#untilAccepted(patience, () => steerDrains(plan, this.#deps));
     await this.#changeZones(patience, plan);
-    await this.#putTables(patience, { tables: plan.tables, owner, generation });
-    return await this.#untilReady(patience, plan.tables.length);
+    deferred.push(...(await this.#putTables(patience, { tables: plan.tables, owner, generation })));
+    const status = await this.#untilReady(patience, plan, withoutDeferredTables(plan, deferred).tables.length);
+    const level = plan.engine && LEVEL_OF_ENGINE[plan.engine];
+    if (level !== undefined && status.featureLevel < level) {
+      return { ...status, deferred: [...deferred, { field: ENGINE_FIELD, level, rest: "applied" }] };
+    }
+    return { ...((await this.#convertNodes(patience, plan)) ?? status), deferred };
+  }
+
+  /** Also abandons a conversion that the plan no longer wants. The node then starts with the engine that it had. */
+  async #startProcesses(plan: LocalPlan): Promise<void> {
+    const { supervisor, askReadiness } = this.#deps;
+    const nodes = [...plan.nodes, ...plan.leaving];
+    const starting = nodes.map(processOf).filter((name) => !supervisor.names().includes(name));
+    const outdated = this.#engines.adopt(plan.engine, starting);
+    this.#ensure(plan);
+    for (const node of nodes.filter((one) => outdated.includes(processOf(one)))) {
+      if (isConverting((await askReadiness(node)) ?? "")) await this.#restart(plan, node);
+    }
+  }
+
+  #ensure(plan: LocalPlan): void {
+    this.#deps.supervisor.ensure(this.#engines.addFlags(this.#deps.specify(plan)));
+  }
+
+  async #restart(plan: LocalPlan, node: LocalNode): Promise<void> {
+    await this.#deps.supervisor.remove(processOf(node));
+    this.#ensure(plan);
+  }
+
+  /**
+   * Restarts each node that lacks the plan's engine once: one at a time, each in a cluster that is ready.
+   * @returns the status after the last restart; undefined if there was none.
+   */
+  async #convertNodes(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
+    const { engine } = plan;
+    if (engine === undefined) return undefined;
+    const members = await this.#untilAccepted(patience, () => findMembers(plan, this.#deps));
+    const due = plan.nodes.filter(({ name }) => members.some((one) => one.name === name && needsRestart(one, engine)));
+    let status: StatusReply | undefined;
+    for (const [index, node] of due.entries()) {
+      patience.signal.throwIfAborted();
+      patience.noteConversion();
+      this.#engines.set(processOf(node), engine);
+      await this.#restart(plan, node);
+      // For a moment, the manager still shows the old process as ready.
+      for (let text = await this.#readinessOf(patience, node); text; text = await this.#readinessOf(patience, node)) {
+        await patience.wait(`converting to ${engine}, node ${index + 1} of ${due.length} · ${text}`);
+      }
+      status = await this.#untilReady(patience, plan);
+    }
+    return status;
+  }
+
+  /** What the node waits for, with its name; undefined if it is ready. */
+  async #readinessOf(patience: Patience, node: LocalNode): Promise<string | undefined> {
+    const text = await this.#deps.askReadiness(node);
+    if (text === undefined) return undefined;
+    if (isConverting(text)) patience.noteConversion();
+    return `${node.name}: ${text}`;
+  }
+
+  /** What unready nodes wait for. They may be converting since `pika up` started them, or for an earlier plan. */
+  async #describeStarts(patience: Patience, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
+    if (plan.engine === undefined) return [];
+    if (nodes.ready >= nodes.desired) {
+      if (patience.isConverting) patience.noteConversion();
+      return [];
+    }
+    const texts = await Promise.all(plan.nodes.map((node) => this.#readinessOf(patience, node)));
+    return texts.filter((text) => text !== undefined);
+  }
+
+  /** Notes about the nodes that could not use the plan's engine. */
+  async #listBlockers(plan: LocalPlan): Promise<string[]> {
+    if (plan.engine === undefined) return [];
+    return describeBlockers(await findMembers(plan, this.#deps), () => "Run `pika apply` to try again");
   }
 
   /**
@@ -217,7 +321,7 @@ export class LocalCluster {
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
         // The status is of the manager's last plan, whereas the list of moves is made anew.
         if (isQuiet && (!moves?.isBalanced || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
-          return status;
+          return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
         const text = moves && !isMoved ? `moves: ${describeMoves(moves)}` : rest;
         tell({ text, obstacle: moves && standstill.explain(moves, matters) });
@@ -241,17 +345,15 @@ export class LocalCluster {
 
   /** A local zone is only a flag, so a node changes it by a restart: one at a time, each in a cluster that is ready. */
   async #changeZones(patience: Patience, plan: LocalPlan): Promise<void> {
-    const { supervisor, specify } = this.#deps;
     const findMisplaced = async () => {
       const members = await this.#untilAccepted(patience, () => findMembers(plan, this.#deps));
       return plan.nodes.filter((node) => members.some(({ name, zone }) => name === node.name && zone !== node.zone));
     };
     for (const node of await findMisplaced()) {
-      await this.#untilReady(patience, 0);
+      await this.#untilReady(patience, plan);
       patience.signal.throwIfAborted();
       if (!(await findMisplaced()).includes(node)) continue;
-      await supervisor.remove(`node-${node.index}`);
-      supervisor.ensure(specify(plan));
+      await this.#restart(plan, node);
       patience.begin();
       while ((await findMisplaced()).includes(node)) await patience.wait(`${node.name} restarts to change its zone`);
     }
@@ -264,7 +366,7 @@ export class LocalCluster {
       owner,
       generation,
     }: { readonly tables: readonly LocalTable[]; readonly owner: string; readonly generation: number },
-  ): Promise<void> {
+  ): Promise<DeferredField[]> {
     const known = await this.#untilAccepted(patience, () => this.#deps.manager.tables());
     const before = new Map(known.map((table) => [table.name, table]));
     const changed = tables
@@ -274,18 +376,22 @@ export class LocalCluster {
         // A restore sets the generation to 0, and the table's moves wait until it is declared again.
         return has?.owner !== owner || has.generation === 0 || !isDeepStrictEqual(has.spec, spec);
       });
+    const deferred: DeferredField[] = [];
     const atOnce = changed.length > FEW_TABLES ? TABLES_AT_ONCE : 1;
     for (let done = 0; done < changed.length; done += atOnce) {
       patience.signal.throwIfAborted();
       patience.tell(`table ${done + 1} of ${changed.length}: ${changed[done]?.name}`);
-      const puts = changed.slice(done, done + atOnce).map(({ name, spec }) => {
-        const request = { owner, generation, spec };
-        return this.#untilAccepted(patience, () => this.#deps.manager.putTable(name, request));
+      const puts = changed.slice(done, done + atOnce).map(async ({ name, spec: wanted }) => {
+        const fields = await putOrDefer(wanted, before.get(name)?.spec, (spec) =>
+          this.#untilAccepted(patience, () => this.#deps.manager.putTable(name, { owner, generation, spec })),
+        );
+        return fields.map((field) => ({ ...field, table: name }));
       });
-      await Promise.all(puts);
+      deferred.push(...(await Promise.all(puts)).flat());
       patience.count(done + 1);
     }
     patience.begin();
+    return deferred;
   }
 
   #specOf(table: LocalTable): PutTableRequest["spec"] {
@@ -317,15 +423,15 @@ export class LocalCluster {
     }
   }
 
-  async #untilReady(patience: Patience, tableCount: number): Promise<StatusReply> {
+  async #untilReady(patience: Patience, plan: LocalPlan, tableCount = 0): Promise<StatusReply> {
     for (;;) {
       let missing: string;
       let cause: unknown;
       let pauseMs = POLL_MS;
       try {
         const status = await this.#deps.manager.status();
-        if (status.isReady && status.tables.total >= tableCount) return status;
-        missing = describeProgress(status);
+        if (isStarted(status) && status.tables.total >= tableCount) return status;
+        missing = [...(await this.#describeStarts(patience, plan, status)), describeProgress(status)].join(" · ");
         pauseMs = Math.min(MAX_POLL_MS, Math.max(POLL_MS, status.slots.total / SLOTS_PER_POLL_MS));
         patience.noteCopies(status.moves?.progressedMs);
         patience.count(
@@ -340,8 +446,20 @@ export class LocalCluster {
   }
 }
 
+function processOf({ index }: LocalNode): string {
+  return `node-${index}`;
+}
+
+/** A cluster whose disks are full counts as started: clients must be able to delete, and nodes must be able to join. */
+function isStarted({ isReady, writeFaults, isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
+  if (isReady || writeFaults === undefined || isSettling || storeFault !== undefined) return isReady;
+  const isApplied = behind === undefined || behind.config.length + behind.credentials.length === 0;
+  return isApplied && nodes.ready >= nodes.desired && tables.ready === tables.total;
+}
+
 /** The manager is starting, has no leader, cannot reach its store, or has changed the epoch: asked again until the deadline. */
 const PASSING = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "EpochChanged"]);
+const STARTING = "waiting for the manager";
 const LEAVING = "waiting for nodes to leave";
 
 /** One line for people: nodes and slots, and what is being waited for. */

@@ -2,28 +2,31 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { describeDeferred } from "./deferred-fields.ts";
 import type { StateDirectory } from "./state-directory.ts";
 
 /** Sentences for `pika status`; none where nothing is. */
 export function localNotes(state: StateDirectory): string[] {
   const record = state.readRecord();
-  const exits = (record?.exits ?? []).map(
-    ({ name, how, at }) => `${name} ended at ${at} and was started again (${how})`,
-  );
+  const exits = (record?.exits ?? []).map(({ name, how, at }) => `${name} exited at ${at} and was restarted (${how})`);
   const nodes = (record?.nodes ?? []).map((_, index) => `node-${index}`);
-  return [...exits, ...nodes.flatMap((name) => notesOf(name, state.dataOf(name)))];
+  return [
+    ...describeDeferred(record?.deferred ?? []),
+    ...exits,
+    ...nodes.flatMap((name) => notesOf(name, state.dataOf(name))),
+  ];
 }
 
 function notesOf(name: string, data: string): string[] {
   const lostWrites = join(data, "lost-writes");
   const retired = list(data).filter((entry) => entry.startsWith("retired-"));
   const notes = retired.map(
-    (entry) => `${name} set data aside in ${join(data, entry)}: it takes room until you remove it`,
+    (entry) => `${name} quarantined data in ${join(data, entry)}: the directory uses disk space until you delete it`,
   );
   if (!list(lostWrites).some((file) => file.endsWith(".log"))) return notes;
   return [
     ...notes,
-    `${name} has writes that a new leader never had: \`pika lost-writes ${lostWrites}\` prints them; remove the files then`,
+    `${name} has writes that were lost in a failover: \`pika lost-writes ${lostWrites}\` prints them; delete the files afterwards`,
   ];
 }
 

@@ -1,6 +1,6 @@
 /**
  * From manifests to the local processes of one cluster: pure, so that `up` and `apply` decide alike.
- * Locally node i listens on 127.0.0.1: client port base + 21 + 10·i, peer + 1, HTTP + 2; managers on base, base + 1, …
+ * Locally node i listens on a loopback address: client port base + 21 + 10·i, peer + 1, HTTP + 2; managers on base, base + 1, …
  * (base 9200, so the first node's client port is 9221).
  * Refuses what this release does not do, with the field and the reason; what only means something on Kubernetes
  * (pods, volumes, Services) is named in a notice, never dropped in silence.
@@ -8,6 +8,7 @@
 
 import type { OptionTable } from "../../node/base/options.ts";
 import { findPasswordDoubt } from "../../node/base/password-doubt.ts";
+import type { StorageEngine } from "../../node/meta/storage-engine.ts";
 import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { heldLevelOf } from "../api/v1alpha1/held-level.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
@@ -17,6 +18,7 @@ import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.ts";
 import { findPasswordFault, secretValue } from "../api/v1alpha1/secret.ts";
 import { findUnbuiltOfCluster, findUnbuiltOfTable, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
+import { DEFAULT_HOST } from "./local-host.ts";
 import { type LocalTls, planLocalTls } from "./local-tls.ts";
 import { formatCount } from "./output.ts";
 
@@ -43,10 +45,14 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf> {
 
 export interface LocalPlan {
   readonly cluster: string;
+  /** The address that all processes listen on, without brackets. */
+  readonly host: string;
   readonly nodes: readonly LocalNode[];
   /** Members beyond the wanted number. They run until their replicas have moved. */
   readonly leaving: readonly LocalNode[];
   readonly onScaleIn: "Retain" | "Delete";
+  /** Absent: each node keeps its engine. */
+  readonly engine?: StorageEngine | undefined;
   readonly managerPorts: readonly number[];
   /** Of `spec.nodes.config`: what nodes are started with, by flag, and what they take over while they run. */
   readonly startFlags: Readonly<Record<string, string>>;
@@ -70,6 +76,7 @@ export type LocalPlanResult =
 
 export interface LocalPlanOptions {
   readonly portBase: number;
+  readonly host?: string | undefined;
   /** With etcd all managers run; the embedded store has room for one. */
   readonly hasEtcd: boolean;
   /** What `spec.nodes.config` may have. */
@@ -149,12 +156,14 @@ function assemble(
       `spec.nodes.replicas is ${wantedCount}, and the cluster has ${formatCount(nodeCount, "node")}: ${fate}`,
     );
   }
-  notices.push(...kubernetesOnly(cluster).map((field) => `${field} means nothing outside Kubernetes and is left out`));
+  notices.push(...kubernetesOnly(cluster).map((field) => `${field} has no effect outside Kubernetes and is ignored`));
   return {
     cluster: cluster.metadata.name,
+    host: options.host ?? DEFAULT_HOST,
     nodes,
     leaving: all.slice(nodes.length),
     onScaleIn: spec.nodes.storage.onScaleIn,
+    engine: spec.nodes.storage.engine,
     managerPorts: Array.from({ length: managerCount }, (_, index) => options.portBase + index),
     startFlags: startFlagsOf(spec.nodes.config, options.nodeOptions),
     liveConfig: liveConfigOf(spec.nodes.config, options.nodeOptions),
@@ -239,7 +248,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
     problems.push(located.problem(["spec", ...path], message));
   };
   if (spec.clusterRef.name !== cluster.metadata.name) {
-    report(["clusterRef", "name"], `names no PikaCluster of these files; they have ${cluster.metadata.name}`);
+    report(["clusterRef", "name"], `is not the PikaCluster in these files, which is ${cluster.metadata.name}`);
   }
   for (const { path, reason } of findUnbuiltOfTable(spec)) report(path, `not supported: ${reason}`);
   const replicas = spec.replicas ?? Math.min(2, cluster.spec.nodes.replicas);
@@ -274,7 +283,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   const { slots, clientRouting, connectionSecret } = spec;
   const first = manifest.tables.find(({ object }) => object.spec.connectionSecret === connectionSecret);
   if (connectionSecret && first !== located)
-    report(["connectionSecret"], "is that of another table; take another name");
+    report(["connectionSecret"], "is already used by another table; choose another name");
   if (problems.length > 0) return { ok: false, problems };
   return {
     ok: true,

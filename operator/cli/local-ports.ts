@@ -21,29 +21,39 @@ export async function refuseBusyPorts(plan: LocalPlan, portBase: number): Promis
       httpPort,
     ]),
   ];
-  const busy = await findBusy(ports);
+  const busy = await findBusy(plan.host, ports);
   if (busy === undefined) return;
-  const base = await findFreeBase(ports, portBase);
+  const base = await findFreeBase(plan.host, ports, portBase);
   const advice = `stop what uses it, or choose others with --port-base${base === undefined ? "" : ` ${base}`}`;
   throw new OperatingError("PortInUse", `port ${busy} is in use; ${advice}`);
 }
 
-async function findFreeBase(ports: readonly number[], portBase: number): Promise<number | undefined> {
+async function findFreeBase(host: string, ports: readonly number[], portBase: number): Promise<number | undefined> {
   for (let step = 1; step <= OTHER_BASES; step++) {
     const shift = step * BASE_STEP;
     if (portBase + shift > HIGHEST_BASE) return undefined;
-    if ((await findBusy(ports.map((port) => port + shift))) === undefined) return portBase + shift;
+    if (
+      (await findBusy(
+        host,
+        ports.map((port) => port + shift),
+      )) === undefined
+    )
+      return portBase + shift;
   }
   return undefined;
 }
 
-async function findBusy(ports: readonly number[]): Promise<number | undefined> {
+async function findBusy(host: string, ports: readonly number[]): Promise<number | undefined> {
   for (const port of ports) {
     const probe = createServer();
     try {
-      probe.listen(port, "127.0.0.1");
+      probe.listen(port, host);
       await once(probe, "listening");
     } catch (error) {
+      if (codeOf(error) === "EADDRNOTAVAIL" || codeOf(error) === "EAFNOSUPPORT") {
+        const text = `this machine does not have the address ${host}; choose another with --host`;
+        throw new OperatingError("ListenFailed", text, { cause: error });
+      }
       if (codeOf(error) !== "EADDRINUSE") throw error;
       return port;
     } finally {

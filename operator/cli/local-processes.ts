@@ -1,5 +1,6 @@
 /** The command lines of a local cluster's processes: managers first, nodes behind them. */
 
+import { hostPort } from "../../node/base/host-port.ts";
 import { shareMemory } from "../../node/base/memory-limit.ts";
 import { measurePlace } from "../../node/base/place.ts";
 import type { LocalPlan } from "./local-plan.ts";
@@ -9,17 +10,21 @@ import type { ProcessSpec } from "./supervisor.ts";
 const MANAGER_GROUP = 0;
 const NODE_GROUP = 1;
 
+export function managerUrls({ host, managerPorts }: LocalPlan): string[] {
+  return managerPorts.map((port) => `http://${hostPort(host, port)}`);
+}
+
 /** What `pika` is called with for each process of the plan. */
 export function specifyProcesses(
   plan: LocalPlan,
   options: { readonly state: StateDirectory; readonly etcd: readonly string[] },
 ): ProcessSpec[] {
   const { state, etcd } = options;
-  const urls = plan.managerPorts.map((port) => `http://127.0.0.1:${port}`).join(",");
+  const urls = managerUrls(plan).join(",");
   const managers = plan.managerPorts.map((port, index) => {
     const name = `manager-${index}`;
     const store = etcd.length > 0 ? ["--etcd", etcd.join(",")] : ["--data-dir", state.dataOf(name)];
-    const flags = ["--host", "127.0.0.1", "--port", `${port}`, "--announce-url", `http://127.0.0.1:${port}`];
+    const flags = ["--host", plan.host, "--port", `${port}`, "--announce-url", `http://${hostPort(plan.host, port)}`];
     const identity = ["--prefix", `/pika/local/${plan.cluster}`, "--secret-file", state.secretFile];
     return { name, group: MANAGER_GROUP, args: ["manager", ...flags, ...store, ...identity] };
   });
@@ -37,7 +42,7 @@ export function specifyProcesses(
       `${node.httpPort}`,
     ];
     const identity = ["--name", node.name, "--zone", node.zone, "--secret-file", state.secretFile];
-    const place = ["--host", "127.0.0.1", "--announce-host", "127.0.0.1", "--data-dir", state.dataOf(name)];
+    const place = ["--host", plan.host, "--announce-host", plan.host, "--data-dir", state.dataOf(name)];
     // It is read only once TLS is turned on, which then needs no restart.
     place.push("--tls-dir", state.tlsDirectory);
     const config = Object.entries(plan.startFlags).flatMap(([flag, value]) => [`--${flag}`, value]);

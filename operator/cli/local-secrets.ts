@@ -3,6 +3,7 @@
  * each `connectionSecret`, as a pod would mount it.
  */
 
+import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { issueAuthority, issueCertificate } from "../../node/base/certificate-issuer.ts";
@@ -21,16 +22,16 @@ const RENEWAL_MS = 30 * DAY_MS;
 /** Before the nodes are told to use it. Where TLS is off the files stay, since a node may still be reading them. */
 export async function writeCertificate(plan: LocalPlan, state: StateDirectory, nowMs: number): Promise<void> {
   if (plan.tls === undefined) return;
-  const certificate = plan.tls.certificate ?? readTrial(state, nowMs) ?? (await issueTrial(plan.cluster, nowMs));
+  const certificate = plan.tls.certificate ?? readTrial(state, plan.host, nowMs) ?? (await issueTrial(plan, nowMs));
   if (plan.tls.certificate === undefined) writeFiles(state, trialDirectory(state), filesOf(certificate));
   writeFiles(state, state.tlsDirectory, filesOf(certificate));
 }
 
 /** Once the nodes have the passwords and the mode that these name. */
-export function writeBindings({ tables, nodes, tls }: LocalPlan, state: StateDirectory): void {
+export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: StateDirectory): void {
   const caFile = join(state.tlsDirectory, "ca.crt");
   const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
-  const place = { host: "127.0.0.1", port: nodes[0]?.clientPort ?? 0, tls: secure };
+  const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure };
   for (const { name, password, connectionSecret } of tables) {
     if (connectionSecret === undefined) continue;
     writeFiles(
@@ -50,10 +51,11 @@ function trialDirectory(state: StateDirectory): string {
   return join(state.path, "tls-trial");
 }
 
-function readTrial(state: StateDirectory, nowMs: number): LocalCertificate | undefined {
+function readTrial(state: StateDirectory, host: string, nowMs: number): LocalCertificate | undefined {
   const read = (name: string) => readFileSync(join(trialDirectory(state), name), "utf8");
   try {
     const certificate = { cert: read("tls.crt"), key: read("tls.key"), ca: read("ca.crt") };
+    if (new X509Certificate(certificate.cert).checkIP(host) === undefined) return undefined;
     return createServerCredentials(certificate).validity.untilMs - nowMs > RENEWAL_MS ? certificate : undefined;
   } catch {
     // There is none yet, or it is damaged: another one is as good.
@@ -62,13 +64,13 @@ function readTrial(state: StateDirectory, nowMs: number): LocalCertificate | und
 }
 
 /** The authority's key is not kept, so whoever trusts it trusts this one certificate. */
-async function issueTrial(cluster: string, nowMs: number): Promise<LocalCertificate> {
+async function issueTrial({ cluster, host }: LocalPlan, nowMs: number): Promise<LocalCertificate> {
   const validity = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + LIFE_MS };
   const authority = await issueAuthority(cluster, validity, "trial");
   const leaf = await issueCertificate(authority, {
     ...validity,
     commonName: cluster,
-    names: ["localhost", "127.0.0.1"],
+    names: [...new Set(["localhost", "127.0.0.1", host])],
   });
   return { cert: leaf.certificate, key: leaf.key, ca: authority.certificate };
 }

@@ -34,7 +34,7 @@ export function planLocalTls(cluster: Located<PikaCluster>, { secrets }: Manifes
   if (secret === undefined) {
     return {
       tls,
-      notice: `there is no Secret ${secretRef.name} in these files: the certificate is one for trying TLS`,
+      notice: `there is no Secret ${secretRef.name} in these files: using a generated test certificate`,
     };
   }
   const [cert = "", key = "", ca = ""] = ["tls.crt", "tls.key", "ca.crt"].map((name) => secretValue(secret, name));

@@ -1,7 +1,8 @@
-/** Manifests as files have them, whatever editor or shell wrote them: UTF-8 or UTF-16, with a byte-order mark or without. */
+/** Reads manifest files in any encoding and with any line ends that YAML allows. */
 
 import { readFileSync } from "node:fs";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { decodeText } from "../../node/base/text-encoding.ts";
 import type { ManifestFile } from "../api/v1alpha1/manifest.ts";
 
 const STANDARD_INPUT = 0;
@@ -15,12 +16,4 @@ export function readFiles(names: readonly string[]): ManifestFile[] {
       throw new OperatingError("CannotRead", `cannot read ${name}: ${messageOf(error)}`, { cause: error });
     }
   });
-}
-
-/** PowerShell's `>` writes UTF-16. Files that were put together have marks in the middle, where a line begins. */
-function decodeText(bytes: Buffer): string {
-  const isLittle = bytes[0] === 0xff && bytes[1] === 0xfe;
-  const isBig = bytes[0] === 0xfe && bytes[1] === 0xff;
-  const encoding = isLittle ? "utf-16le" : isBig ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding, { ignoreBOM: true }).decode(bytes).replaceAll(/^\uFEFF/gm, "");
 }

@@ -59,7 +59,7 @@ export async function runCancel(source: MoveStepSource, deps: StepDeps): Promise
   const { cancelled, finishing } = await untilAnswered(deps, () => source.cancelMoves());
   const rest = finishing > 0 ? `; ${finishing} past the hand-over will finish` : "";
   deps.output.line(`${formatCount(cancelled, "move")} cancelled${rest}`);
-  deps.output.line("no move begins until `pika rebalance`, a drain, or a change of the declared placement");
+  deps.output.line("no move starts until `pika rebalance`, a drain, or a change of the placement in a spec");
 }
 
 interface MoveOptions {
@@ -82,7 +82,10 @@ export async function runMove(source: MoveStepSource, options: MoveOptions, deps
     if (!replicas.some(({ id }) => id === replica)) return true;
     if (move !== undefined) return false;
     const why = obstacles.filter(({ table = options.table }) => table === options.table).map(({ text }) => text);
-    throw new OperatingError("NotMoved", [`${name} stays on ${from.name}: its move was taken back`, ...why].join("\n"));
+    throw new OperatingError(
+      "NotMoved",
+      [`${name} stays on ${from.name}: its move was rolled back`, ...why].join("\n"),
+    );
   };
   await awaitMoves(
     source,

@@ -88,6 +88,6 @@ export async function runRetire(
     await untilEmpty(source, node, deps);
     await retire();
   });
-  output.line(`${node.name} (${node.id}) is retired: it is no member any more`);
-  output.line("should its disk come back, it sets its data aside there and joins as a new node");
+  output.line(`${node.name} (${node.id}) is retired: it is no longer a member of the cluster`);
+  output.line("if it starts again with its old disk, it quarantines the data and joins as a new node");
 }

@@ -12,6 +12,7 @@ import { type LossSource, runAcceptLoss } from "./accept-loss.ts";
 import { runDown } from "./down.ts";
 import { addImport, type ImportVerbDeps } from "./import-verb.ts";
 import { type LeaderStepSource, runFailover, runHandOver } from "./leader-steps.ts";
+import { DEFAULT_HOST, parseLocalHost } from "./local-host.ts";
 import { localNotes } from "./local-notes.ts";
 import { HIGHEST_BASE } from "./local-ports.ts";
 import { type MoveStepSource, runCancel, runMove, runRebalance } from "./move-steps.ts";
@@ -20,6 +21,7 @@ import type { Output } from "./output.ts";
 import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./state-directory.ts";
 import { runStatus, type StatusSource } from "./status.ts";
 import type { UpDeps } from "./up.ts";
+import type { VerifySource } from "./verify/table-comparison.ts";
 
 /** A long-running process of the program: `pika node`, `pika manager`. */
 export interface ProcessVerb {
@@ -39,7 +41,7 @@ export interface ProgramDeps extends UpDeps, Pick<ImportVerbDeps, "setExitCode">
   readonly processes: readonly ProcessVerb[];
   readonly connectManagers: (
     access: ManagerAccess,
-  ) => StatusSource & NodeStepSource & LossSource & LeaderStepSource & MoveStepSource;
+  ) => StatusSource & NodeStepSource & LossSource & LeaderStepSource & MoveStepSource & VerifySource;
   /** Tells the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
   readonly reportLostWrites: (
     paths: readonly string[],
@@ -56,7 +58,7 @@ export function createProgram(deps: ProgramDeps): Command {
   const program = new Command("pika")
     .description("Pika cluster: Redis data types on disk, distributed, on Kubernetes or on this machine")
     .version(deps.version)
-    .showHelpAfterError("(pika --help lists the verbs)")
+    .showHelpAfterError("(pika --help lists the commands)")
     .exitOverride();
   addUp(program, deps);
   addApply(program, deps);
@@ -70,11 +72,12 @@ export function createProgram(deps: ProgramDeps): Command {
   addDrain(program, deps);
   addRetire(program, deps);
   addAcceptLoss(program, deps);
+  addVerify(program, deps);
   addImport(program, deps);
   addCrds(program, deps);
   addLostWrites(program, deps);
   for (const verb of deps.processes) addProcess(program, verb, deps);
-  for (const verb of program.commands) verb.showHelpAfterError(`(pika ${verb.name()} --help says what it takes)`);
+  for (const verb of program.commands) verb.showHelpAfterError(`(pika ${verb.name()} --help lists its options)`);
   return program;
 }
 
@@ -101,16 +104,18 @@ function collectEtcd(text: string, previous: readonly string[]): readonly string
 const files = () =>
   new Option(
     "-f, --file <file...>",
-    "manifests: YAML, several documents a file; - for standard input",
+    "YAML manifests, with one or more documents each; - reads standard input",
   ).makeOptionMandatory();
-const dataDir = () => new Option("--data-dir <dir>", "where local clusters keep their data").default(DEFAULT_DATA_DIR);
+const dataDir = () =>
+  new Option("--data-dir <dir>", "directory for the data of local clusters").default(DEFAULT_DATA_DIR);
 const wait = () => new Option("--wait", "wait until the replicas have moved").default(false);
-const clusterName = () => new Option("--cluster <name>", "a local cluster; needed where several run");
+const clusterName = () => new Option("--cluster <name>", "name of a local cluster; required if several are running");
 
 interface UpFlags {
   readonly file: string[];
   readonly dataDir: string;
   readonly portBase: number;
+  readonly host: string;
   readonly etcd: string[];
   readonly detach?: boolean;
 }
@@ -118,7 +123,7 @@ interface UpFlags {
 function addUp(program: Command, deps: ProgramDeps): void {
   program
     .command("up")
-    .description("run the cluster of the manifests as local processes")
+    .description("run a cluster from manifests as local processes")
     .addOption(files())
     .addOption(dataDir())
     .addOption(
@@ -127,11 +132,19 @@ function addUp(program: Command, deps: ProgramDeps): void {
         .default(DEFAULT_PORT_BASE),
     )
     .addOption(
-      new Option("--etcd <url>", "endpoints of etcd instead of the embedded store").argParser(collectEtcd).default([]),
+      new Option("--host <address>", "loopback address to listen on, such as ::1")
+        .argParser(parseLocalHost)
+        .default(DEFAULT_HOST),
+    )
+    .addOption(
+      new Option("--etcd <url>", "etcd endpoints to use instead of the embedded store")
+        .argParser(collectEtcd)
+        .default([]),
     )
     .option("-d, --detach", "return when the cluster is ready; stop it with `pika down`")
     .action(async (flags: UpFlags) => {
-      const options = { files: flags.file, dataDir: flags.dataDir, portBase: flags.portBase, etcd: flags.etcd };
+      const { file: files, dataDir, portBase, host, etcd } = flags;
+      const options = { files, dataDir, portBase, host, etcd };
       if (flags.detach) await (await import("./detach.ts")).startDetached(options, deps);
       else await (await import("./up.ts")).runUp(options, deps);
     });
@@ -140,7 +153,7 @@ function addUp(program: Command, deps: ProgramDeps): void {
 function addApply(program: Command, deps: ProgramDeps): void {
   program
     .command("apply")
-    .description("change the running local cluster: more or fewer nodes, tables, replicas, placement")
+    .description("apply changed manifests to the running local cluster")
     .addOption(files())
     .addOption(dataDir())
     .addOption(wait())
@@ -153,8 +166,8 @@ function addApply(program: Command, deps: ProgramDeps): void {
 function addDown(program: Command, deps: ProgramDeps): void {
   program
     .command("down")
-    .description("stop a local cluster; its data stay")
-    .argument("[cluster]", "needed where several run")
+    .description("stop a local cluster and keep its data")
+    .argument("[cluster]", "name of the cluster; required if several are running")
     .addOption(dataDir())
     .action((cluster: string | undefined, flags: { dataDir: string }) =>
       runDown({ dataDir: flags.dataDir, cluster: cluster ?? onlyCluster(flags.dataDir) }, deps),
@@ -187,10 +200,18 @@ interface StatusFlags extends ClusterFlags {
 function addClusterOptions(command: Command): Command {
   return command
     .addOption(dataDir())
-    .addOption(new Option("--manager <url>", "managers of a cluster that is not local").argParser(collect).default([]))
-    .option("--secret-file <file>", "the cluster's secret, with --manager")
-    .option("--inner-tls-dir <dir>", "ca.crt, tls.crt and tls.key of the cluster, with --manager https://…")
-    .option("--ca-file <file>", "the cluster's authorities alone (PEM), with --manager https://…");
+    .addOption(
+      new Option("--manager <url>", "manager URLs of a cluster that is not local").argParser(collect).default([]),
+    )
+    .option("--secret-file <file>", "file with the cluster's secret; required with --manager")
+    .option(
+      "--inner-tls-dir <dir>",
+      "directory with the internal TLS files ca.crt, tls.crt and tls.key, for --manager https://…",
+    )
+    .option(
+      "--ca-file <file>",
+      "the cluster's CA certificates (PEM), without a client certificate, for --manager https://…",
+    );
 }
 
 function addStatus(program: Command, deps: ProgramDeps): void {
@@ -198,9 +219,9 @@ function addStatus(program: Command, deps: ProgramDeps): void {
     program
       .command("status")
       .description("show nodes, tables and slots")
-      .argument("[cluster]", "a local cluster; needed where several run"),
+      .argument("[cluster]", "name of a local cluster; required if several are running"),
   )
-    .addOption(new Option("-o, --output <format>", "form of the answer").choices(["text", "json"]).default("text"))
+    .addOption(new Option("-o, --output <format>", "output format").choices(["text", "json"]).default("text"))
     .action((cluster: string | undefined, flags: StatusFlags) => {
       const source = deps.connectManagers(findManagers(cluster, flags));
       const { dataDir } = flags;
@@ -230,13 +251,13 @@ function addFailover(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("failover")
-      .description("let followers take over a slot, or all that a node leads; a leader that can be reached hands over")
+      .description("promote followers for one slot, or for all slots that a node leads; a reachable leader hands over")
       .argument("<target>", "TABLE/SLOT, or the name or id of a node", parseTarget)
       .addOption(clusterName())
-      .option("--to <node>", "only followers on this node take over")
+      .option("--to <node>", "promote only followers on this node")
       .option(
         "--accept-data-loss",
-        "a follower that lacks acknowledged writes may lead; you vouch that silent nodes have ended",
+        "allow promoting a follower that lacks acknowledged writes; you confirm that the unreachable nodes have stopped",
       ),
   ).action((target: ReturnType<typeof parseTarget>, flags: FailoverFlags) =>
     runFailover(
@@ -251,10 +272,10 @@ function addHandOver(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("handover")
-      .description("let a node hand over what it leads, without loss; it is handed nothing until its next start")
+      .description("evict all leaders from a node without losing writes; it gets no new ones until it restarts")
       .argument("<node>", "name or id")
       .addOption(clusterName())
-      .option("--undo", "let it lead its share again"),
+      .option("--undo", "let the node lead its share of slots again"),
   ).action((node: string, flags: ClusterFlags & { readonly cluster?: string; readonly undo?: boolean }) =>
     runHandOver(
       deps.connectManagers(findManagers(flags.cluster, flags)),
@@ -273,12 +294,12 @@ function addRebalance(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("rebalance")
-      .description("move replicas until the nodes are even; takes up moves that were cancelled or have failed")
+      .description("move replicas until the nodes are even; also retries cancelled and failed moves")
       .addOption(clusterName())
-      .option("--dry-run", "show the moves that run and those that it would add, and change nothing")
+      .option("--dry-run", "list the running and the planned moves, and change nothing")
       .addOption(wait())
       .addOption(
-        new Option("-o, --output <format>", "json: the plan alone, without waiting")
+        new Option("-o, --output <format>", "output format; json prints only the plan and does not wait")
           .choices(["text", "json"])
           .default("text"),
       ),
@@ -295,10 +316,10 @@ function addMove(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("move")
-      .description("move one replica of a slot to another node; a table whose slots lead together moves as a whole")
+      .description("move one replica of a slot to another node; a Together table moves as a whole")
       .argument("<slot>", "TABLE/SLOT", (text) => readSlot(text, "a slot such as orders/3"))
-      .requiredOption("--to <node>", "name or id of the node that gets it")
-      .option("--from <node>", "the node that gives it up (default: the slot's leader)")
+      .requiredOption("--to <node>", "name or id of the target node")
+      .option("--from <node>", "name or id of the source node (default: the slot's leader)")
       .addOption(clusterName())
       .addOption(wait()),
   ).action((slot: ReturnType<typeof readSlot>, flags: MovesFlags & { readonly to: string; readonly from?: string }) =>
@@ -314,7 +335,7 @@ function addCancel(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("cancel")
-      .description("take back the moves that run, and begin no others until `pika rebalance`")
+      .description("roll back the running moves, and start no new ones until `pika rebalance`")
       .addOption(clusterName()),
   ).action((flags: ClusterFlags & { readonly cluster?: string }) =>
     runCancel(deps.connectManagers(findManagers(flags.cluster, flags)), deps),
@@ -332,7 +353,7 @@ function addDrain(program: Command, deps: ProgramDeps): void {
       .description("move all replicas off a node, and give it no new ones")
       .argument("<node>", "name or id")
       .addOption(clusterName())
-      .option("--cancel", "let it take replicas again")
+      .option("--cancel", "cancel the drain")
       .addOption(wait()),
   ).action((node: string, flags: DrainFlags) =>
     runDrain(
@@ -352,10 +373,10 @@ function addRetire(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("retire")
-      .description("take a node out for ever that is drained and stopped; waits for its last replicas to move")
+      .description("permanently remove a drained and stopped node; waits for its last replicas to move")
       .argument("<node>", "name or id")
       .addOption(clusterName())
-      .option("--force", "it is gone for good: all that it holds must be in sync on other nodes"),
+      .option("--force", "remove a permanently lost node; all of its slots must be in sync on other nodes"),
   ).action((node: string, flags: RetireFlags) =>
     runRetire(deps.connectManagers(findManagers(flags.cluster, flags)), { node, isForced: flags.force ?? false }, deps),
   );
@@ -365,12 +386,34 @@ function addAcceptLoss(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("accept-loss")
-      .description("let the slots of a table whose data no node has any more start again empty")
+      .description("recreate a table's lost slots as empty slots")
       .argument("<table>")
       .addOption(clusterName()),
   ).action((table: string, flags: ClusterFlags & { readonly cluster?: string }) =>
     runAcceptLoss(deps.connectManagers(findManagers(flags.cluster, flags)), table, deps.output),
   );
+}
+
+function parseSlotNumber(text: string): number {
+  if (!/^\d{1,5}$/.test(text)) throw new InvalidArgumentError("a slot number such as 3 is allowed.");
+  return Number(text);
+}
+
+function addVerify(program: Command, deps: ProgramDeps): void {
+  addClusterOptions(
+    program
+      .command("verify")
+      .description("compare the replicas of each slot of a table; exits with 1 unless all were compared and are equal")
+      .argument("<table>")
+      .addOption(clusterName())
+      .option("--slot <number>", "compare only this slot", parseSlotNumber)
+      .addOption(new Option("-o, --output <format>", "output format").choices(["text", "json"]).default("text")),
+  ).action(async (table: string, flags: StatusFlags & { readonly cluster?: string; readonly slot?: number }) => {
+    const { runVerify } = await import("./verify/verify.ts");
+    const source = deps.connectManagers(findManagers(flags.cluster, flags));
+    const isVerified = await runVerify(source, { table, slot: flags.slot, isJson: flags.output === "json" }, deps);
+    if (!isVerified) deps.setExitCode(1);
+  });
 }
 
 function addCrds(program: Command, deps: ProgramDeps): void {
@@ -386,10 +429,10 @@ function addCrds(program: Command, deps: ProgramDeps): void {
 function addLostWrites(program: Command, deps: ProgramDeps): void {
   program
     .command("lost-writes")
-    .description("print what a node had taken and its new leader never had")
-    .argument("<file...>", "<data directory>/lost-writes, or files of it")
+    .description("print writes that a former leader accepted and never replicated")
+    .argument("<file...>", "<data directory>/lost-writes, or files in that directory")
     .addOption(
-      new Option("-o, --output <format>", "json: one object a line, arguments whole")
+      new Option("-o, --output <format>", "output format; json prints one object per line, with arguments in full")
         .choices(["text", "json"])
         .default("text"),
     )
@@ -408,7 +451,7 @@ function findManagers(cluster: string | undefined, flags: ClusterFlags): Manager
     if (flags.secretFile === undefined) throw new OperatingError("MissingOption", "--manager also needs --secret-file");
     const wrong = flags.manager.find((url) => !url.startsWith(hasTls ? "https://" : "http://"));
     if (wrong !== undefined) {
-      const remedy = hasTls ? "must begin with https://" : "needs --inner-tls-dir or --ca-file where it is https://";
+      const remedy = hasTls ? "must begin with https://" : "needs --inner-tls-dir or --ca-file because it is https://";
       throw new OperatingError("InvalidOption", `--manager ${wrong} ${remedy}`);
     }
     return {
@@ -418,7 +461,7 @@ function findManagers(cluster: string | undefined, flags: ClusterFlags): Manager
       ...(caFile === undefined ? {} : { caFile }),
     };
   }
-  if (hasTls) throw new OperatingError("MissingOption", "--inner-tls-dir and --ca-file go together with --manager");
+  if (hasTls) throw new OperatingError("MissingOption", "--inner-tls-dir and --ca-file require --manager");
   const state = new StateDirectory(flags.dataDir, cluster ?? onlyCluster(flags.dataDir));
   const record = state.readRecord();
   if (!record) throw new OperatingError("NotRunning", `no local cluster ${cluster ?? ""} runs from ${flags.dataDir}`);

@@ -25,6 +25,8 @@ const clusterRecord = z.object({
   /** The `pika up` that supervises the cluster. */
   supervisor: processRecord,
   portBase: z.int(),
+  /** Absent in records of 0.2.0 and older, which ran on 127.0.0.1. */
+  host: z.string().optional(),
   managers: z.array(z.string()),
   nodes: z.array(z.object({ name: z.string(), clientPort: z.int(), httpPort: z.int() })),
   tables: z.array(z.object({ name: z.string(), hasPassword: z.boolean() })),
@@ -38,8 +40,21 @@ const clusterRecord = z.object({
   message: z.string(),
   /** How far it is with that, for people; a moment old. */
   progress: z.string().optional(),
+  /** Nodes are converting their data, which has no deadline. */
+  isConverting: z.boolean().optional(),
   /** While it is ready and replicas still move or nodes leave: how far that is, and what has brought it to a stop. */
   moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
+  /** The fields of the manifests that wait for a feature level. */
+  deferred: z
+    .array(
+      z.object({
+        table: z.string().optional(),
+        field: z.string(),
+        level: z.int(),
+        rest: z.enum(["applied", "unchanged", "notCreated"]),
+      }),
+    )
+    .optional(),
   /** How processes ended that nobody had told to, the last time of each. */
   exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string() })).optional(),
 });
@@ -110,7 +125,7 @@ export class StateDirectory {
     if (parsed.ok) return parsed.value;
     throw new OperatingError(
       "InvalidState",
-      `${file} is not the record of a local cluster of this release; end its processes where some run, and remove that file: the data beside it stay`,
+      `${file} is not a valid record of a local cluster for this release; stop any of its processes that still run, and delete that file: the data are kept`,
     );
   }
 

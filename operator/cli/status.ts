@@ -1,12 +1,17 @@
 /** `pika status`: nodes, tables and slots of a cluster, as its manager sees them; text for people, or JSON. */
 
 import { formatBytes } from "../../node/base/format-bytes.ts";
+import { hostPort } from "../../node/base/host-port.ts";
+import { engineOf } from "../../node/meta/engine-report.ts";
+import { describeMajority } from "../../node/meta/machines-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
-import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
+import { FAILOVER_LEVEL, rollbackLimitText } from "../../node/meta/protocol-version.ts";
 import { findCrowding } from "../api/v1alpha1/crowding.ts";
+import { type DiskFault, findDiskFaults } from "../api/v1alpha1/disk-faults.ts";
 import { findFragility } from "../api/v1alpha1/failover.ts";
+import { describeBlockers, membersOf, recommendEngine } from "../api/v1alpha1/storage-engines.ts";
 import { describeMoves } from "./move-wait.ts";
-import type { Output } from "./output.ts";
+import { formatCount, type Output } from "./output.ts";
 
 export interface StatusSource {
   status(): Promise<StatusReply>;
@@ -25,25 +30,27 @@ export async function runStatus(
   output: Output,
 ): Promise<void> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
+  const recommendations = recommend(status, nodes);
   if (options.isJson) {
-    output.line(JSON.stringify({ status, nodes, tables }, null, 2));
+    output.line(JSON.stringify({ status, nodes, tables, recommendations }, null, 2));
     return;
   }
   const { slots } = status;
-  const readiness = status.isSettling ? "not known yet" : status.isReady ? "ready" : "not ready";
+  const disks = findDiskFaults(nodes);
+  const readiness = readinessOf(status, disks);
   output.line(`cluster   ${status.clusterId}   ${readiness}   epoch ${status.epoch}`);
   output.line(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
   output.line(
     `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
   );
   if (status.moves) output.line(`moves     ${describeMoves(status.moves)}`);
-  const effect = status.featureLevel < FAILOVER_LEVEL ? "no failover yet" : "with failover; no way back to 0.1.0";
+  const effect =
+    status.featureLevel < FAILOVER_LEVEL
+      ? "no failover yet"
+      : `with failover; ${rollbackLimitText(status.featureLevel)}`;
   output.line(`features  level ${status.featureLevel}: ${effect}`);
   output.line();
-  output.table(
-    ["NODE", "CLIENTS", "ZONE", "STATE", "LEADS", "REPLICAS", "OPS/S", "MEMORY", "DISK"],
-    nodes.map(nodeRow),
-  );
+  printNodes(nodes, output);
   output.line();
   output.table(
     ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING"],
@@ -51,8 +58,12 @@ export async function runStatus(
   );
   const obstacles = status.moves?.obstacles.map(({ text }) => text) ?? [];
   for (const text of obstacles) output.line(`obstacle: ${text}`);
+  for (const line of disks.flatMap(diskLines)) output.line(line);
+  for (const line of describeBlockers(nodes, () => "The node tries again when it restarts"))
+    output.line(`warning: ${line}`);
   // Those of the tables are among them.
-  const notes = status.notes.filter((note) => !obstacles.includes(note));
+  const shown = [...obstacles, ...disks.map(({ message }) => message)];
+  const notes = status.notes.filter((note) => !shown.includes(note));
   for (const note of [...notes, ...(options.localNotes ?? [])]) output.line(`note: ${note}`);
   for (const [cost, its] of Map.groupBy(tables, (table) => findFragility(table)?.message)) {
     if (cost !== undefined) output.line(`risk: ${its.map(({ name }) => name).join(", ")}: ${cost}`);
@@ -61,7 +72,43 @@ export async function runStatus(
     const crowding = findCrowding(table, nodes);
     if (crowding) output.line(`risk: ${table.name}: ${crowding.message}`);
   }
+  for (const { text, slots: count } of status.spread?.colocations ?? [])
+    output.line(`risk: ${text} (${formatCount(count, "slot")})`);
+  if (status.spread?.majorityMachine) output.line(`risk: ${describeMajority(status.spread.majorityMachine)}`);
   for (const { text } of status.incidents ?? []) output.line(`event: ${text}`);
+  for (const text of recommendations) output.line(`recommendation: ${text}`);
+}
+
+/** The managers do not have `spec.nodes.storage.engine`, but the nodes report the flag that it becomes. */
+function recommend({ featureLevel }: StatusReply, nodes: readonly NodeReply[]): string[] {
+  const isChosen = membersOf(nodes).some(({ load }) => load?.storage?.requested !== undefined);
+  const text = isChosen ? undefined : recommendEngine(nodes, featureLevel);
+  return text === undefined ? [] : [text];
+}
+
+function printNodes(nodes: readonly NodeReply[], output: Output): void {
+  const hasMachines = nodes.some(({ machine }) => machine !== undefined);
+  const columns = ["NODE", "CLIENTS", "ZONE", "STATE", "LEADS", "REPLICAS", "OPS/S", "MEMORY", "DISK", "ENGINE"];
+  output.table(
+    [...columns, ...(hasMachines ? ["MACHINE"] : [])],
+    nodes.map((node) => [...nodeRow(node), ...(hasMachines ? [machineOf(node)] : [])]),
+  );
+}
+
+/** A manager before 0.3.0 calls a cluster with a full disk ready. */
+function readinessOf({ isSettling, isReady, writeFaults }: StatusReply, disks: readonly DiskFault[]): string {
+  if (isSettling) return "not known yet";
+  if (writeFaults !== undefined || disks.some(({ refusesWrites }) => refusesWrites)) return "not ready: writes fail";
+  return isReady ? "ready" : "not ready";
+}
+
+function diskLines({ message, nodes, refusesWrites }: DiskFault): string[] {
+  const figures = nodes.map(({ name, load }) => {
+    const { disk, roomBytes = 0 } = load ?? {};
+    const free = disk ? `${formatBytes(disk.availableBytes)} of ${formatBytes(disk.sizeBytes)} free, ` : "";
+    return `  ${name}: ${free}${formatBytes(roomBytes)} above the watermark`;
+  });
+  return [`${refusesWrites ? "error" : "warning"}: ${message}`, ...figures];
 }
 
 function stateOf({ state, isAlive, isReady, isSettling }: NodeReply): string {
@@ -76,7 +123,7 @@ function nodeRow(told: NodeReply): string[] {
   const node = told.state === "retired" ? { ...told, load: null, isRelieved: false } : told;
   return [
     node.name,
-    `${node.announceHost}:${node.announcePort}`,
+    hostPort(node.announceHost, node.announcePort),
     node.zone === "" ? "-" : node.zone,
     `${stateOf(node)}${node.isRelieved ? ",relieved" : ""}${node.isBarred ? ",barred" : ""}`,
     `${node.leads}`,
@@ -84,7 +131,12 @@ function nodeRow(told: NodeReply): string[] {
     node.load ? `${Math.round(node.load.opsPerSecond)}` : "-",
     node.load ? formatBytes(node.load.memoryBytes) : "-",
     node.load ? formatBytes(node.load.diskBytes) : "-",
+    engineOf(node.load) ?? "-",
   ];
+}
+
+function machineOf({ machine = "-", machineZone }: NodeReply): string {
+  return machineZone === undefined ? machine : `${machine} (${machineZone})`;
 }
 
 function tableRow(table: TableReply): string[] {

@@ -8,14 +8,19 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { hostPort } from "../../node/base/host-port.ts";
+import { HttpClient } from "../../node/base/http-client.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { isRunning, markOf } from "../../node/base/process-mark.ts";
 import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../api/v1alpha1/manifest.ts";
-import { describeProgress, LocalCluster, type ManagerPort, STORE_DEADLINE_MS } from "./local-cluster.ts";
+import { type DeferredField, describeDeferred, withoutDeferredTables } from "./deferred-fields.ts";
+import { describeProgress, LocalCluster, type ManagerPort, type Progress, STORE_DEADLINE_MS } from "./local-cluster.ts";
+import { DEFAULT_HOST } from "./local-host.ts";
 import { countLocalMembers } from "./local-members.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./local-plan.ts";
 import { refuseBusyPorts } from "./local-ports.ts";
-import { specifyProcesses } from "./local-processes.ts";
+import { managerUrls, specifyProcesses } from "./local-processes.ts";
+import { askReadiness } from "./local-readiness.ts";
 import { writeBindings, writeCertificate } from "./local-secrets.ts";
 import { readFiles } from "./manifest-files.ts";
 import type { Output } from "./output.ts";
@@ -26,6 +31,8 @@ export interface UpOptions {
   readonly files: readonly string[];
   readonly dataDir: string;
   readonly portBase: number;
+  /** The loopback address that all processes listen on. Default: 127.0.0.1. */
+  readonly host?: string | undefined;
   /** Endpoints of etcd; none: the embedded store. */
   readonly etcd: readonly string[];
 }
@@ -60,9 +67,9 @@ export function planManifest(manifest: Manifest, options: LocalPlanOptions): Loc
 
 /** The same of a cluster that may have run before in `dataDir`. */
 export function planAgain(files: readonly ManifestFile[], options: UpOptions, nodeOptions: OptionTable): LocalPlan {
-  const { portBase, etcd, dataDir } = options;
+  const { portBase, host, etcd, dataDir } = options;
   const countMembers = (cluster: string) => countLocalMembers(new StateDirectory(dataDir, cluster).path);
-  return planManifest(readManifest(files), { portBase, hasEtcd: etcd.length > 0, nodeOptions, countMembers });
+  return planManifest(readManifest(files), { portBase, host, hasEtcd: etcd.length > 0, nodeOptions, countMembers });
 }
 
 /** Runs until the signal aborts, then stops everything in order. */
@@ -98,7 +105,7 @@ export function refuseOrphans({ cluster, children }: ClusterRecord, state: State
   const names = left.map(({ name, pid }) => `${name} (${pid})`).join(", ");
   throw new OperatingError(
     "ProcessesLeft",
-    `the supervisor of cluster ${cluster} is gone but its processes run: ${names}; end them with ${state.commandFor("down")}`,
+    `the supervisor of cluster ${cluster} is gone but its processes still run: ${names}; stop them with ${state.commandFor("down")}`,
   );
 }
 
@@ -122,7 +129,10 @@ class UpRun {
   #phase: ClusterRecord["phase"] = "starting";
   #message = "";
   #progress = "";
+  #isConverting = false;
+  readonly #http: HttpClient;
   #moves: ClusterRecord["moves"];
+  #deferred: readonly DeferredField[] = [];
   /** How each process ended last, by its name. */
   readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
   #progressToldMs = 0;
@@ -145,18 +155,20 @@ class UpRun {
           this.#exits.set(name, { name, how, at: new Date(deps.clock.wallMs()).toISOString() });
           this.#record();
           deps.output.line(
-            `${name} ended (${how}); starting it again in ${Math.round(restartMs)} ms. Log: ${state.logFile(name)}`,
+            `${name} exited (${how}); restarting it in ${Math.round(restartMs)} ms. Log: ${state.logFile(name)}`,
           );
         },
       },
     });
     this.#manager = deps.connect({ urls: managerUrls(plan), secretFile: state.secretFile });
+    this.#http = new HttpClient(deps.clock);
     this.#cluster = new LocalCluster({
       supervisor: this.#supervisor,
       manager: this.#manager,
       clock: deps.clock,
       hashPassword: deps.hashPassword,
       specify: (wanted) => specifyProcesses(wanted, { state, etcd: options.etcd }),
+      askReadiness: ({ httpPort }) => askReadiness(this.#http, plan.host, httpPort),
       removeData: (name) => state.removeDataOf(name),
     });
   }
@@ -177,17 +189,19 @@ class UpRun {
       output.line("stopping");
       this.#setPhase("stopping", "");
       await this.#supervisor.stop();
+      this.#http.close();
       this.#state.removeRecord();
     }
   }
 
   /** The last plan ends first, or it might retire a node that this one has just started. */
   #beginApply(): void {
-    this.#applying.abort(new OperatingError("Superseded", "a newer manifest came"));
+    this.#applying.abort(new OperatingError("Superseded", "superseded by a newer manifest"));
     this.#applying = new AbortController();
     const signal = AbortSignal.any([this.#applying.signal, this.#deps.signal]);
     const wish = { plan: this.#plan, generation: this.#generation, signal };
     this.#moves = undefined;
+    this.#deferred = [];
     this.#setPhase("starting", "");
     this.#applied = this.#applied.then(() => this.#apply(wish));
   }
@@ -212,12 +226,14 @@ class UpRun {
       signal.throwIfAborted();
       const status = await this.#cluster.apply({
         ...wish,
-        onProgress: ({ text, fault }) => this.#showProgress(text, fault, generation),
+        onProgress: (progress) => this.#showProgress(progress, generation),
       });
-      writeBindings(plan, this.#state);
+      signal.throwIfAborted();
+      this.#deferred = status.deferred;
+      writeBindings(withoutDeferredTables(plan, status.deferred), this.#state);
       output.status("");
       for (const note of status.notes) output.line(`note: ${note}`);
-      for (const line of describeReady(plan, this.#state)) output.line(line);
+      for (const line of describeReady(plan, this.#state, status.deferred)) output.line(line);
       noteMoves({ text: "applying" });
       noteMoves(undefined, (await this.#cluster.settle(plan, noteMoves, signal)).notes);
     } catch (error) {
@@ -229,7 +245,7 @@ class UpRun {
   }
 
   /** A fault is a line of its own, once, as a status line may have no room for it; others read it in the record. */
-  #showProgress(text: string, fault: string | undefined, generation: number): void {
+  #showProgress({ text, fault, isConverting = false }: Progress, generation: number): void {
     const { output, signal } = this.#deps;
     if (signal.aborted) return;
     const told = fault ?? "";
@@ -242,6 +258,7 @@ class UpRun {
     if (generation !== this.#generation || nowMs - this.#progressToldMs < PROGRESS_MS) return;
     this.#progressToldMs = nowMs;
     this.#progress = text;
+    this.#isConverting = isConverting;
     this.#record();
   }
 
@@ -263,9 +280,13 @@ class UpRun {
   async #showStatus(): Promise<void> {
     if (this.#phase === "starting") return;
     try {
-      this.#deps.output.status(describeProgress(await this.#manager.status()));
+      const status = await this.#manager.status();
+      this.#deps.output.status(describeProgress(status));
+      if (!this.#deferred.some(({ level }) => level <= status.featureLevel)) return;
+      this.#deps.output.line(`the feature level is now ${status.featureLevel}: applying the fields that waited for it`);
+      this.#beginApply();
     } catch (error) {
-      this.#deps.output.status(`manager: ${messageOf(error)} (clients are served all the same)`);
+      this.#deps.output.status(`manager: ${messageOf(error)} (nodes keep serving clients)`);
     }
   }
 
@@ -275,6 +296,7 @@ class UpRun {
     this.#phase = phase;
     this.#message = message;
     this.#progress = "";
+    this.#isConverting = false;
     this.#progressToldMs = this.#deps.clock.monotonicMs();
     this.#record();
   }
@@ -285,7 +307,7 @@ class UpRun {
       this.#state.writeRecord(this.#currentRecord());
     } catch (error) {
       this.#deps.output.line(
-        `error: ${messageOf(error)}; \`pika\` does not find this cluster until that can be written`,
+        `error: ${messageOf(error)}; \`pika\` cannot find this cluster until that file can be written`,
       );
     }
   }
@@ -298,6 +320,7 @@ class UpRun {
       cluster: plan.cluster,
       supervisor: markOf(process.pid),
       portBase: this.#options.portBase,
+      host: plan.host,
       managers: managerUrls(plan),
       nodes: plan.nodes.map(({ name, clientPort, httpPort }) => ({ name, clientPort, httpPort })),
       tables: plan.tables.map(({ name, password }) => ({ name, hasPassword: password !== "" })),
@@ -307,14 +330,12 @@ class UpRun {
       phase: this.#phase,
       message: this.#message,
       progress: this.#progress,
+      isConverting: this.#isConverting || undefined,
       moves: this.#moves,
+      deferred: [...this.#deferred],
       exits: [...this.#exits.values()],
     };
   }
-}
-
-function managerUrls(plan: LocalPlan): string[] {
-  return plan.managerPorts.map((port) => `http://127.0.0.1:${port}`);
 }
 
 /** What to tell a person while an `apply` cannot go on for a fault outside of the cluster. */
@@ -323,19 +344,24 @@ export function describeWaiting(fault: string): string {
 }
 
 /** What to tell a person once the cluster serves. */
-export function describeReady(plan: LocalPlan, state: StateDirectory): string[] {
-  const addresses = plan.nodes.map(({ clientPort }) => `127.0.0.1:${clientPort}`);
+export function describeReady(
+  plan: LocalPlan,
+  state: StateDirectory,
+  deferred: readonly DeferredField[] = [],
+): string[] {
+  const addresses = plan.nodes.map(({ clientPort }) => hostPort(plan.host, clientPort));
   const first = plan.nodes[0]?.clientPort ?? 0;
   const lines = [`ready: cluster ${plan.cluster} at ${addresses.join(", ")} (any node answers for all)`];
   const ca = plan.tls?.certificate?.ca === "" ? "" : ` --cacert ${quote(join(state.tlsDirectory, "ca.crt"))}`;
-  const client = `redis-cli -p ${first}${plan.tls ? ` --tls${ca}` : ""}`;
+  const host = plan.host === DEFAULT_HOST ? "" : ` -h ${plan.host}`;
+  const client = `redis-cli${host} -p ${first}${plan.tls ? ` --tls${ca}` : ""}`;
   if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);
-  for (const table of plan.tables) {
+  for (const table of withoutDeferredTables(plan, deferred).tables) {
     const { name, slots, replicas, connectionSecret } = table;
     lines.push(`  table ${name}: ${slots} slots × ${replicas}   ${client}${describeLogin(table)}`);
     if (connectionSecret) lines.push(`    its connection Secret: ${join(state.bindingsDirectory, connectionSecret)}/`);
   }
-  return lines;
+  return [...lines, ...describeDeferred(deferred).map((note) => `note: ${note}`)];
 }
 
 function describeLogin({ name, password }: LocalPlan["tables"][number]): string {

@@ -3,10 +3,13 @@
  * so it goes with that. A Secret that is somebody else's is never touched, and at rest nothing is written.
  */
 
+import { CA_KEYS } from "../api/v1alpha1/binding.ts";
+import { inheritedMetadata } from "../api/v1alpha1/inherited-metadata.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildCall } from "../kube/child-writer.ts";
 import { controllerUidOf, objectKey } from "../kube/core/api-object.ts";
 import { SECRETS, type Secret } from "../kube/secret-reader.ts";
+import { inheritedOf } from "../resources/inherited-metadata.ts";
 import { PIKA_TABLES } from "../resources/kinds.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "./caches.ts";
@@ -89,7 +92,10 @@ class BindingKeeper {
     if (served !== undefined && !certificate) return retry("Applying", `the Secret ${served} is being made`);
     const { object } = planBinding(this.#observation, certificate && (textsOf(certificate)["ca.crt"] ?? ""));
     const { name = "" } = object.metadata;
-    const result = await this.#runtime.children.apply(object, this.#call);
+    // A field that is wrong elsewhere in the cluster's spec must not take the labels away.
+    const spec = this.#observation.cluster?.spec as { readonly inheritedMetadata?: unknown } | undefined;
+    const inherited = inheritedOf({ inheritedMetadata: inheritedMetadata.safeParse(spec?.inheritedMetadata).data });
+    const result = await this.#runtime.children.apply(object, { ...this.#call, inherited });
     if (result.kind === "FieldConflict") {
       this.name = undefined;
       return retry("FieldConflict", `spec.connectionSecret: ${result.message}`, CONFLICT_RETRY_MS);
@@ -102,9 +108,9 @@ class BindingKeeper {
 
   /** A Secret is created and not applied at first, and a later apply does not take away the keys that it was created with. */
   async #dropAuthority({ metadata, data }: Secret): Promise<void> {
-    if (data?.["ca.crt"] === undefined) return;
+    if (CA_KEYS.every((key) => data?.[key] === undefined)) return;
     const { name = "", uid, resourceVersion } = metadata;
-    const body = { metadata: { uid, resourceVersion }, data: { "ca.crt": null } };
+    const body = { metadata: { uid, resourceVersion }, data: Object.fromEntries(CA_KEYS.map((key) => [key, null])) };
     const call = { ...this.#call, scope: { namespace: this.#namespace, name }, body };
     this.#call.store.put(await this.#runtime.client.merge<Secret>(SECRETS, call));
   }

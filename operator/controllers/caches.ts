@@ -139,6 +139,15 @@ export class Caches {
     }
   }
 
+  /** Calls `changed` with the key of each PikaCluster of which a PikaTable was deleted. */
+  onTableGone(changed: (cluster: string) => void): void {
+    for (const { tables } of this.#byNamespace.values()) {
+      tables.onChange(({ kind, object }) => {
+        if (kind === "deleted") namesIn(object, TABLE_CLUSTER).forEach(changed);
+      });
+    }
+  }
+
   /** Calls `gone` with each PikaCluster that was deleted. */
   onClusterGone(gone: (cluster: LiveCluster) => void): void {
     for (const { clusters } of this.#byNamespace.values()) {

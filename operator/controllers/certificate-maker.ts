@@ -8,6 +8,7 @@
 import { type Issued, issueAuthority, issueCertificate } from "../../node/base/certificate-issuer.ts";
 import type { ChildWriter, Owner } from "../kube/child-writer.ts";
 import type { KubeObject } from "../kube/core/api-object.ts";
+import type { Metadata } from "../kube/core/inherited-keys.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { SECRETS, type Secret } from "../kube/secret-reader.ts";
 import {
@@ -40,6 +41,7 @@ export interface CertificateCall {
   readonly writer: ChildWriter;
   readonly store: ObjectStore<KubeObject>;
   readonly owner: Owner;
+  readonly inherited?: Metadata;
   readonly signal: AbortSignal;
 }
 
@@ -64,10 +66,10 @@ async function makeAuthority(
   step: AuthorityStep | undefined,
   call: CertificateCall,
 ): Promise<PlannedChild | undefined> {
-  const { place, writer, owner, store, signal } = call;
+  const { place, writer, owner, store, signal, inherited } = call;
   if (step && step.version === undefined) {
     const empty = authoritySecret(place, { texts: {} }).object;
-    await writer.reserve(empty, { owner, resource: SECRETS, store, signal });
+    await writer.reserve(empty, { owner, resource: SECRETS, store, signal, inherited });
     return undefined;
   }
   if (!step) return keepAuthority(call.observation.authority, call);
@@ -119,7 +121,7 @@ function findPem(fingerprint: string, { observation, secrets, place }: Certifica
     const secret = secrets.get(secretNames.certificate(place.name, facts.role));
     if (index >= 0 && secret) return splitPem(textsOf(secret)["ca.crt"] ?? "")[index] ?? "";
   }
-  throw new Error("no bundle has the authority any more");
+  throw new Error("no bundle contains the CA any more");
 }
 
 async function issueRole(step: RoleStep, call: CertificateCall): Promise<PlannedChild> {

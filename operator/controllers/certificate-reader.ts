@@ -88,7 +88,7 @@ export class CertificateReader {
 
 function describeForeign(secret: Secret, owner: KubeObject): string | undefined {
   if (controllerUidOf(secret) === owner.metadata.uid) return undefined;
-  return `Secret ${keyOf(secret)} is not of this PikaCluster; it is left alone: delete or rename it`;
+  return `Secret ${keyOf(secret)} does not belong to this PikaCluster and is left unchanged: delete or rename it`;
 }
 
 function readAuthority(secret: Secret): AuthorityFacts {
@@ -98,7 +98,7 @@ function readAuthority(secret: Secret): AuthorityFacts {
   try {
     return { kind: "Known", version, ...readAuthorities(texts, secret.metadata.annotations ?? {}) };
   } catch (error) {
-    const remedy = "put back what was there, or delete the Secret to have a new authority made";
+    const remedy = "restore the Secret, or delete it to get a new CA";
     return { kind: "Malformed", message: `Secret ${keyOf(secret)}: ${messageOf(error)}; ${remedy}` };
   }
 }
@@ -125,8 +125,8 @@ function readOne(texts: SecretTexts, name: string): (CertificateFacts & { readon
   try {
     const [certificate, ...more] = readCertificates(text ?? "");
     if (!certificate || more.length > 0) throw new Error("it must be one certificate");
-    if (!certificate.ca) throw new Error("it is no authority's certificate");
-    if (!certificate.verify(certificate.publicKey)) throw new Error("it is not signed by itself");
+    if (!certificate.ca) throw new Error("it is not a CA certificate");
+    if (!certificate.verify(certificate.publicKey)) throw new Error("it is not self-signed");
     if (key !== undefined) checkKey(certificate, name, key);
     return { ...factsOf(certificate), hasKey: key !== undefined };
   } catch (error) {
@@ -138,7 +138,7 @@ function checkKey(certificate: X509Certificate, name: string, text: string): voi
   const key = createPrivateKey(text);
   if (!certificate.checkPrivateKey(key)) throw new Error(`${name}.key does not belong to it`);
   const isOurKind = key.asymmetricKeyDetails?.namedCurve === "prime256v1" && text.includes("BEGIN PRIVATE KEY");
-  if (!isOurKind) throw new Error(`${name}.key must be of ECDSA on P-256, as PKCS #8`);
+  if (!isOurKind) throw new Error(`${name}.key must be an ECDSA P-256 key in PKCS #8 format`);
 }
 
 function readRole(role: CertificateRole, secret: Secret, authority: Secret | undefined): RoleFacts {

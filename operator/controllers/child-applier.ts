@@ -9,6 +9,7 @@ import { messageOf } from "../../node/base/errors.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildWriter, Owner } from "../kube/child-writer.ts";
 import { apiVersionOf, controllerUidOf, type KubeObject, keyOf, type Resource } from "../kube/core/api-object.ts";
+import type { Metadata } from "../kube/core/inherited-keys.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import type { PlannedChild } from "../resources/cluster-blueprint.ts";
 import { CONFIG_MAPS, DISRUPTION_BUDGETS, NETWORK_POLICIES, PIKA_CLUSTERS, STATEFUL_SETS } from "../resources/kinds.ts";
@@ -25,10 +26,7 @@ export interface Applied {
 
 export const CONFLICT_RETRY_MS = 10_000;
 /** That it is gone comes as an event. */
-export const OWNER_GONE: Unfinished = retry(
-  "Terminating",
-  "the PikaCluster is being deleted, or is another one by now",
-);
+export const OWNER_GONE: Unfinished = retry("Terminating", "the PikaCluster is being deleted or has been replaced");
 /** What pods are started with. */
 const GIVEN_TO_PODS: readonly Resource[] = [SECRETS, CONFIG_MAPS];
 
@@ -43,12 +41,13 @@ export async function applyChildren(
     readonly writer: ChildWriter;
     readonly caches: NamespaceCaches;
     readonly owner: Owner;
+    readonly inherited?: Metadata;
     /** Asks the API server. */
     readonly isOwnerThere: () => Promise<boolean>;
     readonly signal: AbortSignal;
   },
 ): Promise<Applied> {
-  const { writer, caches, owner, isOwnerThere, signal } = call;
+  const { writer, caches, owner, inherited, isOwnerThere, signal } = call;
   const written: string[] = [];
   let trouble: Unfinished | undefined;
   let isBarred = false;
@@ -61,7 +60,7 @@ export async function applyChildren(
     if (isNewSet && !(await isOwnerThere())) return { written, trouble: OWNER_GONE };
     try {
       // One that is outdated is looked at again as soon as the cache has its change.
-      const result = await writer.apply(object, { owner, resource, store, signal, resourceVersion });
+      const result = await writer.apply(object, { owner, resource, store, signal, resourceVersion, inherited });
       if (result.kind === "Applied") written.push(what);
       else if (result.kind === "FieldConflict") trouble ??= retry("FieldConflict", result.message, CONFLICT_RETRY_MS);
       else if (result.kind === "Terminating") trouble ??= retry("Terminating", `${what} is being deleted`);

@@ -20,7 +20,7 @@ function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimCha
   if (status !== 403 && status !== 422) return undefined;
   if (!body.spec) return retry("Forbidden", `the volume ${metadata.name}: ${messageOf(error)}`, REFUSED_RETRY_MS);
   const where = `the volume ${metadata.name} of StorageClass ${spec?.storageClassName ?? '""'}`;
-  return retry("VolumeNotResized", `${where} does not grow: ${messageOf(error)}`, REFUSED_RETRY_MS);
+  return retry("VolumeNotResized", `${where} cannot be expanded: ${messageOf(error)}`, REFUSED_RETRY_MS);
 }
 
 /**

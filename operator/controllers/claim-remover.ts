@@ -1,5 +1,5 @@
 /**
- * Deletes the volumes of nodes that are out for ever, as planned: the only place where the operator deletes a volume.
+ * Deletes the volumes of nodes that are out for ever, as planned: the only place where the operator deletes a bound claim.
  * Each goes by UID and version, under a fresh Lease, and after the API server itself was asked for the PikaCluster and the
  * pod: a cache may be behind.
  */
@@ -43,7 +43,7 @@ export async function removeClaims(claims: readonly Claim[], call: RemovalCall):
       type: "Normal",
       reason: "VolumeDeleted",
       action: "Scale",
-      message: `the volume ${name} went with its node, as spec.nodes.storage.onScaleIn says`,
+      message: `deleted the volume ${name} of a removed node, because spec.nodes.storage.onScaleIn is Delete`,
     });
   }
 }

@@ -8,7 +8,7 @@ export class ClusterMetrics {
   constructor(metrics: Metrics) {
     this.#expiry = metrics.gauge({
       name: "pika_operator_certificate_expiry_timestamp_seconds",
-      help: "when the first of a cluster's inner certificates ends, seconds since 1970",
+      help: "earliest expiry of a cluster's internal certificates, in seconds since 1970",
       labels: ["cluster_namespace", "cluster"],
     });
   }

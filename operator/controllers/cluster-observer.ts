@@ -3,6 +3,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { secretIdOf, splitSecrets } from "../../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { decodeText } from "../../node/base/text-encoding.ts";
 import type { TlsMaterial } from "../../node/base/tls-credentials.ts";
 import { controllerUidOf, type KubeObject, keyOf, type Resource } from "../kube/core/api-object.ts";
 import type { ObjectReader } from "../kube/object-reader.ts";
@@ -25,8 +26,10 @@ import type {
   UserSecret,
 } from "./core/cluster-observation.ts";
 import { isReady, podsOf } from "./core/node-sets.ts";
+import { tableNameOf } from "./core/table-observation.ts";
 import { neededSecrets } from "./core/validate-cluster.ts";
-import type { Asker, ManagerLooks } from "./manager-looks.ts";
+import type { MachineZoneReader } from "./machine-zones.ts";
+import type { Asker, ManagerLook, ManagerLooks } from "./manager-looks.ts";
 import type { ManagerConnections, ManagerPort } from "./manager-port.ts";
 
 export interface ClusterObserverDeps {
@@ -34,6 +37,7 @@ export interface ClusterObserverDeps {
   readonly reader: ObjectReader;
   readonly connections: ManagerConnections;
   readonly looks: ManagerLooks;
+  readonly machineZones?: MachineZoneReader | undefined;
   readonly clock: Clock;
   readonly clusterDomain: string;
 }
@@ -52,14 +56,27 @@ export class ClusterObserver {
 
   async observe(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ClusterObservation> {
     const still = await this.#observeStill(live, spec, signal);
-    return { ...still, manager: await this.#askManager(still) };
+    // A PikaTable that is created or deleted while the managers answer counts as present.
+    const before = this.#declaredTables(live);
+    const { manager, tables } = await this.#askManager(still);
+    const after = this.#declaredTables(live);
+    const orphanedTables = before && after && tables?.filter(({ name }) => !before.has(name) && !after.has(name));
+    const seen = { ...still, manager, orphanedTables };
+    return { ...seen, machineZones: await this.#deps.machineZones?.read(seen, signal) };
+  }
+
+  /** Undefined while the PikaTables cannot be listed. */
+  #declaredTables(live: LiveCluster): ReadonlySet<string> | undefined {
+    const { tables } = this.#deps.caches.of(live.metadata.namespace ?? "");
+    if (!tables.hasSynced || tables.forbidden !== undefined) return undefined;
+    return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).map(tableNameOf));
   }
 
   /** The cluster's managers; undefined until what proves the operator to them is there. */
   connect(live: LiveCluster, spec: ClusterSpec, clusterSecret: string | undefined): ManagerPort | undefined {
     if (clusterSecret === undefined) return undefined;
     const { namespace = "", name = "" } = live.metadata;
-    const [secret] = splitSecrets(Buffer.from(clusterSecret, "base64").toString("utf8"));
+    const [secret] = splitSecrets(decodeText(Buffer.from(clusterSecret, "base64")));
     if (secret === undefined) return undefined;
     const tls = this.#ownCertificate(live);
     if (!tls) return undefined;
@@ -120,7 +137,7 @@ export class ClusterObserver {
       clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],
       adminSecret: admin?.data?.[ADMIN_KEY],
       secretVersions: { cluster: cluster?.metadata.resourceVersion, admin: admin?.metadata.resourceVersion },
-      secretIds: splitSecrets(Buffer.from(cluster?.data?.[CLUSTER_SECRET_KEY] ?? "", "base64").toString("utf8")).map(
+      secretIds: splitSecrets(decodeText(Buffer.from(cluster?.data?.[CLUSTER_SECRET_KEY] ?? "", "base64"))).map(
         secretIdOf,
       ),
       ...certificates,
@@ -211,19 +228,21 @@ export class ClusterObserver {
     return store && reader.read({ namespace, name }, { resource, store, signal });
   }
 
-  async #askManager(still: Still): Promise<ManagerView> {
+  async #askManager(still: Still): Promise<{ readonly manager: ManagerView; readonly tables?: ManagerLook["tables"] }> {
     // One that runs and is not ready says what is in its way.
-    if (!podsOf(still, "manager").some((pod) => isReady(pod) || isRunning(pod))) return AWAY;
+    if (!podsOf(still, "manager").some((pod) => isReady(pod) || isRunning(pod))) return { manager: AWAY };
     const port = this.connect(still.live, still.spec, still.clusterSecret);
-    if (!port) return { kind: "Away", message: "what proves the operator to its managers is not there yet" };
+    if (!port)
+      return { manager: { kind: "Away", message: "the operator's credentials for the managers do not exist yet" } };
     const asker = clusterAsker(keyOf(still.live));
     try {
-      const { tables: _, ...said } = await this.#deps.looks.look(port, asker);
-      return { kind: "Leads", ...said };
+      const { tables, ...said } = await this.#deps.looks.look(port, asker);
+      const isOwn = said.cluster.clusterId === still.live.status?.clusterID;
+      return { manager: { kind: "Leads", ...said }, ...(isOwn && { tables }) };
     } catch (error) {
       const code = error instanceof OperatingError ? { code: error.code } : {};
       const isBrief = this.#deps.looks.isBrief(asker.cluster, error);
-      return { kind: "Away", message: messageOf(error), isBrief, ...code };
+      return { manager: { kind: "Away", message: messageOf(error), isBrief, ...code } };
     }
   }
 }

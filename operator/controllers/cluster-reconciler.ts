@@ -15,6 +15,7 @@ import type { ObjectStore } from "../kube/object-store.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import { type CertificateRole, secretNames } from "../resources/child-names.ts";
 import type { PlannedChild } from "../resources/cluster-blueprint.ts";
+import { inheritedOf } from "../resources/inherited-metadata.ts";
 import { PIKA_CLUSTERS } from "../resources/kinds.ts";
 import type { ReconcileResult, Reconciler } from "../runtime/controller.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
@@ -33,17 +34,20 @@ import { deadlineLeftMs, isPassing, progressConditions } from "./core/conditions
 import { newsOfCluster } from "./core/news.ts";
 import { planRelease } from "./core/plan-claims.ts";
 import { type ClusterPlan, planCluster } from "./core/plan-cluster.ts";
+import { planInheritance } from "./core/plan-inheritance.ts";
 import type { OperatorSettings } from "./core/settings.ts";
 import { strangeSpec } from "./core/spec-fault.ts";
 import { firstUnfinished, POLL_MS, retriesOf, retry, type Unfinished } from "./core/task.ts";
 import { findForbidden, forbiddenOf } from "./forbidden.ts";
 import type { ManagerLooks } from "./manager-looks.ts";
 import type { ManagerConnections } from "./manager-port.ts";
+import { patchMetadata } from "./metadata-patcher.ts";
 import { stepNodes } from "./node-stepper.ts";
 import type { OrphanVolumes } from "./orphan-volumes.ts";
 import { PauseTeller } from "./pause-teller.ts";
 import { MissingPods } from "./pod-refusals.ts";
 import { findHold, type RenewCall, renewPod } from "./pod-renewer.ts";
+import { removeUnbound } from "./unbound-remover.ts";
 
 export interface ClusterReconcilerDeps {
   readonly runtime: OperatorRuntime;
@@ -154,6 +158,8 @@ export class ClusterReconciler implements Reconciler {
       const hold = turn && (await findHold(turn, this.#renewCall(observation, signal)));
       if (hold) plan = planCluster({ ...input, hold });
       trouble = await this.#apply(observation, plan, signal);
+      const unpatched = trouble === OWNER_GONE ? undefined : await this.#passOnMetadata(observation, plan, signal);
+      trouble ??= unpatched;
     } catch (error) {
       trouble = forbiddenOf(error);
       if (!trouble) failure = error;
@@ -182,7 +188,8 @@ export class ClusterReconciler implements Reconciler {
     if (mayCreate && !(await isOwnerThere())) return OWNER_GONE;
     const certificates = await this.#makeCertificates(observation, plan, signal);
     const children = [...certificates, ...plan.children];
-    const applied = await applyChildren(children, { ...call, owner: ownerOf(live), isOwnerThere });
+    const inherited = inheritedOf(spec);
+    const applied = await applyChildren(children, { ...call, owner: ownerOf(live), inherited, isOwnerThere });
     if (applied.trouble === OWNER_GONE) return OWNER_GONE;
     this.#tellCertificates(live, plan, applied.written);
     const kept = plan.blueprint && (await removeStrays(plan.children, { ...call, cluster: live }));
@@ -192,6 +199,7 @@ export class ClusterReconciler implements Reconciler {
     if (!runtime.isLeading) return trouble ?? refused;
     if (plan.blueprint && !applied.trouble) await this.#removeUnusedCopy(observation, signal);
     if (plan.removals.length > 0) await removeClaims(plan.removals, { runtime, cluster: live, signal });
+    if (plan.unbound) await removeUnbound(plan.unbound, { runtime, cluster: live, signal });
     const next = plan.update?.next ?? plan.remade;
     const steps = plan.spread?.steps ?? [];
     if (!plan.desired && !next && steps.length === 0) return trouble ?? refused;
@@ -203,6 +211,17 @@ export class ClusterReconciler implements Reconciler {
       port && epoch !== undefined ? await stepNodes(steps, { runtime, port, cluster: live, epoch }) : undefined;
     const held = next && (await renewPod(next, this.#renewCall(observation, signal)));
     return trouble ?? refused ?? stuck ?? held;
+  }
+
+  /** Puts `spec.inheritedMetadata` on the pods and claims. */
+  async #passOnMetadata(
+    observation: ClusterObservation,
+    { blueprint }: ClusterPlan,
+    signal: AbortSignal,
+  ): Promise<Unfinished | undefined> {
+    if (!blueprint) return undefined;
+    const call = { runtime: this.#deps.runtime, caches: this.#deps.caches.of(blueprint.namespace), signal };
+    return patchMetadata(planInheritance(observation, blueprint.clusterId), call);
   }
 
   async #removeUnusedCopy(observation: ClusterObservation, signal: AbortSignal): Promise<void> {
@@ -237,6 +256,7 @@ export class ClusterReconciler implements Reconciler {
       writer: runtime.children,
       store,
       owner: ownerOf(live),
+      inherited: inheritedOf(observation.spec),
       signal,
     });
   }
@@ -257,7 +277,7 @@ export class ClusterReconciler implements Reconciler {
       type: "Normal",
       reason: "CertificatesRenewed",
       action: "Reconcile",
-      message: `new certificates of ${roles}, until ${new Date(first.notAfterMs).toISOString()}: ${first.why}`,
+      message: `issued certificates for ${roles}, valid until ${new Date(first.notAfterMs).toISOString()}: ${first.why}`,
     });
   }
 

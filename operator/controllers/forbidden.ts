@@ -36,7 +36,7 @@ export function findForbiddenClusters(caches: NamespaceCaches): Unfinished | und
 
 function describe({ plural }: Resource, store: Pick<ObjectStore, "forbidden">): Unfinished | undefined {
   if (store.forbidden === undefined) return undefined;
-  const text = `the operator needs get, list and watch of ${plural}, and has not: ${store.forbidden}`;
+  const text = `the operator lacks permission to get, list and watch ${plural}: ${store.forbidden}`;
   return retry("Forbidden", text, FORBIDDEN_RETRY_MS);
 }
 

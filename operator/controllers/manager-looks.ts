@@ -45,7 +45,7 @@ const BRIEF_MS = 15_000;
 /** Why a look fails that the next one may not. */
 const PASSING: ReadonlySet<string | undefined> = new Set(["ManagerUnavailable", "NoLeader", SETTLING]);
 
-const JUST_ELECTED = "a manager was just elected and did not hear all nodes yet";
+const JUST_ELECTED = "a manager was just elected and has not heard from all nodes yet";
 
 /** Where nothing moves, people are told by table what so many of the draining nodes hold. */
 const MAX_DESCRIBED = 4;

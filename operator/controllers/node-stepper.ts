@@ -73,9 +73,12 @@ function ask({ kind, node }: NodeStep, port: ManagerPort, expectedEpoch: number)
 function tell({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, cluster }: StepCall): void {
   const held = reply.node.replicas;
   const news = {
-    drain: ["Draining", `${node.name} has to go: it gets no new replicas${held > 0 ? `, and holds ${held}` : ""}`],
-    undrain: ["Undrained", `${node.name} stays: it takes replicas again`],
-    retire: ["Retired", `${node.name} left the cluster for good`],
+    drain: [
+      "Draining",
+      `${node.name} is being removed: it gets no new replicas${held > 0 ? `, and holds ${held}` : ""}`,
+    ],
+    undrain: ["Undrained", `${node.name} is no longer being removed and takes replicas again`],
+    retire: ["Retired", `${node.name} has left the cluster permanently`],
   } as const;
   const [reason, message] = news[kind];
   runtime.events.record({

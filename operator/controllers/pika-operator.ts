@@ -12,6 +12,7 @@ import { Caches } from "./caches.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { ClusterObserver, clusterAsker } from "./cluster-observer.ts";
 import { ClusterReconciler } from "./cluster-reconciler.ts";
+import { MachineZoneReader } from "./machine-zones.ts";
 import { ManagerLooks } from "./manager-looks.ts";
 import { type ConnectManager, ManagerConnections } from "./manager-port.ts";
 import { OrphanVolumes } from "./orphan-volumes.ts";
@@ -23,6 +24,10 @@ export interface PikaOperatorOptions {
   readonly image: string;
   readonly etcdImage: string;
   readonly clusterDomain: string;
+  /** Whether pods leave their user and groups to the platform. */
+  readonly omitsUserIds?: boolean;
+  /** False: it never asks for Kubernetes nodes, so a role without that permission causes no refused requests. */
+  readonly readsNodes?: boolean;
   /** Of this process alone. */
   readonly identity: string;
   readonly leaseNamespace: string;
@@ -47,7 +52,7 @@ export class PikaOperator implements Service {
   readonly #connections: ManagerConnections;
 
   constructor(options: PikaOperatorOptions, deps: PikaOperatorDeps) {
-    const { image, etcdImage, clusterDomain, programVersion } = options;
+    const { image, etcdImage, clusterDomain, omitsUserIds, programVersion } = options;
     const { clock, nodeOptions } = deps;
     this.runtime = new OperatorRuntime(
       {
@@ -68,10 +73,15 @@ export class PikaOperator implements Service {
     const connections = this.#connections;
     const looks = new ManagerLooks(clock);
     const caches = new Caches(runtime, options.watchNamespaces);
-    const observer = new ClusterObserver({ caches, reader: runtime.reader, connections, looks, clock, clusterDomain });
+    const machineZones =
+      options.readsNodes === false
+        ? undefined
+        : new MachineZoneReader({ client: runtime.client, clock, logger: deps.logger });
+    const { reader } = runtime;
+    const observer = new ClusterObserver({ caches, reader, connections, looks, machineZones, clock, clusterDomain });
     const metrics = new ClusterMetrics(deps.metrics);
     const orphans = new OrphanVolumes(clock);
-    const settings = { programVersion, image, etcdImage, clusterDomain, nodeOptions };
+    const settings = { programVersion, image, etcdImage, clusterDomain, omitsUserIds, nodeOptions };
     const hasCluster = (key: string) => caches.of(namespaceOf(key)).clusters.byKey(key) !== undefined;
     const clusters = runtime.control(
       { name: "pikacluster", concurrency: CONCURRENCY },
@@ -100,9 +110,12 @@ export class PikaOperator implements Service {
       },
     );
     // Whether a pod may be renewed is judged by a look that is newer than what was seen of the pods.
-    caches.onPodChange((key) => {
+    const outdate = (key: string): void => {
       if (hasCluster(key)) looks.outdate(clusterAsker(key));
-    });
+    };
+    caches.onPodChange(outdate);
+    // An earlier answer may still list a table that was deleted with its PikaTable, which would look orphaned.
+    caches.onTableGone(outdate);
     // Who does not lead, and led once, reconciles nothing: what it measured would raise an alert one day.
     caches.onClusterGone((cluster) => {
       const { namespace = "", name = "" } = cluster.metadata;

@@ -53,7 +53,7 @@ async function foreseeRefusal(
   if (words === undefined) return undefined;
   return retry(
     "PodsRefused",
-    `${name} stays as it is, since Kubernetes would refuse the new one: ${words}`,
+    `${name} is not restarted, because Kubernetes would refuse its replacement: ${words}`,
     REFUSED_RETRY_MS,
   );
 }
@@ -73,14 +73,14 @@ export async function renewPod(step: RenewStep, call: RenewCall): Promise<Unfini
   if (!runtime.isLeading) return undefined;
   const eviction = await evict(step.pod, call, false);
   if (!eviction.isDone) return eviction.hold;
-  const pause = interrupted > 0 ? `; ${interrupted} slots that no other replica keeps up are interrupted` : "";
+  const pause = interrupted > 0 ? `; ${interrupted} slots without another in-sync replica are interrupted` : "";
   runtime.events.record({
     resource: PIKA_CLUSTERS,
     object: cluster,
     type: interrupted > 0 ? "Warning" : "Normal",
     reason: "Renewing",
     action: "Update",
-    message: `${name} is renewed${pause}`,
+    message: `restarting ${name}${pause}`,
   });
   return undefined;
 }
@@ -94,13 +94,13 @@ async function judgeRestart(
   const name = pod.metadata.name ?? "";
   const safety = port && (await askSafety(port, name));
   if (!safety)
-    return { hold: retry("Updating", `no manager says now whether ${name} may be restarted`), interrupted: 0 };
+    return { hold: retry("Updating", `no manager can confirm that ${name} is safe to restart`), interrupted: 0 };
   const { isSafe, blockerCount, blockers } = safety;
   if (isSafe) return { interrupted: 0 };
   if (spec.update.allowInterruption) return { interrupted: blockerCount };
   const [first] = blockers;
   const why = first ? ` (${first.table} slot ${first.slot}: ${first.reason})` : "";
-  const hold = retry("RestartUnsafe", `${name}: ${blockerCount} slots would take no writes${why}`);
+  const hold = retry("RestartUnsafe", `${name}: ${blockerCount} slots would refuse writes${why}`);
   return { hold, interrupted: blockerCount };
 }
 

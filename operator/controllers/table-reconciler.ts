@@ -122,7 +122,7 @@ export class TableReconciler implements Reconciler {
     signal: AbortSignal,
   ): Promise<Unfinished | undefined> {
     const connected = cluster && (await this.#connect(cluster, signal));
-    if (!connected) return retry("ManagerUnavailable", "what proves the operator to its managers is not there yet");
+    if (!connected) return retry("ManagerUnavailable", "the operator's credentials for the managers do not exist yet");
     try {
       await call(this.#deps.looks.noting(connected, askerOf(live, spec)));
     } catch (error) {

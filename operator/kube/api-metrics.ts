@@ -17,7 +17,7 @@ export class ApiMetrics {
   constructor(metrics: Metrics) {
     this.#requests = metrics.counter({
       name: "pika_operator_api_requests_total",
-      help: "requests to the API server, tries counted one by one",
+      help: "requests to the API server, including retries",
       labels: ["verb", "resource", "code"],
     });
     this.#restClientRequests = metrics.counter({
@@ -27,13 +27,13 @@ export class ApiMetrics {
     });
     this.#seconds = metrics.histogram({
       name: "pika_operator_api_request_seconds",
-      help: "time of a request, of a watch until its first bytes",
+      help: "duration of a request, or time to the first byte of a watch",
       labels: ["verb", "resource"],
       buckets: SECONDS,
     });
     this.#retries = metrics.counter({
       name: "pika_operator_api_retries_total",
-      help: "requests that were sent again",
+      help: "requests that were retried",
       labels: ["verb", "resource"],
     });
   }

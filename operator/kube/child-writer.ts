@@ -13,6 +13,7 @@ import { assert } from "../../node/base/assert.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { isOtherUid, statusOf } from "./api-error.ts";
 import { apiVersionOf, controllerUidOf, type KubeObject, keyOf, type Resource } from "./core/api-object.ts";
+import { type Metadata, planInheritedPatch, withInherited } from "./core/inherited-keys.ts";
 import { canonicalJson, findDifference } from "./core/intent.ts";
 import { type Fence, requireFresh } from "./fence.ts";
 import type { CallOptions, KubeClient } from "./kube-client.ts";
@@ -46,6 +47,8 @@ export interface ChildCall extends CallOptions {
   readonly resourceVersion?: string | undefined;
   /** Whether an owner that is deleted in the foreground waits for it; default: it does. */
   readonly blocksOwner?: boolean;
+  /** Labels and annotations to add. Those of the intent win. */
+  readonly inherited?: Metadata | undefined;
 }
 
 export interface ChildWriterOptions {
@@ -86,7 +89,9 @@ export class ChildWriter {
     const difference = live ? this.#difference(wanted, live) : "the object";
     if (live && difference === undefined) return { kind: "Unchanged", object: live, difference };
     requireFresh(this.#fence, `apply ${resource.kind} ${keyOf(intent)}`);
-    const applied = await this.#send(wanted, live, call);
+    const prepared = live && resource.plural === SECRETS.plural ? await this.#disinherit(intent, live, call) : call;
+    if (!prepared) return { kind: "Outdated" };
+    const applied = await this.#send(wanted, live, prepared);
     if (applied === undefined) return { kind: call.resourceVersion === undefined ? "Terminating" : "Outdated" };
     store.put(applied);
     return { kind: "Applied", object: applied, difference };
@@ -122,16 +127,37 @@ export class ChildWriter {
     return this.#client.delete(resource, scope, { ...options, ...optionsOf(call) });
   }
 
-  #prepare(intent: KubeObject, { owner, resource, blocksOwner = true }: ChildCall): KubeObject {
+  /**
+   * Removes the inherited keys that a Secret should no longer have. A Secret is created with POST, and a later apply does not
+   * remove the keys that it was created with. Returns the call for that apply, or undefined if the Secret has changed or gone.
+   */
+  async #disinherit(intent: KubeObject, live: KubeObject, call: ChildCall): Promise<ChildCall | undefined> {
+    const patch = planInheritedPatch(live.metadata, intent.metadata, call.inherited ?? {});
+    if (!Object.values({ ...patch }).some((entries) => Object.values(entries).includes(null))) return call;
+    const { namespace = "", name = "", uid } = live.metadata;
+    const body = {
+      metadata: { ...patch, uid, resourceVersion: call.resourceVersion ?? live.metadata.resourceVersion },
+    };
+    try {
+      const patched = await this.#client.merge(call.resource, { scope: { namespace, name }, body, ...optionsOf(call) });
+      call.store.put(patched);
+      return { ...call, resourceVersion: patched.metadata.resourceVersion };
+    } catch (error) {
+      if (statusOf(error) === 404 || isOtherUid(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #prepare(intent: KubeObject, { owner, resource, blocksOwner = true, inherited }: ChildCall): KubeObject {
     const reference = { ...owner, controller: true, blockOwnerDeletion: blocksOwner };
     const object = {
       ...intent,
       apiVersion: apiVersionOf(resource),
       kind: resource.kind,
-      metadata: { ...intent.metadata, ownerReferences: [reference] },
+      metadata: { ...withInherited(intent.metadata, inherited), ownerReferences: [reference] },
     };
     const hash = createHash("sha256").update(canonicalJson(object)).digest("hex").slice(0, 32);
-    const annotations = { ...intent.metadata.annotations, [this.#options.hashAnnotation]: hash };
+    const annotations = { ...object.metadata.annotations, [this.#options.hashAnnotation]: hash };
     return { ...object, metadata: { ...object.metadata, annotations } };
   }
 
@@ -187,7 +213,7 @@ export class ChildWriter {
     const reserve = { ...options, fieldManager: `${fieldManager}-reserve`, isForced: false };
     const reserved = await this.#client.apply(call.resource, { ...object, metadata: named }, reserve);
     if ((reserved as { readonly data?: unknown }).data !== undefined) {
-      throw new OperatingError("Outdated", `Secret ${keyOf(secret)} was made by somebody else meanwhile`);
+      throw new OperatingError("Outdated", `Secret ${keyOf(secret)} was created by somebody else in the meantime`);
     }
     const { uid = "", resourceVersion = "" } = reserved.metadata;
     const filled = {
@@ -208,8 +234,8 @@ function describeConflict(live: KubeObject, owner: Owner, resource: Resource): s
   if (controller?.uid === owner.uid) return undefined;
   const what = `${resource.kind} ${keyOf(live)}`;
   if (controller?.kind === owner.kind && controller.name === owner.name) {
-    return `${what} is of an earlier ${owner.kind} ${owner.name} (${controller.uid}), and goes when Kubernetes deletes it`;
+    return `${what} belongs to an earlier ${owner.kind} ${owner.name} (${controller.uid}); waiting for Kubernetes to delete it`;
   }
-  const who = controller ? `is controlled by ${controller.kind} ${controller.name}` : "was made by somebody else";
-  return `${what} ${who}, not by ${owner.kind} ${owner.name} (${owner.uid}); it is left alone: delete or rename it`;
+  const who = controller ? `is controlled by ${controller.kind} ${controller.name}` : "was created by somebody else";
+  return `${what} ${who}, not by ${owner.kind} ${owner.name} (${owner.uid}); the operator does not change it: delete or rename it`;
 }

@@ -12,5 +12,5 @@ export interface Fence {
 /** @throws OperatingError `NotLeading` */
 export function requireFresh(fence: Fence, what: string): void {
   if (fence.isFresh) return;
-  throw new OperatingError("NotLeading", `${what}: not done, this operator's Lease is not fresh`);
+  throw new OperatingError("NotLeading", `${what}: skipped, because this operator does not hold the Lease`);
 }

@@ -246,7 +246,7 @@ async function readBody(exchange: Exchange, maxBytes: number): Promise<string> {
   try {
     for await (const chunk of exchange.incoming as AsyncIterable<Buffer>) {
       sizeBytes += chunk.length;
-      if (sizeBytes > maxBytes) throw new Error(`the reply is above ${maxBytes} bytes`);
+      if (sizeBytes > maxBytes) throw new Error(`the response is larger than ${maxBytes} bytes`);
       chunks.push(chunk);
     }
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Credentials of a pod: its service account's token and authority, as the kubelet mounts and renews them.
- * The token is read again each minute and at once after it was refused; the authority with it, so a rotated one is taken.
+ * Credentials of a pod: its service account's token and CA, as the kubelet mounts and renews them.
+ * The token is read again each minute and at once after it was refused; so is the CA, which may have been rotated.
  */
 
 import { readFile } from "node:fs/promises";

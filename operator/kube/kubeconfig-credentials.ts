@@ -3,9 +3,12 @@
  * client-node. It is loaded with this file only: it takes 80 MB that a pod does not need.
  */
 
+import { readFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
+import { dirname } from "node:path";
 import { type Cluster, KubeConfig } from "@kubernetes/client-node";
 import { OperatingError } from "../../node/base/errors.ts";
+import { decodeText } from "../../node/base/text-encoding.ts";
 import type { ApiEndpoint, Credentials } from "./credentials.ts";
 import { chooseProxy, type ProxyEnvironment } from "./proxy-choice.ts";
 
@@ -62,11 +65,12 @@ export class KubeconfigCredentials implements Credentials {
 
 function load(options: KubeconfigOptions): KubeConfig {
   const config = new KubeConfig();
-  config.loadFromFile(options.file);
+  config.loadFromString(decodeText(readFileSync(options.file)));
+  config.makePathsAbsolute(dirname(options.file));
   if (options.context !== "") config.setCurrentContext(options.context);
   if (!config.getCurrentCluster()) {
     const known = config.getContexts().map(({ name }) => name);
-    const text = `${options.file} has no context "${config.getCurrentContext()}" with a cluster; known are ${known.join(", ")}`;
+    const text = `${options.file} has no context "${config.getCurrentContext()}" with a cluster; its contexts are ${known.join(", ")}`;
     throw new OperatingError("NoCredentials", text);
   }
   return config;

@@ -81,11 +81,11 @@ export class LeaseElector implements Service, Fence {
   /** Stop what it fences first: it lets the Lease go. */
   async stop(): Promise<void> {
     if (!this.#running) return;
-    this.#stopping.abort(new OperatingError("Stopped", "the elector stops"));
+    this.#stopping.abort(new OperatingError("Stopped", "leader election is stopping"));
     await this.#running;
     this.#running = undefined;
     const wasLeading = this.isFresh;
-    this.#lose("it stops");
+    this.#lose("the operator is stopping");
     if (wasLeading) await this.#release();
   }
 
@@ -117,13 +117,13 @@ export class LeaseElector implements Service, Fence {
     const { clock } = this.#deps;
     // Its own last write tells a leader all; everybody else has to look.
     const step = this.#isLeading ? this.#record.step(clock.monotonicMs()) : await this.#look(signal);
-    if (step === "wait") return this.#lose("another holds the Lease");
+    if (step === "wait") return this.#lose("another operator holds the Lease");
     try {
       await this.#renew(signal);
     } catch (error) {
       if (!isOvertaken(error)) throw error;
       const next = await this.#look(signal);
-      if (next === "wait") return this.#lose("another took the Lease");
+      if (next === "wait") return this.#lose("another operator took the Lease");
       // It was its own renewal, whose answer was lost: there is no time for another pause.
       if (next === "renew") await this.#renew(signal);
     }
@@ -163,10 +163,10 @@ export class LeaseElector implements Service, Fence {
     this.#freshUntilMs = sentAtMs + this.#options.renewDeadlineMs;
     this.#expiry?.cancel();
     const leftMs = Math.max(0, this.#freshUntilMs - clock.monotonicMs());
-    this.#expiry = clock.after(leftMs, () => this.#lose("it could not be renewed in time"));
+    this.#expiry = clock.after(leftMs, () => this.#lose("the Lease could not be renewed in time"));
     if (this.#isLeading) return;
     this.#isLeading = true;
-    logger.info({ identity: this.#options.identity }, "this operator leads");
+    logger.info({ identity: this.#options.identity }, "this operator acquired the Lease and is now active");
     onChange(true);
   }
 
@@ -174,7 +174,7 @@ export class LeaseElector implements Service, Fence {
     this.#expiry?.cancel();
     if (!this.#isLeading) return;
     this.#isLeading = false;
-    this.#deps.logger.warn({ why }, "this operator does not lead any more");
+    this.#deps.logger.warn({ why }, "this operator lost the Lease and is no longer active");
     this.#deps.onChange(false);
   }
 
@@ -186,7 +186,7 @@ export class LeaseElector implements Service, Fence {
         if ((await this.#look()) === "renew") await this.#write(false);
       });
     } catch (error) {
-      this.#deps.logger.info({ error: messageOf(error) }, "the Lease could not be let go; it runs out");
+      this.#deps.logger.info({ error: messageOf(error) }, "the Lease could not be released and will expire");
     }
   }
 }

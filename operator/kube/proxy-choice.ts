@@ -30,7 +30,7 @@ export function chooseProxy(
 function checkProxy(url: string, where: string): string {
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
   if (parsed && /^https?:$/.test(parsed.protocol)) return url;
-  const text = `${where}: ${parsed ? `${parsed.protocol}// proxies are` : "this is no URL; it is"} not supported; use http:// or https://`;
+  const text = `${where}: ${parsed ? `${parsed.protocol}// proxies are` : "a value that is not a URL is"} not supported; use http:// or https://`;
   throw new OperatingError("InvalidOption", text);
 }
 

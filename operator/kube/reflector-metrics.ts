@@ -21,23 +21,23 @@ export class ReflectorMetrics {
 
   constructor(metrics: Metrics) {
     const labels = ["resource"];
-    this.#lists = metrics.counter({ name: "pika_operator_cache_lists_total", help: "whole lists asked for", labels });
+    this.#lists = metrics.counter({ name: "pika_operator_cache_lists_total", help: "full lists requested", labels });
     this.#watches = metrics.counter({ name: "pika_operator_cache_watches_total", help: "watches opened", labels });
-    this.#events = metrics.counter({ name: "pika_operator_cache_events_total", help: "events of watches", labels });
+    this.#events = metrics.counter({ name: "pika_operator_cache_events_total", help: "watch events received", labels });
     this.#failures = metrics.counter({
       name: "pika_operator_cache_failures_total",
-      help: "lists and watches that failed; code none: no answer, or silence",
+      help: "failed lists and watches; code is none for a timeout or a lost connection",
       labels: [...labels, "code"],
     });
     const each = [...labels, "watched_namespace"];
     this.#objects = metrics.gauge({
       name: "pika_operator_cache_objects",
-      help: "objects held; watched_namespace is empty for all namespaces",
+      help: "objects in the cache; watched_namespace is empty for all namespaces",
       labels: each,
     });
     this.#forbidden = metrics.gauge({
       name: "pika_operator_cache_is_forbidden",
-      help: "1 while the operator has no right to list and watch this",
+      help: "1 while the operator lacks permission to list and watch the resource",
       labels: each,
     });
   }

@@ -92,7 +92,7 @@ export class Reflector implements Service {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort(new OperatingError("Stopped", `the reflector of ${this.name} stops`));
+    this.#stopping.abort(new OperatingError("Stopped", `the watch of ${this.name} is stopping`));
     await this.#running;
     this.#running = undefined;
   }
@@ -117,7 +117,7 @@ export class Reflector implements Service {
     const message = `${messageOf(error)}${isUnknown ? "; is its CustomResourceDefinition installed?" : ""}`;
     this.#lastError = message;
     metrics.failed(this.name, error instanceof ApiError ? String(error.status) : "none");
-    logger.info({ ...this.#about, step: step.kind, error }, "watching was interrupted");
+    logger.info({ ...this.#about, step: step.kind, error }, "a watch was interrupted");
     if (error instanceof UselessWatch) {
       if (step.kind === "streamList" && this.#state.isListDue) this.#state.streamRefused();
       else this.#state.watchSilent(clock.monotonicMs());
@@ -138,7 +138,8 @@ export class Reflector implements Service {
 
   #forbid(message: string): void {
     const { store, metrics, logger } = this.#deps;
-    if (!this.isForbidden) logger.warn({ ...this.#about, message }, "this may not be read: rights are missing");
+    if (!this.isForbidden)
+      logger.warn({ ...this.#about, message }, "the operator lacks permission to list and watch this resource");
     store.forbid(message);
     metrics.isForbidden(this.#about, true);
   }
@@ -149,7 +150,7 @@ export class Reflector implements Service {
     this.#lastError = undefined;
     metrics.isForbidden(this.#about, false);
     if (!this.isForbidden) return;
-    logger.warn(this.#about, "this may be read again");
+    logger.warn(this.#about, "the operator has permission to list and watch this resource again");
     store.forbid(undefined);
   }
 
@@ -189,13 +190,13 @@ export class Reflector implements Service {
   #beginList(resourceVersion: string): Listing<KubeObject> {
     const verdict = this.#state.judgeList(resourceVersion);
     if (verdict === "refuse") {
-      const text = `a list of version ${resourceVersion} is older than ${this.#state.resourceVersion}, which was seen`;
+      const text = `the list at resourceVersion ${resourceVersion} is older than the cache, which is at ${this.#state.resourceVersion}`;
       throw new OperatingError("StaleList", text);
     }
     if (verdict === "rollback") {
       this.#deps.logger.warn(
         { ...this.#about, resourceVersion },
-        "the API server went back in time; its list is taken",
+        "the API server's resourceVersion went backwards; replacing the cache with its list",
       );
     }
     return this.#deps.store.beginList({ isRollback: verdict === "rollback" });
@@ -263,7 +264,7 @@ export class Reflector implements Service {
     } finally {
       reader.close();
     }
-    if (!isListed) throw new UselessWatch("the watch ended before its list was whole");
+    if (!isListed) throw new UselessWatch("the watch ended before its initial list was complete");
     this.#state.watchEnded(clock.monotonicMs());
   }
 }
@@ -291,7 +292,9 @@ class EventReader {
     this.#signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<IteratorResult<ObjectEvent>>();
     this.#giveUp = reject;
-    const timer = this.#clock.after(silenceMs, () => reject(new UselessWatch(`nothing was heard for ${silenceMs} ms`)));
+    const timer = this.#clock.after(silenceMs, () =>
+      reject(new UselessWatch(`the watch received nothing for ${silenceMs} ms`)),
+    );
     this.#iterator.next().then(resolve, reject);
     try {
       const result = await promise;

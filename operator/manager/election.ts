@@ -89,7 +89,7 @@ export class Election implements Service {
     return this.#managers;
   }
 
-  /** Why the metadata store could not be asked, for people; undefined while it answers. */
+  /** Why could not reach the metadata store, for people; undefined while it answers. */
   get storeFault(): string | undefined {
     return this.#storeFault;
   }
@@ -172,7 +172,7 @@ export class Election implements Service {
       this.#storeFault = undefined;
       if (clock.monotonicMs() > (this.#starvedUntilMs ?? Number.POSITIVE_INFINITY)) {
         this.#starvedUntilMs = undefined;
-        this.resign("it takes a short lease again");
+        this.resign("it is returning to a short lease");
       }
     } catch (error) {
       if (error instanceof OperatingError && error.code === "LeaseLost") {
@@ -182,7 +182,7 @@ export class Election implements Service {
         this.#storeFault = messageOf(error);
         if (!isNews) return;
         this.#warnedMs = clock.monotonicMs();
-        logger.warn({ error: this.#storeFault }, "the metadata store could not be asked");
+        logger.warn({ error: this.#storeFault }, "could not reach the metadata store");
       }
     } finally {
       renewals.cancel();
@@ -317,7 +317,7 @@ export class Election implements Service {
   #stepDown(reason: string): void {
     if (this.#token === undefined) return;
     this.#token = undefined;
-    this.#deps.logger.info({ reason }, "leading no more");
+    this.#deps.logger.info({ reason }, "no longer the leading manager");
     this.#deps.onDeposed();
   }
 }

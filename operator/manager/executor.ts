@@ -184,5 +184,5 @@ export class Executor {
 }
 
 function deposed(): OperatingError {
-  return new OperatingError("NotLeader", "this manager leads no more");
+  return new OperatingError("NotLeader", "this manager is no longer the leader");
 }

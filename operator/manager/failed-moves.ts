@@ -52,7 +52,7 @@ export class FailedMoves {
       .map(({ slot, reason, ...move }) => {
         const [from = "", to] = [move.from, move.to].map((node) => state.nodes.get(node)?.node.name);
         const table = state.tables.get(move.table)?.table.name;
-        const text = `the move of ${table ?? move.table}/${slot} from ${from} to ${to} has failed (${reason}) and is tried again in an hour: mend that and run \`pika rebalance\``;
+        const text = `the move of ${table ?? move.table}/${slot} from ${from} to ${to} has failed (${reason}) and is retried in an hour: fix the cause and run \`pika rebalance\``;
         return { reason: "MoveFailed", text, table, nodes: [] };
       });
   }

@@ -22,17 +22,17 @@ export function observeFailovers(metrics: Metrics, current: () => LeaderSession 
   );
   observe("hand_overs_total", "Slots that were handed over", ({ shown }) => shown.handedCount);
   observe("moves_total", "Replicas that were moved or removed", ({ mover }) => mover.running.finishedCount);
-  observe("moves_failed_total", "Moves that were given up", ({ mover }) => mover.failed.count);
+  observe("moves_failed_total", "Moves that failed", ({ mover }) => mover.failed.count);
   observe("moves_running_count", "Replicas that are moving", ({ mover }) => mover.summary?.running ?? 0);
   observe("moves_pending_count", "Replicas that wait to move", ({ mover }) => mover.summary?.pending ?? 0);
   observe(
     "move_obstacles_count",
-    "Things that keep replicas from moving",
+    "Blockers that keep replicas from moving",
     ({ mover }) => mover.summary?.obstacles.length ?? 0,
   );
   observe(
     "failovers_blocked_count",
-    "Failed nodes whose slots wait for them or for a person",
+    "Nodes whose slots wait for a node that is down or for a manual failover",
     ({ state, leadership }) => (state === undefined ? 0 : leadership.notes(state).length),
   );
   observe(

@@ -28,6 +28,7 @@ interface Watched {
   pulse: Pulse | undefined;
   /** Infinity while a pulse is being taken. */
   takenMs: number;
+  goneSinceMs?: number | undefined;
 }
 
 export class FailureDetector {
@@ -42,6 +43,11 @@ export class FailureDetector {
   /** The node's silence does not count for a while. */
   excuse(node: NodeId): void {
     this.#excusedUntilMs.set(node, this.#deps.clock.monotonicMs() + EXCUSE_MS);
+  }
+
+  /** Since when every probe has found the node's process gone. */
+  goneSinceMs(node: NodeId): number | undefined {
+    return this.#watched.get(node)?.goneSinceMs;
   }
 
   /** Those of the absent leaders that have failed. */
@@ -70,6 +76,7 @@ export class FailureDetector {
     watched.takenMs = Number.POSITIVE_INFINITY;
     watched.pulse = await this.#deps.takePulse(node);
     watched.takenMs = this.#deps.clock.monotonicMs();
+    watched.goneSinceMs = watched.pulse === "gone" ? (watched.goneSinceMs ?? watched.takenMs) : undefined;
     if (watched.pulse === "busy") this.excuse(node.id);
     if (watched.pulse !== before) this.#deps.onNews();
   }

@@ -83,7 +83,7 @@ export class FoundTopologies {
     return [...nodes.values()].flatMap(({ node }) => {
       const tables = this.#deps.heartbeats.of(node.id)?.displacedTables ?? [];
       if (node.state === "retired" || tables.length === 0) return [];
-      const text = `keeps data of tables whose ids other tables have now, and serves neither: ${tables.join(", ")}`;
+      const text = `keeps data of tables whose ids now belong to other tables, and serves neither: ${tables.join(", ")}`;
       return [`${node.name}: ${text} (docs/operations/restore.md)`];
     });
   }
@@ -94,7 +94,7 @@ export class FoundTopologies {
     if (late.length === 0) return [];
     const names = late.map(({ name }) => name).join(", ");
     return [
-      `${names}: has a later topology than the metadata, which were put back from an older copy, and did not tell it; ` +
+      `${names}: has a newer topology than the restored metadata, and has not reported it; ` +
         "a node of 0.1.0 does once it is upgraded (docs/operations/restore.md)",
     ];
   }
@@ -132,14 +132,14 @@ export class FoundTopologies {
       return tooLarge ? current : next;
     });
     if (tooLarge) {
-      const text = `with what this topology has more there would be more than ${MAX_TABLES} tables or ${MAX_NODES} nodes`;
+      const text = `adopting this topology would result in more than ${MAX_TABLES} tables or ${MAX_NODES} nodes`;
       return fault("NotSupported", text);
     }
     const tables = [...state.tables.values()].filter(({ table }) => !before?.tables.has(table.id));
     const names = tables.map(({ table }) => table.name);
     logger.warn(
       { found: found.epoch, epoch: state.epoch, tables: names },
-      "the metadata are of an older copy: what a node knows of later was taken over",
+      "the metadata was restored from a backup: adopted a node's newer topology",
     );
     return answer({ epoch: state.epoch });
   }

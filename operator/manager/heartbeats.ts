@@ -12,6 +12,7 @@ import {
 } from "../../node/meta/manager-api.ts";
 import type { ObservedPosition } from "./core/cluster-state.ts";
 import type { NodeReport } from "./core/leases.ts";
+import { ReplicaHistories } from "./replica-histories.ts";
 
 export interface NodeObservation extends NodeReport {
   readonly knownEpoch: number;
@@ -41,6 +42,7 @@ const DRIFT_BOUND = 0.01;
 const BREAK_MS = 2000;
 
 export class HeartbeatBook {
+  readonly histories = new ReplicaHistories();
   readonly #entries = new Map<NodeId, Entry>();
   /** One map holds the positions of all nodes, because every plan and status looks up every replica. */
   readonly #positions = new Map<ReplicaId, ObservedPosition>();
@@ -55,6 +57,7 @@ export class HeartbeatBook {
     // A late copy of a registration is older than the heartbeats since, whose positions the node will not send again.
     if (known?.startId === start.startId && known.sequence !== undefined) return;
     this.#forget(node);
+    this.histories.forget(node);
     this.#entries.set(node, {
       startId: start.startId,
       lastHeardMs: start.nowMs,
@@ -84,6 +87,8 @@ export class HeartbeatBook {
       return before.isComplete;
     const isMerged = isSameStart && !request.isFull;
     if (!isMerged) this.#forget(request.nodeId);
+    if (!isSameStart) this.histories.forget(request.nodeId);
+    this.histories.record(request.nodeId, request, nowMs);
     const synced = isSameStart ? before.synced : new Set<ReplicaId>();
     const caughtUp = request.positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && !synced.has(id));
     for (const [id] of caughtUp) synced.add(id);
@@ -101,6 +106,7 @@ export class HeartbeatBook {
         : Number.POSITIVE_INFINITY,
       keptEpoch: request.keptEpoch ?? 0,
       promises: new Map(request.promises?.map(([node, ms]) => [node, nowMs + ms * (1 + DRIFT_BOUND)])),
+      suspectReplicas: request.suspectReplicas && new Set(request.suspectReplicas),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
       // A full report tells of long ago, too.

@@ -40,7 +40,7 @@ export class Incidents {
 
   noteHeartbeat(name: string, { load: { lostWrites } }: HeartbeatRequest): void {
     if (lostWrites === undefined) return;
-    const what = `${name} has set aside ${lostWrites.entries} log entries since its start that a new leader never had`;
+    const what = `${name} has found ${lostWrites.entries} lost log entries since its start, which a new leader never received`;
     this.#add(
       "LostWrites",
       lostWrites.atMs,

@@ -47,6 +47,7 @@ import type { MetadataStore } from "./store/metadata-store.ts";
 import type { StoreMembers } from "./store/store-members.ts";
 import { TableLoadBook } from "./table-load-book.ts";
 import { TopologyFeed } from "./topology-feed.ts";
+import { VerifyRelay } from "./verify-relay.ts";
 
 export interface SessionOptions {
   /** The fencing token of this leadership. */
@@ -106,6 +107,7 @@ export class LeaderSession {
   readonly leadership: Leadership;
   readonly mover: Mover;
   readonly incidents: Incidents;
+  readonly verifyRelay: VerifyRelay;
   /** What is observed, as the status shows it. */
   readonly shown: HandOverGrace;
   readonly clock: Clock;
@@ -124,6 +126,7 @@ export class LeaderSession {
 
   constructor(options: SessionOptions, deps: SessionDeps) {
     this.options = options;
+    this.verifyRelay = new VerifyRelay(deps.clock);
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
     this.clock = deps.clock;
@@ -182,6 +185,7 @@ export class LeaderSession {
 
   close(): void {
     this.#isClosed = true;
+    this.verifyRelay.close();
     this.#tick?.cancel();
     this.leadership.close();
     this.#executor.close();
@@ -211,9 +215,10 @@ export class LeaderSession {
     if (state === undefined) return undefined;
     const count = this.unheard.length;
     const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired").length;
-    if (count > 0) return `this manager was just elected: ${count} of ${members} members did not say yet how they are`;
+    if (count > 0)
+      return `this manager was just elected: ${count} of ${members} members have not reported their state yet`;
     return this.found.isAwaited(state)
-      ? "the metadata were put back from an older copy: nodes are about to tell what it lacks"
+      ? "the metadata was restored from a backup: waiting for nodes to report newer changes"
       : undefined;
   }
 
@@ -255,6 +260,7 @@ export class LeaderSession {
       const { slots } = judgeLeading(this.#loaded, request.nodeId, this.observed);
       this.#compare(request, nowMs);
       this.shown.forget(request.nodeId);
+      this.mover.machines.note(request);
       this.pauses.registered(request.nodeId, { startId, slots });
       this.heartbeats.register(request.nodeId, { startId, positions: replicas, knownEpoch, nowMs });
       if (isNewStart) await this.leadership.noteStart(request);
@@ -276,7 +282,7 @@ export class LeaderSession {
     const { positionOf } = this.observed;
     const tables = this.setbacks.compare(this.#loaded, request, { positionOf, nowMs });
     if (tables.size === 0) return;
-    const text = "a node came back with less than it had, of slots that nobody else has";
+    const text = "a node came back with missing data in slots that have no other replica";
     this.#deps.logger.error({ node: request.name, slotsByTable: Object.fromEntries(tables) }, text);
   }
 
@@ -342,7 +348,7 @@ export class LeaderSession {
     if (settlingReason !== undefined || !retired.every(this.leadership.fencesOf(this.#loaded))) {
       return fault(
         "ManagerSettling",
-        settlingReason ?? "a former leader may still hold a grant: try again in a moment",
+        settlingReason ?? "a former leader may still hold a lease: try again in a moment",
       );
     }
     const refusal = await this.step((state) => acceptLoss(state, name, { expectedEpoch, observed }));
@@ -373,7 +379,8 @@ export class LeaderSession {
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
-        const placed = planState(this.leadership.plan(this.#level.raise(state, startMs), isSettled), {
+        const located = this.mover.machines.record(this.#level.raise(state, startMs));
+        const placed = planState(this.leadership.plan(located, isSettled), {
           ...this.observed,
           nowMs: clock.wallMs(),
           isFenced: this.leadership.fencesOf(state),

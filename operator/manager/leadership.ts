@@ -14,18 +14,13 @@ import { REPLICA_IN_SYNC, type RegisterRequest } from "../../node/meta/manager-a
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { SlotAssignment, TopologyNode } from "../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./core/cluster-state.ts";
-import {
-  explainObstacle,
-  type FailoverView,
-  formerLeaderOf,
-  isStranding,
-  planFailover,
-  type Replacement,
-} from "./core/failover.ts";
+import { explainObstacle, formerLeaderOf, isStranding, planFailover, type Replacement } from "./core/failover.ts";
 import { cancelHandOvers, finishHandOvers, planRelief, settleMarks } from "./core/hand-overs.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
 import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
+import type { LossView } from "./core/loss-window.ts";
 import { findSlots } from "./core/slot-changes.ts";
+import { explainWaitingLeaders } from "./core/waiting-leaders.ts";
 import { type Absence, findAbsences } from "./core/witnesses.ts";
 import type { Executor } from "./executor.ts";
 import { FailureDetector } from "./failure-detector.ts";
@@ -90,7 +85,7 @@ export class Leadership {
     this.#timer?.cancel();
   }
 
-  viewOf(state: ClusterState): FailoverView & { readonly absences: ReadonlyMap<NodeId, Absence> } {
+  viewOf(state: ClusterState): LossView & { readonly absences: ReadonlyMap<NodeId, Absence> } {
     const { clock, heartbeats, observed } = this.#deps;
     const reports: NodeReports = {
       ...observed,
@@ -99,7 +94,13 @@ export class Leadership {
       grantedUntilMs: (node) => Math.max(heartbeats.grantedUntilMs(node), this.#electedMs + BOUND_MS),
     };
     const absences = findAbsences(memberIds(state), reports);
-    return { ...reports, absences, isAbsent: (node) => (absences.get(node) ?? "quiet") !== "quiet" };
+    return {
+      ...reports,
+      absences,
+      isAbsent: (node) => (absences.get(node) ?? "quiet") !== "quiet",
+      goneSinceMs: (node) => this.#detector.goneSinceMs(node),
+      historyOf: ({ node, id }) => heartbeats.histories.of(node, id),
+    };
   }
 
   /** Says of a retired node whether it can hold no lease any more. */
@@ -158,17 +159,20 @@ export class Leadership {
     return this.#deps.executor.mutateUrgently((state) => finishHandOvers(state, request, this.viewOf(state)));
   }
 
-  /** For people: which failed nodes still lead slots, and what to do. */
+  /** For people: which slots wait for a node that is down, and what to do. */
   notes(state: ClusterState): string[] {
-    if (this.#failed.length === 0) return [];
     const view = this.viewOf(state);
+    return [...this.#explainFailed(state, view), ...(this.#isSettled ? explainWaitingLeaders(state, view) : [])];
+  }
+
+  #explainFailed(state: ClusterState, view: LossView): string[] {
     // One may have come back since the last look.
     const failed = this.#failed.filter((node) => view.isAbsent(node) || !view.isAlive(node));
     return failed.flatMap((node) => {
       const name = state.nodes.get(node)?.node.name;
       const manual = isAutomatic(state) ? undefined : `failover.mode is Manual: run \`pika failover ${name}\``;
       const obstacle = explainObstacle(state, { node }, view) ?? manual;
-      return obstacle === undefined ? [] : [`${name} is away and still leads slots; ${obstacle}`];
+      return obstacle === undefined ? [] : [`${name} is down and still leads slots; ${obstacle}`];
     });
   }
 

@@ -1,13 +1,13 @@
 /**
  * Raises the cluster's feature level once every process knows a higher one and the cluster has been healthy for a while:
- * an upgrade that goes wrong can be taken back until then. In memory only: a new leader waits anew.
+ * an upgrade that goes wrong can be rolled back until then. In memory only: a new leader restarts the wait.
  * A new cluster has nothing to take back, and begins at the highest level.
  */
 
 import type { ClusterState } from "./core/cluster-state.ts";
 import { memberIds } from "./core/cluster-state.ts";
 import { reachableLevel, withLevel } from "./core/feature-level.ts";
-import { findLaterField } from "./core/plan.ts";
+import { findLaterField } from "./core/field-levels.ts";
 
 /** How long the cluster must have been healthy, without a break, before there is no way back. */
 const HEALTHY_BEFORE_RAISE_MS = 10 * 60 * 1000;

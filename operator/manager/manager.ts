@@ -1,14 +1,15 @@
 /**
  * One manager process: it registers, campaigns, serves the API, and leads while it is elected.
  * Data are in the metadata store only; a manager can be killed at any moment and another goes on.
- * Refuses to work on the metadata of another cluster than the expected one, and to make a cluster anew where one is
- * expected (its metadata are lost, and are not made anew).
+ * Refuses to work on the metadata of another cluster than the expected one, and to create a new cluster where one is
+ * expected (its metadata are lost, and are not recreated).
  */
 
 import { hostname } from "node:os";
 import { type Clock, delay, type Timer } from "../../node/base/clock.ts";
 import { secretIdOf } from "../../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { hostPort, isWildcard } from "../../node/base/host-port.ts";
 import { HttpClient } from "../../node/base/http-client.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
@@ -169,7 +170,8 @@ export class Manager implements Service {
     await this.#server.start();
     await this.#space?.start();
     const scheme = this.#deps.tls === undefined ? "http" : "https";
-    this.#url = this.#options.announceUrl ?? `${scheme}://${reachableHost(this.#options.host)}:${this.#server.port}`;
+    this.#url =
+      this.#options.announceUrl ?? `${scheme}://${hostPort(reachableHost(this.#options.host), this.#server.port)}`;
     try {
       await this.#checkCluster();
     } catch (error) {
@@ -177,7 +179,7 @@ export class Manager implements Service {
         await this.#server.stop();
         throw error;
       }
-      this.#deps.logger.warn({ error: messageOf(error) }, "the metadata store could not be asked");
+      this.#deps.logger.warn({ error: messageOf(error) }, "could not reach the metadata store");
       this.#checkFault = messageOf(error);
       this.#checkAgainSoon();
       return;
@@ -394,7 +396,7 @@ export class Manager implements Service {
       "Slots whose data were only on nodes that are retired",
       (session) => countAllSlots(session).lost,
     );
-    observe("nodes_alive", "Nodes heard of lately", (session) => countAllNodes(session).alive);
+    observe("nodes_alive", "Nodes with a recent heartbeat", (session) => countAllNodes(session).alive);
     observe("nodes_desired", "Nodes that the cluster should have", (session) => countAllNodes(session).desired);
   }
 }
@@ -407,8 +409,7 @@ function isFatal(error: OperatingError): boolean {
   return ["WrongCluster", "MetadataLost", "BadRecord", "BadAssignment"].includes(error.code);
 }
 
-/** What others can dial: a wildcard address is no name, and an IPv6 address has brackets in a URL. */
+/** What others can dial: a wildcard address is no name. */
 function reachableHost(host: string): string {
-  if (host === "0.0.0.0" || host === "::" || host === "") return hostname();
-  return host.includes(":") ? `[${host}]` : host;
+  return isWildcard(host) ? hostname() : host;
 }

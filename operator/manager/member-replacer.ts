@@ -39,7 +39,7 @@ export class MemberReplacer {
   replace(claim: MemberClaim): Promise<ApiReply> {
     const { members } = this.#deps;
     if (members === undefined) {
-      const text = "the members of the metadata store are not for this manager to exchange";
+      const text = "this manager is not allowed to replace members of the metadata store";
       return Promise.resolve(fault("NotSupported", text));
     }
     const result = this.#tail.then(() => this.#replace(claim, members));
@@ -77,7 +77,7 @@ export class MemberReplacer {
           await members.add(step.peerUrl);
       }
     }
-    return fault("MemberPending", `${claim.name} is being exchanged by somebody else, too; try again`);
+    return fault("MemberPending", `${claim.name} is already being replaced by another caller; try again`);
   }
 
   async #commit(key: string, value: Buffer): Promise<void> {

@@ -111,7 +111,7 @@ export class MoveProgress {
   explainFailures(state: ClusterState): Obstacle[] {
     return usableNodes(state).flatMap(({ id, name }) => {
       const failing = [...(this.#copies.get(id)?.values() ?? [])].filter(keepsFailing);
-      const text = `${name} keeps failing to copy ${failing.length} slots (${failing[0]?.failure?.reason}): mend that, or run \`pika drain ${name}\``;
+      const text = `${name} keeps failing to copy ${failing.length} slots (${failing[0]?.failure?.reason}): fix the cause, or run \`pika drain ${name}\``;
       return failing.length === 0 ? [] : [{ reason: "MoveFailed", text, nodes: [] }];
     });
   }

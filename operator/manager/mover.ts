@@ -24,7 +24,9 @@ import type { DiskView } from "./core/room-ledger.ts";
 import type { PlannedMove } from "./core/table-balance.ts";
 import { FailedMoves } from "./failed-moves.ts";
 import type { HeartbeatBook } from "./heartbeats.ts";
+import { MachineBook } from "./machine-book.ts";
 import { MoveProgress } from "./move-progress.ts";
+import { RelocationPause } from "./relocation-pause.ts";
 import { RunningMoves } from "./running-moves.ts";
 import { SlotLoadBook } from "./slot-load-book.ts";
 
@@ -47,10 +49,12 @@ export class Mover {
   /** As of the last plan; undefined while none can be made. */
   summary: MoveSummary | undefined;
   readonly failed = new FailedMoves();
+  readonly machines = new MachineBook();
   readonly progress: MoveProgress;
   readonly running: RunningMoves;
   readonly #deps: MoverDeps;
   readonly #loads = new SlotLoadBook();
+  readonly #relocation = new RelocationPause();
   readonly #pinnedMs = new Map<string, number>();
   #unfitMs = new Map<NodeId, number>();
   /** Since when other nodes are there than the spec asks for, and which. */
@@ -63,7 +67,7 @@ export class Mover {
       electedMs: deps.clock.monotonicMs(),
       progress: this.progress,
       onFailed: (move) => {
-        deps.logger.warn({ ...move }, "a move was given up");
+        deps.logger.warn({ ...move }, "a move failed and was rolled back");
         this.failed.add(move);
       },
     });
@@ -71,6 +75,7 @@ export class Mover {
 
   /** Says whether a copy has ended, so that the next one could begin. */
   noteHeartbeat(request: HeartbeatRequest, nowMs: number): boolean {
+    this.machines.note(request);
     this.#loads.note(request, nowMs);
     return this.progress.note(request);
   }
@@ -141,8 +146,10 @@ export class Mover {
     const state = this.running.advance(planned, view);
     const plan = planMoves(state, view);
     const { due, obstacles: holds } = holdMoves(state, plan.moves);
-    const isPatient = this.#expectsNodes(state, view) && state.settings.moves?.wish !== "rebalance";
-    const starts = new Set(chooseStarts(state, isPatient ? due.filter(({ isNeeded }) => isNeeded) : due, view));
+    const isPaused = this.#relocation.isPaused(state, plan.moves, view);
+    const isPatient = (this.#expectsNodes(state, view) || isPaused) && state.settings.moves?.wish !== "rebalance";
+    const isUrgent = ({ isNeeded, isSeparating }: PlannedMove) => isNeeded && !(isSeparating && isPaused);
+    const starts = new Set(chooseStarts(state, isPatient ? due.filter(isUrgent) : due, view));
     const pending = due.filter((move) => !starts.has(move));
     return this.#summarize(beginMoves(state, [...starts]), { ...plan, pending, holds }, view);
   }

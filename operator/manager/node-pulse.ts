@@ -23,6 +23,7 @@ export async function takePulse(http: HttpClient, { id, host, httpPort }: Topolo
     if (!pulse.ok || pulse.value.node !== id) return "gone";
     return pulse.value.busyMs >= BUSY_FROM_MS && pulse.value.busyMs < BUSY_LIMIT_MS ? "busy" : "running";
   } catch (error) {
-    return codeOf((error as Error).cause) === undefined ? "silent" : "gone";
+    // A DNS server that does not answer says nothing about the node.
+    return [undefined, "EAI_AGAIN"].includes(codeOf((error as Error).cause)) ? "silent" : "gone";
   }
 }

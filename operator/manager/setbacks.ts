@@ -40,10 +40,9 @@ export class Setbacks {
     const { damage, refusal, nowMs } = what;
     if (refusal === undefined) this.#damaged.delete(id);
     else this.#damaged.add(id);
-    const outcome =
-      refusal === undefined ? "and is filled anew from the other nodes" : `and is not replaced: ${refusal}`;
+    const outcome = refusal === undefined ? "and is resyncing from the other nodes" : `and is not replaced: ${refusal}`;
     this.#damages.set(name, {
-      text: `${name} has damaged data (${damage}) ${outcome}; see to its disk`,
+      text: `${name} has damaged data (${damage}) ${outcome}; check its disk`,
       untilMs: nowMs + TOLD_FOR_MS,
     });
   }
@@ -88,7 +87,7 @@ export class Setbacks {
         return table === undefined ? [] : [`${table}: ${slots} slots`];
       });
       if (nowMs >= untilMs || listed.length === 0) return [];
-      return [`${name} came back with less than it had, and nobody else has these: ${listed.join(", ")}`];
+      return [`${name} came back with missing data in slots that have no other replica: ${listed.join(", ")}`];
     });
     return [...damages, ...setbacks];
   }

@@ -35,7 +35,7 @@ export class SpaceKeeper implements Service {
   get fault(): string | undefined {
     if (!this.#hasFault) return undefined;
     const use = `${Math.ceil(this.#bytesInUse / 2 ** 20)} MiB`;
-    return `etcd's room is used up by what it keeps (${use}): raise spec.etcd.managed.storage.size`;
+    return `etcd's quota is used up by live data (${use}): raise spec.etcd.managed.storage.size`;
   }
 
   async start(): Promise<void> {
@@ -62,11 +62,11 @@ export class SpaceKeeper implements Service {
         return;
       }
       this.#madeRoomMs = nowMs;
-      logger.warn({}, "etcd has used up its quota: room is being made");
+      logger.warn({}, "etcd has used up its quota: compacting and defragmenting");
       this.#bytesInUse = await members.makeRoom();
-      logger.info({ bytesInUse: this.#bytesInUse }, "etcd was told to take writes again");
+      logger.info({ bytesInUse: this.#bytesInUse }, "disarmed etcd's NOSPACE alarm");
     } catch (error) {
-      logger.info({ error: messageOf(error) }, "the room in etcd could not be looked after");
+      logger.info({ error: messageOf(error) }, "could not reclaim space in etcd");
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The Secrets of the inner certificates (docs/operator.md, "Inner certificates"): whose names a role's certificate has,
+ * The Secrets of the inner certificates (docs/operator.md, "Internal certificates"): whose names a role's certificate has,
  * and which objects hold it. Also the Secrets that are for clients. Pure.
  */
 

@@ -47,6 +47,8 @@ export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 export const RESTARTS_SINCE = "pika.io/restarts-since";
 /** On pods of nodes that mount the certificate for clients. */
 export const CLIENT_TLS = "pika.io/client-tls";
+/** On pods of nodes that are started with `--engine`: that engine, as the spec names it. */
+export const ENGINE = "pika.io/engine";
 /** In etcd's pods: what runs before etcd. */
 export const MEMBER_CONTAINER = "member";
 /** On Secrets with a certificate: since when its `ca.crt` has the authorities that it has. */

@@ -5,6 +5,7 @@
 
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import type { KubeObject, Resource } from "../kube/core/api-object.ts";
+import { isNewer } from "./version-order.ts";
 
 export interface ClusterBlueprint {
   readonly namespace: string;
@@ -28,6 +29,12 @@ export interface ClusterBlueprint {
   readonly etcdQuotaSize?: string | undefined;
   /** What a node's container may use where the spec says nothing of memory; undefined: no limit, as in older clusters. */
   readonly nodeMemoryBytes?: number | undefined;
+  /** Whether pods leave their user and groups to the platform, as OpenShift requires. */
+  readonly omitsUserIds?: boolean | undefined;
+  /** Whether nodes are told the name of their Kubernetes node, which releases before 0.3.0 do not use. */
+  readonly reportsMachine?: boolean;
+  /** The engine that nodes convert their data to at startup; undefined: they keep theirs. */
+  readonly engine?: PikaCluster["spec"]["nodes"]["storage"]["engine"];
   /** Node options that need a restart, by flag name. */
   readonly nodeFlags: Readonly<Record<string, string>>;
 }
@@ -54,4 +61,9 @@ export function childMetadata(
 /** Whether etcd is ours to run. */
 export function etcdIsManaged({ spec }: Pick<ClusterBlueprint, "spec">): boolean {
   return spec.etcd?.external === undefined;
+}
+
+/** Whether the cluster runs `since` or a later version. The pod templates of earlier versions must stay as they were released. */
+export function runsAtLeast({ version }: Pick<ClusterBlueprint, "version">, since: string): boolean {
+  return !isNewer(since, version);
 }

@@ -8,22 +8,23 @@ import { type ClusterBlueprint, childMetadata, etcdIsManaged, type PlannedChild 
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICE_ACCOUNTS, SERVICES } from "./kinds.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
-type Ports = readonly (readonly [name: string, port: number])[];
+/** Without `appProtocol` a service mesh guesses the protocol from the name, and the managers' `http` is TLS. */
+type Port = readonly [name: string, port: number, appProtocol: "tcp" | "tls" | "http" | "https"];
+type Ports = readonly Port[];
+
+/** RESP, with or without TLS. A mesh must not use its Redis proxy, which lacks many commands. */
+const CLIENT_PORT: Port = ["redis", PORTS.client, "tcp"];
 
 const ROLE_PORTS: Readonly<Record<Role, Ports>> = {
-  node: [
-    ["redis", PORTS.client],
-    ["peer", PORTS.peer],
-    ["http", PORTS.nodeHttp],
-  ],
+  node: [CLIENT_PORT, ["peer", PORTS.peer, "tls"], ["http", PORTS.nodeHttp, "http"]],
   manager: [
-    ["http", PORTS.manager],
-    ["metrics", PORTS.managerHttp],
+    ["http", PORTS.manager, "https"],
+    ["metrics", PORTS.managerHttp, "http"],
   ],
   etcd: [
-    ["client", PORTS.etcdClient],
-    ["peer", PORTS.etcdPeer],
-    ["http", PORTS.etcdHttp],
+    ["client", PORTS.etcdClient, "https"],
+    ["peer", PORTS.etcdPeer, "https"],
+    ["http", PORTS.etcdHttp, "http"],
   ],
 };
 
@@ -48,7 +49,7 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
       spec: {
         type,
         selector: selectorOf(name, "node"),
-        ports: servicePorts([["redis", PORTS.client]]),
+        ports: servicePorts([CLIENT_PORT]),
         ...(externalTrafficPolicy && type !== "ClusterIP" ? { externalTrafficPolicy } : {}),
       },
     },
@@ -73,7 +74,7 @@ function headlessService(blueprint: ClusterBlueprint, role: Role): PlannedChild 
 }
 
 function servicePorts(ports: Ports): Fields[] {
-  return ports.map(([name, port]) => ({ name, port, targetPort: port, protocol: "TCP" }));
+  return ports.map(([name, port, appProtocol]) => ({ name, port, targetPort: port, protocol: "TCP", appProtocol }));
 }
 
 /** Nobody's rights: pods get no token of them. */

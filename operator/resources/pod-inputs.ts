@@ -34,6 +34,7 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
         image,
         podTemplate: dropEmpty(spec.nodes.podTemplate),
         config: blueprint.nodeFlags,
+        engine: blueprint.engine,
         // Which certificate it is, and the mode, change while they run.
         clientTls: spec.tls.secretRef && true,
       };

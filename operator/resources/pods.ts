@@ -5,9 +5,11 @@
 
 import { dropAbsent } from "../../node/base/plain-data.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
+import { withInherited } from "../kube/core/inherited-keys.ts";
 import { affinityOf } from "./affinity.ts";
 import { CLIENT_TLS, INPUT_HASH, labelsOf, nameOf, type Role, secretNames } from "./child-names.ts";
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
+import { inheritedOf } from "./inherited-metadata.ts";
 import { withMemory } from "./node-memory.ts";
 import { inputHash } from "./pod-inputs.ts";
 
@@ -70,11 +72,12 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts): Field
     priorityClassName: template?.priorityClassName,
     imagePullSecrets: template?.imagePullSecrets,
   });
+  const metadata = {
+    labels: { ...template?.labels, ...labelsOf(name, role), ...parts.labels },
+    annotations: { ...template?.annotations, ...parts.annotations, [INPUT_HASH]: inputHash(blueprint, role) },
+  };
   return {
-    metadata: {
-      labels: { ...template?.labels, ...labelsOf(name, role), ...parts.labels },
-      annotations: { ...template?.annotations, ...parts.annotations, [INPUT_HASH]: inputHash(blueprint, role) },
-    },
+    metadata: withInherited(metadata, inheritedOf(blueprint.spec)),
     spec: {
       ...user,
       serviceAccountName: template?.serviceAccountName ?? nameOf(name, role),
@@ -83,9 +86,7 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts): Field
       terminationGracePeriodSeconds: template?.terminationGracePeriodSeconds ?? parts.graceSeconds,
       securityContext: {
         runAsNonRoot: true,
-        runAsUser: USER,
-        runAsGroup: USER,
-        fsGroup: USER,
+        ...(blueprint.omitsUserIds ? {} : { runAsUser: USER, runAsGroup: USER, fsGroup: USER }),
         fsGroupChangePolicy: "OnRootMismatch",
         seccompProfile: { type: "RuntimeDefault" },
         ...template?.securityContext,

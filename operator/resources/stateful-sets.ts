@@ -5,11 +5,13 @@
  */
 
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
+import { engineFlagsOf } from "../api/v1alpha1/storage-engines.ts";
 import { etcdEndpoints, etcdReplicas, managerUrls, metadataPrefix } from "./addresses.ts";
 import { etcdClientName, etcdPeerName } from "./certificates.ts";
 import {
   CLUSTER_ID,
   DATA_CLAIM,
+  ENGINE,
   labelsOf,
   MEMBER_CONTAINER,
   MEMBERS,
@@ -26,7 +28,13 @@ import {
   UNFILLED,
   ZONE_LABEL,
 } from "./child-names.ts";
-import { type ChildIntent, type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
+import {
+  type ChildIntent,
+  type ClusterBlueprint,
+  childMetadata,
+  type PlannedChild,
+  runsAtLeast,
+} from "./cluster-blueprint.ts";
 import { STATEFUL_SETS } from "./kinds.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
 import {
@@ -38,6 +46,7 @@ import {
   TLS_FOLDER,
   tlsFiles,
   tlsMount,
+  type UserTemplate,
 } from "./pods.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -62,8 +71,22 @@ export interface SetChoice {
 
 const SECRET_FILES = "/etc/pika/secret";
 const DATA = "/data";
+const MACHINE = { name: "PIKA_MACHINE", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } };
 const READINESS = { periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3 };
 const LIVENESS = { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 };
+
+/** The first version whose pods run on IPv6 and behind a service mesh. */
+const ANY_NETWORK_SINCE = "0.3.0";
+
+/** Whether to set an option for that. A user who sets the option's variable keeps their value. */
+function setsNetworkOption(blueprint: ClusterBlueprint, template: UserTemplate, variable: string): boolean {
+  return runsAtLeast(blueprint, ANY_NETWORK_SINCE) && !template?.env?.some(({ name }) => name === variable);
+}
+
+/** An empty host is every IPv4 and IPv6 address. Unlike `::`, it also works on a kernel without IPv6. */
+function listenFlags(blueprint: ClusterBlueprint, template: UserTemplate): Readonly<Record<string, string>> {
+  return setsNetworkOption(blueprint, template, "PIKA_HOST") ? { host: "" } : {};
+}
 
 /** The StatefulSet of a zone's nodes. @param zone "" where the cluster has no zones. */
 export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetChoice): PlannedChild {
@@ -76,6 +99,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
   const flags = {
     name: "$(POD_NAME)",
     "announce-host": podHost("$(POD_NAME)", service, blueprint),
+    ...listenFlags(blueprint, spec.nodes.podTemplate),
     ...ports,
     "data-dir": DATA,
     "secret-file": `${SECRET_FILES}/secret`,
@@ -83,15 +107,17 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     managers: managerUrls(blueprint).join(","),
     ...(zone === "" ? {} : { zone }),
     ...forClients.flags,
+    ...engineFlagsOf(blueprint.engine),
     ...blueprint.nodeFlags,
   };
   const template = podTemplate(blueprint, {
     role: "node",
     template: spec.nodes.podTemplate,
     labels: zoneLabel,
-    annotations: forClients.annotations,
+    annotations: { ...forClients.annotations, ...(blueprint.engine && { [ENGINE]: blueprint.engine }) },
     image: blueprint.image,
     args: ["node", ...asArguments(flags)],
+    env: blueprint.reportsMachine ? [MACHINE] : [],
     ports: [
       { name: "redis", containerPort: PORTS.client },
       { name: "peer", containerPort: PORTS.peer },
@@ -136,6 +162,7 @@ export function managerSet(blueprint: ClusterBlueprint, choice: SetChoice): Plan
   const service = nameOf(name, "manager");
   const external = spec.etcd?.external;
   const flags = {
+    ...listenFlags(blueprint, spec.manager.podTemplate),
     port: PORTS.manager,
     "metrics-port": PORTS.managerHttp,
     "announce-url": `https://${podHost("$(POD_NAME)", service, blueprint)}:${PORTS.manager}`,
@@ -212,6 +239,7 @@ export function etcdSet(blueprint: ClusterBlueprint, choice: SetChoice): Planned
   const flags = {
     name: "$(POD_NAME)",
     "data-dir": `${DATA}/etcd`,
+    // Go binds 0.0.0.0 as a dual-stack socket, so etcd also listens on IPv6.
     "listen-client-urls": `https://0.0.0.0:${PORTS.etcdClient}`,
     "advertise-client-urls": `https://${host("$(POD_NAME)")}:${PORTS.etcdClient}`,
     "listen-peer-urls": `https://0.0.0.0:${PORTS.etcdPeer}`,
@@ -290,6 +318,9 @@ function memberContainer(blueprint: ClusterBlueprint, flags: Readonly<Record<str
  */
 function etcdTlsFlags(blueprint: ClusterBlueprint) {
   const { ca, certificate, key } = tlsFiles;
+  const template = blueprint.spec.etcd?.managed?.podTemplate;
+  // etcd would also require a peer's source address to match its certificate. Behind a sidecar, the source is the sidecar.
+  const skipsSourceCheck = setsNetworkOption(blueprint, template, "ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION");
   return {
     "cert-file": certificate,
     "key-file": key,
@@ -301,6 +332,7 @@ function etcdTlsFlags(blueprint: ClusterBlueprint) {
     "peer-trusted-ca-file": ca,
     "peer-client-cert-auth": true,
     "peer-cert-allowed-hostname": etcdPeerName(blueprint),
+    ...(skipsSourceCheck ? { "peer-skip-client-san-verification": true } : {}),
     // It would ask this very member with a certificate that is no client's, and fill the log with its refusals.
     "enable-grpc-gateway": false,
   };

@@ -32,22 +32,26 @@ export class ControllerMetrics {
     this.#errors = counter("controller_runtime_reconcile_errors_total", "reconciles that failed", labels);
     this.#seconds = metrics.histogram({
       name: "controller_runtime_reconcile_time_seconds",
-      help: "time of a reconcile",
+      help: "duration of a reconcile",
       labels,
       buckets,
     });
-    this.#activeWorkers = gauge("controller_runtime_active_workers", "reconciles under way", labels);
-    this.#maxWorkers = gauge("controller_runtime_max_concurrent_reconciles", "reconciles that may run at once", labels);
-    this.#depth = gauge("workqueue_depth", "keys that wait", queue);
+    this.#activeWorkers = gauge("controller_runtime_active_workers", "reconciles in progress", labels);
+    this.#maxWorkers = gauge(
+      "controller_runtime_max_concurrent_reconciles",
+      "maximum number of concurrent reconciles",
+      labels,
+    );
+    this.#depth = gauge("workqueue_depth", "keys in the work queue", queue);
     this.#adds = counter("workqueue_adds_total", "keys added", queue);
-    this.#retries = counter("workqueue_retries_total", "keys added again after a failure", queue);
+    this.#retries = counter("workqueue_retries_total", "keys requeued after a failure", queue);
     this.#queueSeconds = metrics.histogram({
       name: "workqueue_queue_duration_seconds",
-      help: "time that a key is due before it is worked on",
+      help: "time that a key waits in the work queue after it is due",
       labels: queue,
       buckets,
     });
-    this.#leads = gauge("leader_election_master_status", "1 while this operator leads", ["name"]);
+    this.#leads = gauge("leader_election_master_status", "1 while this operator holds the Lease", ["name"]);
   }
 
   limited(controller: string, workers: number): void {

@@ -145,7 +145,9 @@ export class Controller implements Service {
     const startMs = clock.monotonicMs();
     const deadline = new AbortController();
     const timer = clock.after(timeoutMs, () =>
-      deadline.abort(new OperatingError("ReconcileTimeout", `${name} ${key}: not done within ${timeoutMs} ms`)),
+      deadline.abort(
+        new OperatingError("ReconcileTimeout", `${name} ${key}: the reconcile timed out after ${timeoutMs} ms`),
+      ),
     );
     try {
       const signal = AbortSignal.any([this.#stopping.signal, deadline.signal]);

@@ -1,7 +1,7 @@
 /**
  * Whether this operator is alive and ready, from what its parts tell.
  * Alive: no reflector hangs, and the event loop turns: what is asked here is answered by the loop that does all the work, so
- * one that stands still answers no probe, and needs no measure that it could not tell. That the API server is away, or refuses, is no reason to be restarted: each try counts.
+ * one that stands still answers no probe, and needs no measure that it could not tell. An API server that is down or refuses is no reason for a restart: each attempt counts as progress.
  * Ready: every cache has synced, or has been found to be forbidden, and it isn't stopping. What is forbidden is said
  * where it is needed; but without any of the resources that all begins with there is nothing to be ready for.
  */
@@ -24,7 +24,10 @@ export const HANG_MS = 10 * 60_000;
 export function findHanging(caches: readonly WatchedCache[], nowMs: number): readonly string[] {
   return caches
     .filter(({ lastStepMs }) => nowMs - lastStepMs > HANG_MS)
-    .map(({ name, lastStepMs }) => `${name}: nothing happened for ${Math.round((nowMs - lastStepMs) / 1000)} s`);
+    .map(
+      ({ name, lastStepMs }) =>
+        `${name}: the watch has made no progress for ${Math.round((nowMs - lastStepMs) / 1000)} s`,
+    );
 }
 
 /** What is waited for; empty where it is ready. */
@@ -34,5 +37,5 @@ export function findUnready(caches: readonly WatchedCache[]): readonly string[] 
     .map(({ name, lastError }) => `${name}: not listed yet${lastError === undefined ? "" : ` (${lastError})`}`);
   const essential = caches.filter(({ isEssential }) => isEssential);
   const blind = essential.every(({ isForbidden }) => isForbidden) ? essential : [];
-  return [...unlisted, ...blind.map(({ name, lastError }) => `${name}: may not be read (${lastError})`)];
+  return [...unlisted, ...blind.map(({ name, lastError }) => `${name}: permission denied (${lastError})`)];
 }

@@ -148,7 +148,7 @@ export class OperatorRuntime implements Service {
   }
 
   #unready(): readonly string[] {
-    if (this.#isStopping) return ["it stops"];
+    if (this.#isStopping) return ["the operator is stopping"];
     const { forbidden } = this.#elector;
     return [...findUnready(this.#watched()), ...(forbidden === undefined ? [] : [`the Lease: ${forbidden}`])];
   }

@@ -1,7 +1,10 @@
 /**
- * An application as a process. It finds its server in REDIS_URL, does the first half of its job, prints the line `half done`,
- * and waits for a line on its input, which says that the leader was killed. Then it does the second half, checks the results
- * of both, and exits with 0.
+ * An application as a process. It finds its server in REDIS_URL, and talks to the runner in lines:
+ * 1. It does the first half of its job, prints `half done`, and waits for a line on its input.
+ * 2. It makes one write whose request contains `in-flight`. The runner kills the leader while that write is unanswered.
+ * 3. It prints `write ok` or `write failed: ERROR`, and waits for another line, which says that the leader is dead.
+ * 4. It checks that the write took effect once if it succeeded. If it failed, it must have had no effect, and is repeated.
+ * 5. It does the second half, checks the results of both, and exits with 0.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -15,6 +18,7 @@ export class ApplicationProcess {
   readonly #child: ChildProcess;
   #output = "";
   #isHalfDone = false;
+  #writeOutcome: string | undefined;
   #exit: number | string | undefined;
 
   constructor(command: readonly string[], folder: string, url: string) {
@@ -43,9 +47,20 @@ export class ApplicationProcess {
     if (!this.#isHalfDone) throw new Error(`it ended with ${this.#exit} in its first half`);
   }
 
+  /** `ok` or `failed: ERROR`. Undefined until the write of step 2 has returned. */
+  get writeOutcome(): string | undefined {
+    return this.#writeOutcome;
+  }
+
+  beginWrite(): void {
+    this.#child.stdin?.write("write\n");
+  }
+
   /** @throws Error unless it exits with 0, and only after it was told to go on. */
   async runSecondHalf(): Promise<void> {
     if (this.#exit !== undefined) throw new Error(`it ended with ${this.#exit} between the halves`);
+    const isOver = () => this.#writeOutcome !== undefined || this.#exit !== undefined;
+    await waitFor(isOver, { timeoutMs: HALF_DEADLINE_MS, what: "its write to return" });
     this.#child.stdin?.write("killed\n");
     await waitFor(() => this.#exit !== undefined, { timeoutMs: HALF_DEADLINE_MS, what: "its second half" });
     if (this.#exit !== 0) throw new Error(`it ended with ${this.#exit} in its second half`);
@@ -63,6 +78,7 @@ export class ApplicationProcess {
   #hear(chunk: Buffer): void {
     const output = this.#output + chunk;
     this.#isHalfDone ||= /^half done$/m.test(output);
+    this.#writeOutcome ??= /^write (ok|failed: .*)\n/m.exec(output)?.[1];
     this.#output = output.slice(-KEPT_OUTPUT_LENGTH);
   }
 }

@@ -9,6 +9,8 @@ export interface Application {
   readonly main: string;
   /** The number at the end of its URL. */
   readonly database?: number;
+  /** Its write in flight is a broadcast, which no node forwards to the leader. */
+  readonly storesNothing?: boolean;
 }
 
 export const APPLICATIONS: readonly Application[] = [
@@ -17,7 +19,7 @@ export const APPLICATIONS: readonly Application[] = [
   { name: "bullmq", language: "javascript", main: "bullmq.js" },
   { name: "rate-limiter-flexible", language: "javascript", main: "rate-limiter.js" },
   { name: "redlock", language: "javascript", main: "redlock.js" },
-  { name: "socket.io", language: "javascript", main: "socket-io.js" },
+  { name: "socket.io", language: "javascript", main: "socket-io.js", storesNothing: true },
   { name: "redis-py", language: "python", main: "redis_py_app.py" },
   { name: "celery", language: "python", main: "celery_app.py", database: 1 },
   { name: "rq", language: "python", main: "rq_app.py" },

@@ -1,7 +1,19 @@
-/** Stands for a Kubernetes Service: a port on loopback that gives each new connection to the next node that takes it. */
+/**
+ * Stands for a Kubernetes Service: a port on loopback that gives each new connection to the next node that takes it.
+ * It holds back the first request that contains `in-flight`, so that the runner chooses when a node receives that write.
+ */
 
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { Transform } from "node:stream";
+
+const MARK = "in-flight";
+
+interface HeldWrite {
+  /** The port of the node that it goes to. */
+  readonly port: number;
+  readonly release: () => void;
+}
 
 export class Balancer {
   /** How many connections each of the ports has taken. */
@@ -11,6 +23,7 @@ export class Balancer {
   readonly #portOf = new Map<Socket, number>();
   readonly #server = createServer({ noDelay: true }, (client) => void this.#serve(client));
   #turn = 0;
+  #held: HeldWrite | undefined;
 
   constructor(ports: readonly number[]) {
     this.#ports = ports;
@@ -20,6 +33,11 @@ export class Balancer {
   async start(): Promise<number> {
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
     return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** The marked write, once the application has sent it. */
+  get heldWrite(): HeldWrite | undefined {
+    return this.#held;
   }
 
   /** Whether a client's connection that went to this port is still open. */
@@ -51,12 +69,21 @@ export class Balancer {
       this.counts.set(port, (this.counts.get(port) ?? 0) + 1);
       if (client.destroyed) node.destroy();
       else this.#portOf.set(client, port);
-      client.pipe(node).pipe(client);
+      client.pipe(this.#gate(port)).pipe(node).pipe(client);
       client.once("close", () => node.destroySoon());
       node.once("close", () => client.destroySoon());
       return;
     }
     client.destroy();
+  }
+
+  #gate(port: number): Transform {
+    return new Transform({
+      transform: (chunk: Buffer, _encoding, pass) => {
+        if (this.#held === undefined && chunk.includes(MARK)) this.#held = { port, release: () => pass(null, chunk) };
+        else pass(null, chunk);
+      },
+    });
   }
 
   #track(socket: Socket): Socket {

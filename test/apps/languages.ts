@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { cacheFolder } from "../kube/tool-cache.ts";
+import { cacheFolder } from "../support/conda.ts";
 
 interface Toolchain {
   /** What a person must have installed, and a shell command that fails without it. */

@@ -1,12 +1,14 @@
 /**
- * `make apps`: real clients and frameworks do their ordinary jobs against three nodes, and the table's leader is killed in the middle.
- * `node test/apps/run.ts celery rq` runs only these. `--redis` takes a redis-server instead, `--install` only installs,
- * `--verbose` prints the output of those that pass, too. Each application's first connection goes to the leader and the next ones to
- * the other nodes in turn; `--first 1` and `--first 2` begin at another node.
+ * `make apps`: real clients and frameworks do their ordinary jobs against three nodes. Half way through, the table's leader is
+ * killed while each of them has a write in flight.
+ * `node test/apps/run.ts celery rq` runs only these. `--redis` takes a redis-server instead, `--install` only installs, and
+ * `--verbose` also prints the output of those that pass. An application's connections go to the nodes in turn. Each application
+ * begins at another node, and `--first 1` and `--first 2` shift that node.
  */
 
 import { parseArgs } from "node:util";
 import { messageOf } from "../../node/base/errors.ts";
+import { waitFor } from "../support/wait-for.ts";
 import { ApplicationProcess } from "./application-process.ts";
 import { APPLICATIONS, type Application } from "./applications.ts";
 import { Balancer } from "./balancer.ts";
@@ -15,6 +17,7 @@ import { OneRedis, type Servers, ThreeNodes } from "./servers.ts";
 
 interface Run {
   readonly name: string;
+  readonly application: Application;
   readonly balancer: Balancer;
   readonly child: ApplicationProcess;
 }
@@ -65,21 +68,51 @@ function installAll(chosen: readonly Application[]): Application[] {
   return chosen.filter(({ name }) => !failed.has(name));
 }
 
-async function launch({ name, language, main, database }: Application, ports: readonly number[]): Promise<Run> {
-  const first = Number(options.first);
+async function launch(application: Application, ports: readonly number[]): Promise<Run> {
+  const { name, language, main, database } = application;
+  const first = (APPLICATIONS.indexOf(application) + Number(options.first)) % ports.length;
   const balancer = new Balancer([...ports.slice(first), ...ports.slice(0, first)]);
   const url = `redis://127.0.0.1:${await balancer.start()}${database === undefined ? "" : `/${database}`}`;
-  return { name, balancer, child: new ApplicationProcess([...launcherOf(language), main], folderOf(language), url) };
+  return {
+    name,
+    application,
+    balancer,
+    child: new ApplicationProcess([...launcherOf(language), main], folderOf(language), url),
+  };
 }
 
-async function finish({ name, balancer, child }: Run, ports: readonly number[]): Promise<void> {
+async function finish({ name, application, balancer, child }: Run, ports: readonly number[]): Promise<void> {
   const startMs = performance.now();
   await child.runSecondHalf();
   if (balancer.counts.size < Math.min(2, ports.length)) throw new Error("it has used only one node");
+  const isForwarded = balancer.heldWrite?.port !== ports[0];
+  const outcome = child.writeOutcome ?? "";
+  if (isForwarded && !application.storesNothing && !/^ok$|outcome unknown/.test(outcome)) {
+    throw new Error(`a forwarded write must succeed or have an unknown outcome, but it ${outcome}`);
+  }
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   const counts = ports.map((port) => balancer.counts.get(port) ?? 0).join(" + ");
-  say(`ok ${name}: ${counts} connections, second half in ${seconds} s${options.verbose ? indent(child.output) : ""}`);
+  say(`ok ${name}: ${counts} connections, second half in ${seconds} s`);
+  say(
+    `    its ${isForwarded ? "forwarded" : "direct"} write in flight: ${outcome}${options.verbose ? indent(child.output) : ""}`,
+  );
   passedCount++;
+}
+
+/** An application fails unless its write is unanswered at the moment of the kill. */
+async function strikeDuringWrites(going: readonly Run[], servers: Servers): Promise<void> {
+  const send = async ({ name, child, balancer }: Run) => {
+    child.beginWrite();
+    await waitFor(() => balancer.heldWrite, { what: "its write" }).catch((error) => fail(name, error, child.output));
+  };
+  await Promise.all(going.map(send));
+  const balancers = going.map(({ balancer }) => balancer);
+  await servers.stall(balancers);
+  for (const { name, child } of going.filter(({ child }) => child.writeOutcome !== undefined)) {
+    fail(name, new Error("its write returned before the kill"), child.output);
+  }
+  say(options.redis ? "breaking all connections" : "killing the leader");
+  await servers.strike(balancers);
 }
 
 async function runAll(applications: readonly Application[], servers: Servers): Promise<void> {
@@ -93,8 +126,10 @@ async function runAll(applications: readonly Application[], servers: Servers): P
       run.child.stop();
     });
   }
-  say(options.redis ? "breaking all connections" : "killing the leader");
-  await servers.strike(runs.map(({ balancer }) => balancer));
+  await strikeDuringWrites(
+    runs.filter(({ name }) => !failed.has(name)),
+    servers,
+  );
   const going = runs.filter(({ name }) => !failed.has(name));
   await Promise.all(going.map((run) => finish(run, ports).catch((error) => fail(run.name, error, run.child.output))));
   await servers.verify().catch((error) => fail("the cluster", error));

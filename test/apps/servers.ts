@@ -1,7 +1,6 @@
 /** What the applications run against: a cluster of three nodes, or a redis-server, which shows that the applications are right. */
 
-import { once } from "node:events";
-import { connect } from "node:net";
+import { execFileSync } from "node:child_process";
 import { RespClient } from "../bench/resp-client.ts";
 import { REDIS, ServerProcess } from "../bench/server-process.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
@@ -11,7 +10,9 @@ import type { Balancer } from "./balancer.ts";
 export interface Servers {
   /** Resolves to the client ports, the leader's first. */
   start(): Promise<readonly number[]>;
-  /** What happens between the halves. */
+  /** Stalls the leader and passes the held writes on, which it then cannot answer. */
+  stall(balancers: readonly Balancer[]): Promise<void>;
+  /** Kills the leader. */
   strike(balancers: readonly Balancer[]): Promise<void>;
   /** @throws Error if the servers did not come through it as they should. */
   verify(): Promise<void>;
@@ -62,19 +63,29 @@ export class ThreeNodes implements Servers {
     return [...this.#ports.slice(this.#leader), ...this.#ports.slice(0, this.#leader)];
   }
 
-  /** Resolves as soon as the leader's connections have broken, which is before a follower takes over. */
-  async strike(balancers: readonly Balancer[]): Promise<void> {
-    const killed = this.#cluster.clientPort(this.#leader);
-    const witness = connect(killed, "127.0.0.1").on("error", () => undefined);
-    await once(witness, "connect");
-    process.kill(this.#cluster.pidOf(`node-${this.#leader}`) as number, "SIGKILL");
-    const isGone = () => witness.closed && !balancers.some((balancer) => balancer.isUsing(killed));
-    await waitFor(isGone, { what: "the leader's connections to break" });
-    // A node that answers now has seen its link break. A write that it forwarded before that would have an unknown outcome.
-    for (const port of this.#ports.filter((port) => port !== killed)) {
+  async stall(balancers: readonly Balancer[]): Promise<void> {
+    const pid = this.#leaderPid;
+    process.kill(pid, "SIGSTOP");
+    const readState = () => execFileSync("ps", ["-o", "state=", "-p", `${pid}`], { encoding: "utf8" });
+    await waitFor(() => readState().startsWith("T"), { what: "the leader to stop" });
+    for (const balancer of balancers) balancer.heldWrite?.release();
+    // A node that answers a later connection has read these writes, and has forwarded them.
+    for (const port of this.#ports.filter((_, node) => node !== this.#leader)) {
       const client = await RespClient.connect(port);
       await client.call("PING").finally(() => client.close());
     }
+  }
+
+  /** Resolves as soon as the leader's connections have broken, which is before a follower takes over. */
+  async strike(balancers: readonly Balancer[]): Promise<void> {
+    process.kill(this.#leaderPid, "SIGKILL");
+    const killed = this.#cluster.clientPort(this.#leader);
+    const isGone = () => !balancers.some((balancer) => balancer.isUsing(killed));
+    await waitFor(isGone, { what: "the leader's connections to break" });
+  }
+
+  get #leaderPid(): number {
+    return this.#cluster.pidOf(`node-${this.#leader}`) as number;
   }
 
   async verify(): Promise<void> {
@@ -113,6 +124,9 @@ export class OneRedis implements Servers {
     this.#server = await ServerProcess.start(REDIS);
     return [this.#server.port];
   }
+
+  /** The held writes are lost with their connections. */
+  async stall(): Promise<void> {}
 
   async strike(balancers: readonly Balancer[]): Promise<void> {
     for (const balancer of balancers) balancer.cut();

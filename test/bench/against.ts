@@ -2,19 +2,30 @@
  * `node test/bench/against.ts CHECKOUT [rounds] [command …]`: the CPU of this checkout's nodes against another's, for
  * differences of a few percent. Both get the same load at the same time on the same core, so whatever slows the machine
  * slows both. Each round has new processes, since two starts of one program differ, too.
+ * `--local` leaves out forwarding, `--pipeline 16` the other depth, and `--length 3` sends three times as many requests.
  */
 
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { resolve } from "node:path";
+import { parseArgs, promisify } from "node:util";
 import { BenchCluster } from "./bench-cluster.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { cpuSecondsOf, findFreePorts, ROOT } from "./server-process.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
 
-const [other = ROOT, rounds = "5", ...named] = process.argv.slice(2);
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    local: { type: "boolean", default: false },
+    pipeline: { type: "string", multiple: true, default: ["16", "1"] },
+    length: { type: "string", default: "1" },
+  },
+});
+const [other = ROOT, rounds = "5", ...named] = positionals;
+const XADD = ["xadd", "stream", "maxlen", "~", "100000", "*", "field", "x".repeat(100)];
 const commands = named.length > 0 ? named : ["set", "get"];
-const LOADS = (["leader", "other"] as const).flatMap((at) =>
-  commands.flatMap((command) => [16, 1].map((pipeline) => ({ at, command, pipeline }))),
+const LOADS = (values.local ? (["leader"] as const) : (["leader", "other"] as const)).flatMap((at) =>
+  commands.flatMap((command) => values.pipeline.map(Number).map((pipeline) => ({ at, command, pipeline }))),
 );
 
 function pin(pid: number, cores: string): void {
@@ -32,13 +43,15 @@ async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share
   const before = cpu();
   await runRedisBenchmark({
     port,
-    what: ["-t", command],
+    what: command === "xadd" ? XADD : ["-t", command],
     requests,
     pipeline,
     clients: 50,
     keyspace: 100_000,
     valueBytes: 100,
   });
+  // The flush belongs to this load, and not to the next one.
+  await promisify(execFile)("redis-cli", ["-p", `${roles.leader.port}`, "save"]);
   return (1e6 * (cpu() - before)) / requests;
 }
 
@@ -54,7 +67,9 @@ for (let round = 0; round < Number(rounds); round++) {
     pin(process.pid, "1");
     for (const [i, load] of LOADS.entries()) {
       await Promise.all(clusters.map((cluster) => sample(cluster, load, 0.25)));
-      const [theirs = 0, ours = 0] = await Promise.all(clusters.map((cluster) => sample(cluster, load, 1)));
+      const [theirs = 0, ours = 0] = await Promise.all(
+        clusters.map((cluster) => sample(cluster, load, Number(values.length))),
+      );
       results[i]?.push({ theirs, ours });
     }
   } finally {
@@ -70,5 +85,5 @@ for (const [i, { at, command, pipeline }] of LOADS.entries()) {
     all.map((one) => one.ours / one.theirs),
   ];
   const name = `${command.toUpperCase()} P=${pipeline}, ${at === "leader" ? "local" : "forwarded"}`;
-  process.stdout.write(`| ${name} | ${columns.map((values) => formatSpread(spreadOf(values), 2)).join(" | ")} |\n`);
+  process.stdout.write(`| ${name} | ${columns.map((column) => formatSpread(spreadOf(column), 2)).join(" | ")} |\n`);
 }

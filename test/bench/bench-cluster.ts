@@ -99,9 +99,9 @@ export class BenchCluster {
     );
   }
 
-  /** What the tables of all nodes' databases take. */
+  /** What the SST and blob files of all nodes' databases take. */
   tableBytes(): number {
-    const paths = globSync(join(this.#directory, "**/*.ldb"));
+    const paths = globSync(join(this.#directory, "**/*.{ldb,sst,blob}"));
     return paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
   }
 

@@ -1,6 +1,6 @@
 /** The same commands on a collection of 1,000 and on one of 1,000,000 elements, over the network: rates and CPU. */
 
-import { formatJudgement } from "./judgement.ts";
+import { printJudgement } from "./judgement.ts";
 import { RespClient } from "./resp-client.ts";
 import { pikaNode, ServerProcess } from "./server-process.ts";
 import { measure } from "./side-by-side.ts";
@@ -33,7 +33,7 @@ export async function benchCollections(options: { readonly rounds: number }): Pr
   try {
     for (const size of [SMALL, LARGE]) await fill(client, size);
     const lines: string[] = [];
-    const judged: Parameters<typeof formatJudgement>[0][number][] = [];
+    const judged: Parameters<typeof printJudgement>[0][number][] = [];
     for (const [name, make] of Object.entries(COMMANDS)) {
       const sizes = [SMALL, LARGE].map((size) => ({ name, what: make(size), keyspace: size }));
       const rates: number[][] = [[], []];
@@ -54,15 +54,15 @@ export async function benchCollections(options: { readonly rounds: number }): Pr
       );
       judged.push({ what: name, value: ratio.median, text: ratio.median.toFixed(2), floor: 0.5, goal: 0.8 });
     }
-    judged.push(await deletions(client));
+    const deleted = await deletions(client);
+    printJudgement([...judged, deleted]);
     return [
       `Pipeline ${PIPELINE}, 50 connections; thousand/s and CPU seconds per million in a collection of ${SMALL.toLocaleString("en")} and of ${LARGE.toLocaleString("en")}, and the ratio of the rates. LPUSH begins with a list of that length each time. DEL: the four collections of each size one by one over one connection.`,
       "",
       `| command | ${SMALL}: thousand/s | ${LARGE} | ${SMALL}: CPU | ${LARGE} | ratio |`,
       "|---|---|---|---|---|---|",
       ...lines,
-      "",
-      formatJudgement(judged),
+      `| DEL | | | | | ${deleted.text} |`,
     ].join("\n");
   } finally {
     client.close();

@@ -15,7 +15,7 @@ import type { DataCommand } from "../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane } from "../../node/data-plane.ts";
 import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
-import { LevelStore } from "../../node/engine/leveldb-store.ts";
+import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 

@@ -4,20 +4,21 @@
  */
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
-import { LevelStore } from "../../node/engine/leveldb-store.ts";
+import { RocksStore } from "../../node/engine/rocksdb/rocksdb-store.ts";
 
 const DELAY_MS = 1;
 
 const clock = new SystemClock();
 const still = new Int32Array(new SharedArrayBuffer(4));
-const { getSync, getMany } = LevelStore.prototype;
+const { getSync, getMany } = RocksStore.prototype;
 
-LevelStore.prototype.getSync = function (key) {
+RocksStore.prototype.getSync = function (key) {
   Atomics.wait(still, 0, 0, DELAY_MS);
   return getSync.call(this, key);
 };
 
-LevelStore.prototype.getMany = async function (keys) {
-  await delay(clock, DELAY_MS);
+RocksStore.prototype.getMany = async function (keys) {
+  // One thread reads the keys of a call one after the other.
+  await delay(clock, DELAY_MS * keys.length);
   return getMany.call(this, keys);
 };

@@ -36,13 +36,13 @@ export async function benchEmptySlots(options: { readonly rounds: number }): Pro
   const seconds = many.againMs.median / 1000;
   const rows = [
     { what: `start with ${SLOTS} empty slots, s`, value: seconds, floor: 1, goal: 0.3 },
-    { what: `the same, first start, which makes them, s`, value: many.firstMs / 1000, floor: 1, goal: 0.3 },
+    { what: `first start, which creates them, s`, value: many.firstMs / 1000, floor: 1, goal: 0.3 },
     { what: "RssAnon then, MiB", value: many.rssAnonBytes / MIB, floor: 200, goal: 200 },
   ].map((row) => ({ ...row, text: row.value.toFixed(2), isCost: true }));
   return [
-    "From the start of the process until it answers PING.",
+    "The time runs from the start of the process until it answers PING.",
     `CPU seconds of a start: ${formatSpread(many.cpuSeconds, 2)}. The same node with one slot:`,
-    `${(one.againMs.median / 1000).toFixed(2)} s, CPU ${formatSpread(one.cpuSeconds, 2)} s, ${(one.rssAnonBytes / MIB).toFixed(0)} MiB; that is Node and the program.`,
+    `${(one.againMs.median / 1000).toFixed(2)} s, CPU ${formatSpread(one.cpuSeconds, 2)} s, ${(one.rssAnonBytes / MIB).toFixed(0)} MiB.`,
     "",
     formatJudgement(rows),
   ].join("\n");

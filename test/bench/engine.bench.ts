@@ -15,7 +15,7 @@ import { SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions, LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
-import { LevelStore } from "../../node/engine/leveldb-store.ts";
+import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import type { OverlayTransaction } from "../../node/engine/overlay-transaction.ts";
 import { RECORD_STRING } from "../../node/engine/record-format.ts";
 import type { SlotSpace } from "../../node/engine/slot-space.ts";

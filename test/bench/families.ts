@@ -2,7 +2,7 @@
 
 import { BenchCluster, type ClusterNode } from "./bench-cluster.ts";
 import { judgeBesideRedis } from "./judge-rows.ts";
-import { formatJudgement } from "./judgement.ts";
+import { printJudgement } from "./judgement.ts";
 import type { RequestMaker } from "./own-load.ts";
 import { formatTable } from "./report.ts";
 import { RespClient } from "./resp-client.ts";
@@ -57,14 +57,13 @@ export async function benchFamilies(options: { readonly rounds: number; readonly
       for (const load of loads) rows.push(...(await measure(load, servers, options.rounds)));
     }
     const count = size.toLocaleString("en");
+    printJudgement(judgeBesideRedis(rows));
     return [
       `One node by \`pika up\`, a table of 64 slots with \`leaders: Together\`. XADD trims to about ${count} entries of 100 B, and XRANGE reads 10 of as many.`,
       `SETBIT changes one bitmap, and PFADD one counter. GEOADD moves ${count} members in a square of one degree, and GEOSEARCH sorts those within 500 m.`,
       "A MULTI has three SETs of random keys and counts as one request. The load comes from a Node process, which limits the rates without a pipeline.",
       "",
       formatTable(rows),
-      "",
-      formatJudgement(judgeBesideRedis(rows)),
     ].join("\n");
   } finally {
     await redis.remove();

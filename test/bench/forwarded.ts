@@ -1,7 +1,7 @@
 /** What it costs to ask a node that does not lead: CPU of both nodes, against asking the one that does. */
 
 import { BenchCluster, type ClusterNode } from "./bench-cluster.ts";
-import { formatJudgement, type Judged } from "./judgement.ts";
+import { type Judged, printJudgement } from "./judgement.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { cpuSecondsOf, findFreePorts } from "./server-process.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
@@ -52,14 +52,13 @@ export async function benchForwarded(options: { readonly rounds: number }): Prom
         }
       }
     }
+    printJudgement(judged);
     return [
       "A cluster of two nodes by `pika up`, a table of one slot; the load goes to the node that leads it, then to the other. 50 connections, 100,000 keys of 100 B. CPU is that of both nodes.",
       "",
       "| load | asked at | thousand/s | p99 ms | CPU s per million | CPU ratio |",
       "|---|---|---|---|---|---|",
       ...lines,
-      "",
-      formatJudgement(judged),
     ].join("\n");
   } finally {
     await cluster.remove();

@@ -20,6 +20,11 @@ export function verdictOf({ value, floor, goal, isCost = false }: Omit<Judged, "
   return reaches(floor) ? "floor" : "**below the floor**";
 }
 
+/** For verdicts on figures that the report already has: they go to the terminal, so that the page gives each figure once. */
+export function printJudgement(rows: readonly Judged[]): void {
+  process.stdout.write(`${formatJudgement(rows)}\n\n`);
+}
+
 /** A table with one row each: measured, floor, goal, verdict. */
 export function formatJudgement(rows: readonly Judged[]): string {
   const sign = (row: Judged) => (row.isCost ? "≤" : "≥");

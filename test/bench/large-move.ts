@@ -2,7 +2,7 @@
 
 import { assert } from "../../node/base/assert.ts";
 import { DEFAULT_PLACEMENT } from "../../node/meta/moves-api.ts";
-import { formatJudgement, type Judged } from "./judgement.ts";
+import { type Judged, printJudgement } from "./judgement.ts";
 import {
   beginMove,
   MOVED_KEY,
@@ -29,8 +29,8 @@ const LOOK_MS = 20_000;
 /** What was sent at the earlier limit is written by then. */
 const SETTLE_MS = 2000;
 const COLUMNS = ["from GB on", "limit MiB/s", "s", "MB/s", "bystander's p99 ms", "p99 ms", "longest ms", "RssAnon MiB"];
-const METHOD = `The method is that of the section above. The values repeat, so they compress on disk, but not on their way.
-The whole at 10 MiB/s would take 80 minutes. So it is one move, held at each limit for ${LOOK_MS / 1000} s at ${STOPS.length} places of its way.`;
+const METHOD = `The method is that of the section above. The values repeat, so they compress on disk, but not on the network.
+A whole move at 10 MiB/s would take 80 minutes, so a single move is held at each limit for ${LOOK_MS / 1000} s at ${STOPS.length} points.`;
 
 /** Its values compress well, so that both replicas fit a small disk. */
 export async function benchLargeMove(sizeBytes: number): Promise<string> {
@@ -100,5 +100,6 @@ async function moveWithStops(stage: Stage): Promise<string> {
     const what = `${limit} MiB/s: p99 against before`;
     return { what, value: spread.median, text: formatSpread(spread, 1), floor: 3, goal: 1.5, isCost: true };
   });
-  return `${tableOf(COLUMNS, rows)}\n\n${formatJudgement(judged)}`;
+  printJudgement(judged);
+  return tableOf(COLUMNS, rows);
 }

@@ -24,9 +24,9 @@ const AFTER_MS = 1000;
 /** A load that takes longer is ended, and its unanswered commands are errors. */
 const LOAD_DEADLINE_MS = 60_000;
 
-const HEAD = `| load | server | GET p99 ms | GET max ms | load s | CPU s | peak RssAnon MB | errors | links given up |
+const HEAD = `| load | server | GET p99 ms | GET max ms | load s | CPU s | peak RssAnon MB | errors | peer links closed |
 |---|---|---|---|---|---|---|---|---|`;
-const LEGEND = `Another process sends one small GET every 10 ms to each node, from the start of the load until a second behind its
+const LEGEND = `Another process sends one small GET every 10 ms to each node, from the start of the load until a second after its
 last reply (DEL: two, EXPIRE: three). Every other GET is of the large keys' slot, and the rest go round all ${SLOT_COUNT} slots.
 Latency and memory are those of the worst node; CPU is that of all three. Figures are medians of the runs, each with
 new servers, with the p99's spread in brackets. Errors and links are those of all runs.`;

@@ -81,7 +81,7 @@ function report(
   const rows = [
     { what: "rate of the last minute against the first", value: last.rate / first.rate, floor: 0.5, goal: 0.8 },
     { what: "p99 of the last minute against the first", value: last.p99 / first.p99, floor: 5, goal: 2, isCost: true },
-    { what: "longest turn of the event loop, CPU ms", value: longest, floor: 30, goal: 8, isCost: true },
+    { what: "longest event-loop iteration, CPU ms", value: longest, floor: 30, goal: 8, isCost: true },
   ].map((row) => ({ ...row, text: row.value.toFixed(2) }));
   const lines = minutes.map(
     ({ rate, p99, max, cpu }, i) =>
@@ -91,7 +91,7 @@ function report(
   const median = sorted[sorted.length >> 1] ?? Number.NaN;
   return [
     `Cache ${CACHE_MIB} MiB, ${KEYS.toLocaleString("en")} keys of 100 B written beforehand, then SET of random keys for ${seen.minutes} minutes, 50 connections, pipeline 16.`,
-    `Of each second's longest turn the median is ${median.toFixed(1)} ms. RssAnon at the end: ${(seen.rssAnonBytes / 2 ** 20).toFixed(0)} MiB.`,
+    `The median of each second's longest event-loop iteration is ${median.toFixed(1)} ms. RssAnon at the end: ${(seen.rssAnonBytes / 2 ** 20).toFixed(0)} MiB.`,
     "",
     "| minute | thousand/s | p99 ms | max ms | CPU s per million |",
     "|---|---|---|---|---|",

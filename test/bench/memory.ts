@@ -23,8 +23,8 @@ export async function benchMemory(options: { readonly isLong: boolean }): Promis
     seen.push(server.rssAnonBytes());
     const mib = seen.map((bytes) => bytes / 2 ** 20);
     const value = Math.max(...mib);
-    const row = { what: `RssAnon, cache 64 MiB, ${gigabytes} GB of data, MiB (most)`, value, text: value.toFixed(0) };
-    return `Looked at ten times while filling with values of ${VALUE_BYTES} B and once after reading at random: ${mib.map((one) => one.toFixed(0)).join(", ")} MiB.\n\n${formatJudgement([{ ...row, floor: 350, goal: 220, isCost: true }])}`;
+    const row = { what: `RssAnon, cache 64 MiB, ${gigabytes} GB of data, MiB (peak)`, value, text: value.toFixed(0) };
+    return `Sampled ten times while the node was filled with values of ${VALUE_BYTES} B, and once after random reads: ${mib.map((one) => one.toFixed(0)).join(", ")} MiB.\n\n${formatJudgement([{ ...row, floor: 350, goal: 220, isCost: true }])}`;
   } finally {
     await server.remove();
   }

@@ -9,7 +9,7 @@ import { DEFAULT_PLACEMENT } from "../../node/meta/moves-api.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { keysOf } from "../chaos/load.ts";
 import { BenchCluster } from "./bench-cluster.ts";
-import { formatJudgement, type Judged } from "./judgement.ts";
+import { type Judged, printJudgement } from "./judgement.ts";
 import type { ProbePlan, ProbeResult } from "./large-values-probe.ts";
 import { RespClient } from "./resp-client.ts";
 import { cpuSecondsOf, findFreePorts, pause } from "./server-process.ts";
@@ -47,12 +47,12 @@ const DEADLINE_MS = 3_600_000;
 const FIELDS_PER_COMMAND = 1000;
 const METHOD = `Two nodes and a table of ${SLOTS} slots × 1. The time runs from the request until the old replica is removed. Meanwhile each node is
 sent a GET of another slot every 10 ms. So is a bystander, a node of another cluster on the same cores: its p99 is what sharing the machine costs.
-CPU and tables are of source and target, memory of the larger.`;
+CPU and SST files are summed over source and target. Memory is that of the larger one.`;
 const COLUMNS = [
   ...["slot", "limit MiB/s", "MB", "s", "MB/s", "CPU s", "p99 ms before", "bystander's p99 ms", "p99 ms", "longest ms"],
   "RssAnon MiB",
 ];
-const DROP_COLUMNS = ["drop: s", "drop: p99 ms", "tables after it, MB"];
+const DROP_COLUMNS = ["drop: s", "drop: p99 ms", "SST files after it, MB"];
 const SMALL_STRING_BYTES = 100;
 
 export interface Stage {
@@ -83,8 +83,9 @@ export async function benchMoves(options: MoveOptions): Promise<string> {
     });
   }
   const what =
-    "A slot of random values moves at a limit, and back without one. The drop lasts until both nodes are idle again.";
-  return `${METHOD}\n${what}\n\n${tableOf([...COLUMNS, ...DROP_COLUMNS], rows)}\n\n${formatJudgement(judged)}`;
+    "A slot of random values moves at a limit, and back without one. The drop of the old replica lasts until both nodes are idle again.";
+  printJudgement(judged);
+  return `${METHOD}\n${what}\n\n${tableOf([...COLUMNS, ...DROP_COLUMNS], rows)}`;
 }
 
 export async function onStage<T>(shape: Shape, measure: (stage: Stage) => Promise<T>): Promise<T> {
@@ -142,7 +143,7 @@ function shapesOf({ slotBytes, valueBytes, keyCount, fieldCount, stringBytes }: 
   ];
 }
 
-/** LevelDB's compression only finds repetitions, so it saves nothing of this. */
+/** The engines' compression only finds repetitions, so it saves nothing of this. */
 export function randomText(length: number): string {
   return randomBytes(Math.ceil(length * 0.75))
     .toString("base64")

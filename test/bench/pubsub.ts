@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { BenchCluster } from "./bench-cluster.ts";
-import { formatJudgement, type Judged } from "./judgement.ts";
+import { type Judged, printJudgement } from "./judgement.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { encodeCommand } from "./resp-client.ts";
 import { cpuSecondsOf, findFreePorts, REDIS, ServerProcess } from "./server-process.ts";
@@ -56,6 +56,7 @@ export async function benchPubSub(options: { readonly rounds: number; readonly i
       const what = `PUBLISH P=${pipeline}: rate against redis-server`;
       judged.push({ what, value: ratio.median, text: ratio.median.toFixed(2), floor: 0.5, goal: 0.9 });
     }
+    printJudgement(judged);
     return [
       `Three nodes by \`pika up\`. ${PUBLISHERS} connections publish 100 B at one node, and ${SUBSCRIBERS} subscribers of the channel are spread over all three.`,
       "A round ends when every subscriber has every message. CPU is that of all nodes.",
@@ -63,8 +64,6 @@ export async function benchPubSub(options: { readonly rounds: number; readonly i
       "| load | server | thousand messages/s | CPU s per million messages | rate ratio |",
       "|---|---|---|---|---|",
       ...lines,
-      "",
-      formatJudgement(judged),
     ].join("\n");
   } finally {
     await redis.remove();

@@ -1,4 +1,4 @@
-/** docs/benchmarks.md: sections written by the benches between markers, the text around them by people. */
+/** docs/benchmarks.md: sections written by the benches between markers, the text around them is edited directly. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, release, totalmem } from "node:os";
@@ -49,9 +49,9 @@ export function formatTable(rows: readonly Measured[]): string {
       row.p50Ms.median.toFixed(2),
       row.p99Ms.median.toFixed(2),
       row.p999Ms.median.toFixed(2),
-      formatSpread(row.rateRatio, 2),
-      formatSpread(row.cpuRatio, 2),
-      formatSpread(row.p99Ratio, 2),
+      ...[row.rateRatio, row.cpuRatio, row.p99Ratio].map((ratio) =>
+        row.server === rows[0]?.server ? "1" : formatSpread(ratio, 2),
+      ),
     ];
     return `| ${cells.join(" | ")} |`;
   });

@@ -26,7 +26,7 @@ export async function benchRestart(options: { readonly rounds: number }): Promis
     }
     const spread = spreadOf(seconds);
     const row = { what: "answers again after kill -9 under full write load, s (median)", value: spread.median };
-    return `${LOAD_MS / 1000} s of SET, pipeline 16, 50 connections, over 1,000,000 keys of 100 B before each kill; ${options.rounds} kills: ${formatSpread(spread, 2)} s, CPU ${formatSpread(spreadOf(cpuSeconds), 1)} s.\n\n${formatJudgement([{ ...row, text: formatSpread(spread, 2), floor: 5, goal: 2, isCost: true }])}`;
+    return `${LOAD_MS / 1000} s of SET, pipeline 16, 50 connections, over 1,000,000 keys of 100 B before each kill. CPU of a restart: ${formatSpread(spreadOf(cpuSeconds), 1)} s.\n\n${formatJudgement([{ ...row, text: formatSpread(spread, 2), floor: 5, goal: 2, isCost: true }])}`;
   } finally {
     await server.remove();
   }

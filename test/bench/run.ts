@@ -1,16 +1,19 @@
 /**
  * `make bench`: measures beside redis-server and writes docs/benchmarks.md.
- * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` and `--quick` make it shorter, `--long`
+ * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` makes it shorter, `--quick` only prints, `--long`
  * takes ten minutes a load and 10 GB of data. The parts `large-database` and `large-move` run only where they are named.
  * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
  * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
+ * The part `beyond-memory` needs root, Go and micromamba. So does `beyond-memory-tenfold`, which runs only where it is named.
  * The part `many-clients` takes `--clients 10000`, and runs only where it is named: it needs `ulimit -Hn` of 16,384 or more.
  */
 
 import { parseArgs } from "node:util";
 import { findSealLack } from "../chaos/sealed.ts";
 import { hasEtcd } from "../support/etcd.ts";
+import { canLimitMemory } from "../support/memory-group.ts";
 import { canRun } from "../support/not-run.ts";
+import { benchBeyondMemory, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/beyond-memory.ts";
 import { benchCollections } from "./collections-over-network.ts";
 import { benchEmptySlots } from "./empty-slots.ts";
 import { benchFailover } from "./failover.ts";
@@ -18,7 +21,7 @@ import { benchFamilies } from "./families.ts";
 import { benchForwarded } from "./forwarded.ts";
 import { benchForwardedTls } from "./forwarded-tls.ts";
 import { judgeBesideRedis, judgeLimit } from "./judge-rows.ts";
-import { formatJudgement, type Judged } from "./judgement.ts";
+import { type Judged, printJudgement } from "./judgement.ts";
 import { benchLargeMove } from "./large-move.ts";
 import { benchLargeValues } from "./large-values.ts";
 import { benchLargerThanCache } from "./larger-than-cache.ts";
@@ -65,7 +68,12 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   collections: ["Large collections", benchCollections],
   "large-values": ["Small commands beside large values", ({ rounds }) => benchLargeValues({ rounds })],
   "larger-than-cache": ["Random writes over ten times the cache", benchLargerThanCache],
-  "table-files": ["Tables of the database", benchTableFiles],
+  "beyond-memory": ["Data larger than memory, beside Kvrocks", ({ rounds }) => benchBeyondMemory(USUAL_DATA, rounds)],
+  "beyond-memory-tenfold": [
+    "Ten times the data, beside Kvrocks",
+    ({ rounds }) => benchBeyondMemory(TENFOLD_DATA, rounds),
+  ],
+  "table-files": ["Sizes of SST files and blocks", benchTableFiles],
   "large-database": ["A database of 100 GB", benchLargeDatabase],
   "slow-reads": ["Slow reads", benchSlowReads],
   restart: ["Restart after a kill", benchRestart],
@@ -81,7 +89,12 @@ function besideRedis(loads: readonly Load[], options: BenchOptions): Promise<str
 }
 
 /** These fill tens of gigabytes, or need more open files than many machines allow. */
-const ONLY_BY_NAME = new Set(["large-database", "large-move", "many-clients"]);
+const ONLY_BY_NAME = new Set(["beyond-memory-tenfold", "large-database", "large-move", "many-clients"]);
+
+/** These compare settings or find a ceiling for developers. They say nothing about the product, so they only print. */
+const EXPERIMENTS = new Set(["limit", "table-files"]);
+/** These ignore `--rounds`. */
+const SINGLE_RUN = new Set(["moves", "large-move", "large-database", "larger-than-cache", "memory"]);
 
 function localLoads(options: BenchOptions): Load[] {
   const pipelines = options.isQuick ? [1, 16] : [1, 16, 100];
@@ -107,7 +120,8 @@ async function sideBySide(
         );
       }
     }
-    return `${formatTable(rows)}\n\n${formatJudgement(options.judge(rows))}`;
+    printJudgement(options.judge(rows));
+    return formatTable(rows);
   } finally {
     for (const server of servers) await server.remove();
   }
@@ -151,11 +165,15 @@ async function main(): Promise<void> {
     if (!part) throw new Error(`no bench ${name}; there are ${Object.keys(PARTS).join(", ")}`);
     const [title, run] = part;
     if (name === "failover" && !(hasEtcd() && canRun("the benchmark of failovers", findSealLack()))) continue;
+    if (name.startsWith("beyond-memory") && !canLimitMemory()) continue;
     say(`== ${title}`);
     const from = performance.now();
     const text = await run(options);
     say(`${text}\n(${((performance.now() - from) / 1000).toFixed(0)} s)\n`);
-    writeSection(name, `## ${title}\n${describeMachine()} Runs: ${/move/.test(name) ? 1 : options.rounds}.\n\n${text}`);
+    if (options.isQuick || EXPERIMENTS.has(name)) continue;
+    const command = `node test/bench/run.ts ${name}${options.isLong ? " --long" : ""}`;
+    const runs = SINGLE_RUN.has(name) ? 1 : options.rounds;
+    writeSection(name, `## ${title}\n\`${command}\`, ${describeMachine()} Runs: ${runs}.\n\n${text}`);
   }
 }
 

@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 import { BenchCluster, type ClusterNode } from "./bench-cluster.ts";
 import { judgeBesideRedis } from "./judge-rows.ts";
-import { formatJudgement } from "./judgement.ts";
+import { printJudgement } from "./judgement.ts";
 import { formatTable } from "./report.ts";
 import { RespClient } from "./resp-client.ts";
 import { cpuSecondsOf, findFreePorts, REDIS, ServerProcess } from "./server-process.ts";
@@ -57,13 +57,12 @@ export async function benchScripts(options: { readonly rounds: number; readonly 
       for (const load of loads.slice(-1)) await measure(load, servers, 1);
       for (const load of loads) rows.push(...(await measure(load, servers, options.rounds)));
     }
+    printJudgement(judgeBesideRedis(rows));
     return [
       `One node by \`pika up\`, a table of 64 slots with \`leaders: Together\`, ${keyspace.toLocaleString("en")} keys. EVAL, EVALSHA and FCALL do one GET and one SET of 100 B.`,
       "JOB decodes and encodes a small value with cjson and cmsgpack, and writes a hash and a sorted set of another slot.",
       "",
       formatTable(rows),
-      "",
-      formatJudgement(judgeBesideRedis(rows)),
     ].join("\n");
   } finally {
     await redis.remove();

@@ -33,7 +33,7 @@ export async function benchSlowReads(options: { readonly rounds: number }): Prom
     const rate = spreadOf(rates).median;
     const p99 = spreadOf(p99Ratios).median;
     return [
-      `Cache ${CACHE_MIB} MiB, ${KEYS.toLocaleString("en")} keys of 100 B, ${CLIENTS} connections that GET random keys without pipelining; beside them 4 connections that GET ${HOT_KEYS} keys which are cached. Their p99 is against that beside 200 connections that only hit as well: what the misses of others cost a hit, not what the load does.`,
+      `Cache ${CACHE_MIB} MiB, ${KEYS.toLocaleString("en")} keys of 100 B, ${CLIENTS} connections that GET random keys without pipelining; beside them 4 connections that GET ${HOT_KEYS} cached keys. Each disk read is delayed by 1 ms. The second row is the p99 of the cached reads, divided by their p99 when the other connections also hit the cache.`,
       "",
       formatJudgement([
         { what: "GET/s, reads delayed by 1 ms", value: rate, text: rate.toFixed(0), floor: 8000, goal: 30_000 },

@@ -5,7 +5,7 @@
 
 import { statfsSync } from "node:fs";
 import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
-import { LevelStore } from "../../node/engine/leveldb-store.ts";
+import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import { HASH_STEP, keyOf, newValue } from "./table-files-records.ts";
 
 interface Fill {

@@ -53,7 +53,7 @@ export async function benchTableFiles(options: { readonly isQuick: boolean }): P
     rmSync(directory, { recursive: true, force: true });
   }
   return [
-    `${records.toLocaleString("en")} records of 1,000 B, which Snappy makes half as large; reads of random ones, then new ones in synced batches of 1,000, each looked for first. CPU is that of the whole process.`,
+    `${records.toLocaleString("en")} records of 1,000 B, which Snappy makes half as large; reads of random ones, then new ones in synced batches of 1,000, each read first. CPU is that of the whole process.`,
     "",
     "| tables of | blocks of | open | µs of CPU a read | µs of CPU a new key | longest write, ms | RssAnon, MiB |",
     "|---|---|---|---|---|---|---|",
@@ -87,9 +87,9 @@ function measureLarge(location: string, records: number): string {
     },
   );
   return [
-    `${records.toLocaleString("en")} records of 4 KiB: ${((records * LARGE.valueBytes) / 1e9).toFixed(1)} GB, which take ${(diskBytes / 1e9).toFixed(1)} GB on disk in ${tables.length.toLocaleString("en")} tables. 10,000 reads of random records, then 10,000 new keys of 1,000 B in synced batches, each looked for first. CPU is that of the whole process.`,
+    `${records.toLocaleString("en")} records of 4 KiB: ${((records * LARGE.valueBytes) / 1e9).toFixed(1)} GB, which take ${(diskBytes / 1e9).toFixed(1)} GB on disk in ${tables.length.toLocaleString("en")} SST files. 10,000 reads of random records, then 10,000 new keys of 1,000 B in synced batches, each read first. CPU is that of the whole process.`,
     "",
-    "| setting | tables that may be open | µs of CPU a read | µs of CPU a new key | RssAnon, MiB |",
+    "| setting | SST files that may be open | µs of CPU a read | µs of CPU a new key | RssAnon, MiB |",
     "|---|---|---|---|---|",
     ...rows,
   ].join("\n");

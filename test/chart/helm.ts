@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
-import { missingCommands, missingPrograms, programPath } from "../kube/tool-cache.ts";
+import { missingPrograms, programPath } from "../kube/tool-cache.ts";
 import { canRun } from "../support/not-run.ts";
 
 export const CHART = join(import.meta.dirname, "../../charts/pika-operator");
@@ -20,17 +20,15 @@ export interface Rendered {
   readonly [field: string]: unknown;
 }
 
-const isCached = missingPrograms(["helm"]).length === 0;
-
 /** Says so where there is no helm, and throws there under CI=true. */
 export function hasHelm(): boolean {
-  const isThere = isCached || missingCommands(["helm"]).length === 0;
-  return canRun("tests of the chart", isThere ? "" : "no helm: run make test-tools, or put it on the PATH");
+  const isThere = missingPrograms(["helm"]).length === 0;
+  return canRun("tests of the chart", isThere ? "" : "no Helm 4: run make test-tools, or put it on the PATH");
 }
 
 /** @throws with what helm said where it failed. */
 export function helm(args: readonly string[]): string {
-  const { status, stdout, stderr, error } = spawnSync(isCached ? programPath("helm") : "helm", args, {
+  const { status, stdout, stderr, error } = spawnSync(programPath("helm"), args, {
     encoding: "utf8",
     timeout: 120_000,
   });

@@ -4,8 +4,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
+import { AdminHttp } from "../../node/base/admin-http.ts";
+import { silentLogger } from "../../node/base/log.ts";
+import { Metrics } from "../../node/base/metrics.ts";
 import { flagName, readOptions } from "../../node/base/options.ts";
 import { operatorOptions } from "../../operator/operator-options.ts";
+import { hasIPv6 } from "../support/ipv6.ts";
 import { references } from "../support/references.ts";
 import { CHART, hasHelm, type Rendered, readObjects, render } from "./helm.ts";
 
@@ -21,6 +25,10 @@ const CASES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     imagePullSecrets: [{ name: "registry" }],
     replicas: 2,
     logLevel: "debug",
+    extraArgs: ["--lease-namespace=locks"],
+    env: [{ name: "TZ", value: "UTC" }],
+    omitUserIds: true,
+    podSecurityContext: { supplementalGroups: [5] },
     flowControl: { enabled: true, concurrencyShares: 20 },
     "serviceAccount.annotations": { "cloud.example/role": "pika" },
     podLabels: { team: "storage" },
@@ -46,6 +54,7 @@ const CASES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     rbac: { create: false, aggregateRoles: false },
     serviceAccount: { create: false, name: "given" },
     "networkPolicy.enabled": false,
+    replicas: 1,
     fullnameOverride: "pika",
   },
 };
@@ -55,6 +64,75 @@ const OF_THE_WHOLE = /^(Cluster|CustomResourceDefinition|Namespace)/;
 function find(objects: readonly Rendered[], kind: string): readonly Rendered[] {
   return objects.filter((object) => object.kind === kind);
 }
+
+interface PodSpec {
+  readonly securityContext: object;
+  readonly tolerations: readonly object[];
+  readonly containers: readonly { args: readonly string[]; env?: readonly object[]; securityContext: object }[];
+}
+
+function operatorPod(values: Readonly<Record<string, unknown>>): PodSpec {
+  const [deployment] = readObjects(render(values, { flags: ["--show-only", "templates/deployment.yaml"] }));
+  return (deployment as unknown as { spec: { template: { spec: PodSpec } } }).spec.template.spec;
+}
+
+describe.runIf(hasHelm())("the operator's pod", () => {
+  const soon = (taint: string) => ({
+    key: `node.kubernetes.io/${taint}`,
+    operator: "Exists",
+    effect: "NoExecute",
+    tolerationSeconds: 5,
+  });
+
+  test("has a standby on another machine, and leaves a failed machine within seconds", () => {
+    const [deployment] = find(readObjects(render({})), "Deployment");
+    const spec = { affinity: { podAntiAffinity: {} }, tolerations: [soon("not-ready"), soon("unreachable")] };
+    expect(deployment?.spec).toMatchObject({ replicas: 2, template: { spec } });
+  });
+
+  test.runIf(hasIPv6("the operator's probes on IPv6"))("answers probes on IPv6 and IPv4", async () => {
+    const flag = operatorPod({}).containers[0]?.args.find((arg) => arg.startsWith("--http-host="));
+    const deps = { log: silentLogger, metrics: new Metrics(), hanging: () => [], unready: () => [] };
+    const http = new AdminHttp({ host: flag?.split("=")[1] ?? operatorOptions.httpHost.default, port: 0 }, deps);
+    await http.start();
+    const probes = ["[::1]", "127.0.0.1"].map(async (host) => (await fetch(`http://${host}:${http.port}/readyz`)).ok);
+    expect(await Promise.all(probes).finally(() => http.stop())).toEqual([true, true]);
+  });
+
+  test("keeps the user's tolerations for those taints", () => {
+    const patient = { ...soon("unreachable"), tolerationSeconds: 600 };
+    expect(operatorPod({ tolerations: [patient] }).tolerations).toEqual([patient, soon("not-ready")]);
+    expect(operatorPod({ tolerations: [{ operator: "Exists" }] }).tolerations).toEqual([{ operator: "Exists" }]);
+  });
+
+  test("names no user or group with omitUserIds, and tells the operator to do the same", () => {
+    expect(operatorPod({}).securityContext).toMatchObject({ runAsUser: 65_532, runAsGroup: 65_532 });
+    expect(render({ omitUserIds: true, "crds.install": false })).not.toMatch(/runAsUser|runAsGroup|fsGroup/);
+    expect(operatorPod({ omitUserIds: true }).containers[0]?.args).toContain("--omit-user-ids=true");
+  });
+
+  test("takes security contexts field by field, false and null too", () => {
+    const { securityContext, containers } = operatorPod({
+      podSecurityContext: { runAsUser: 1000, runAsGroup: null },
+      securityContext: { readOnlyRootFilesystem: false },
+    });
+    expect(securityContext).toEqual({
+      runAsNonRoot: true,
+      runAsUser: 1000,
+      seccompProfile: { type: "RuntimeDefault" },
+    });
+    expect(containers[0]?.securityContext).toMatchObject({
+      readOnlyRootFilesystem: false,
+      allowPrivilegeEscalation: false,
+    });
+  });
+
+  test("takes more flags and variables as they are written, and has each variable once", () => {
+    const env = [{ name: "NODE_OPTIONS", value: "--max-old-space-size=300" }];
+    const [container] = operatorPod({ env, extraArgs: ["--lease-name", "a: {b} #c"] }).containers;
+    expect([container?.env, container?.args.slice(-2)]).toEqual([env, ["--lease-name", "a: {b} #c"]]);
+  });
+});
 
 describe.runIf(hasHelm())("the chart", () => {
   test.each(Object.entries(CASES))("renders the values of %s as reviewed", async (name, values) => {
@@ -72,6 +150,27 @@ describe.runIf(hasHelm())("the chart", () => {
     expect(ofTheWhole({ ...namespaced, "rbac.namespaceDeletion": false })).toEqual([]);
     const given = readObjects(render(least ?? {})).map(({ kind }) => kind);
     expect(given.filter((kind) => /Role|ServiceAccount/.test(kind))).toEqual([]);
+  });
+
+  test.each([
+    [{}, true],
+    [{ "rbac.readNodes": false }, false],
+    [{ "rbac.create": false }, false],
+    [{ watchNamespaces: ["one"] }, false],
+    [{ watchNamespaces: ["one"], "rbac.readNodes": true }, true],
+  ])("with %j, the right to get Nodes is granted: %s", (values, isGranted) => {
+    const rules = find(readObjects(render(values)), "ClusterRole").flatMap((role) => role.rules ?? []);
+    expect(rules.filter((rule) => JSON.stringify(rule).includes('"nodes"'))).toEqual(
+      isGranted ? [{ apiGroups: [""], resources: ["nodes"], verbs: ["get"] }] : [],
+    );
+  });
+
+  test.each([
+    [{}, []],
+    [{ "rbac.readNodes": false }, ["--read-nodes=false"]],
+    [{ "rbac.readNodes": true, "rbac.create": false }, ["--read-nodes=true"]],
+  ])("with %j, the operator gets the flags %j", (values, flags) => {
+    expect(operatorPod(values).containers[0]?.args?.filter((arg) => arg.startsWith("--read-nodes"))).toEqual(flags);
   });
 
   test("names what belongs to no namespace differently for releases of one name in two namespaces", () => {
@@ -132,7 +231,7 @@ describe.runIf(hasHelm())("the chart", () => {
   });
 
   test("guards them against older ones, where it installs them", async () => {
-    const flags = ["--show-only", "templates/crd-guard.yaml"];
+    const flags = ["--show-only", "templates/crd-guard.yaml", "--show-only", "templates/downgrade-guard.yaml"];
     await expect(render({}, { flags })).toMatchFileSnapshot("golden/crd-guard.yaml");
     for (const off of ["crds.install", "crds.guard"]) {
       const kinds = readObjects(render({ [off]: false })).map(({ kind }) => kind);
@@ -154,7 +253,14 @@ describe.runIf(hasHelm())("the chart", () => {
     const roles = readObjects(render({})).filter(({ kind }) => /^(Cluster)?Role$/.test(kind));
     const rules = roles.flatMap((role) => role.rules as Rule[]);
     const resources = new Set(rules.flatMap((rule) => rule.resources));
-    for (const resource of ["*", "pods/exec", "pods/portforward", "nodes", "customresourcedefinitions", "roles"]) {
+    for (const resource of [
+      "*",
+      "pods/exec",
+      "pods/portforward",
+      "nodes/proxy",
+      "customresourcedefinitions",
+      "roles",
+    ]) {
       expect(resources.has(resource), resource).toBe(false);
     }
     expect(rules.flatMap(({ verbs }) => verbs).filter((verb) => ["*", "escalate", "bind"].includes(verb))).toEqual([]);
@@ -162,7 +268,6 @@ describe.runIf(hasHelm())("the chart", () => {
 
   test("makes pods that Pod Security's level restricted lets in", () => {
     const objects = readObjects(render({}));
-    type PodSpec = { securityContext: object; containers: { securityContext: object }[] };
     const [deployment] = find(objects, "Deployment") as unknown as [{ spec: { template: { spec: PodSpec } } }];
     const [pod] = find(objects, "Pod") as unknown as [{ spec: PodSpec }];
     for (const spec of [deployment.spec.template.spec, pod.spec]) {

@@ -238,6 +238,9 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
 
     test("5 → 3 → 5 over kept volumes: the data move along, and nodes that return are new ones", IN_ORDER, async () => {
       await scale(5);
+      // The scheduler may put three of the five pods on one of the three machines.
+      const spread = (await place.status("demo")).conditions?.find(({ type }) => type === "ReplicasSpread");
+      expect(spread?.reason).toMatch(hasOwn ? /^(AcrossZones|MajorityOnOneMachine)$/ : /./);
       const [old, kept] = [await idOf("demo-nodes-4"), await volumesOf(place)];
       await scale(3);
       expect(await volumesOf(place)).toEqual(kept);

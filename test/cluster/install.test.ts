@@ -109,6 +109,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
   const checkColumns = async (): Promise<boolean> => {
     const printed = await kubectl("get", "pkc,pkt", "-o", "wide");
     const count = expect.stringMatching(/^\d+$/);
+    const size = expect.stringMatching(/^[\d.]+[kMG]?B$/);
     const age = expect.stringMatching(/^\d+m?(\d+)?s?$/);
     expect(rowOf(printed, "pikacluster.pika.io/demo")).toEqual({
       ...{
@@ -119,12 +120,12 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
         TABLES: "2",
         SLOTS: "80/80",
       },
-      ...{ VERSION: expect.stringMatching(/^\d+\.\d+\.\d+/), AGE: age, MIGRATING: "0", EPOCH: count, BYTES: count },
-      ...{ LEADER: expect.stringMatching(/^demo-manager-\d$/), MESSAGE: expect.stringMatching(/as they should be$/) },
+      ...{ VERSION: expect.stringMatching(/^\d+\.\d+\.\d+/), AGE: age, MIGRATING: "0", EPOCH: count, BYTES: size },
+      ...{ LEADER: expect.stringMatching(/^demo-manager-\d$/), MESSAGE: expect.stringMatching(/slots are ready$/) },
     });
     expect(rowOf(printed, "pikatable.pika.io/orders")).toMatchObject({
       ...{ READY: "True", CLUSTER: "demo", SLOTS: "16/16", REPLICAS: "2", CONSISTENCY: "Asynchronous", AGE: age },
-      ...{ KEYS: count, SIZE: count, STATUS: "Ready", MESSAGE: expect.stringMatching(/in sync$/) },
+      ...{ KEYS: count, SIZE: size, STATUS: "Ready", MESSAGE: expect.stringMatching(/in sync$/) },
     });
     return true;
   };
@@ -147,7 +148,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     const files = await place.wait("the container tools", () =>
       kubectl("exec", "demo-nodes-0", "-c", "tools", "--", ...list),
     );
-    expect(files).toContain("binlog,database");
+    expect(files.split(",")).toEqual(expect.arrayContaining(["binlog", "database"]));
   });
 
   test("kubectl scale adds a node, and a table whose data go with it is deleted", async () => {
@@ -168,7 +169,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     const before = await podsIn(NAMESPACE);
     // What install.yaml made has two owners.
     const flags = ["-n", SYSTEM, "--wait", "--timeout", "200s", "--reset-then-reuse-values", "--force-conflicts"];
-    await helm("upgrade", "pika-operator", CHART, ...flags, "--set", "logLevel=debug,replicas=2");
+    await helm("upgrade", "pika-operator", CHART, ...flags, "--set", "logLevel=debug,replicas=1");
     await helm("rollback", "pika-operator", "1", "-n", SYSTEM, "--wait", "--timeout", "200s");
     await helm("uninstall", "pika-operator", "-n", SYSTEM, "--wait", "--timeout", "200s");
     await place.wait("the operator to go", async () => (await podsIn(SYSTEM)).length === 0);

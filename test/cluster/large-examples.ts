@@ -37,7 +37,7 @@ const ping = () => new Promise((resolve) => {
 });
 (async () => {
   let said = "";
-  for (let i = 0; i < ${seconds} && !said.startsWith("+"); i++) said = await ping();
+  for (let i = 0; i < ${seconds} && !/^[+-]/.test(said); i++) said = await ping();
   console.log(said);
 })();`;
 
@@ -72,6 +72,9 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
       const shrink = (key: string, value: unknown): unknown => (key in SMALLER ? SMALLER[key] : value);
       if (object.kind === "PikaCluster") (object.spec.nodes as { replicas: number }).replicas = 3;
       else object.spec.slots = 16;
+      const { name } = (object.spec.passwordSecretRef ?? {}) as { readonly name?: string };
+      if (name)
+        await stage.kubectl(["-n", namespace, "create", "secret", "generic", name, "--from-literal=password=x"]);
       if (object.kind === "PikaCluster") Object.assign(object.spec, more);
       await stage.kubectl(["-n", namespace, "apply", "-f", "-"], JSON.stringify(object, shrink));
     }
@@ -116,23 +119,14 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
       "-e",
       PING_BY_TLS,
     ]);
-    expect(said.trim()).toBe("+PONG");
+    expect(said.trim()).toMatch(/^-NOAUTH /);
     await cluster.kubectl("-n", "zoned", "delete", "pikacluster/zoned", "--wait=false");
   });
 
   test("the example for production lets in whom it names, smaller", async () => {
     for (const name of ["production", "search", "elsewhere"]) await stage.createNamespace(name);
-    await cluster.kubectl(
-      "-n",
-      "production",
-      "create",
-      "secret",
-      "generic",
-      "orders-password",
-      "--from-literal=password=x",
-    );
     await applySmaller("production", "production.yaml");
-    await new StageNamespace(stage, "production").ready("main", ["orders"]);
+    await new StageNamespace(stage, "production").ready("main", ["default", "orders"]);
     // A policy lets a pod in only when the kubelet has told its address, which may take long.
     await startClient("search", PING("main.production.svc.cluster.local", 150));
     await startClient("elsewhere", PING("main.production.svc.cluster.local", 10));
@@ -143,7 +137,7 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
       return (await cluster.kubectl("-n", name, "logs", pod)).trim();
     };
     const all = await Promise.all([said("search"), said("elsewhere"), said("elsewhere", "scraper")]);
-    expect(all).toEqual(["+PONG", "no answer", "9230 barred, 9231 open"]);
+    expect(all).toEqual([expect.stringMatching(/^-NOAUTH /), "no answer", "9230 barred, 9231 open"]);
     await cluster.kubectl("-n", "production", "delete", "pikacluster/main", "--wait=false");
   });
 }

@@ -43,7 +43,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     const place = await open("no-pods");
     await place.apply(quota(0), small());
     const { message } = await place.until("small", { status: "Unknown", reason: "PodsRefused" });
-    expect(message).toContain("StatefulSet small-etcd cannot make its pods");
+    expect(message).toContain("StatefulSet small-etcd cannot create its pods");
     await place.kubectl(["delete", "resourcequota", "few"]);
     await place.ready("small");
   }, 480_000);
@@ -52,7 +52,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     const place = await open("few-pods");
     await place.apply(quota(3), small({ nodes: { replicas: 2 } }));
     const { message } = await place.until("small", { status: "Unknown", reason: "PodsRefused" });
-    expect(message).toContain("StatefulSet small-nodes cannot make its pods");
+    expect(message).toContain("StatefulSet small-nodes cannot create its pods");
     await place.kubectl(["delete", "resourcequota", "few"]);
     await place.ready("small");
   }, 480_000);
@@ -62,7 +62,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     const volumes = [{ name: "host", hostPath: { path: "/etc" } }];
     await place.apply(small({ nodes: { podTemplate: { volumes } } }));
     const { message } = await place.until("small", { status: "Unknown", reason: "PodsRefused" });
-    expect(message).toContain("StatefulSet small-nodes cannot make its pods");
+    expect(message).toContain("StatefulSet small-nodes cannot create its pods");
     await place.edit("small", { nodes: { podTemplate: null } });
     await place.ready("small");
   }, 480_000);

@@ -71,6 +71,22 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(store.getSync(bytes("x"))).toBeUndefined();
     });
 
+    test("a batch that may be split is whole when its write returns", async () => {
+      const keys = Array.from({ length: 1500 }, (_, i) => bytes(`${i}`.padEnd(i, "k")));
+      const batch = store.newBatch();
+      for (const [i, key] of keys.entries()) batch.put(key, Buffer.alloc(i, i));
+      await store.write(batch, { sync: true, mayBeSplit: true });
+      expect(keys.findIndex((key, i) => !store.getSync(key)?.equals(Buffer.alloc(i, i)))).toBe(-1);
+    });
+
+    test("the longest keys are written, read, and bound a range", async () => {
+      const [a, b, c] = ["a", "b", "c"].map((last) => "k".repeat(65_555) + last) as [string, string, string];
+      await put(store, { [a]: "1", [b]: "2", [c]: "3" });
+      expect(store.getSync(bytes(b))).toEqual(bytes("2"));
+      expect(await store.getMany([bytes(c), bytes(a)])).toEqual([bytes("3"), bytes("1")]);
+      expect(text(await readAll(store, { gte: bytes(`${a}\0`), lt: bytes(c) }))).toEqual([`${b}=2`]);
+    });
+
     test("an empty batch is written", async () => {
       await store.write(store.newBatch(), { sync: true });
     });
@@ -112,9 +128,8 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       const range = { gte: bytes("a"), lt: bytes("z") };
       const iterator = store.iterate(range);
       await put(store, { a: "2", b: undefined, c: "2" });
-      expect(snapshot.getSync(bytes("a"))).toEqual(bytes("1"));
+      const laterPin = store.pin(snapshot);
       expect(await pin.getMany([bytes("b"), bytes("c")])).toEqual([bytes("1"), undefined]);
-      expect(snapshot.getSync(bytes("c"))).toBeUndefined();
       expect(text(await readAll(store, range, snapshot))).toEqual(["a=1", "b=1"]);
       const outliving = store.iterate(range, snapshot);
       expect(text(await iterator.next(10))).toEqual(["a=1", "b=1"]);
@@ -123,6 +138,8 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await store.compact(range);
       expect(text(await outliving.next(10))).toEqual(["a=1", "b=1"]);
       await outliving.close();
+      expect(await laterPin.getMany([bytes("a"), bytes("c")])).toEqual([bytes("1"), undefined]);
+      await laterPin.close();
       expect(await pin.getMany(["z", "b", "aa", "a"].map(bytes))).toEqual([
         undefined,
         bytes("1"),
@@ -153,7 +170,6 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       for (const reopen of [async () => {}, () => store.open()]) {
         await reopen();
         await expect(iterator.next(1)).rejects.toMatchObject({ code: "StoreFailed" });
-        expect(() => snapshot.getSync(bytes("a"))).toThrow("not open");
         await expect(pin.getMany([bytes("a")])).rejects.toMatchObject({ code: "StoreFailed" });
       }
       await iterator.close();

@@ -204,7 +204,10 @@ try {
     process.exitCode = 1;
   }
   if (process.argv.includes("--write")) {
-    writeSection("demo-kube", `## On Kubernetes, what clients see\n${describeMachine()}\n\n${table}`);
+    writeSection(
+      "demo-kube",
+      `## On Kubernetes, what clients see\n\`node test/demo/run.ts --write\`, ${describeMachine()}\n\n${table}`,
+    );
   }
 } finally {
   await stage.stop();

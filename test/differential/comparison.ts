@@ -1,17 +1,20 @@
 /**
  * Three linked nodes with a table of 64 slots that lead together, beside one redis-server, on one clock. A round's three
- * connections go to the leader, the follower and the node that holds nothing.
+ * connections go to the leader, the follower and the node that holds nothing. The cache is tiny and the store seems slow, so
+ * commands often miss and begin again.
  */
 
 import { nextTurn } from "../../node/base/clock.ts";
+import { sessionCommands } from "../../node/clients/commands/session-commands.ts";
+import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { LinkedNodes } from "../support/linked-nodes.ts";
 import { RedisServer, ReplySocket } from "../support/redis-server.ts";
 import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
 import { elementsOf, findDifference } from "./same-reply.ts";
 import { SharedClock } from "./shared-clock.ts";
 
-/** Small, so that records are often read from the store. */
-const CACHE_BYTES = 256 * 1024;
+/** Room for a few dozen small records. */
+const CACHE_BYTES = 24 * 1024;
 /** The leader's key space is compared after so many batches, and the follower's at the end of a round. */
 const CHECKED_EVERY = 10;
 const SHOWN_CHARACTERS = 300;
@@ -44,18 +47,57 @@ export class Comparison {
   readonly #clock: SharedClock;
   readonly #nodes: LinkedNodes;
   readonly #redis: RedisServer;
+  #isSliced = false;
 
   private constructor(clock: SharedClock, nodes: LinkedNodes, redis: RedisServer) {
     this.#clock = clock;
     this.#nodes = nodes;
     this.#redis = redis;
+    this.#sliceOnDemand();
+  }
+
+  /** How many scripts the leader has run in slices, and whether it reads on the thread pool. */
+  get coverage(): { readonly slicedCount: number; readonly isReadAsynchronous: boolean } {
+    const { calls, plane } = this.#nodes.node(0);
+    return { slicedCount: calls.scripting.runner.longCount, isReadAsynchronous: plane.engine.stats.isReadAsynchronous };
+  }
+
+  /** The clock stands still, so no EXEC would ever take long. In some batches the leader's slots say that each does. */
+  #sliceOnDemand(): void {
+    const { calls, plane } = this.#nodes.node(0);
+    for (const shard of plane.executors.all()) {
+      const executeAll = shard.executeAll.bind(shard);
+      shard.executeAll = (...parts) => (this.#isSliced && !calls.scripting.holds.isAny ? "long" : executeAll(...parts));
+    }
   }
 
   static async start(): Promise<Comparison> {
     const clock = new SharedClock();
     // Redis orders texts by the locale.
     const redis = await RedisServer.start({ ...clock.environment, LC_ALL: "C" });
-    return new Comparison(clock, await new LinkedNodes({ slots: 64, cacheBytes: CACHE_BYTES, clock }).start(), redis);
+    const nodes = new LinkedNodes({ slots: 64, cacheBytes: CACHE_BYTES, clock, onReadSync: () => clock.slowRead() });
+    return new Comparison(clock, await nodes.start(), redis);
+  }
+
+  /** The commands of both servers that one of them refuses in a script and the other does not. */
+  async findOtherwiseAllowed(): Promise<string[]> {
+    const { ours, theirs } = await this.#connect(0, 2);
+    const { all } = new CommandRegistry([...dataCommands, ...sessionCommands]);
+    const calls = all.map(({ name, arity }) => {
+      const words = name.split("|");
+      const rest = Array.from({ length: Math.abs(arity) - words.length }, () => "1");
+      return ["eval", "return redis.pcall(unpack(ARGV))", "0", ...words, ...rest];
+    });
+    const [own, other] = await Promise.all([ours, theirs].map((socket) => socket.pipeline(calls)));
+    for (const socket of [ours, theirs]) socket.close();
+    const isRefused = (reply: Buffer | undefined) => reply?.includes("not allowed from script");
+    const isShared = (i: number) =>
+      !other?.[i]?.includes("Unknown Redis command") && !all[i]?.name.startsWith("debug|");
+    return all.filter((_, i) => isShared(i) && isRefused(own?.[i]) !== isRefused(other?.[i])).map(({ name }) => name);
+  }
+
+  connectToRedis(): Promise<ReplySocket> {
+    return this.#redis.connect();
   }
 
   async stop(): Promise<void> {
@@ -76,7 +118,9 @@ export class Comparison {
       );
       await atFollower.ours.pipeline([["readonly"]]);
       let batchCount = 0;
-      for (const { connection, steps, laterMs } of round.batches()) {
+      for (const { connection, steps, laterMs, isFlushed, isSliced } of round.batches()) {
+        if (isFlushed) await this.#nodes.node(0).plane.engine.flusher.flushAll();
+        this.#isSliced = isSliced;
         this.#clock.advance(laterMs);
         // A node reads the clock once in a turn.
         await nextTurn();
@@ -133,6 +177,7 @@ async function send(
   return steps.map((step, i) => {
     const [ours, theirs] = replies.map((all) => (all[i] as Buffer).toString("latin1")) as [string, string];
     tell?.(step.command, theirs);
+    if (ours.includes("internal error")) throw new Difference(explain(step, [step, ours, theirs]));
     const difference = findDifference(step, ours, theirs);
     if (difference === undefined) return theirs;
     throw new Difference(explain(step, difference));

@@ -4,6 +4,9 @@
  */
 
 import { createHash } from "node:crypto";
+import { Argv } from "../../node/base/argv.ts";
+import { findKeyPositions } from "../../node/commands/key-positions.ts";
+import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { bitmapFamily } from "../support/random-commands/bitmaps.ts";
 import { type CommandFamily, RandomSource } from "../support/random-commands/family.ts";
 import { geoFamily } from "../support/random-commands/geo.ts";
@@ -33,7 +36,13 @@ export interface Batch {
   readonly steps: readonly Step[];
   /** By how much the clock goes on before it. */
   readonly laterMs: number;
+  /** The leader writes all to its store before it, so that records can leave the cache. */
+  readonly isFlushed: boolean;
+  /** Its transactions run in slices, as long ones do. */
+  readonly isSliced: boolean;
 }
+
+const registry = new CommandRegistry<never>(dataCommands);
 
 export const CONNECTION_COUNT = 3;
 export const DATABASES = ["0", "1", "15"];
@@ -62,6 +71,8 @@ const KEPT_APART = new Map([
 const KEYS = ["a", "b", "c", "d"];
 /** No family uses these. */
 const OWN_KEYS = ["brief", "queue", "timed"];
+/** These keep their places in a command: `none` must stay absent, and only Redis stores a count in `counted`. */
+const RESERVED_KEYS = ["none", "counted"];
 /** Some of their commands count otherwise for a WATCH (same-reply.ts), so their keys are watched only before an empty EXEC. */
 const WATCHED_OTHERWISE = [stringFamily, listFamily, streamFamily, bitmapFamily];
 /** Redis's timeouts go by the clock that stands still, so these run only where they cannot wait. */
@@ -88,6 +99,21 @@ const SCRIPTS = [
   "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return {n, math.min(redis.call('pttl', KEYS[1]), 1e12)}",
   "local id = redis.call('incr', 'ids') redis.call('hset', 'job:' .. id % 7, 'at', redis.call('time')[1]) redis.call('rpush', KEYS[1], id / 2) return id",
 ];
+
+/** What cache libraries do: walk the keys by SCAN or KEYS, and delete those that match. */
+const SCAN_SCRIPT = `local cursor, keys, seen = '0', {}, {}
+repeat
+  local found = ARGV[2] == 'keys' and {'0', redis.call('keys', ARGV[1])} or redis.call('scan', cursor, 'match', ARGV[1], 'count', ARGV[2])
+  cursor = found[1]
+  for _, key in ipairs(found[2]) do
+    if not seen[key] then keys[#keys + 1] = key end
+    seen[key] = true
+    if ARGV[3] == 'delete' then redis.call('del', key) end
+  end
+until cursor == '0'
+table.sort(keys)
+return keys`;
+const PATTERNS = ["*", "[ab]*", "?", "job:*", "none:*"];
 
 /** What each round begins with: nothing stored, and SCRIPTS cached and in a library. */
 export const BEGINNING: readonly Words[] = [
@@ -121,7 +147,8 @@ export class Round {
       // Other connections and the clock have their turn before the next EXEC of this one.
       if (random.chance(0.3)) steps.push(this.#watch());
       const laterMs = TICK_MS * random.pick([0, 0, 1, 1, 2, 3, 10, 30, 3000]);
-      yield { connection: random.integer(0, CONNECTION_COUNT - 1), steps, laterMs };
+      const [isFlushed, isSliced] = [random.chance(0.5), random.chance(0.3)];
+      yield { connection: random.integer(0, CONNECTION_COUNT - 1), steps, laterMs, isFlushed, isSliced };
     }
   }
 
@@ -165,6 +192,10 @@ export class Round {
 
   #script(): Step {
     const random = this.#random;
+    if (random.chance(0.1)) {
+      const how = [random.pick(["1", "3", "1000", "keys"]), random.pick(["list", "list", "delete"])];
+      return { command: ["eval", SCAN_SCRIPT, "0", random.pick(PATTERNS), ...how] };
+    }
     if (random.chance(0.2)) {
       const number = random.integer(0, SCRIPTS.length - 1);
       const script = SCRIPTS[number] as string;
@@ -209,6 +240,15 @@ export class Round {
         ["zadd", "queue", "1", "x"],
         ["bzmpop", "0", `${keys.length}`, ...keys, "max"],
       ],
+      [
+        ["xadd", "timed", "maxlen", "5", "*", "f", "x"],
+        ["xread", "count", "1", "block", "0", "streams", "timed", "0"],
+      ],
+      [
+        ["xgroup", "create", "timed", "readers", "$", "mkstream"],
+        ["xadd", "timed", "maxlen", "5", "*", "f", "x"],
+        ["xreadgroup", "group", "readers", "c", "block", "0", "noack", "streams", "timed", ">"],
+      ],
     ];
     return random.pick(pairs).map((command) => ({ command }));
   }
@@ -217,8 +257,18 @@ export class Round {
     const random = this.#random;
     if (random.chance(0.07)) return { command: this.#beyondFamilies() };
     // Without their hash tags the keys of geo and SORT lie in any slots.
-    const words = random.pick(this.#families).generate(random);
-    return { command: words.map((word) => (word[0] === "{" ? word.replace(/^\{(\w)\}/, "$1:") : word)) };
+    const generated = random.pick(this.#families).generate(random);
+    const words = generated.map((word) => (word[0] === "{" ? word.replace(/^\{(\w)\}/, "$1:") : word));
+    return { command: random.chance(0.1) ? this.#repeatKeys(words) : words };
+  }
+
+  /** The same command, with some of its keys in place of others. */
+  #repeatKeys(words: Words): Words {
+    const argv = Argv.of(...words);
+    const command = registry.resolve(argv);
+    const positions = typeof command === "string" ? [] : (findKeyPositions(command.keys, argv) ?? []);
+    const free = positions.filter((at) => !RESERVED_KEYS.includes(words[at] as string));
+    return words.map((word, i) => (free.includes(i) ? (words[this.#random.pick(free)] as string) : word));
   }
 
   /** Short lives, databases, and what no family sends. */
@@ -235,6 +285,16 @@ export class Round {
       ["move", key, database],
       ["bzmpop", random.pick(["0", "-1", "x"]), "2", key, random.pick(KEYS), random.pick(["min", "max", "up"])],
       ["copy", key, random.pick(KEYS), "db", database, ...random.picks(["replace"], 0, 1)],
+      ["bzmpop", "0", "2", key, key, random.pick(["min", "max"]), "count", random.pick(["0", "1", "3"])],
+      ["keys", random.pick(PATTERNS)],
+      ["scan", "0", "match", random.pick(PATTERNS), "count", "100000"],
+      [random.pick(["randomkey", "dbsize"])],
+      ["dump", key],
+      ["object", "idletime", key],
+      ["memory", "usage", key, ...random.pick([[], ["samples", "0"], ["samples", "x"]])],
+      random.chance(0.1)
+        ? [random.pick(["flushdb", "flushall"]), random.pick(["async", "sync"])]
+        : ["exists", key, key],
       random.chance(0.3) ? ["swapdb", database, random.pick(DATABASES)] : ["type", key],
     ]);
   }

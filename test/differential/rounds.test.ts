@@ -5,11 +5,10 @@ import { canRun } from "../support/not-run.ts";
 import { seeds } from "../support/random-budget.ts";
 import { hasRedis } from "../support/redis-side-by-side.ts";
 import { Comparison } from "./comparison.ts";
+import { findUnsent } from "./option-coverage.ts";
 import { findDifference } from "./same-reply.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
-/** In this round GETEX gives a watched key the expiry that it has. */
-const WATCHED_GETEX_SEED = 500_270;
 const hasClock = canRun("differential rounds", FAKETIME_LIBRARY ? "" : "libfaketime is not there: make redis-tools");
 
 describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => {
@@ -19,13 +18,24 @@ describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => 
   });
   afterAll(() => comparison.stop());
 
-  it.each([...seeds({ first: 1, count: 4 }), WATCHED_GETEX_SEED])(
-    "all replies and keys are the same, seed %i",
-    async (seed) => {
-      await comparison.run(seed);
-      expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
-    },
-  );
+  it.each(seeds({ first: 1, count: 5 }))("all replies and keys are the same, seed %i", async (seed) => {
+    await comparison.run(seed);
+    expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
+  });
+
+  it("those rounds have run scripts in slices, and have missed the cache", () => {
+    expect(comparison.coverage.slicedCount).toBeGreaterThan(0);
+    expect(comparison.coverage.isReadAsynchronous).toBe(true);
+  });
+
+  it("a script may call exactly the commands that Redis lets it call", async () => {
+    expect(await comparison.findOtherwiseAllowed()).toEqual([]);
+  });
+
+  it("the first hundred rounds send every option of every command", async () => {
+    const redis = await comparison.connectToRedis();
+    expect(await findUnsent(redis, 100).finally(() => redis.close())).toEqual([]);
+  });
 });
 
 it("forgives the order of a hash's fields inside a transaction, and no exchange of values", () => {

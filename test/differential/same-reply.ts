@@ -46,6 +46,14 @@ const distances: Normalize = (reply, [, key]) =>
     ? reply.replace(/(?:\$\d+\r\n|,)([\d.e-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)
     : reply;
 
+/**
+ * Drops the values of a group's `entries-read` and `lag`, which Redis 7.0 counts wrongly once entries were removed.
+ * test/node/datatypes/stream-lag.test.ts compares these two with Redis 8.
+ */
+export function withoutLag(reply: string): string {
+  return reply.replaceAll(/(?<=\n(?:entries-read|lag)\r\n)(?::-?\d+|\$-1|_)/g, "");
+}
+
 const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   ...Object.fromEntries(
     "keys hkeys hvals smembers sinter sunion sdiff spop srandmember".split(" ").map((name) => [name, anyOrder]),
@@ -62,10 +70,14 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   randomkey: kindOnly,
   // An encoding is told from the value and not from its history, and values are not shared.
   object: kindOnly,
+  // Sizes differ, and Redis also measures a key that has expired.
+  memory: (reply) => (reply.startsWith("-") ? reply : "a size or nil"),
+  // Both write Redis's format, but choose other encodings within it.
+  dump: kindOnly,
   zrange: distances,
   // PFCOUNT of one key stores its count in Redis alone.
   get: (reply, [, key]) => (key === "counted" ? reply.replace(/(?<=HYLL.{4}).{8}/s, "") : reply),
-  xinfo: (reply) => reply.replaceAll(/(?<=radix-tree-\w+\r\n:)\d+/g, ""),
+  xinfo: (reply) => withoutLag(reply).replaceAll(/(?<=radix-tree-\w+\r\n:)\d+/g, ""),
 };
 
 /** A WATCH here goes by whether the value has changed. With these commands Redis does not. */

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Clock, SystemClock, type Timer } from "../../node/base/clock.ts";
 
+const SLOW_READ_MS = 0.9;
 const START_MS = Date.UTC(2030, 0, 1);
 
 /** Debian's libfaketime, which makes redis-server read its time from a file. */
@@ -17,6 +18,7 @@ export class SharedClock implements Clock {
   readonly #folder = mkdtempSync(join(tmpdir(), "pika-clock-"));
   readonly #file = join(this.#folder, "now");
   #passedMs = 0;
+  #readMs = 0;
 
   constructor() {
     this.advance(0);
@@ -34,7 +36,17 @@ export class SharedClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#passedMs;
+    const nowMs = this.#passedMs + this.#readMs;
+    this.#readMs = 0;
+    return nowMs;
+  }
+
+  /** Makes the read of a store that is being timed seem slow, so that the node goes over to asynchronous reads. */
+  slowRead(): void {
+    this.#readMs = SLOW_READ_MS;
+    queueMicrotask(() => {
+      this.#readMs = 0;
+    });
   }
 
   after(delayMs: number, run: () => void): Timer {

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { readSources } from "../support/source-files.ts";
 
 const TEXT = readFileSync(join(import.meta.dirname, "../../docs/operations/troubleshoot.md"), "utf8");
-const [, TABLE = ""] = /\n\| reason of Ready .*\n\|[-|]+\n((?:\|.*\n)+)/.exec(TEXT) ?? [];
+const TABLE = [...TEXT.matchAll(/\n\| reason of Ready .*\n\|[-|]+\n((?:\|.*\n)+)/g)].map(([, rows]) => rows).join("");
 const told = TABLE.split("\n").flatMap((row) =>
   [...(row.split("|")[1] ?? "").matchAll(/`(\w+)`/g)].map(([, name]) => name),
 );

@@ -1,5 +1,5 @@
 /**
- * A disk that fails under a node: a table of its database is cut short while it is mapped, and the kernel ends the process by
+ * A disk that fails under a node with LevelDB: a table of its database is cut short while it is mapped, and the kernel ends the process by
  * SIGBUS, as for a read error. The next start names the file, and other nodes take over; nothing of it is lost.
  */
 
@@ -7,7 +7,7 @@ import { readdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { listLevelTables } from "../../node/engine/level-tables.ts";
+import { listLevelTables } from "../../node/base/level-files/level-tables.ts";
 import { freePort } from "../support/free-port.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
 import type { PikaProcess } from "../support/pika-process.ts";
@@ -40,7 +40,7 @@ function connect(port: number): Redis {
 async function startNode(name: string): Promise<{ process: PikaProcess; port: number }> {
   const [port, peerPort, httpPort] = [await freePort(), await freePort(), await freePort()];
   const ports = ["--port", `${port}`, "--peer-port", `${peerPort}`, "--http-port", `${httpPort}`];
-  const process = cluster.start([cluster.nodeFlags(name), ports, ["--cache-bytes", "4Mi"]]);
+  const process = cluster.start([cluster.nodeFlags(name), ports, ["--cache-bytes", "4Mi", "--engine", "leveldb"]]);
   await process.says("node ready", 120_000);
   return { process, port };
 }
@@ -73,12 +73,12 @@ test("a node that a failing disk ended says so, and is replaced from the others"
   await forAll(connect(first.port), (redis, key) => redis.get(key)).catch(() => undefined);
   expect(await first.process.ended()).toBe("SIGBUS");
   const again = await startNode("a");
-  expect(again.process.output).toMatch(/cannot be read whole[^\n]*\.ldb[^\n]*0 of its \d+ bytes/);
-  expect(again.process.output).toContain("were set aside");
+  expect(again.process.output).toMatch(/cannot be read completely[^\n]*\.ldb[^\n]*0 of its \d+ bytes/);
+  expect(again.process.output).toContain("were quarantined");
   expect(readdirSync(join(cluster.directory, "a")).filter((name) => name.startsWith("retired-"))).toHaveLength(1);
   await cluster.whenReady(2);
   const { notes } = await cluster.ask((client) => client.status());
-  expect(notes).toContainEqual(expect.stringMatching(/^a has damaged data \(.*\.ldb.*filled anew/));
+  expect(notes).toContainEqual(expect.stringMatching(/^a has damaged data \(.*\.ldb.*resyncing/));
   expect(
     (await forAll(connect(again.port), (redis, key) => redis.get(key))).filter((value) => value !== VALUE),
   ).toEqual([]);

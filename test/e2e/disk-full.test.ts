@@ -138,7 +138,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     writer.start();
     await writer.advanced(300);
     // While a turn that could not be logged is undone its slot serves nobody; on a busy machine clients do not wait for it.
-    const full = /^(OOM|MISCONF) .*(disk|no space)|^CLUSTERDOWN .* is not served yet/i;
+    const full = /^(OOM|MISCONF) .*(disk|no space)|^CLUSTERDOWN Hash slot not served/i;
     const isGivenUp = () => {
       // What the log gives back behind a flush is taken too, until a write finds nothing left.
       if (refusalsOf(writer, full) === 0) disk.fillTo(MIB / 4);

@@ -126,7 +126,7 @@ spec: {clusterRef: {name: demo}, slots: 4, replicas: 2}
     } finally {
       process.kill(pid, "SIGCONT");
     }
-    await waitFor(() => cluster.log(`manager-${before.index}`).includes("leading no more"), {
+    await waitFor(() => cluster.log(`manager-${before.index}`).includes("no longer the leading manager"), {
       what: "the old leader to step down",
     });
     expect((await leading()).index).toBe(after.index);

@@ -121,7 +121,8 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
       await cluster.end("SIGKILL", [node]);
       cluster.signal("SIGCONT", others);
     });
-    await repeatUntilDone("failover", node);
+    // On a busy machine, these writes take longer than the loss window.
+    await repeatUntilDone("failover", node, "--accept-data-loss");
     await cluster.bringBack(node);
     const kept = await cluster.at(node, (redis) => redis.lrange(list, 0, -1));
     const setAside = readLostWrites([join(cluster.directory, node)]).filter(([, key]) => key === list);

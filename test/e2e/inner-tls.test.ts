@@ -110,7 +110,9 @@ describe("a cluster with inner TLS", () => {
     writeFileSync(wrongFile, other.ca);
     const refused = status("--ca-file", wrongFile);
     expect(await refused.ended()).toBe(1);
-    expect(refused.output).toMatch(/no manager answered .*its certificate is of another authority .*ca\.crt/);
+    expect(refused.output).toMatch(
+      /no manager answered .*its certificate was issued by a CA that is not trusted .*ca\.crt/,
+    );
     const blind = status();
     expect(await blind.ended()).toBe(1);
     expect(blind.output).toContain("needs --inner-tls-dir or --ca-file");
@@ -123,7 +125,7 @@ describe("a cluster with inner TLS", () => {
       expect(await answerOf(port, "GET /healthz HTTP/1.1\r\nhost: x\r\n\r\n")).not.toContain("HTTP");
       expect(await answerOf(port, "*1\r\n$4\r\nPING\r\n".repeat(50))).not.toMatch(/PONG|ERR/);
     }
-    await node.process.says(/a dialer was turned away/);
+    await node.process.says(/refused a peer connection/);
     await expectUnaffected();
   });
 
@@ -134,10 +136,10 @@ describe("a cluster with inner TLS", () => {
     };
     const stranger = cluster.certificates(await other.identity("stranger"));
     const first = intrude("stranger", ["--inner-tls-dir", stranger.path]);
-    await first.says("its certificate is of another authority than those that are trusted here");
+    await first.says("its certificate was issued by a CA that is not trusted here");
     const believer = cluster.certificates({ ...(await other.issue("stranger")), ca: `${authority.ca}\n${other.ca}` });
     const second = intrude("believer", ["--inner-tls-dir", believer.path]);
-    await second.says("CertificateRefused: its certificate is of another authority");
+    await second.says("CertificateRefused: its certificate was issued by a CA that is not trusted");
     const late = cluster.certificates(await authority.identity("late", { fromDays: -9, untilDays: -1 }));
     const third = intrude("late", ["--inner-tls-dir", late.path]);
     await third.says(new RegExp(`${late.path}/tls.crt has expired at .*: other processes refuse it`));
@@ -153,12 +155,12 @@ describe("a cluster with inner TLS", () => {
   test("a node whose flags or files do not fit ends with an error that says what to do", async () => {
     const malformed = cluster.certificates({ ...(await authority.identity("x")), key: "no key" });
     const cases: readonly [readonly string[], string][] = [
-      [[], `--managers ${cluster.manager.httpUrl}: without --inner-tls-dir managers are called by http://`],
+      [[], `--managers ${cluster.manager.httpUrl}: without --inner-tls-dir, manager URLs must start with http://`],
       [
         ["--inner-tls-dir", join(cluster.directory, "nowhere")],
         "--inner-tls-dir must hold ca.crt, tls.crt and tls.key",
       ],
-      [["--inner-tls-dir", malformed.path], `${malformed.path}/tls.key is not PEM of a private key`],
+      [["--inner-tls-dir", malformed.path], `${malformed.path}/tls.key is not a PEM private key`],
     ];
     for (const [i, [flags, text]] of cases.entries()) {
       const process = cluster.start([cluster.nodeFlags(`faulty-${i}`), ["--port", "0", "--http-port", "0"], flags]);
@@ -204,7 +206,7 @@ describe("a cluster with inner TLS", () => {
       ["--port", "0", "--peer-port", "0", "--http-port", "0"],
       ["--inner-tls-dir", cluster.certificates({ ...(await authority.issue("x")), ca: both }).path],
     ]);
-    await left.says("CertificateRefused: its certificate is of another authority");
+    await left.says("CertificateRefused: its certificate was issued by a CA that is not trusted");
     await left.stop();
     for (const writer of writers) await writer.stop();
     for (const [i, writer] of writers.entries()) {

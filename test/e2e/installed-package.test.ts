@@ -9,6 +9,7 @@ import { Redis } from "ioredis";
 import { afterAll, describe, expect, test } from "vitest";
 import { findPortBase, ROOT } from "../support/local-cluster.ts";
 import { canRun } from "../support/not-run.ts";
+import { waitFor } from "../support/wait-for.ts";
 
 /** npm fetches about 160 packages each time, Node among them, and more where it builds the program first. */
 const INSTALL_MS = 900_000;
@@ -53,8 +54,9 @@ describe.runIf(canRun("the installed program", lacks))("installed", () => {
     mkdirSync(home);
     shell("npm", ["init", "--yes"], home);
     shell("npm", ["install", "--prefer-offline", "--no-audit", "--no-fund", source()], home);
-    const installed = readdirSync(join(home, "node_modules/pika-cluster")).toSorted();
-    expect(installed).toEqual(["LICENSE", "README.md", "bin", "dist", "examples", "package.json"]);
+    // With npm on Node 20, the install script puts RocksDB into the package's own node_modules.
+    const installed = readdirSync(join(home, "node_modules/pika-cluster")).filter((file) => file !== "node_modules");
+    expect(installed.toSorted()).toEqual(["LICENSE", "README.md", "bin", "dist", "examples", "package.json"]);
     expect(readdirSync(join(home, "node_modules/pika-cluster/dist")).toSorted()).toEqual(["bin", "package.json"]);
 
     copyFileSync(join(ROOT, "examples/quickstart.yaml"), join(home, "quickstart.yaml"));
@@ -65,7 +67,9 @@ describe.runIf(canRun("the installed program", lacks))("installed", () => {
       const redis = new Redis({ host: "127.0.0.1", port: portBase + 21 });
       expect(await redis.set("hello", "world")).toBe("OK");
       expect(await redis.get("hello")).toBe("world");
+      expect(await redis.save()).toBe("OK");
       redis.disconnect();
+      await waitFor(() => shell("npx", ["pika", "status"], home).includes("RocksDB"), { what: "a node on RocksDB" });
       expect(shell("npx", ["pika", "status"], home)).toMatch(/^default +yes +64\/64 .* together/m);
     } finally {
       expect(shell("npx", ["pika", "down"], home)).toContain("stopped demo");

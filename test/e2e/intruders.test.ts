@@ -264,11 +264,11 @@ describe("with a data directory", () => {
 
   test("of a newer format", async () => {
     const data = fresh("newer");
-    const identity = JSON.stringify({ formatVersion: 2, clusterId: home().clusterId, nodeId: STRANGER });
+    const identity = JSON.stringify({ formatVersion: 3, clusterId: home().clusterId, nodeId: STRANGER });
     writeFileSync(join(data, "identity.json"), identity);
     const node = startNode({ data });
     expect(await node.ended()).toBe(1);
-    expect(node.output).toContain("format version 2, this program knows 1; start the version that wrote it");
+    expect(node.output).toContain("format version 3, this program knows 2; start the version that wrote it");
     expect(readFileSync(join(data, "identity.json"), "utf8")).toBe(identity);
   });
 

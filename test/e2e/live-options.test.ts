@@ -92,7 +92,7 @@ describe("live options", () => {
   });
 
   test("are told apart from what needs another start, and a wrong one is refused before anything happens", async () => {
-    expect(await apply("cacheBytes: 48Mi")).toContain("--cache-bytes takes effect where nodes start again");
+    expect(await apply("cacheBytes: 48Mi")).toContain("--cache-bytes takes effect when the nodes restart");
     const refused = await cluster.apply(cluster.write("wrong.yaml", manifest("maxClients: 0")));
     expect(refused.code).toBe(1);
     expect(refused.stderr).toContain("spec.nodes.config.maxClients: is 0; allowed is a whole number from 1");

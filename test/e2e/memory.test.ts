@@ -1,7 +1,8 @@
 /**
- * Memory of a node as a process, with a data set many times its cache: RssAnon stays within a bound that depends on
- * the cache alone, the cache's own count within `cacheBytes`, and what a burst took is given back.
- * The bounds have margins (measured: 240 to 260 MiB with a cache of 32 MiB); they are sizes, no timings.
+ * The memory of a node's process, with a data set many times its cache. Two figures are bounded:
+ * - RssAnon, which is what the kernel counts, and which includes LevelDB's memory.
+ * - Live memory, which is the heap and the buffers after a full collection. It has little noise, so its bounds are tight.
+ * A burst is compared with what the node had just before it.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -10,6 +11,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
 import { LoadClient } from "../support/load-client.ts";
@@ -18,9 +20,14 @@ import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
 const CACHE_BYTES = 32 * MIB;
-/** Node itself about 70, LevelDB about 60, young objects 48, the cache, and what a turn needs. */
-const BOUND_MIB = 350;
+/** Node itself about 70, LevelDB about 60, young objects 48, the cache, and what a tick needs. Measured: 240 to 260. */
+const BOUND_MIB = 320;
+/** What the node may keep beside its cache, above what it had when it started. */
+const LIVE_BESIDE_CACHE_MIB = 32;
 /** What a burst may leave behind. */
+const LEFT_LIVE_MIB = 16;
+const LEFT_ANON_MIB = 64;
+/** The resident size to which the node must return by itself after a burst, before the test makes it collect garbage. */
 const AFTER_BURST_MIB = 450;
 const SEED = 20_260_102;
 const SMALL = "s".repeat(100);
@@ -31,6 +38,7 @@ const random = new Prng(SEED);
 let node: ChildProcess;
 let port: number;
 let client: LoadClient;
+const liveFigures: number[] = [];
 
 beforeAll(async () => {
   ({ node, port } = await launch());
@@ -48,10 +56,13 @@ afterAll(async () => {
 async function launch(): Promise<{ node: ChildProcess; port: number }> {
   const flags = ["--host", "127.0.0.1", "--port", "0", "--peer-port", "0", "--http-port", "0", "--data-dir", root];
   const sizes = ["--standalone-slots", "16", "--cache-bytes", String(CACHE_BYTES), "--fsync", "no"];
-  const launched = spawn(PIKA, ["node", ...flags, ...sizes], { stdio: ["ignore", "ignore", "pipe"] });
+  const env = { ...process.env, NODE_OPTIONS: `--import=${new URL("../support/memory-probe.ts", import.meta.url)}` };
+  const launched = spawn(PIKA, ["node", ...flags, ...sizes], { env, stdio: ["ignore", "ignore", "pipe"] });
   let said = "";
-  launched.stderr.on("data", (chunk: Buffer) => {
-    said = (said + chunk).slice(-10_000);
+  createInterface(launched.stderr).on("line", (line) => {
+    said = `${said}${line}\n`.slice(-10_000);
+    const [, bytes] = /^live bytes (\d+)$/.exec(line) ?? [];
+    if (bytes !== undefined) liveFigures.push(Number(bytes) / MIB);
   });
   const found = await waitFor(() => /"port":(\d+).*"node ready"/.exec(said)?.[1], { what: "the node to be ready" });
   return { node: launched, port: Number(found) };
@@ -70,11 +81,29 @@ async function load(count: number, make: (index: number) => readonly (string | n
   expect(cached).toBeLessThanOrEqual(1.05 * CACHE_BYTES);
 }
 
-async function settled(): Promise<void> {
-  await waitFor(() => anonMib() < AFTER_BURST_MIB, { what: `RssAnon below ${AFTER_BURST_MIB} MiB`, timeoutMs: 25_000 });
+interface Memory {
+  readonly liveMib: number;
+  readonly anonMib: number;
+}
+
+/** Makes the node collect its garbage first. */
+async function measure(): Promise<Memory> {
+  const count = liveFigures.length;
+  node.kill("SIGUSR2");
+  const liveMib = await waitFor(() => liveFigures[count], { what: "the node to measure its memory" });
+  return { liveMib, anonMib: anonMib() };
+}
+
+async function expectBackAt(before: Memory): Promise<void> {
+  const polling = { timeout: 60_000, interval: 500 };
+  await expect.poll(anonMib, polling).toBeLessThan(AFTER_BURST_MIB);
+  const left = (figure: keyof Memory) => async () => (await measure())[figure] - before[figure];
+  await expect.poll(left("liveMib"), polling).toBeLessThan(LEFT_LIVE_MIB);
+  await expect.poll(left("anonMib"), polling).toBeLessThan(LEFT_ANON_MIB);
 }
 
 test("strings of two sizes, hashes and large collections", { timeout: 120_000 }, async () => {
+  const start = await measure();
   const small = () => ["EXISTS", `s${random.nextBelow(250_000)}`];
   await load(250_000, (i) => ["SET", `s${i}`, SMALL]);
   await load(20_000, small);
@@ -91,15 +120,18 @@ test("strings of two sizes, hashes and large collections", { timeout: 120_000 },
   ]);
   await load(5_000, () => ["LSET", "list", random.nextBelow(1_000_000), "changed"]);
   await load(5_000, () => ["ZRANK", "zset", `m${random.nextBelow(1_000)}.${random.nextBelow(100)}`]);
+  const { liveMib } = await measure();
+  expect(liveMib - start.liveMib).toBeLessThan(CACHE_BYTES / MIB + LIVE_BESIDE_CACHE_MIB);
 });
 
 test("a huge value, all keys at once, a long pipeline and a thousand clients leave nothing behind", {
   timeout: 120_000,
 }, async () => {
+  const before = await measure();
   await client.run(1, () => ["SET", "huge", "h".repeat(100 * MIB)]);
   expect(await client.bulkBytes(["GET", "huge"])).toBe(100 * MIB);
   await client.run(1, () => ["DEL", "huge"]);
-  await settled();
+  await expectBackAt(before);
   const other = await LoadClient.connect(port);
   await other.run(10_000, (i) => ["SET", `s${i}`, SMALL], 10_000);
   other.end();
@@ -114,5 +146,5 @@ test("a huge value, all keys at once, a long pipeline and a thousand clients lea
   for (const socket of sockets) socket.destroy();
   await waitFor(async () => (await client.infoNumber("connected_clients")) === 1);
   expect(await client.keyCount()).toBeGreaterThan(250_000);
-  await settled();
+  await expectBackAt(before);
 });

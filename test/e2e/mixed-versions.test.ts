@@ -8,8 +8,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { comparable } from "../releases/opened-release.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
-import { releasesWith } from "../releases/releases.ts";
+import { readAlone } from "../releases/release-set.ts";
+import { levelOf, releasesWith } from "../releases/releases.ts";
+import { writeFirst, writeSecond } from "../releases/sample-data.ts";
+import { writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "../releases/sample-level-two.ts";
 import { VersionedCluster } from "../releases/versioned-cluster.ts";
 import { PIKA, PIKA_FROM_SOURCES, run } from "../support/local-cluster.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
@@ -34,8 +39,8 @@ async function checkForwarding(cluster: VersionedCluster, round: string): Promis
       expect(await reader.mget(KEYS)).toEqual(KEYS.map((key) => `${key}, ${round}`));
       for (const key of KEYS.slice(0, 8)) await checkKey(writer, reader, `{${key}} ${round}`);
     }
-    // Both nodes lead, and both follow the other one.
-    for (const redis of [one, other]) {
+    // Both versions lead, and both follow. A node that has just restarted may not have its leaders back yet.
+    for (const redis of round === "all new" ? [] : [one, other]) {
       expect(await redis.info("replication")).toMatch(/^led_replicas:[1-9]/m);
       expect(await redis.info("replication")).toMatch(/^following:[1-9]/m);
     }
@@ -71,28 +76,78 @@ async function checkNewCommandsWait(cluster: VersionedCluster): Promise<void> {
   }
 }
 
-/** A cluster of the released program is upgraded under load, rises to level 2, and then outlives a node. */
-async function checkUpgrade(released: string): Promise<void> {
+/** Today's manager, which raises the level after two healthy seconds. The imported module changes a class of the sources. */
+async function startHastyManager(cluster: VersionedCluster): Promise<void> {
+  vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/hasty-level.ts", import.meta.url)}`);
+  await cluster.startManager(PIKA_FROM_SOURCES).finally(() => vi.unstubAllEnvs());
+}
+
+/** The steps that restart the manager and then each node with this program. */
+function restartsWith(cluster: WrittenCluster, program: string): (() => Promise<unknown>)[] {
+  const restartManager = async () => {
+    await cluster.end("SIGTERM", ["manager"]);
+    await (program === PIKA ? startHastyManager(cluster) : cluster.startManager(program));
+    await cluster.whenReady(cluster.nodes.length);
+  };
+  const restartNode = (name: string) => async () => {
+    await cluster.end("SIGTERM", [name]);
+    await cluster.startNode(name, program);
+    await cluster.whenReady(cluster.nodes.length);
+  };
+  return [restartManager, ...cluster.nodes.map(restartNode)];
+}
+
+/**
+ * Upgrades under load while the level is held, and rolls back under load. The released program must read all that today's has
+ * written. In the end the cluster runs today's program, and its level may rise.
+ */
+async function checkRollback(cluster: WrittenCluster, released: string, level: number): Promise<void> {
+  const hold = (featureLevel: number | undefined, generation: number) => {
+    const request = putClusterRequest(cluster.nodes.length);
+    return cluster.ask((client) =>
+      client.putCluster({ ...request, generation, spec: { ...request.spec, featureLevel } }),
+    );
+  };
+  const readSamples = async () => {
+    const contents = await cluster.at("a", (redis) => readAlone(redis, level));
+    // The load's own lists go on growing.
+    return comparable(contents).map((table) => ({
+      ...table,
+      keys: table.keys.filter(({ key }) => !/^w\d+:/.test(key)),
+    }));
+  };
+  await hold(level, 2);
+  await cluster.at("a", writeFirst);
+  await cluster.underLoad(restartsWith(cluster, PIKA));
+  for (const write of [writeFirstAtLevelTwo, writeSecond, writeSecondAtLevelTwo]) await cluster.at("a", write);
+  const written = await readSamples();
+  await cluster.whenReady(cluster.nodes.length);
+  await cluster.underLoad(restartsWith(cluster, released).toReversed());
+  expect(await readSamples()).toEqual(written);
+  await hold(undefined, 3);
+  await cluster.end("SIGTERM");
+  await startHastyManager(cluster);
+  await cluster.bringBack(...cluster.nodes);
+}
+
+/** A cluster of the release is upgraded under load, rises to today's level, and then outlives a node. */
+async function checkUpgrade(released: string, releasedLevel: number): Promise<void> {
   const cluster = new WrittenCluster();
   onTestFinished(() => cluster.remove());
   await cluster.create(released);
   const level = async () => (await cluster.ask((client) => client.status())).featureLevel;
-  const upgradeManager = async () => {
-    await cluster.end("SIGTERM", ["manager"]);
-    // What is loaded here changes a class of the sources.
-    vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/hasty-level.ts", import.meta.url)}`);
-    await cluster.startManager(PIKA_FROM_SOURCES).finally(() => vi.unstubAllEnvs());
-    await cluster.whenReady(cluster.nodes.length);
-  };
-  const upgradeNode = (name: string) => async () => {
-    expect(await level()).toBe(1);
-    await cluster.end("SIGTERM", [name]);
-    await cluster.bringBack(name);
-  };
-  const rise = () => expect.poll(level, { timeout: 60_000 }).toBe(2);
+  const upgrades = restartsWith(cluster, PIKA).map((restart) => async () => {
+    expect(await level()).toBe(releasedLevel);
+    await restart();
+  });
+  const rise = () => expect.poll(level, { timeout: 60_000 }).toBe(MAX_FEATURE_LEVEL);
   // At level 1 a node's slots wait for its restart, and commands may fail meanwhile.
-  await cluster.underLoad([upgradeManager, ...cluster.nodes.map(upgradeNode), rise]);
+  if (releasedLevel === 1) await cluster.underLoad([...upgrades, rise]);
+  else await checkRollback(cluster, released, releasedLevel).then(() => cluster.underLoad([rise]));
   await cluster.whenReady(cluster.nodes.length);
+  // A node that dies before it has confirmed the first lease rules could restart without them, so it cannot be replaced.
+  const leases = async () => (await cluster.ask((client) => client.topology())).leases;
+  await expect.poll(leases, { timeout: 60_000 }).toSatisfy((rules) => rules && rules.formerGranters === undefined);
   await cluster.fill("upgraded");
   const [node, other] = await cluster.byLeads();
   await cluster.end("SIGKILL", [node]);
@@ -139,7 +194,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       await cluster.startManager(PIKA);
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "new manager");
-      await checkNewCommandsWait(cluster);
+      if (levelOf(release) === 1) await checkNewCommandsWait(cluster);
       const status = await run(copy.program, ["status", ...cluster.managerFlags, "-o", "json"]);
       expect(status).toMatchObject({ code: 0, stderr: "" });
       expect(JSON.parse(status.stdout)).toMatchObject({ status: { isReady: true } });
@@ -157,9 +212,9 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
     });
 
     test(
-      "a released cluster is upgraded process by process under load, and then fails over",
+      "a released cluster is upgraded process by process under load, can go back while its level is held, and fails over",
       { timeout: 240_000 },
-      () => checkUpgrade(copy.program),
+      () => checkUpgrade(copy.program, levelOf(release)),
     );
   });
 });

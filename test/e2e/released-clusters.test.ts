@@ -26,25 +26,25 @@ afterEach(async () => {
 });
 
 /** @param store where the manager finds the metadata; undefined: beside the nodes' directories */
-async function check({ cluster, contents }: OpenedRelease, store?: readonly string[]): Promise<void> {
+async function check({ cluster, contents, level }: OpenedRelease, store?: readonly string[]): Promise<void> {
   const start = async () => {
     await cluster.startManager(PIKA, store);
     for (const name of NODES) await cluster.startNode(name, PIKA);
     await cluster.whenReady(NODES.length);
   };
   await start();
-  const found = await readCluster(cluster);
-  expect(comparable(found.tables)).toEqual(comparable(contents.tables));
+  const found = await readCluster(cluster, level);
+  expect(comparable(found)).toEqual(comparable(contents));
   expect(found.facts).toMatchObject(contents.facts as object);
   const stranger = new Redis({ host: "127.0.0.1", port: cluster.portOf("node-0") });
   await expect(stranger.call("AUTH", "orders", "wrong")).rejects.toThrow("WRONGPASS");
   stranger.disconnect();
   const redis = await connectTable(cluster, "orders");
   await change(redis, contents.tables.orders ?? []).finally(() => redis.disconnect());
-  const changed = await readCluster(cluster);
+  const changed = await readCluster(cluster, level);
   await cluster.end("SIGTERM");
   await start();
-  expect(await readCluster(cluster)).toEqual(changed);
+  expect(await readCluster(cluster, level)).toEqual(changed);
 }
 
 test.each(releasesWith("cluster-stopped.tar.br"))(

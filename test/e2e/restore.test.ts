@@ -97,5 +97,5 @@ test("a node whose volume was put back takes from the others what it lacks; what
   const notes = async () => (await cluster.whenReady()).notes;
   await expect
     .poll(notes, { timeout: 30_000 })
-    .toEqual([expect.stringMatching(/^node-1 came back with less than it had.*: alone: 4 slots$/)]);
+    .toEqual([expect.stringMatching(/^node-1 came back with missing data.*: alone: 4 slots$/)]);
 }, 300_000);

@@ -145,7 +145,7 @@ test("where the follower never connected, unwritten slots outlive their leader's
   await startMember("b");
   await expect.poll(async () => (await table()).slots, { timeout: 60_000 }).toMatchObject({ withLeader: 7, lost: 1 });
   expect((await table()).notes.join()).toContain("pika accept-loss default");
-  expect(await acceptLoss()).toContain("1 of 8 slots of default start again empty");
+  expect(await acceptLoss()).toContain("1 of 8 slots of default were recreated empty");
   expect(await connect(port).set("b", "again", "GET")).toBeNull();
 }, 300_000);
 
@@ -156,7 +156,7 @@ test("a retired id that returns sets its data aside, joins as a new node, and wh
   const old = idOf(directoryOf("b"));
   const back = await startMember("c", "b");
   await saysReady(back.process);
-  expect(back.process.output).toContain("were set aside");
+  expect(back.process.output).toContain("were quarantined");
   const renewed = idOf(directoryOf("b"));
   expect(renewed).not.toBe(old);
   expect((await client.node("c")).id).toBe(renewed);
@@ -178,7 +178,7 @@ test("a retired id that returns sets its data aside, joins as a new node, and wh
   const [kept, served] = [await readAside(aside), await readAll(connections[0] as Redis)];
   expect(kept.length).toBeGreaterThan(0);
   expect([...kept, ...served].sort()).toEqual([...KEYS].sort());
-  expect(await acceptLoss()).toContain("4 of 8 slots of default start again empty");
+  expect(await acceptLoss()).toContain("4 of 8 slots of default were recreated empty");
   expect((await connect(back.port).keys("*")).sort()).toEqual([...served].sort());
 }, 300_000);
 

@@ -90,12 +90,14 @@ describe("tables", () => {
     for (const redis of [before, named, client(0)]) expect(await redis.get("k")).toBe("v");
   }, 60_000);
 
-  test("SELECT 0 stays in the table of the login, and a password without a name is told what it lacks", async () => {
+  test("SELECT 0 stays in the table of the login, and a password without a name gets the error of Redis", async () => {
     const orders = client(1, { username: "orders", password: "second" });
     expect(await orders.call("SELECT", "0")).toBe("OK");
     expect(await orders.set("mine", "v")).toBe("OK");
     expect(await client(0).get("mine")).toBeNull();
-    expect(await failure(client(0).call("AUTH", "second"))).toContain("redis://<table>:<password>@host");
+    expect(await failure(client(0).call("AUTH", "second"))).toBe(
+      "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
+    );
   });
 
   test("a redirecting table sends clients to the leader", async () => {

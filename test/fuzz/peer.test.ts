@@ -266,7 +266,7 @@ test("announced and never sent: little is kept, and who falls silent is let go",
   for (const attacker of proven) expect(await attacker.ended()).toBe("the peer is silent");
   for (const [i, attacker] of unproven.entries()) {
     const isAnnounced = i % 17 === FRAME_HEADER_BYTES;
-    expect(await attacker.ended()).toMatch(isAnnounced ? /above the limit of 512/ : /handshake took too long/);
+    expect(await attacker.ended()).toMatch(isAnnounced ? /above the limit of 512/ : /handshake timed out/);
   }
   await expectUnharmed();
 });

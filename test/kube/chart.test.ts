@@ -13,6 +13,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
 import { CHART, hasHelm, helm, readObjects, valueFlags } from "../chart/helm.ts";
 import { installManifest } from "../chart/install-manifest.ts";
+import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ControlPlane } from "./control-plane.ts";
 import { KubeApi, type KubeObject } from "./kube-api.ts";
@@ -41,6 +42,7 @@ const PATHS: Readonly<Record<string, string>> = {
   Deployment: `${DEPLOYMENTS}/namespaces/pika-system/deployments`,
   ValidatingAdmissionPolicy: "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies",
   ValidatingAdmissionPolicyBinding: "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings",
+  PodDisruptionBudget: "/apis/policy/v1/namespaces/pika-system/poddisruptionbudgets",
   NetworkPolicy: "/apis/networking.k8s.io/v1/namespaces/pika-system/networkpolicies",
   ClusterRole: "/apis/rbac.authorization.k8s.io/v1/clusterroles",
   ClusterRoleBinding: "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
@@ -130,6 +132,19 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     await waitFor(async () => (await api.list(CRDS)).length === 0, { what: "the definitions to be gone" });
   }
 
+  /** Waits until the API server enforces the policy against downgrades, or no longer does. It lags by a moment. */
+  async function untilGuarded(isGuarded: boolean): Promise<void> {
+    const older = { metadata: { labels: { [VERSION]: "0.0.1" } } };
+    const downgrade = () => api.patch(`${PATHS.Deployment}/pika-operator?dryRun=All`, older).then(() => "", String);
+    await waitFor(async () => /downgrades\.pika\.io/.test(await downgrade()) === isGuarded, { what: "the policy" });
+  }
+
+  /** The manual's step before a deliberate downgrade. */
+  async function allowDowngrade(): Promise<void> {
+    await api.delete(`${PATHS.ValidatingAdmissionPolicyBinding}/downgrades.pika.io`);
+    await untilGuarded(false);
+  }
+
   test("kubectl finds the definitions through the links in crds/, and a packaged chart has them", () => {
     const args = ["--kubeconfig", plane.kubeconfig, "apply", "--dry-run=server", "-o", "name", "-f"];
     const applied = spawnSync(programPath("kubectl"), [...args, join(CHART, "../../crds")], { encoding: "utf8" });
@@ -186,6 +201,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     install("pika-operator");
     upgrade(newer);
     expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
+    await allowDowngrade();
     for (const time of ["first", "second"]) {
       expect(upgrade(CHART), time).toContain("pikatables.pika.io was left at 99.0.0, which is newer");
       expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
@@ -204,6 +220,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     await waitFor(async () => /is not replaced by 98.9.9/.test(await downgrade()), { what: "the policy" });
     const rollback = () => run("rollback", "pika-operator", "1", "-n", NAMESPACE);
     expect(rollback).toThrow(/version 99.0.0 of this definition is not replaced by \d/);
+    await allowDowngrade();
     upgrade(CHART);
     expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
     const without = { metadata: { labels: { [VERSION]: null } } };
@@ -211,6 +228,42 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     upgrade(CHART);
     expect((await versions()).toSorted()).not.toEqual(["99.0.0", "99.0.0"]);
   });
+
+  for (const [commit, version] of [
+    ["a8365fb", "0.1.0"],
+    ["40b0731", "0.2.0"],
+  ] as const) {
+    const name = `a rollback to ${version} leaves the operator as it is, and a deliberate downgrade works`;
+    test.runIf(hasCommit(commit, name))(name, async ({ onTestFinished }) => {
+      const copy = new ProgramCopy(commit, ["charts"]);
+      onTestFinished(() => copy.remove());
+      const released = copy.path("charts/pika-operator");
+      const paths = ["Deployment", "Service", "ServiceAccount", "NetworkPolicy", "ClusterRole", "Role", "RoleBinding"];
+      const versionsOfRelease = async () => {
+        const lists = paths.map((kind) => api.list<KubeObject>(`${PATHS[kind]}?labelSelector=${VERSION}`));
+        return [...new Set((await Promise.all(lists)).flat().map(({ metadata }) => metadata.labels?.[VERSION]))];
+      };
+      await deleteDefinitions();
+      run("install", "pika-operator", released, "-n", NAMESPACE);
+      const notes = upgrade(CHART, {}, "--reset-then-reuse-values");
+      const [today] = await versions();
+      expect(notes).toContain(`-p '{"spec":{"version":"${today}"}}'`);
+      await untilGuarded(true);
+
+      const remedy = /kubectl delete validatingadmissionpolicybinding downgrades.pika.io/;
+      expect(() => run("rollback", "pika-operator", "1", "-n", NAMESPACE)).toThrow(remedy);
+      expect([await image("pika-operator"), await versionsOfRelease()]).toEqual([`pika:${today}`, [today]]);
+      // Helm has recorded a failed revision. The manual repairs that first.
+      run("rollback", "pika-operator", "2", "-n", NAMESPACE);
+
+      await allowDowngrade();
+      upgrade(released, {}, "--reset-then-reuse-values");
+      expect([await image("pika-operator"), await versionsOfRelease()]).toEqual([`pika:${version}`, [version]]);
+      expect(await versions()).toEqual([today, today]);
+      upgrade(CHART, {}, "--reset-then-reuse-values");
+      await untilGuarded(true);
+    });
+  }
 
   test("another release takes the definitions over when it is told to, an older one without changing them", async () => {
     await deleteDefinitions();
@@ -234,7 +287,10 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(first).toHaveLength(readObjects(manifest).length);
     // The namespace is there.
     expect(first.filter((line) => !line.endsWith(" created"))).toEqual(["namespace/pika-system configured"]);
-    expect(kubectlApply(manifest).filter((line) => !line.endsWith(" unchanged"))).toEqual([]);
+    // kubectl always sends the selector of a PodDisruptionBudget again. Its generation shows that nothing changed.
+    const again = kubectlApply(manifest).filter((line) => !/^poddisruptionbudget| unchanged$/.test(line));
+    expect(again).toEqual([]);
+    expect(await api.list(PATHS.PodDisruptionBudget ?? "")).toMatchObject([{ metadata: { generation: 1 } }]);
     expect(kubectlApply(manifest, "--server-side").filter((line) => !line.endsWith(" serverside-applied"))).toEqual([]);
     expect(() => install("pika-operator")).toThrow(/cannot be imported/);
     const uid = (await api.get<KubeObject>(`${PATHS.Deployment}/pika-operator`)).metadata.uid;
@@ -332,6 +388,16 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       timeoutMs: 30_000,
       what: "the API server to use the schemas",
     });
+  });
+
+  test("a Service Binding controller finds PikaTables by their label and may read them", async () => {
+    await deleteDefinitions();
+    install("pika-operator");
+    const marked = await api.list<KubeObject>(`${CRDS}?labelSelector=servicebinding.io/provisioned-service=true`);
+    expect(marked.map(({ metadata }) => metadata.name)).toEqual(["pikatables.pika.io"]);
+    const roles = await api.list<KubeObject>(`${PATHS.ClusterRole}?labelSelector=servicebinding.io/controller=true`);
+    const rule = { apiGroups: ["pika.io"], resources: ["pikatables"], verbs: ["get", "list", "watch"] };
+    expect(roles).toMatchObject([{ rules: [rule] }]);
   });
 
   test("who may view, edit or administer a namespace may do so with clusters and tables", async () => {

@@ -4,7 +4,7 @@
  */
 
 import { canRun, sayNotRun } from "../support/not-run.ts";
-import { CLIENTS, COREDNS, ETCD, KUBERNETES, missingCommands, missingPrograms, PAUSE } from "./tool-cache.ts";
+import { missingCommands, missingPrograms, TOOL_SETS } from "./tool-cache.ts";
 
 const SYSTEM_PROGRAMS = ["containerd", "runc", "ctr", "nft", "ip", "unshare", "nsenter", "setpriv", "openssl"];
 
@@ -21,7 +21,7 @@ export function hasCluster(what = "tests on a whole Kubernetes"): boolean {
 /** For tests that do what any user may: on the Kubernetes of KUBECONFIG, or on the test cluster. */
 export function hasKubernetes(): boolean {
   if (!process.env.KUBECONFIG) return hasCluster();
-  const lacks = missingCommands([...missingPrograms(CLIENTS.programs), "redis-cli", "ldd"]);
+  const lacks = [...missingPrograms(["kubectl", "helm"]), ...missingCommands(["redis-cli", "ldd"])];
   return canRun("tests on the Kubernetes of KUBECONFIG", lacks.length === 0 ? "" : `no ${lacks.join(", ")}`);
 }
 
@@ -29,9 +29,9 @@ export function listLacks(): string[] {
   if (process.platform !== "linux") return ["it is not Linux"];
   if (process.getuid?.() !== 0) return ["it needs root"];
   const system = missingCommands(SYSTEM_PROGRAMS);
-  const built = missingPrograms([KUBERNETES, ETCD, COREDNS, CLIENTS, PAUSE].flatMap(({ programs }) => programs));
+  const tools = missingPrograms(TOOL_SETS.flatMap(({ programs }) => programs));
   return [
     ...(system.length > 0 ? [`no ${system.join(", ")}: run make kube-tools`] : []),
-    ...(built.length > 0 ? [`not built: ${built.join(", ")}: run make kube-tools`] : []),
+    ...(tools.length > 0 ? [`no suitable ${tools.join(", ")}: run make kube-tools`] : []),
   ];
 }

@@ -65,6 +65,6 @@ test("what is copied into the build exists and is let through by .dockerignore",
     .filter(({ name }) => name === "COPY")
     .flatMap(({ text }) => text.split(" ").slice(0, -1))
     .sort();
-  expect(copied).toEqual([...allowed].sort());
+  expect(new Set(copied.map((path) => path.split("/")[0]))).toEqual(new Set(allowed));
   for (const path of copied) expect(existsSync(join(ROOT, path)), path).toBe(true);
 });

@@ -92,6 +92,13 @@ describe.each(files.filter((name) => !name.startsWith("gitops/")))("%s", (name) 
     expect(readManifest([{ name, text: readText(name) }]).problems).toEqual([]);
   });
 
+  test("leaves no table open, by a missing or a published password, unless it is for a trial", () => {
+    const { tables, secrets } = readManifest([{ name, text: readText(name) }]);
+    const hasOpenTable = tables.some(({ object }) => object.spec.passwordSecretRef === undefined);
+    const hasPassword = secrets.some(({ object }) => (object.data ?? object.stringData) !== undefined);
+    expect(hasOpenTable || hasPassword).toBe(["quickstart.yaml", "more.yaml"].includes(name));
+  });
+
   test("names options that nodes have", () => {
     for (const { object } of readManifest([{ name, text: readText(name) }]).clusters) {
       const values = object.spec.nodes.config;
@@ -121,7 +128,7 @@ test.runIf(canRun("the example for kustomize", noKubectl))(
       return [object.metadata.name, clusterRef.name, nameOfTable(object), passwordSecretRef?.name];
     });
     expect(told).toEqual([
-      ["blue-default", "blue-shop", "default", undefined],
+      ["blue-default", "blue-shop", "default", "blue-default-password"],
       ["blue-orders", "blue-shop", "orders", "blue-orders-password"],
     ]);
   },

@@ -27,8 +27,16 @@ import type { KubeApi, KubeObject } from "./kube-api.ts";
 import { WatchedList } from "./watched-list.ts";
 
 export interface Pod extends KubeObject {
-  readonly spec: { readonly volumes?: readonly { readonly persistentVolumeClaim?: { readonly claimName: string } }[] };
+  readonly spec: {
+    readonly volumes?: readonly { readonly persistentVolumeClaim?: { readonly claimName: string } }[];
+    readonly containers?: readonly { readonly env?: readonly Variable[]; readonly args?: readonly string[] }[];
+  };
   readonly status?: { readonly conditions?: readonly { readonly type: string; readonly status: string }[] };
+}
+
+interface Variable {
+  readonly name: string;
+  readonly valueFrom?: { readonly fieldRef?: { readonly fieldPath: string } };
 }
 
 interface Budget extends KubeObject {
@@ -87,6 +95,10 @@ export class FakeKubelet {
   #working: Promise<void> = Promise.resolve();
   /** What each node says of its load with each heartbeat. */
   load: (topology: Topology | undefined) => Partial<NodeLoad> = () => ({});
+  /** What the node of a pod reports about its storage engine. */
+  storageOf: (pod: Pod) => NodeLoad["storage"] = () => undefined;
+  /** What the downward API gives a pod as `spec.nodeName`. */
+  machineOf: (pod: string) => string | undefined = () => undefined;
   /** Its managers wait for nodes longer than real ones do: nobody is late on a busy machine. */
   isPatient = false;
   /** While this is true, no copy to a new replica ends. */
@@ -123,6 +135,18 @@ export class FakeKubelet {
 
   release(pod: string): void {
     this.#held.delete(pod);
+  }
+
+  /** Shows a held pod as running and not ready. The scheduler would otherwise keep calling it unschedulable. */
+  async markStarting(name: string): Promise<void> {
+    const target = { apiVersion: "v1", kind: "Node", name: "fake" };
+    await this.#api.post(this.#path("pods", `${name}/binding`), {
+      apiVersion: "v1",
+      kind: "Binding",
+      metadata: { name },
+      target,
+    });
+    await this.#mark(await this.#api.get<Pod>(this.#path("pods", name)), false);
   }
 
   /** What was on the volume of a pod's claim is gone, for its next start. */
@@ -268,8 +292,10 @@ export class FakeKubelet {
     const volume = await this.#api.get<KubeObject>(this.#path("persistentvolumeclaims", claim ?? ""));
     const identity = this.#identities.get(volume.metadata.uid);
     const zone = labels?.["pika.io/zone"] ?? "";
-    const load = () => this.load(this.#nodes.get(name)?.node.agent.current());
-    const given = { name, zone, secret: running, load, holdsCopies: () => this.holdsCopies, ...identity };
+    const load = () => ({ storage: this.storageOf(pod), ...this.load(this.#nodes.get(name)?.node.agent.current()) });
+    const variable = pod.spec.containers?.[0]?.env?.find((one) => one.name === "PIKA_MACHINE");
+    const machine = variable?.valueFrom?.fieldRef?.fieldPath === "spec.nodeName" ? this.machineOf(name) : undefined;
+    const given = { name, zone, machine, secret: running, load, holdsCopies: () => this.holdsCopies, ...identity };
     const node = await this.#play.node([running.manager.url], given);
     const volumeUid = volume.metadata.uid;
     this.#identities.set(volumeUid, { name, nodeId: node.nodeId, directory: node.directory });

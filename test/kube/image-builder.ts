@@ -8,8 +8,9 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { cacheFolder } from "../support/conda.ts";
 import { canRun } from "../support/not-run.ts";
-import { cacheFolder, missingCommands } from "./tool-cache.ts";
+import { missingCommands } from "./tool-cache.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 /** As the Dockerfile's default images. */

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the system's part of the test cluster: container runtime, CNI plugins, packet filter. Says what is missing.
 set -u
-tools="containerd runc ctr nft ip unshare nsenter setpriv openssl unzip"
+tools="containerd runc ctr nft ip unshare nsenter setpriv openssl"
 list_missing() {
   for tool in $tools; do command -v "$tool" >/dev/null 2>&1 || printf ' %s' "$tool"; done
   [ -x /usr/lib/cni/bridge ] || printf ' cni-plugins'
@@ -15,7 +15,7 @@ if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
   policy=/usr/sbin/policy-rc.d
   if [ -e "$policy" ]; then policy=; else printf '#!/bin/sh\nexit 101\n' > "$policy" && chmod +x "$policy"; fi
   apt-get update -q >/dev/null && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends \
-    containerd runc containernetworking-plugins nftables iproute2 util-linux openssl unzip >/dev/null
+    containerd runc containernetworking-plugins nftables iproute2 util-linux openssl >/dev/null
   [ -n "$policy" ] && rm -f "$policy"
 fi
 

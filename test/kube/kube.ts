@@ -5,13 +5,14 @@
 
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { cacheFolder } from "../support/conda.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Cluster, removeLeftClusters } from "./cluster.ts";
 import { listLacks } from "./cluster-needs.ts";
 import { IMAGES } from "./image-layout.ts";
 import { startTimeOf } from "./sealed-tree.ts";
-import { CLIENTS, cacheFolder, toolFolder } from "./tool-cache.ts";
+import { programPath } from "./tool-cache.ts";
 
 const START_TIMEOUT_MS = 180_000;
 const STOP_TIMEOUT_MS = 30_000;
@@ -52,7 +53,8 @@ async function up(): Promise<void> {
   }
   const running = findRunning();
   if (!running) throw new Error(`it did not start: ${readFileSync(log, "utf8").slice(-2000)}`);
-  say(`export KUBECONFIG=${running.kubeconfig}\nexport PATH=${toolFolder(CLIENTS)}:$PATH`);
+  const clients = ["kubectl", "helm"].map((program) => dirname(programPath(program)));
+  say(`export KUBECONFIG=${running.kubeconfig}\nexport PATH=${clients.join(":")}:$PATH`);
   // The chart's own images cannot be pulled there.
   const [repository, tag] = IMAGES.program.split(":");
   const values = `image.repository=${repository},image.tag=${tag},etcdImage=${IMAGES.etcd}`;

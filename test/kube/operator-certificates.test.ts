@@ -96,7 +96,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     expect(conditionOf(await place.custom("pikaclusters", "demo"), "Ready")?.status).toBe("True");
     const events = await place.list<KubeObject & { reason: string; note: string }>("events.k8s.io/v1", "events");
     expect(events.find(({ reason }) => reason === "CertificatesRenewed")?.note).toMatch(
-      /^new certificates of etcd, manager, node, operator, until 20.*: two thirds of its time were over$/,
+      /^issued certificates for etcd, manager, node, operator, valid until 20.*: two thirds of its lifetime had passed$/,
     );
   }, 200_000);
 
@@ -125,9 +125,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     await edit("demo-ca", { "ca.crt": "rubbish" });
     const cluster = await valid("False", "CertificatesInvalid");
     expect(conditionOf(cluster, "Ready")).toMatchObject({ status: "False", reason: "CertificatesInvalid" });
-    expect(conditionOf(cluster, "Reconciling")?.message).toMatch(
-      /Secret .*\/demo-ca: ca.crt: .*put back what was there/,
-    );
+    expect(conditionOf(cluster, "Reconciling")?.message).toMatch(/Secret .*\/demo-ca: ca.crt: .*restore the Secret/);
     expect(Buffer.from((await secret("demo-ca")).data?.["ca.crt"] ?? "", "base64").toString()).toBe("rubbish");
     await edit("demo-ca", { "ca.crt": certificate, "ca.key": key });
     await valid("True", "CertificatesValid");
@@ -138,7 +136,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     const ended = await valid("False", "CertificatesInvalid");
     expect(conditionOf(ended, "Ready")).toMatchObject({ status: "False", reason: "CertificatesInvalid" });
     expect(conditionOf(ended, "Reconciling")?.message).toMatch(
-      /the authority ended at 20\S+: delete the Secret to have a new one made/,
+      /the CA expired at 20\S+: delete the Secret to get a new CA/,
     );
     expect(await textOf("demo-ca", "ca.crt")).toBe(expired.ca);
     await remove("demo-ca");

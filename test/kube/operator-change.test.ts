@@ -200,13 +200,17 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
 
   test("nothing of kept volumes of more members of etcd than a cluster made again has; with as many it is the same", async () => {
     const { status } = await place.custom("pikaclusters", "demo");
+    // Claims stay Pending here, and one that never had a volume would be replaced.
+    await place.api.patch(place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0"), {
+      spec: { volumeName: "kept" },
+    });
     await remove();
     await untilGone();
     const spec = { nodes: { replicas: 3 }, etcd: { managed: { replicas: 1 } } };
     await place.apply([{ apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "demo" }, spec }]);
     const wanted = { type: "Ready", status: "Unknown", reason: "AdoptionMismatch" };
     const refused = await place.until("pikaclusters", "demo", wanted);
-    expect(conditionOf(refused, "Ready")?.message).toContain("is of an etcd of 3 members");
+    expect(conditionOf(refused, "Ready")?.message).toContain("belongs to an etcd of 3 members");
     expect(await place.list("apps/v1", "statefulsets")).toEqual([]);
     await remove();
     await place.apply(readSpreadQuickstart());

@@ -67,6 +67,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
     expect(await waitFor(() => read("app"), { timeoutMs: 60_000, what: "the first Secret" })).toEqual({
       ...{ type: "redis", provider: "pika", host, port: "6379", username: "orders", password: "p@ss/1" },
       ...{ ssl: "true", uri: `rediss://orders:p%40ss%2F1@${host}:6379`, "ca.crt": ca },
+      ...{ url: `rediss://orders:p%40ss%2F1@${host}:6379`, certificates: ca },
     });
     expect((await place.ready("pikatables", "orders")).status?.binding).toEqual({ name: "app" });
     await place.ready("pikaclusters", "demo");
@@ -80,10 +81,15 @@ describe.runIf(hasControlPlane())("for applications", () => {
     await has("app", "ca.crt", await certify());
     await place.apply([secret("password", { k: "next" })]);
     await has("app", "password", "next");
+    // A Secret that 0.2.0 wrote lacks these keys.
+    await place.api.patch(place.path("v1", "secrets", "app"), { data: { url: null, certificates: null } });
+    await has("app", "url", `rediss://orders:next@${host}:6379`);
+    expect((await read("app"))?.certificates).toMatch(/^-----BEGIN CERTIFICATE/);
     await untilRest(operator);
 
     await editTls({ mode: "Disabled" });
     await has("app", "ca.crt", undefined);
+    await has("app", "certificates", undefined);
     expect((await read("app"))?.uri).toBe(`redis://orders:next@${host}.cluster.local:6379`);
     await place.ready("pikaclusters", "demo");
     expect([modes(), await podIds()]).toEqual([["disabled"], pods]);
@@ -98,7 +104,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
       reason: "FieldConflict",
     });
     expect(conditionOf(refused, "Ready")?.message).toMatch(
-      /^spec\.connectionSecret: .*theirs was made by somebody else/,
+      /^spec\.connectionSecret: .*theirs was created by somebody else/,
     );
     expect([await read("app"), refused.status?.binding]).toEqual([undefined, undefined]);
     await place.edit("pikatables", "orders", { spec: { connectionSecret: "other" } });

@@ -166,7 +166,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
         [{ ...files, "ca.crt": "rubbish" }, "SecretInvalid", "in Secret etcd-tls ca.crt has no certificate in PEM"],
         [{ ...files, "tls.crt": tls.client.cert.slice(0, -60) }, "SecretInvalid", "tls.crt has no certificate in PEM"],
         [{ ...files, "tls.key": "rubbish" }, "SecretInvalid", "tls.key has no private key in PEM"],
-        [noKey, "SecretInvalid", "tls.key is missing: it goes together with tls.crt"],
+        [noKey, "SecretInvalid", "tls.key is missing: it is required together with tls.crt"],
       ];
       const said = async (reason: string): Promise<string> => (await hindered("shop", reason)).message;
       expect(await said("SecretNotFound")).toBe("spec.etcd.external.tlsSecretRef: there is no Secret etcd-tls");

@@ -52,7 +52,7 @@ describe.runIf(hasControlPlane())("the operator where a quota refuses pods", () 
     await place.edit("pikaclusters", "shop", { spec: { nodes: asking("3Gi") } });
     const told = await place.until("pikaclusters", "shop", { ...refused, status: "False" });
     expect(conditionOf(told, "Ready")?.message).toMatch(
-      /^shop-nodes-0 stays as it is, .*exceeded quota: team, requested: requests.ephemeral-storage=3Gi/,
+      /^shop-nodes-0 is not restarted, .*exceeded quota: team, requested: requests.ephemeral-storage=3Gi/,
     );
     expect(await uidOfNode()).toBe(before);
     // More than is free while the old pod is there, and not when it has gone.
@@ -69,7 +69,7 @@ describe.runIf(hasControlPlane())("the operator where a quota refuses pods", () 
     const told = await place.until("pikaclusters", "shop", { ...refused, status: "Unknown" });
     const isInWords = async () => {
       const now = conditionOf(await place.custom("pikaclusters", "shop"), "Ready")?.message ?? "";
-      return /cannot make its pods: .*exceeded quota: team/.test(now);
+      return /cannot create its pods: .*exceeded quota: team/.test(now);
     };
     await waitFor(isInWords, { timeoutMs: 60_000, what: "the words of the quota" });
     expect(conditionOf(told, "Stalled")).toBeUndefined();

@@ -132,7 +132,7 @@ describe.runIf(hasControlPlane() && hasHelm())("the operator without a right", {
     const account = await OperatorAccount.create(place, { without: ["pods"] });
     const operator = await start(place, account);
     await place.apply([CLUSTER]);
-    await saysForbidden(place, ["pikaclusters", "demo"], /list and watch of pods.*cannot (list|watch) resource "pods"/);
+    await saysForbidden(place, ["pikaclusters", "demo"], /list and watch pods.*cannot (list|watch) resource "pods"/);
     const found = conditionOf(await place.custom("pikaclusters", "demo"), "Reconciling");
     expect(found).toMatchObject({ status: "True", reason: "Forbidden" });
     expect(await kinds(place)).toEqual([]);
@@ -164,7 +164,7 @@ describe.runIf(hasControlPlane() && hasHelm())("the operator without a right", {
     await place.ready("pikatables", "orders");
     await account.grant({ without: ["pods", "persistentvolumeclaims", "secrets"] });
     account.cutWatches();
-    await saysForbidden(place, ["pikaclusters", "demo"], /list and watch of pods/);
+    await saysForbidden(place, ["pikaclusters", "demo"], /list and watch pods/);
     const pods = { resource: "pods", watched_namespace: place.namespace };
     expect(await sumOf(metrics, "pika_operator_cache_is_forbidden", pods)).toBe(1);
     await account.grant();
@@ -185,11 +185,11 @@ describe.runIf(hasControlPlane() && hasHelm())("the operator without a right", {
     await account.grant({ without: ["pikaclusters"] });
     const second = await start(place, account);
     await place.api.delete(place.path("pika.io/v1alpha1", "pikatables", "orders"));
-    await saysForbidden(place, ["pikatables", "orders"], /list and watch of pikaclusters/);
+    await saysForbidden(place, ["pikatables", "orders"], /list and watch pikaclusters/);
     const readyz = await fetch(`http://127.0.0.1:${second.operator.runtime.port}/readyz`);
     expect([readyz.status, await readyz.text()]).toEqual([
       503,
-      expect.stringContaining("pikaclusters: may not be read"),
+      expect.stringContaining("pikaclusters: permission denied"),
     ]);
     await account.grant();
     const tables = async () => (await place.list<KubeObject>("pika.io/v1alpha1", "pikatables")).length;

@@ -157,15 +157,15 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
 
   test("tells what is stored, rounded, and writes nothing at rest and while clients write little", async () => {
     let round = 0;
-    let keys = 100_000;
+    let [keys, tableBytes, diskBytes] = [100_000, 50_000_000, 1];
     const load = (topology: Topology | undefined): Partial<NodeLoad> => {
       round++;
       const ids = [...(topology?.tables.keys() ?? [])];
       return {
         opsPerSecond: 1000 * round,
         connectedClients: round,
-        diskBytes: 100_000_000 * round,
-        tables: ids.map((id) => [id, keys + (round % 1000), 50_000 * round]),
+        diskBytes,
+        tables: ids.map((id) => [id, keys + (round % 1000), tableBytes + round]),
       };
     };
     const usages = async () => {
@@ -194,8 +194,10 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(writes().slice(before)).toEqual([]);
     expect(await versions()).toEqual(known);
     expect(await usages()).toEqual(told);
-    keys = 300_000;
+    [keys, tableBytes, diskBytes] = [300_000, 400_000_000, 1e9];
     await waitFor(async () => (await usages()).keys === 900_000, { timeoutMs: 60_000, what: "the new number of keys" });
+    await waitFor(async () => (await usages()).storageSize === "3GB", { timeoutMs: 60_000, what: "the new disk use" });
+    expect(await usages()).toMatchObject({ bytes: 1_200_000_000, size: "1.2GB" });
   }, 120_000);
 
   test("tells of managers that do not answer once that lasts, and writes nothing for some seconds of it", async () => {

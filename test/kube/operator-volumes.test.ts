@@ -60,7 +60,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
       reason: "VolumeNotResized",
     });
     const { message = "" } = conditionOf(refused, "Ready") ?? {};
-    expect(message).toContain(`the volume data-demo-nodes-0 of StorageClass ${storageClassName} does not grow`);
+    expect(message).toContain(`the volume data-demo-nodes-0 of StorageClass ${storageClassName} cannot be expanded`);
     await waitFor(async () => (await claim()).metadata.ownerReferences?.[0]?.kind === "PikaCluster");
     expect((await claim()).spec.resources.requests.storage).toBe("1Gi");
     await ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion: true });

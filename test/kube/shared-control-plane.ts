@@ -40,7 +40,7 @@ export function hasControlPlane(): boolean {
   const built = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
   const missing = [...missingPrograms(built), ...missingCommands(["openssl", "setpriv"])];
   const reason = process.platform === "linux" ? missing.join(", ") : "Linux";
-  const advice = reason && `no ${reason}: set KUBECONFIG, or run make test-tools (needs Go)`;
+  const advice = reason && `no ${reason}: set KUBECONFIG, or run make test-tools (needs Go and micromamba)`;
   return canRun("tests on a real Kubernetes API server", advice);
 }
 

@@ -9,7 +9,7 @@ import { randomBytes } from "node:crypto";
 import { CHART } from "../chart/helm.ts";
 import { Cluster } from "./cluster.ts";
 import { IMAGES } from "./image-layout.ts";
-import { missingPrograms, programPath } from "./tool-cache.ts";
+import { programPath } from "./tool-cache.ts";
 
 /** Where the operator is, with `openInstalled`. */
 export const SYSTEM = "pika-system";
@@ -51,7 +51,8 @@ export class Stage {
     const stage = await Stage.openOwn();
     try {
       await stage.createNamespace(SYSTEM);
-      await stage.install(SYSTEM);
+      // One replica: tests find the machine of the active operator by its pod.
+      await stage.install(SYSTEM, ["replicas=1"]);
       return stage;
     } catch (error) {
       await stage.stop();
@@ -113,7 +114,7 @@ export class Stage {
   }
 
   /** The same for `openFor`, in the operator's namespace: beside other operators, where it is somebody's own Kubernetes. */
-  async installFor(values: readonly string[] = []): Promise<void> {
+  async installFor(values: readonly string[] = ["replicas=1"]): Promise<void> {
     const system = this.namespaceOf(SYSTEM);
     if (this.cluster) return await this.install(system, values);
     const watched = this.#toClear.filter((name) => name !== system);
@@ -149,7 +150,7 @@ export class Stage {
   }
 
   #run(name: "kubectl" | "helm", args: readonly string[], input?: string): Promise<string> {
-    const program = missingPrograms([name]).length === 0 ? programPath(name) : name;
+    const program = programPath(name);
     return new Promise((resolve, reject) => {
       const command = [`--kubeconfig=${this.kubeconfig}`, ...args];
       const child = execFile(program, command, { maxBuffer: 64 << 20 }, (error, stdout, stderr) => {

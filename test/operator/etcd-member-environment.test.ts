@@ -38,7 +38,7 @@ describe("variables of etcd, as its configuration file has them", () => {
       ignored: [
         "ETCD_DISCOVERY_SRV is ignored: the operator sets this itself",
         "ETCD_NAME is ignored: the operator sets this itself",
-        "ETCD_RAFT_READ_TIMEOUT is ignored: etcd takes it from no configuration file",
+        "ETCD_RAFT_READ_TIMEOUT is ignored: etcd's configuration file has no such setting",
         "ETCD_WAL_DIR is ignored: the operator sets this itself",
       ],
     });

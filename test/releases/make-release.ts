@@ -1,24 +1,54 @@
 /**
- * Makes `test/releases/COMMIT/`, what later versions are held to, by the program as that commit has it:
+ * Makes `test/releases/COMMIT/`, which later versions are tested against, by running the program of that commit:
  *   node test/releases/make-release.ts COMMIT [SET …]
- * Needs etcd (`make test-tools`). What is there already is written anew; the resources and the list of the surface are
- * copies of the commit's own files.
+ * It needs etcd (`make test-tools`) and overwrites what is there. Examples, CRDs and the surface are always copied from the
+ * commit. The set `none` makes no data.
  */
 
-import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { hasEtcd, startEtcd } from "../support/etcd.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
+import { conditionLines } from "../support/surface-conditions.ts";
+import { readFormatRows } from "./format-rows.ts";
 import { ProgramCopy } from "./program-copy.ts";
-import { connectTable, NODES, packSet, type ReleaseContents, readCluster, TABLES } from "./release-set.ts";
+import { connectTable, NODES, packSet, type ReleaseContents, readAlone, readCluster, tablesAt } from "./release-set.ts";
+import { levelOf } from "./releases.ts";
 import { writeFirst, writeSecond } from "./sample-data.ts";
+import { writeAcrossSlots, writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "./sample-level-two.ts";
 import { exportKeys } from "./stored-keys.ts";
-import { readTable } from "./table-contents.ts";
 import { VersionedCluster } from "./versioned-cluster.ts";
 
 type End = "SIGTERM" | "SIGKILL";
+
+/** A commit's program, and the highest feature level that it knows. */
+interface Release {
+  readonly program: string;
+  readonly level: number;
+}
+
+async function writeFirstPart(redis: Redis, level: number): Promise<void> {
+  await writeFirst(redis);
+  if (level >= 2) await writeFirstAtLevelTwo(redis);
+}
+
+async function writeSecondPart(redis: Redis, level: number, hasOneLeader: boolean): Promise<void> {
+  await writeSecond(redis);
+  if (level >= 2) await writeSecondAtLevelTwo(redis);
+  if (level >= 2 && hasOneLeader) await writeAcrossSlots(redis);
+}
 
 /** Runs `make` over a cluster's directory of its own, and keeps what that leaves there. */
 async function keep(file: string, make: (cluster: VersionedCluster) => Promise<ReleaseContents>) {
@@ -33,58 +63,63 @@ async function keep(file: string, make: (cluster: VersionedCluster) => Promise<R
 }
 
 /** A node on its own: a first life that ends in order, and a second one that ends by `end`. */
-async function fillAlone(cluster: VersionedCluster, program: string, end: End) {
+async function fillAlone(cluster: VersionedCluster, { program, level }: Release, end: End) {
   const withRedis = async <T>(use: (redis: Redis) => Promise<T>): Promise<T> => {
     await cluster.startAlone(program);
     const redis = new Redis({ host: "127.0.0.1", port: cluster.portOf("alone") });
     return await use(redis).finally(() => redis.disconnect());
   };
-  await withRedis(writeFirst);
+  await withRedis((redis) => writeFirstPart(redis, level));
   await cluster.end("SIGTERM");
   const contents = await withRedis(async (redis) => {
-    await writeSecond(redis);
-    return await readTable(redis);
+    await writeSecondPart(redis, level, true);
+    return await readAlone(redis, level);
   });
   await cluster.end(end);
-  return { tables: { default: contents } };
+  return contents;
 }
 
 /** The same with three nodes and several tables. @param store where the manager keeps its metadata; undefined: beside them */
-async function fillCluster(cluster: VersionedCluster, program: string, how: { end: End; store?: readonly string[] }) {
+async function fillCluster(
+  cluster: VersionedCluster,
+  { program, level }: Release,
+  how: { end: End; store?: readonly string[] },
+) {
+  const tables = tablesAt(level);
   const start = async () => {
     await cluster.startManager(program, how.store);
     for (const name of NODES) await cluster.startNode(name, program);
   };
-  const writeAll = async (write: (redis: Redis) => Promise<void>) => {
-    for (const table of Object.keys(TABLES)) {
+  const writeAll = async (write: (redis: Redis, isTogether: boolean) => Promise<void>) => {
+    for (const [table, { leaders }] of Object.entries(tables)) {
       const redis = await connectTable(cluster, table);
-      await write(redis).finally(() => redis.disconnect());
+      await write(redis, leaders === "Together").finally(() => redis.disconnect());
     }
   };
   await start();
   await cluster.ask((client) => client.putCluster(putClusterRequest(NODES.length)));
-  for (const [name, spec] of Object.entries(TABLES)) {
+  for (const [name, spec] of Object.entries(tables)) {
     await cluster.ask((client) => client.putTable(name, putTableRequest(spec)));
   }
   await cluster.whenReady(NODES.length);
-  await writeAll(writeFirst);
+  await writeAll((redis) => writeFirstPart(redis, level));
   await cluster.end("SIGTERM");
   await start();
   await cluster.whenReady(NODES.length);
-  await writeAll(writeSecond);
+  await writeAll((redis, isTogether) => writeSecondPart(redis, level, isTogether));
   // Followers have everything then, whoever leads later.
   await cluster.whenReady(NODES.length);
-  const contents = await readCluster(cluster);
+  const contents = await readCluster(cluster, level);
   await cluster.end(how.end);
   return contents;
 }
 
 /** A cluster whose metadata are in etcd, and leave it as `etcd.json`. */
-async function fillWithEtcd(cluster: VersionedCluster, program: string) {
+async function fillWithEtcd(cluster: VersionedCluster, release: Release) {
   if (!hasEtcd()) throw new Error("its metadata in etcd cannot be made");
   const etcd = await startEtcd();
   try {
-    const contents = await fillCluster(cluster, program, { end: "SIGKILL", store: ["--etcd", etcd.url] });
+    const contents = await fillCluster(cluster, release, { end: "SIGKILL", store: ["--etcd", etcd.url] });
     writeFileSync(join(cluster.directory, "etcd.json"), JSON.stringify(await exportKeys(etcd.url)));
     return contents;
   } finally {
@@ -93,17 +128,36 @@ async function fillWithEtcd(cluster: VersionedCluster, program: string) {
 }
 
 /** What is kept, and who makes it. */
-const SETS: Readonly<Record<string, (cluster: VersionedCluster, program: string) => Promise<ReleaseContents>>> = {
-  "alone-stopped": (cluster, program) => fillAlone(cluster, program, "SIGTERM"),
-  "alone-killed": (cluster, program) => fillAlone(cluster, program, "SIGKILL"),
-  "cluster-stopped": (cluster, program) => fillCluster(cluster, program, { end: "SIGTERM" }),
+const SETS: Readonly<Record<string, (cluster: VersionedCluster, release: Release) => Promise<ReleaseContents>>> = {
+  "alone-stopped": (cluster, release) => fillAlone(cluster, release, "SIGTERM"),
+  "alone-killed": (cluster, release) => fillAlone(cluster, release, "SIGKILL"),
+  "cluster-stopped": (cluster, release) => fillCluster(cluster, release, { end: "SIGTERM" }),
   "cluster-killed": fillWithEtcd,
 };
+
+/** Releases up to 0.2.0 did not list their conditions and reasons, so these are read from the commit's source. */
+function keepSurface(copy: ProgramCopy, file: string): void {
+  const own = copy.path("docs/reference/surface.txt");
+  const listed = readFileSync(existsSync(own) ? own : file, "utf8")
+    .trimEnd()
+    .split("\n");
+  const added = listed.some((line) => line.startsWith("condition ")) ? [] : conditionLines(copy.path(""));
+  writeFileSync(file, `${[...listed, ...added].sort().join("\n")}\n`);
+}
+
+/** All versions of formats that the commit knows. Its surface has only those that a new node and a new manager write. */
+function keepFormats(copy: ProgramCopy, target: string): void {
+  const page = copy.path("docs/formats/README.md");
+  const documented = existsSync(page) ? [...readFormatRows(readFileSync(page, "utf8")).keys()] : [];
+  const written = readFileSync(join(target, "surface.txt"), "utf8").match(/^format .+$/gm) ?? [];
+  const lines = new Set([...written, ...documented.map((version) => `format ${version}`)]);
+  writeFileSync(join(target, "formats.txt"), `${[...lines].sort().join("\n")}\n`);
+}
 
 async function main(commit: string, wanted: readonly string[]): Promise<void> {
   const target = join(import.meta.dirname, commit);
   mkdirSync(target, { recursive: true });
-  const copy = new ProgramCopy(commit, ["examples", "crds", "charts", "docs/reference"]);
+  const copy = new ProgramCopy(commit, ["examples", "crds", "charts", "docs"]);
   try {
     const { program } = copy;
     cpSync(copy.path("examples"), join(target, "examples"), { recursive: true });
@@ -111,12 +165,12 @@ async function main(commit: string, wanted: readonly string[]): Promise<void> {
     mkdirSync(join(target, "crds"), { recursive: true });
     for (const name of readdirSync(copy.path("crds")))
       copyFileSync(copy.path(`crds/${name}`), join(target, "crds", name));
-    const surface = copy.path("docs/reference/surface.txt");
-    if (existsSync(surface)) cpSync(surface, join(target, "surface.txt"));
-    for (const name of wanted.length === 0 ? Object.keys(SETS) : wanted) {
+    keepSurface(copy, join(target, "surface.txt"));
+    keepFormats(copy, target);
+    for (const name of wanted.length === 0 ? Object.keys(SETS) : wanted.filter((set) => set !== "none")) {
       const fill = SETS[name];
       if (fill === undefined) throw new Error(`there is no set ${name}, but ${Object.keys(SETS).join(", ")}`);
-      await keep(join(target, `${name}.tar.br`), (cluster) => fill(cluster, program));
+      await keep(join(target, `${name}.tar.br`), (cluster) => fill(cluster, { program, level: levelOf(commit) }));
     }
   } finally {
     copy.remove();

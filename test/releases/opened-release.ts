@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { type ReleaseContents, unpackSet } from "./release-set.ts";
-import { releasePath } from "./releases.ts";
+import { levelOf, releasePath } from "./releases.ts";
 import { type KeyContents, readKey } from "./table-contents.ts";
 import { VersionedCluster } from "./versioned-cluster.ts";
 
@@ -14,10 +14,13 @@ export class OpenedRelease {
   /** What the release itself said is in it. */
   readonly contents: ReleaseContents;
   readonly cluster: VersionedCluster;
+  /** The release's feature level. */
+  readonly level: number;
 
   /** @param set the name of the archive: `alone-killed` */
   constructor(release: string, set: string) {
     this.contents = unpackSet(releasePath(release, `${set}.tar.br`), this.directory);
+    this.level = levelOf(release);
     this.cluster = new VersionedCluster(this.directory);
   }
 
@@ -28,9 +31,12 @@ export class OpenedRelease {
 }
 
 /** What has to be the same: a later version may write another payload for DUMP, as long as it takes the old one. */
-export function comparable(tables: ReleaseContents["tables"]) {
-  const withoutDump = (keys: readonly KeyContents[]) => keys.map(({ dump: _, ...rest }) => rest);
-  return Object.fromEntries(Object.entries(tables).map(([name, keys]) => [name, withoutDump(keys)]));
+export function comparable({ tables, libraries }: ReleaseContents) {
+  return Object.entries(tables).map(([name, keys]) => ({
+    name,
+    keys: keys.map(({ dump: _, ...rest }) => rest),
+    libraries: libraries?.[name] ?? [],
+  }));
 }
 
 /** What is added to a value of each type. */
@@ -40,12 +46,14 @@ const ADDITIONS: Readonly<Record<string, readonly [command: string, ...string[]]
   hash: ["HSET", "more", "1"],
   set: ["SADD", "more"],
   zset: ["ZADD", "7", "more"],
+  stream: ["XADD", "*", "more", "1"],
 };
 
 /** Adds to each value, and restores each payload of DUMP. @throws Error where one gives another value. */
 export async function change(redis: Redis, keys: readonly KeyContents[]): Promise<void> {
-  for (const { key, type, value, dump } of keys) {
-    const [command, ...rest] = ADDITIONS[type] ?? ["TYPE"];
+  for (const { key, database = 0, type, value, dump } of keys) {
+    await redis.select(database);
+    const [command, ...rest] = key.endsWith("-hll") ? ["PFADD", "more"] : (ADDITIONS[type] ?? ["TYPE"]);
     await redis.call(command, [Buffer.from(key, "latin1"), ...rest]);
     await redis.call("RESTORE", ["restored", "0", Buffer.from(dump, "latin1"), "REPLACE"]);
     const restored = await readKey(redis, Buffer.from("restored"));
@@ -55,4 +63,5 @@ export async function change(redis: Redis, keys: readonly KeyContents[]): Promis
       throw new Error(`the payload of ${JSON.stringify(key.slice(0, 100))}, a ${type}, gives another value`);
     }
   }
+  await redis.select(0);
 }

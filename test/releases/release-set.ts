@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { Redis } from "ioredis";
 import type { TableSpec } from "../../node/meta/manager-api.ts";
-import { type KeyContents, readTable } from "./table-contents.ts";
+import { type KeyContents, readLibraries, readTable } from "./table-contents.ts";
 import type { VersionedCluster } from "./versioned-cluster.ts";
 
 const PASSWORD = "only for tests";
@@ -23,11 +23,20 @@ export const NODES = ["node-0", "node-1", "node-2"];
 const MAX_BYTES = 256 * 1024 * 1024;
 
 /** The tables of a cluster's data: without a password and with one, spread and in one slot, forwarding and redirecting. */
-export const TABLES: Readonly<Record<string, Partial<TableSpec>>> = {
+const TABLES: Readonly<Record<string, Partial<TableSpec>>> = {
   default: {},
   orders: { slots: 16, replicas: 2, passwordHashes: [PASSWORD_HASH] },
   single: { slots: 1, replicas: 3, clientRouting: "Redirect" },
 };
+
+/** The tables of a release with this feature level. */
+export function tablesAt(level: number): Readonly<Record<string, Partial<TableSpec>>> {
+  if (level === 1) return TABLES;
+  return {
+    ...TABLES,
+    together: { slots: 8, replicas: 3, leaders: "Together", minInSyncReplicas: 1, passwordHashes: [PASSWORD_HASH] },
+  };
+}
 
 /** What managers say of the cluster that has to stay as it is. */
 export interface ClusterFacts {
@@ -38,6 +47,8 @@ export interface ClusterFacts {
 
 export interface ReleaseContents {
   readonly tables: Readonly<Record<string, readonly KeyContents[]>>;
+  /** The function libraries of each table. Absent in the sets of 0.1.0. */
+  readonly libraries?: Readonly<Record<string, readonly string[]>>;
   /** Absent for a node on its own. */
   readonly facts?: ClusterFacts;
 }
@@ -57,15 +68,26 @@ export async function connectTable(cluster: VersionedCluster, table: string): Pr
   return open(port);
 }
 
-/** Everything that a running cluster holds. */
-export async function readCluster(cluster: VersionedCluster): Promise<ReleaseContents> {
+/** Everything that a running cluster holds. @param level the feature level of the release that made it. */
+export async function readCluster(cluster: VersionedCluster, level: number): Promise<ReleaseContents> {
   const tables: Record<string, readonly KeyContents[]> = {};
-  for (const name of Object.keys(TABLES)) {
+  const libraries: Record<string, readonly string[]> = {};
+  for (const name of Object.keys(tablesAt(level))) {
     const redis = await connectTable(cluster, name);
-    tables[name] = await readTable(redis);
-    redis.disconnect();
+    try {
+      tables[name] = await readTable(redis, level);
+      libraries[name] = await readLibraries(redis, level);
+    } finally {
+      redis.disconnect();
+    }
   }
-  return { tables, facts: await readFacts(cluster) };
+  return { tables, libraries, facts: await readFacts(cluster) };
+}
+
+/** Everything that a standalone node holds. */
+export async function readAlone(redis: Redis, level: number): Promise<ReleaseContents> {
+  const tables = { default: await readTable(redis, level) };
+  return { tables, libraries: { default: await readLibraries(redis, level) } };
 }
 
 async function readFacts(cluster: VersionedCluster): Promise<ClusterFacts> {

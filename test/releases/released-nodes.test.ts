@@ -6,8 +6,8 @@ import { Redis } from "ioredis";
 import { afterEach, expect, test } from "vitest";
 import { PIKA } from "../support/local-cluster.ts";
 import { change, comparable, OpenedRelease } from "./opened-release.ts";
+import { readAlone } from "./release-set.ts";
 import { releasesWith } from "./releases.ts";
-import { readTable } from "./table-contents.ts";
 import type { VersionedCluster } from "./versioned-cluster.ts";
 
 let opened: OpenedRelease | undefined;
@@ -23,16 +23,17 @@ const sets = releases.flatMap((release) => ["alone-stopped", "alone-killed"].map
 
 test.each(sets)("%s, %s: all is there, takes changes, and is there again", async (release, set) => {
   opened = new OpenedRelease(release, set);
-  const { cluster, contents } = opened;
+  const { cluster, contents, level } = opened;
+  const read = () => withRedis(cluster, (redis) => readAlone(redis, level));
   await cluster.startAlone(PIKA);
   const info = await withRedis(cluster, (redis) => redis.info("persistence"));
   if (set === "alone-killed") expect(info).toMatch(/^binlog_recovered_entries:[1-9]/m);
-  expect(comparable({ default: await withRedis(cluster, readTable) })).toEqual(comparable(contents.tables));
+  expect(comparable(await read())).toEqual(comparable(contents));
   await withRedis(cluster, (redis) => change(redis, contents.tables.default ?? []));
-  const changed = await withRedis(cluster, readTable);
+  const changed = await read();
   await cluster.end("SIGTERM");
   await cluster.startAlone(PIKA);
-  expect(await withRedis(cluster, readTable)).toEqual(changed);
+  expect(await read()).toEqual(changed);
 });
 
 /** Starts the node and kills it at the given change of its files; whether it served before that. */
@@ -60,6 +61,7 @@ test.each(releases)("%s: killed again and again while they are opened, data stay
     deaths++;
   }
   expect(deaths).toBeGreaterThan(0);
-  const found = { default: await withRedis(opened.cluster, readTable) };
-  expect(comparable(found)).toEqual(comparable(opened.contents.tables));
+  const { cluster, contents, level } = opened;
+  const found = await withRedis(cluster, (redis) => readAlone(redis, level));
+  expect(comparable(found)).toEqual(comparable(contents));
 });

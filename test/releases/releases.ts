@@ -1,10 +1,10 @@
 /** The released commits that today's program is held to: each has a directory here, made by make-release.ts. */
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** The oldest first. */
-export const RELEASES: readonly string[] = ["a8365fb"];
+export const RELEASES: readonly string[] = ["a8365fb", "40b0731"];
 
 /** Releases that have this file or directory. */
 export function releasesWith(name: string): readonly string[] {
@@ -15,4 +15,12 @@ export function releasesWith(name: string): readonly string[] {
 
 export function releasePath(release: string, name: string): string {
   return join(import.meta.dirname, release, name);
+}
+
+/** The highest feature level that the release knows. */
+export function levelOf(release: string): number {
+  const [, level] =
+    /^format feature-level (\d+)$/m.exec(readFileSync(releasePath(release, "surface.txt"), "utf8")) ?? [];
+  if (level === undefined) throw new Error(`the surface of ${release} has no feature level`);
+  return Number(level);
 }

@@ -7,10 +7,11 @@
 import type { Redis } from "ioredis";
 
 /** 2099-12-31, in seconds and in ms. */
-const [FAR, FAR_MS] = [4_102_358_400, 4_102_358_400_123];
-const LARGE = 700;
+export const FAR = 4_102_358_400;
+const FAR_MS = 4_102_358_400_123;
+export const LARGE = 700;
 
-type Command = readonly [string, ...(string | Buffer)[]];
+export type Command = readonly [string, ...(string | Buffer)[]];
 
 export async function writeFirst(redis: Redis): Promise<void> {
   await send(redis, [
@@ -64,7 +65,7 @@ function strings(): Command[] {
 }
 
 /** One key of each type with so many elements; the hash expires. */
-function collections(prefix: string, count: number): Command[] {
+export function collections(prefix: string, count: number): Command[] {
   const elements = Array.from({ length: count }, (_, i) => `element ${i}`);
   const scores = ["-inf", "-1.5", "0", "-0", "0.1", "3", "1e100"];
   return [
@@ -80,6 +81,6 @@ function lines(count: number): string {
   return Array.from({ length: count }, (_, i) => `line ${i}\n`).join("");
 }
 
-async function send(redis: Redis, commands: readonly Command[]): Promise<void> {
+export async function send(redis: Redis, commands: readonly Command[]): Promise<void> {
   for (const [name, ...args] of commands) await redis.call(name, args);
 }

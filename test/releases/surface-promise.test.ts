@@ -41,6 +41,8 @@ test.each([
   ["a command that takes less", "command set arity -3", "command set arity -4", ["command set arity -3"]],
   ["a command that takes one number only", "command a arity -2", "command a arity 2", ["command a arity -2"]],
   ["a newer format", "format binlog 1", "format binlog 2", []],
+  ["a protocol that still speaks a version", "format peer 6", "format peer 3\nformat peer 7", []],
+  ["a protocol that drops a version", "format peer 3", "format peer 4\nformat peer 7", ["format peer 3"]],
   ["an older format", "format binlog 2", "format binlog 1", ["format binlog 2"]],
   ["what needn't be given any more", "resource A\nresource A needs spec", "resource A", []],
   ["a new field that must be given", "resource A", "resource A\nresource A needs spec", ["resource A needs spec"]],

@@ -27,10 +27,13 @@ function isNeed(line: string): boolean {
 function isWider(line: string, now: ReadonlySet<string>): boolean {
   const [, what = "", number = ""] = /^(command .+ arity|format \S+) (-?\d+)$/.exec(line) ?? [];
   if (what === "") return false;
-  const found = [...now].find((other) => other.startsWith(`${what} `));
-  if (found === undefined) return false;
-  const [old, current] = [Number(number), Number(found.slice(what.length + 1))];
-  return what.startsWith("format") ? current >= old : current < 0 && -current <= Math.abs(old);
+  const old = Number(number);
+  const found = [...now]
+    .filter((other) => other.startsWith(`${what} `))
+    .map((other) => Number(other.slice(what.length)));
+  if (!what.startsWith("format")) return found.some((current) => current < 0 && -current <= Math.abs(old));
+  // Two lines are the oldest and the newest version that a protocol speaks.
+  return Math.max(...found) >= old && (found.length === 1 || Math.min(...found) <= old);
 }
 
 /** Whether the object that a needed field is in could be written before: without the field it was whole. */

@@ -8,13 +8,17 @@ import type { Redis } from "ioredis";
 /** A key and what it holds. */
 export interface KeyContents {
   readonly key: string;
+  /** Absent for database 0. */
+  readonly database?: number;
   readonly type: string;
   /** In ms since 1970; -1 for never. */
   readonly expiresMs: number;
-  /** The string, or what lists the whole value: LRANGE, HGETALL, SMEMBERS, ZRANGE WITHSCORES. */
+  /** The string, or what lists the whole value: LRANGE, HGETALL, SMEMBERS, ZRANGE WITHSCORES, XINFO STREAM FULL. */
   readonly value: string | readonly string[];
   /** The value by HSCAN, SSCAN or ZSCAN; empty for others. */
   readonly scanned: readonly string[];
+  /** What BITCOUNT, PFCOUNT or GEOSEARCH gives, for the keys that are named so. */
+  readonly decoded?: string;
   /** What DUMP gives. */
   readonly dump: string;
 }
@@ -28,26 +32,64 @@ const READERS: Readonly<Record<string, readonly [list: readonly string[], scan: 
   zset: [["ZRANGE", "0", "-1", "WITHSCORES"], "ZSCAN"],
 };
 const SCAN_COUNT = "100";
+const DATABASES = 16;
 
-/** Everything in the table of the connection. */
-export async function readTable(redis: Redis): Promise<readonly KeyContents[]> {
+/** What reads a value whose encoding TYPE does not show, by the end of the key's name. */
+const DECODERS: Readonly<Record<string, readonly [command: string, ...string[]]>> = {
+  "-bitmap": ["BITCOUNT"],
+  "-hll": ["PFCOUNT"],
+  "-geo": ["GEOSEARCH", "FROMLONLAT", "0", "0", "BYRADIUS", "21000", "km", "ASC", "COUNT", "20", "WITHCOORD"],
+};
+
+/** Everything in the table of the connection. @param level the feature level: level 1 has only database 0. */
+export async function readTable(redis: Redis, level: number): Promise<readonly KeyContents[]> {
   const contents: KeyContents[] = [];
-  for (const key of await scanAll(redis, "SCAN", [])) contents.push(await readKey(redis, key));
+  for (let database = 0; database < (level === 1 ? 1 : DATABASES); database++) {
+    await redis.select(database);
+    for (const key of await scanAll(redis, "SCAN", [])) {
+      contents.push({ ...(await readKey(redis, key)), ...(database === 0 ? {} : { database }) });
+    }
+  }
+  await redis.select(0);
   return contents;
+}
+
+/** Each function library of the table with its code, and the reply of the function that has the library's name. */
+export async function readLibraries(redis: Redis, level: number): Promise<readonly string[]> {
+  if (level === 1) return [];
+  const libraries: string[] = [];
+  for (const library of (await redis.call("FUNCTION", "LIST", "WITHCODE")) as readonly [string, string][]) {
+    libraries.push(JSON.stringify([library, await redis.call("FCALL_RO", library[1], "0")]));
+  }
+  return libraries.sort();
 }
 
 export async function readKey(redis: Redis, key: Buffer): Promise<KeyContents> {
   const type = String(await redis.call("TYPE", [key]));
   const [list, scan] = READERS[type] ?? [[], ""];
   const [command = "", ...rest] = list;
+  const name = key.toString("latin1");
+  const [, decoder] = Object.entries(DECODERS).find(([end]) => name.endsWith(end)) ?? [];
   return {
-    key: key.toString("latin1"),
+    key: name,
     type,
     expiresMs: Number(await redis.call("PEXPIRETIME", [key])),
-    value: textOf(await redis.callBuffer(command, [key, ...rest])),
+    ...(decoder ? { decoded: JSON.stringify(await redis.call(decoder[0], [key, ...decoder.slice(1)])) } : {}),
+    value: type === "stream" ? await readStream(redis, key) : textOf(await redis.callBuffer(command, [key, ...rest])),
     scanned: scan === "" ? [] : (await scanAll(redis, scan, [key])).map((part) => part.toString("latin1")),
     dump: String(textOf(await redis.callBuffer("DUMP", [key]))),
   };
+}
+
+/** Fields of XINFO that are computed when they are read: the size of the index, and a group's lag. */
+const COMPUTED = new Set(["radix-tree-keys", "radix-tree-nodes", "lag"]);
+
+/** The entries, the groups, the consumers and what is pending, as one text for each field of the reply. */
+async function readStream(redis: Redis, key: Buffer): Promise<string[]> {
+  const stored = (_: string, part: unknown) =>
+    Array.isArray(part) ? part.map((item, i) => (COMPUTED.has(part[i - 1]) ? "" : item)) : part;
+  const reply = await redis.call("XINFO", ["STREAM", key, "FULL", "COUNT", "0"]);
+  return (stored("", reply) as unknown[]).map((part) => JSON.stringify(part, stored));
 }
 
 async function scanAll(redis: Redis, command: string, key: readonly Buffer[]): Promise<readonly Buffer[]> {

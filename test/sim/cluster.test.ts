@@ -20,6 +20,24 @@ test(`an autoscaler's changes go unnoticed, from seed ${first} on`, { timeout: h
   expect(results.some(({ counts }) => counts.moves)).toBe(true);
 });
 
+test(`a follower that was cut off leads only if it lacks little, from seed ${first} on`, {
+  timeout: hangLimitMs(),
+}, async () => {
+  const results = await Array.fromAsync(runJob({ first, count: budget(12), story: "cutThenDeath" }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
+    expect.arrayContaining(["followers promoted after a cut", "slots that waited for their leader"]),
+  );
+});
+
+test(`a slot waits for the write that a power cut took, from seed ${first} on`, {
+  timeout: hangLimitMs(),
+}, async () => {
+  const results = await Array.fromAsync(runJob({ first, count: budget(12), story: "powerCutBesideDeath" }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.flatMap(({ counts }) => Object.keys(counts))).toContain("slots that waited after a power cut");
+});
+
 test(`nobody sees a part of a transaction, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
   const results = [
     ...(await Array.fromAsync(runJob({ first, count: budget(10), story: "transactions" }))),

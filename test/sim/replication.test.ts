@@ -219,7 +219,7 @@ it("has it wait with the other parts of a transaction, however long the copy of 
   cluster.write(0, 100);
   await cluster.pass(5);
   const step = { command: shapeNamed("mset").command, argv: Argv.of("mset", "a", 1, "b", 2) };
-  const reach = { slots: 2, isTogether: true, wantsTogether: true };
+  const reach = { slots: 2, isTogether: true };
   cluster.replica(0, 0).shard.executeAll([step], new ReplyWriter(), reach);
   cluster.machine(0).plane.executors.endTurn();
   await cluster.pass(200);

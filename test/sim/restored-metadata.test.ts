@@ -181,7 +181,7 @@ test("what a node has that comes back late is there beside the table that has it
   expect(findTable(run.state, "alpha")?.table).toEqual(renewed);
   expect(findTable(run.state, `alpha-lost-${old?.id}`)?.table).toMatchObject({ id: old?.id, hashSeed: old?.hashSeed });
   expect([...(late?.held.values() ?? [])].some(({ hashSeed }) => hashSeed === old?.hashSeed)).toBe(true);
-  const note = `has what alpha had before the metadata were put back`;
+  const note = `has the data that alpha had before the metadata was restored`;
   expect(run.notes.filter((text) => text.includes(note))).toHaveLength(1);
 });
 
@@ -199,13 +199,13 @@ test("a node that cannot tell keeps what it has, and holds nobody up for long", 
   await world.pass(20_000);
   expect(world.nodes.map(({ topology }) => topology)).toEqual(known);
   expect(run.state.assignments.has(findTable(run.state, "beta")?.table.id as never)).toBe(true);
-  expect(run.notes.filter((text) => text.includes("did not tell it"))).toHaveLength(1);
+  expect(run.notes.filter((text) => text.includes("has not reported it"))).toHaveLength(1);
   // One that is upgraded tells for all.
   for (const node of world.nodes.slice(0, 1)) node.canTell = true;
   await world.pass(2000);
   for (const { topology } of world.nodes) expect(topology?.epoch).toBe(run.state.epoch);
   expect(findTable(run.state, "alpha")).toBeDefined();
-  expect(run.notes.filter((text) => text.includes("did not tell it"))).toEqual([]);
+  expect(run.notes.filter((text) => text.includes("has not reported it"))).toEqual([]);
 });
 
 test("many tables that are wished anew at once are those that the nodes have, whatever ids they got meanwhile", async () => {

@@ -8,6 +8,7 @@
 import { parseArgs } from "node:util";
 import { present } from "../../node/base/assert.ts";
 import { dataCommands } from "../../node/commands/registry.ts";
+import { withoutLag } from "../differential/same-reply.ts";
 import { bitmapFamily } from "./random-commands/bitmaps.ts";
 import { type CommandFamily, RandomSource, type Tolerance } from "./random-commands/family.ts";
 import { geoFamily } from "./random-commands/geo.ts";
@@ -74,6 +75,7 @@ interface Replies {
 
 function isSame(name: string, { ours, theirs }: Replies, tolerance: Tolerance): boolean {
   if (ours === theirs) return true;
+  if (name === "xinfo|groups") return withoutLag(ours) === withoutLag(theirs);
   if (tolerance.kindOnly?.includes(name)) return ours[0] === theirs[0];
   if (tolerance.times?.includes(name) && ours[0] === ":" && theirs[0] === ":") {
     const [our, their] = [Number(ours.slice(1)), Number(theirs.slice(1))];

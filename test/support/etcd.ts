@@ -1,6 +1,6 @@
 /**
  * A real etcd for tests: one member in a temporary directory on ephemeral loopback ports, stopped by its own process.
- * It is the one that `make test-tools` built, else the one on the PATH. Where there is neither, tests that want one say
+ * It is the one that `make test-tools` built, else an etcd 3.6 on the PATH. Where there is neither, tests that want one say
  * so and do not run; under CI=true that is a failure.
  */
 
@@ -12,7 +12,7 @@ import https from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { OperatingError } from "../../node/base/errors.ts";
-import { missingPrograms, programPath } from "../kube/tool-cache.ts";
+import { programPath } from "../kube/tool-cache.ts";
 import type { TestCertificate } from "./certificates.ts";
 import { freePort } from "./free-port.ts";
 import { canRun } from "./not-run.ts";
@@ -30,13 +30,13 @@ export interface Etcd {
 
 /** The program to run. */
 export function etcdProgram(): string {
-  return missingPrograms(["etcd"]).length === 0 ? programPath("etcd") : "etcd";
+  return programPath("etcd");
 }
 
 /** Whether this machine has an etcd. Throws under CI=true where it has not. */
 export function hasEtcd(): boolean {
   const isThere = spawnSync(etcdProgram(), ["--version"], { stdio: "ignore" }).status === 0;
-  const advice = "no etcd: run make test-tools (needs Go), or have one on the PATH";
+  const advice = "no etcd 3.6: run make test-tools (needs Go), or have one on the PATH";
   return canRun("tests on a real etcd", isThere ? "" : advice);
 }
 

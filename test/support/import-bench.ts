@@ -41,10 +41,15 @@ async function openEnd(port: number): Promise<TestEnd> {
   return { port, url: `redis://127.0.0.1:${port}`, ask, send };
 }
 
-export async function startRedis(...options: readonly string[]): Promise<TestEnd> {
+export function startRedis(...options: readonly string[]): Promise<TestEnd> {
+  return startProgram("redis-server", ["--save", "", ...options]);
+}
+
+/** Starts a server that takes the options `--bind`, `--port` and `--dir` as redis-server does. */
+export async function startProgram(program: string, options: readonly string[]): Promise<TestEnd> {
   const port = await freePort();
-  const usual = ["--bind", "127.0.0.1", "--port", String(port), "--save", "", "--dir", makeFolder()];
-  const child = spawn("redis-server", [...usual, ...options], { stdio: "ignore" });
+  const usual = ["--bind", "127.0.0.1", "--port", String(port), "--dir", makeFolder()];
+  const child = spawn(program, [...usual, ...options], { stdio: "ignore" });
   const exited = once(child, "exit");
   onTestFinished(async () => {
     child.kill("SIGKILL");

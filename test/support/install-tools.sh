@@ -1,8 +1,8 @@
 #!/bin/sh
 # Installs the programs that tests run beside ours: redis-server, redis-cli and redis-benchmark to compare with,
-# faketime to set its clock, unzip to unpack helm. Where that cannot be done it says so, and under CI=true it fails.
+# faketime to set its clock. Where that cannot be done it says so, and under CI=true it fails.
 set -u
-tools="redis-server redis-cli redis-benchmark faketime unzip"
+tools="redis-server redis-cli redis-benchmark faketime"
 missing=
 for tool in $tools; do
   command -v "$tool" >/dev/null 2>&1 || missing="$missing $tool"
@@ -14,7 +14,7 @@ if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
   # No services: the packages' own servers must not start and hold ports.
   policy=/usr/sbin/policy-rc.d
   if [ -e "$policy" ]; then policy=; else printf '#!/bin/sh\nexit 101\n' > "$policy" && chmod +x "$policy"; fi
-  apt-get update -q >/dev/null && DEBIAN_FRONTEND=noninteractive apt-get install -qy redis-server redis-tools faketime unzip >/dev/null
+  apt-get update -q >/dev/null && DEBIAN_FRONTEND=noninteractive apt-get install -qy redis-server redis-tools faketime >/dev/null
   [ -n "$policy" ] && rm -f "$policy"
 fi
 
@@ -23,6 +23,6 @@ for tool in $tools; do
   command -v "$tool" >/dev/null 2>&1 || still="$still $tool"
 done
 [ -z "$still" ] && exit 0
-echo "not installed:$still. Tests that need them will not run (Debian: apt-get install redis-server redis-tools faketime unzip)." >&2
+echo "not installed:$still. Tests that need them will not run (Debian: apt-get install redis-server redis-tools faketime)." >&2
 [ "${CI:-}" = true ] && exit 1
 exit 0

@@ -30,6 +30,8 @@ export interface LinkedOptions {
   readonly slots: number;
   readonly cacheBytes: number;
   readonly clock?: Clock;
+  /** Called for each read of a store on the main thread. */
+  readonly onReadSync?: () => void;
 }
 
 export interface LinkedNode {
@@ -137,6 +139,7 @@ export class LinkedNodes implements TopologySource {
     const fatal = (error: unknown) => void this.complaints.push(error);
     const log = { debug() {}, info() {}, warn() {}, error: fatal, child: () => log };
     const { store, files } = new TestDisk();
+    store.faults.onReadSync = () => this.#options.onReadSync?.();
     const plane = new DataPlane(
       {
         ...{ identity, cacheBytes, fsync: "no", watermarkBytes: 0, segmentBytes: 4 * 1024 * 1024 },

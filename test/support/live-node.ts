@@ -34,6 +34,7 @@ export interface Complaint {
 export interface LiveNodeOptions {
   readonly slots?: number;
   readonly cacheBytes?: number;
+  readonly disk?: TestDisk;
   /** The feature level that log entries are made at; the highest where this is absent. */
   readonly level?: () => number;
   readonly server?: Partial<ClientServerOptions>;
@@ -151,8 +152,7 @@ function topologyOf(slots: number): StandaloneTopology {
   return new StandaloneTopology(LOG_IDENTITY.cluster, topologyNode(1, { id: LOG_IDENTITY.node }), slots);
 }
 
-function makePlane({ cacheBytes, level }: LiveNodeOptions, complaints: Complaint[]): DataPlane {
-  const disk = new TestDisk();
+function makePlane({ cacheBytes, level, disk = new TestDisk() }: LiveNodeOptions, complaints: Complaint[]): DataPlane {
   return new DataPlane(
     {
       paths: { root: "/data", binlog: "/data/binlog", lostWrites: "/data/lost-writes" },

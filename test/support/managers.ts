@@ -136,6 +136,7 @@ export class Playground {
     over: {
       readonly name?: string;
       readonly zone?: string;
+      readonly machine?: string | undefined;
       readonly secret?: string | SecretSource;
       readonly directory?: string;
       readonly nodeId?: NodeId;
@@ -167,6 +168,7 @@ export class Playground {
         announceHost: "127.0.0.1",
         announcePort: 9221,
         zone: over.zone ?? "",
+        machine: over.machine,
         programVersion: "0.1.0",
         tls: over.tls,
       },

@@ -74,8 +74,8 @@ class MapExecutor extends SlotShard {
     return outcome;
   }
 
-  override beginLong(command: DataCommand, argv: Argv): ReturnType<SlotExecutor["beginLong"]> {
-    const run = super.beginLong(command, argv);
+  override beginLong(...parts: Parameters<SlotExecutor["beginLong"]>): ReturnType<SlotExecutor["beginLong"]> {
+    const run = super.beginLong(...parts);
     const step = run.step.bind(run);
     run.step = (reply) => {
       const before = this.refusal;

@@ -61,6 +61,10 @@ export class MapSlotData implements SlotData {
     throw new Error("long reads need the engine: use TestDataPlane");
   }
 
+  beginLasting(): never {
+    throw new Error("lasting transactions need the engine: use TestDataPlane");
+  }
+
   openDraft(): never {
     throw new Error("long writes need the engine: use TestDataPlane");
   }

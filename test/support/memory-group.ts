@@ -9,14 +9,19 @@ import { canRun } from "./not-run.ts";
 const FIRST = "/sys/fs/cgroup/memory";
 const SECOND = "/sys/fs/cgroup";
 
+let groupCount = 0;
+
 export class MemoryGroup {
-  readonly path: string;
+  readonly #isFirst = existsSync(`${FIRST}/memory.limit_in_bytes`);
+  readonly path = `${this.#isFirst ? FIRST : SECOND}/pika-test-${process.pid}-${groupCount++}`;
 
   constructor(limitBytes: number) {
-    const isFirst = existsSync(`${FIRST}/memory.limit_in_bytes`);
-    this.path = `${isFirst ? FIRST : SECOND}/pika-test-${process.pid}`;
     mkdirSync(this.path);
-    writeFileSync(`${this.path}/${isFirst ? "memory.limit_in_bytes" : "memory.max"}`, String(limitBytes));
+    this.limit(limitBytes);
+  }
+
+  limit(limitBytes: number): void {
+    writeFileSync(`${this.path}/${this.#isFirst ? "memory.limit_in_bytes" : "memory.max"}`, String(limitBytes));
   }
 
   /** A shell command by which the shell, and what it becomes, enters the group. */

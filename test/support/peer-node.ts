@@ -9,6 +9,7 @@ import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
 import type { Topology } from "../../node/meta/topology.ts";
 import {
   DEFAULT_LINK_LIMITS,
+  type ExplainsSilence,
   type PeerLink,
   type PeerLinkEvents,
   type PeerLinkLimits,
@@ -47,6 +48,7 @@ export const IGNORED_BY_ACCEPTOR = {
   applyAsk: ignore,
   busMessage: ignore,
   goodbyeReply: ignore,
+  outputLimit: ignore,
   binlogSyncOpen: ignore,
   binlogSyncAck: ignore,
   binlogSyncClose: ignore,
@@ -72,6 +74,7 @@ export interface PeerNodeOptions {
   readonly clock?: Clock;
   readonly logger?: Logger;
   readonly isRetired?: (node: NodeId) => boolean;
+  readonly explainsSilence?: ExplainsSilence;
   /** Plain TCP by default. */
   readonly tls?: TlsSource | undefined;
 }
@@ -97,7 +100,7 @@ export class PeerNode implements PeerLinkEvents {
     const clock = options.clock ?? new SystemClock();
     const logger = options.logger ?? silentLogger;
     const secret = createPeerSecret(options.secret ?? "secret");
-    const { tls } = options;
+    const { tls, explainsSilence } = options;
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
     this.calls = options.calls ?? createCalls();
     this.#version = options.version;
@@ -109,6 +112,7 @@ export class PeerNode implements PeerLinkEvents {
         logger,
         secret,
         tls,
+        explainsSilence,
         isRetired: options.isRetired ?? (() => false),
         atTurnEnd: queueMicrotask,
         handlers: { ...IGNORED_BY_ACCEPTOR, ...answerer.handlers, ...bus.accepted.handlers, ...options.handlers },
@@ -122,6 +126,7 @@ export class PeerNode implements PeerLinkEvents {
         logger,
         secret,
         tls,
+        explainsSilence,
         random: () => 0.5,
         atTurnEnd: setImmediate,
         handlers: { ...IGNORED_BY_DIALER, ...asker.handlers, ...bus.dialled.handlers },

@@ -21,10 +21,12 @@ import { operatorOptions } from "../../operator/operator-options.ts";
 import { PORTS } from "../../operator/resources/child-names.ts";
 import { OperatorRuntime } from "../../operator/runtime/operator-runtime.ts";
 import manifest from "../../package.json" with { type: "json" };
+import { cliText } from "./reference/cli-page.ts";
+import { conditionsText } from "./reference/conditions-page.ts";
+import { GENERATED_NOTE as NOTE, table } from "./reference/markdown.ts";
+import { resourcesText } from "./reference/resources-page.ts";
 import { surfaceText } from "./surface.ts";
 import { VirtualClock } from "./virtual-clock.ts";
-
-const NOTE = "Written by `make docs`; a test compares it with the program.";
 
 /** Every generated document that is made from tables, by its path. */
 export function references(): ReadonlyMap<string, string> {
@@ -32,6 +34,9 @@ export function references(): ReadonlyMap<string, string> {
     ["docs/reference/commands.md", commandsText()],
     ["docs/reference/options.md", optionsText()],
     ["docs/reference/metrics.md", metricsText()],
+    ["docs/reference/resources.md", resourcesText()],
+    ["docs/reference/conditions.md", conditionsText()],
+    ["docs/reference/cli.md", cliText()],
     // The files in crds/ are links to these: a chart must hold its files itself to be copied or packaged.
     ...definitionTexts("charts/pika-operator/files/crds"),
   ]);
@@ -47,11 +52,6 @@ export async function surfaceReference(): Promise<readonly [path: string, text: 
 function definitionTexts(folder: string): [string, string][] {
   const documents = crdDocuments(manifest.version);
   return [...documents].map(([name, text]) => [`${folder}/${name}`, `# ${NOTE}\n${text}`]);
-}
-
-function table(heads: readonly string[], rows: readonly (readonly string[])[]): string {
-  const lines = [heads, heads.map(() => "---"), ...rows.map((row) => row.map((cell) => cell.replaceAll("|", "\\|")))];
-  return `${lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n")}\n`;
 }
 
 function commandsText(): string {
@@ -72,8 +72,13 @@ function commandsText(): string {
   });
   return `# Commands
 ${NOTE} Syntax, options and error texts are those of Redis 7.0.
-Arity counts the name: n exactly, or at least n where it is negative. Slots: *one*, all keys must be in one slot (use a
-hash tag); *split*, keys may be anywhere and the parts are joined; *all*, every slot of the table is asked; –, no data.
+Arity includes the command's name. A negative arity means at least that many arguments.
+
+The column *slots* applies to a [spread table](../concepts/leaders.md):
+- *one*: all keys must be in one slot, so use a hash tag.
+- *split*: keys can be in any slots, and the results are combined.
+- *all*: the command runs on every slot of the table.
+- –: the command has no keys.
 
 ${sections.join("\n")}`;
 }
@@ -86,8 +91,10 @@ function whereOf(command: Command<Session>): string {
 
 function optionsText(): string {
   return `# Options
-${NOTE} Precedence: flag, environment, default. Bytes may have a suffix: Ki, Mi, Gi, Ti, k, M, G, T.
-Live: also changed by CONFIG SET while the node runs.
+${NOTE} A flag overrides an environment variable, which overrides the default.
+Sizes in bytes can have a suffix: Ki, Mi, Gi, Ti, k, M, G or T. A *live* option can be changed without a restart.
+
+In a manifest, set a node option under \`spec.nodes.config\` by its name in camelCase: \`--cache-bytes\` is \`cacheBytes\`.
 
 ## pika node
 ${optionRows(nodeOptions)}
@@ -146,11 +153,11 @@ function metricsText(): string {
       metrics.map(({ name, kind, labels, help }) => [`\`${name}\``, kind, (labels ?? []).join(", "), help]),
     );
   return `# Metrics
-${NOTE} They are read at \`/metrics\` of these ports, over plain HTTP where nothing else is said:
+${NOTE} Scrape \`/metrics\` on these ports. They use plain HTTP unless the table says otherwise.
 
 ${table(["process", "on Kubernetes", "started by hand"], METRICS_PORTS)}
-On Kubernetes a manager's ${PORTS.manager} is for processes of its cluster and the operator only. What etcd shows is
-etcd's own. Beside the metrics below, nodes, managers and operators have those of Node.js (memory, CPU, event loop, garbage
+On Kubernetes, only the cluster's processes and the operator can reach a manager's port ${PORTS.manager}. etcd exports its own metrics.
+Nodes, managers and the operator also export the metrics of Node.js (memory, CPU, event loop, garbage
 collection), named \`pika_node_…\`, \`pika_manager_…\` and \`pika_operator_…\`.
 
 ## Node

@@ -93,8 +93,16 @@ class Process {
     const { leader, follower } = this;
     const onChange = () => this.roles.recheck();
     this.#asker = new PositionAsker({ epoch, defer });
-    this.#answerer = new PositionAnswerer({ host, follower, source, logger, onPromised: onChange });
+    this.#answerer = new PositionAnswerer({
+      isSuspect: () => false,
+      host,
+      follower,
+      source,
+      logger,
+      onPromised: onChange,
+    });
     const candidacies = new Candidacies({
+      isSuspect: () => false,
       clock,
       logger,
       asker: this.#asker,

@@ -10,6 +10,7 @@ import { isDeepStrictEqual } from "node:util";
 import { Argv } from "../../node/base/argv.ts";
 import { assert, present } from "../../node/base/assert.ts";
 import { BLOCK, type DataCommand } from "../../node/commands/command.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { type Protocol, ReplyWriter } from "../../node/resp/reply.ts";
 import { MapTransaction } from "./map-transaction.ts";
 import { type Decoded, decodeReplies } from "./reply-decoder.ts";
@@ -35,6 +36,8 @@ export class CommandRunner {
   /** The seed of the next call; each call takes the next one. */
   seed = 1;
   protocol: Protocol = 2;
+  /** The feature level of the calls to come. */
+  level = MAX_FEATURE_LEVEL;
   /** The state, for looking into it. */
   readonly tx = new MapTransaction();
   readonly #missing: MapTransaction | undefined;
@@ -107,7 +110,7 @@ export class CommandRunner {
     const before = Buffer.from(argv.buf);
     const outcome = tx.runToEnd(() => {
       reply.rewind(0);
-      const result = command.execute({ argv, reply, tx });
+      const result = command.execute({ argv, reply, tx, stamp: { level: this.level } });
       if (!command.flags.includes("random")) assert(tx.random.drawCount === 0, `${command.name} draws: flag random`);
       if (!command.flags.includes("write")) assert(!tx.hasChanges(), `${command.name} changes data: flag write`);
       if (result === BLOCK) {

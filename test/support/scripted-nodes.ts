@@ -47,6 +47,7 @@ class ScriptedNode {
   /** Its learners stay in the middle of their copies, and may report that these fail. */
   copying: Omit<CopyReport, "replica"> | undefined;
   roomBytes: number | undefined;
+  machine: string | undefined;
   kept: ClusterState | undefined;
   readonly cutFrom = new Set<ScriptedNode>();
   readonly heardMs = new Map<NodeId | undefined, number>();
@@ -66,10 +67,24 @@ export class ScriptedNodes {
   readonly #store = new MemoryMetadataStore(new MemoryMetadata(this.clock));
   readonly #nodes: ScriptedNode[] = [];
   #session: LeaderSession | undefined;
+  #machines: readonly string[] = [];
 
   /** With one table `t` of 16 slots, all in sync. */
-  static async start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
+  static start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
+    return ScriptedNodes.#start(new ScriptedNodes(), { count, table, cluster });
+  }
+
+  /** The same at feature level 3, with one node on each of the machines. */
+  static onMachines(machines: readonly string[], table: Partial<TableSpec> = {}) {
     const play = new ScriptedNodes();
+    play.#machines = machines;
+    return ScriptedNodes.#start(play, { count: machines.length, table, cluster: {} });
+  }
+
+  static async #start(
+    play: ScriptedNodes,
+    { count, table, cluster }: { count: number; table: Partial<TableSpec>; cluster: Partial<ClusterSpec> },
+  ) {
     await play.elect();
     await play.session.putCluster({
       owner: "o",
@@ -80,6 +95,10 @@ export class ScriptedNodes {
     for (let number = 0; number < count; number++) await play.join();
     await play.pass(4000);
     return play;
+  }
+
+  get #level(): number {
+    return this.#machines.length > 0 ? 3 : 2;
   }
 
   get session(): LeaderSession {
@@ -134,7 +153,7 @@ export class ScriptedNodes {
         randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
         isLeading: () => true,
         managerUrls: () => [self.selfUrl],
-        managerLevels: () => [2],
+        managerLevels: () => [this.#level],
         takePulse: async ({ id }) => this.#nodes.find(({ nodeId }) => nodeId === id)?.pulse ?? "gone",
         onFailed: (reason) => {
           throw new Error(reason);
@@ -164,14 +183,20 @@ export class ScriptedNodes {
   /** A new node. Under a name that is known it stands for a node that lost its disk. */
   async join(name = `demo-nodes-${this.#nodes.length}`): Promise<void> {
     const number = this.#nodes.length;
-    this.#nodes.push(new ScriptedNode(number));
-    await this.session.register(registerRequest(number, { name, maxFeatureLevel: 2 }));
+    const machine = this.#machines[number];
+    this.#nodes.push(Object.assign(new ScriptedNode(number), { machine }));
+    await this.session.register(registerRequest(number, { name, machine, maxFeatureLevel: this.#level }));
   }
 
   async restart(number: number): Promise<void> {
     const node = Object.assign(this.node(number), { startId: "6".repeat(32), isStarting: true });
     await this.session.register(
-      registerRequest(number, { maxFeatureLevel: 2, startId: node.startId, replicas: this.#positions(node) }),
+      registerRequest(number, {
+        maxFeatureLevel: this.#level,
+        machine: node.machine,
+        startId: node.startId,
+        replicas: this.#positions(node),
+      }),
     );
   }
 
@@ -218,6 +243,7 @@ export class ScriptedNodes {
     const own = this.slots.flatMap(({ replicas }) => replicas.filter((replica) => replica.node === nodeId));
     this.session.heartbeat({
       ...{ nodeId, startId, knownEpoch: state.epoch, keptEpoch: kept?.epoch, isReady: !node.isStarting, isFull: true },
+      machine: node.machine,
       positions: this.#positions(node),
       load: {
         opsPerSecond: 0,

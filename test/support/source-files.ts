@@ -17,7 +17,7 @@ export interface SourceFile {
 }
 
 export interface SourceImport {
-  /** As written: `node:fs`, `classic-level`, `../base/clock.ts`. */
+  /** As written: `node:fs`, `classic-level`, or a relative path. */
   readonly specifier: string;
   /** The project file it means, or undefined for packages. */
   readonly target: string | undefined;

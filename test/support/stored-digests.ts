@@ -10,10 +10,9 @@ import { NodeFileSystem } from "../../node/binlog/file-system.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane } from "../../node/data-plane.ts";
 import { DataDirectory } from "../../node/engine/data-directory.ts";
-import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
-import { LevelStore } from "../../node/engine/leveldb-store.ts";
 import { readTopologyFile } from "../../node/member/topology-file.ts";
 import type { ClusterId, TableId } from "../../node/meta/ids.ts";
+import { createDiskStore } from "./disk-stores.ts";
 
 /** `table/slot` → index applied and digest. */
 async function digestsOf(path: string): Promise<Map<string, string>> {
@@ -38,11 +37,7 @@ async function digestsOf(path: string): Promise<Map<string, string>> {
     },
     {
       clock: new SystemClock(),
-      store: new LevelStore({
-        location: directory.databasePath,
-        writeBufferBytes: LEVEL_WRITE_BUFFER_BYTES,
-        blockCacheBytes: LEVEL_BLOCK_CACHE_BYTES,
-      }),
+      store: createDiskStore(directory.identity.engine, directory.databasePath),
       files: new NodeFileSystem(),
       seeds: new Prng(1),
       resolve: (argv) => registry.resolve(argv),

@@ -24,6 +24,7 @@ import { makeOpenApi } from "../../operator/manager/api/openapi.ts";
 import { encodeRecord } from "../../operator/manager/store/records.ts";
 import { managerOptions } from "../../operator/manager-options.ts";
 import { operatorOptions } from "../../operator/operator-options.ts";
+import { conditionLines } from "./surface-conditions.ts";
 import { runningNodeLines } from "./surface-node.ts";
 import { schemaLines } from "./surface-schemas.ts";
 
@@ -50,6 +51,7 @@ export async function surfaceText(metrics: Readonly<Record<string, readonly Desc
     ...(await processMetricLines()),
     ...routeLines(),
     ...customResourceDefinitions().flatMap((definition) => resourceLines(definition as unknown as Definition)),
+    ...conditionLines(join(import.meta.dirname, "../..")),
     ...chartLines(),
     ...formatLines(),
     ...(await runningNodeLines()),

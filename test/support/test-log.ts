@@ -14,7 +14,7 @@ export const LOG_DIRECTORY = "/data/binlog";
 export const LOG_IDENTITY = { cluster: "c".repeat(32) as ClusterId, node: "a1".repeat(16) as NodeId };
 export const TABLE = 1 as TableId;
 /** For an EXEC whose keys all count as those of the slot that runs it. */
-export const ONE_SLOT = { slots: 1, isTogether: false, wantsTogether: false };
+export const ONE_SLOT = { slots: 1, isTogether: false };
 export const REPLICA = 7 as ReplicaId;
 
 const EMPTY_SLOT: StoredSlot = { replica: REPLICA, term: 0, index: 0, crc: 0 };

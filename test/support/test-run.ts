@@ -52,10 +52,10 @@ export class TestRun {
   /** What each step appended. */
   readonly parts: string[] = [];
   outcome: StepOutcome = "more";
-  readonly #executor: SlotExecutor;
+  readonly #executor: Pick<SlotExecutor, "beginLong" | "refusal">;
   readonly #reply = new ReplyWriter();
 
-  constructor(executor: SlotExecutor, parts: Parts | Argv, protocol: Protocol = 2) {
+  constructor(executor: Pick<SlotExecutor, "beginLong" | "refusal">, parts: Parts | Argv, protocol: Protocol = 2) {
     const { command, argv } = callOf(parts);
     this.run = executor.beginLong(command, argv);
     this.#executor = executor;

@@ -112,7 +112,7 @@ export class TestShards {
     const copies = {
       open: refuse,
       install: refuse,
-      digest: refuse,
+      openStored: refuse,
       refuse: () => undefined,
       hasPartial: () => false,
       dropPartial() {},

@@ -47,6 +47,11 @@ export class VirtualClock implements Clock {
     this.#wallOffsetMs += byMs;
   }
 
+  /** Advances without firing a timer, as a blocked event loop does. */
+  stall(byMs: number): void {
+    this.#monotonicMs += byMs;
+  }
+
   get pendingCount(): number {
     return this.#pending.length;
   }

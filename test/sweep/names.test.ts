@@ -84,7 +84,7 @@ describe.runIf(hasControlPlane())("names", () => {
     await place.operator();
     await place.apply([cluster()]);
     for (const [index, [apiVersion, kind, plural, name]] of FOREIGN.entries()) {
-      const words = `${kind} ${place.namespace}/${name} was made by somebody else`;
+      const words = `${kind} ${place.namespace}/${name} was created by somebody else`;
       const isNamed = async (): Promise<boolean> => {
         const said = conditionOf(await place.custom("pikaclusters", "demo"), "Reconciling");
         return said?.reason === "FieldConflict" && said.message.includes(words);

@@ -7,11 +7,11 @@ where nothing was. Never pods/exec, never a Secret of another namespace where na
 - apiGroups: [pika.io]
   resources: [pikaclusters/status, pikatables/status]
   verbs: [patch]
-# The finalizer of tables whose data go with them.
+# For the finalizer of tables with deletionPolicy Delete.
 - apiGroups: [pika.io]
   resources: [pikatables]
   verbs: [patch]
-# Children name their PikaCluster as an owner that waits for them, where Kubernetes checks who may say so.
+# Needed to set blockOwnerDeletion on child objects, if the API server enforces owner reference permissions.
 - apiGroups: [pika.io]
   resources: [pikaclusters/finalizers]
   verbs: [update]
@@ -27,7 +27,7 @@ where nothing was. Never pods/exec, never a Secret of another namespace where na
   resources: [secrets]
   verbs: [get, {{ if eq .secrets "watch" }}list, watch, {{ end }}create, patch, delete]
 {{- else if .secretNames }}
-# To create is bound to a name too where it is done by apply.
+# resourceNames also restricts create, if the object is created by server-side apply.
 - apiGroups: [""]
   resources: [secrets]
   resourceNames: {{ .secretNames | toJson }}
@@ -43,15 +43,15 @@ where nothing was. Never pods/exec, never a Secret of another namespace where na
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, patch, delete]
-# To create is used for dry runs alone: whether a quota or a policy would refuse a pod before the one that it follows goes.
-# Who may create StatefulSets can have any pod made anyway.
+# Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
+# to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, create]
+  verbs: [get, list, watch, create, patch]
 - apiGroups: [""]
   resources: [pods/eviction]
   verbs: [create]
-# Written as the core API has them; events.k8s.io takes none with the times that older tools order them by.
+# Events use the core API, because events.k8s.io rejects the timestamps that older tools sort by.
 - apiGroups: ["", events.k8s.io]
   resources: [events]
   verbs: [create, patch]

@@ -27,4 +27,17 @@ rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters/scale]
     verbs: [update, patch]
+---
+# Lets a Service Binding controller (servicebinding.io) read status.binding of PikaTables.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "pika-operator.clusterName" . }}:service-binding
+  labels:
+    {{- $labels | nindent 4 }}
+    servicebinding.io/controller: "true"
+rules:
+  - apiGroups: [pika.io]
+    resources: [pikatables]
+    verbs: [get, list, watch]
 {{- end }}

@@ -7,7 +7,7 @@ metadata:
   labels: {{- include "pika-operator.labels" . | nindent 4 }}
 spec:
   failurePolicy: Ignore
-  # With its defaults: it is applied as one, and what lacked them would differ from what is there each time.
+  # The defaults are spelled out, or every `kubectl apply` would report a change.
   matchConstraints:
     resourceRules:
       - apiGroups: [apiextensions.k8s.io]
@@ -22,26 +22,10 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector: {}
     objectSelector: {}
-  variables:
-    - name: was
-      expression: "has(oldObject.metadata.labels) ? oldObject.metadata.labels[?'app.kubernetes.io/version'].orValue('') : ''"
-    - name: becomes
-      expression: "has(object.metadata.labels) ? object.metadata.labels[?'app.kubernetes.io/version'].orValue('') : ''"
-    # Whoever takes the label off may do what they like.
-    - name: areVersions
-      expression: "[variables.was, variables.becomes].all(v, v.matches('^[0-9]{1,9}[.][0-9]{1,9}[.][0-9]{1,9}(-|$)'))"
-    - name: old
-      expression: "variables.areVersions ? variables.was.split('-')[0].split('.').map(n, int(n)) : [0, 0, 0]"
-    - name: new
-      expression: "variables.areVersions ? variables.becomes.split('-')[0].split('.').map(n, int(n)) : [0, 0, 0]"
-  validations:
-    - expression: >-
-        variables.new[0] > variables.old[0] || (variables.new[0] == variables.old[0] &&
-        (variables.new[1] > variables.old[1] || (variables.new[1] == variables.old[1] &&
-        variables.new[2] >= variables.old[2])))
+  {{- include "pika-operator.refuseOlder" . | nindent 2 }}
       messageExpression: >-
         'version ' + variables.was + ' of this definition is not replaced by ' + variables.becomes +
-        ', which could drop fields that are in use; to go back use helm upgrade with the older chart, which leaves it'
+        ', which could drop fields that are in use; see docs/operations/upgrade.md, Downgrade the operator'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -30,9 +30,7 @@ spec:
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      tolerations: {{- include "pika-operator.tolerations" . | nindent 8 }}
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
       {{- else if gt (int .Values.replicas) 1 }}
@@ -44,8 +42,10 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {{- include "pika-operator.selector" . | nindent 20 }}
+                # Ignore the pods that a rollout is replacing, or both new pods could end up on one machine.
+                matchLabelKeys: [pod-template-hash]
       {{- end }}
-      # Longer than it takes to end what is under way and to let the Lease go.
+      # Long enough to finish running reconciles and release the Lease.
       terminationGracePeriodSeconds: 30
       securityContext: {{- include "pika-operator.podSecurity" . | nindent 8 }}
       containers:
@@ -60,14 +60,22 @@ spec:
             - --watch-namespace={{ . }}
             {{- end }}
             - --lease-name={{ include "pika-operator.fullname" . }}
-            - --http-host=0.0.0.0
+            # Empty: all IPv4 and IPv6 addresses.
+            - --http-host=
             - --http-port=9240
             - --cluster-domain={{ .Values.clusterDomain }}
             - --log-level={{ .Values.logLevel }}
-          {{- if ((.Values.resources).limits).memory }}
-          # Of the memory limit, so that garbage is collected before it counts; the rest is for code and buffers.
-          env:
-            - {name: NODE_OPTIONS, value: --max-old-space-size-percentage=60}
+            {{- if .Values.omitUserIds }}
+            - --omit-user-ids=true
+            {{- end }}
+            {{- if kindIs "bool" .Values.rbac.readNodes }}
+            - --read-nodes={{ .Values.rbac.readNodes }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ . | quote }}
+            {{- end }}
+          {{- with include "pika-operator.env" . }}
+          env: {{- . | nindent 12 }}
           {{- end }}
           ports:
             - {name: http, containerPort: 9240, protocol: TCP}

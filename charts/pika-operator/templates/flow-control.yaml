@@ -16,7 +16,7 @@ spec:
       type: Queue
       queuing: {queues: 16, handSize: 4, queueLengthLimit: 50}
 ---
-# What it asks waits behind nobody else's requests, nor they behind its own.
+# The operator's requests get their own queues.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -31,7 +31,7 @@ spec:
       resourceRules:
         - {apiGroups: ["*"], resources: ["*"], verbs: ["*"], namespaces: ["*"], clusterScope: true}
 ---
-# Its Lease waits behind nothing, not even that: who cannot renew it in time stops to act.
+# Lease requests bypass those queues, because an operator that cannot renew its Lease in time stops working.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:

@@ -27,6 +27,13 @@ spec:
     - ports:
         - {protocol: UDP, port: 53}
         - {protocol: TCP, port: 53}
+    # OpenShift's DNS pods listen on 5353, and a policy sees the port of the pod, not that of the Service.
+    - ports:
+        - {protocol: UDP, port: 5353}
+        - {protocol: TCP, port: 5353}
+      to:
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: openshift-dns}
     # The API server has no pods that a policy could select.
     - ports:
         {{- range .apiServerPorts }}

@@ -3,7 +3,7 @@
 {{- /* Managers show their metrics beside the API, which only their own cluster reaches. */ -}}
 {{- range $component, $port := dict "node" "http" "manager" "metrics" "etcd" "http" }}
 ---
-# Of all clusters that are watched.
+# Scrapes this component in all watched clusters.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

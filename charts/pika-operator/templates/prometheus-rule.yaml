@@ -18,61 +18,61 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: No Pika operator acts.
+            summary: No Pika operator is active.
             description: >-
-              Clusters go on serving; nothing is created, changed or healed meanwhile. It renews the certificates between their
-              processes, too: the first ends 30 days later at the earliest.
+              Clusters keep serving, but their status is stale and changes are not applied. Only the operator renews internal TLS
+              certificates, and the first can expire after 30 days.
         - alert: PikaOperatorReconcilesFail
           expr: sum by (controller) (increase(controller_runtime_reconcile_errors_total{ {{- $ours -}} }[15m])) > 3
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: Reconciles of {{ "{{ $labels.controller }}" }} fail again and again.
-            description: The operator's log names the cluster and why.
+            summary: Reconciles of {{ "{{ $labels.controller }}" }} keep failing.
+            description: The operator's log names the cluster and the error.
         - alert: PikaOperatorForbidden
           expr: >-
             sum by (verb, resource) (increase(pika_operator_api_requests_total{ {{- $ours -}} ,code="403"}[15m])) > 0
             {{- if ne $.Values.rbac.secrets "watch" }}
             unless sum by (verb, resource) (pika_operator_api_requests_total{ {{- $ours -}} ,verb=~"list|watch",resource="secrets"})
             {{- end }}
-          # Longer than a namespace takes to end, in which nothing new may be created.
+          # Longer than the deletion of a namespace, during which creates in it are forbidden.
           for: 30m
           labels: {severity: warning}
           annotations:
-            summary: The operator may not {{ "{{ $labels.verb }} {{ $labels.resource }}" }}.
+            summary: The operator lacks permission to {{ "{{ $labels.verb }} {{ $labels.resource }}" }}.
             description: Compare its roles with the chart's.
         - alert: PikaOperatorCacheStale
           expr: sum by (resource) (increase(pika_operator_cache_failures_total{ {{- $ours -}} ,code!="403"}[15m])) > 15
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: Lists and watches of {{ "{{ $labels.resource }}" }} fail again and again.
+            summary: Lists and watches of {{ "{{ $labels.resource }}" }} keep failing.
         - alert: PikaCertificatesEnd
-          # They are renewed when 30 days are left. An operator that leads no more keeps what it saw last.
+          # Certificates are renewed when 30 days are left. An operator that became a standby keeps its last value.
           expr: max by (cluster_namespace, cluster) (pika_operator_certificate_expiry_timestamp_seconds{ {{- $ours -}} }) - time() < 14 * 86400
           for: 1h
           labels: {severity: warning}
           annotations:
-            summary: Inner certificates of {{ "{{ $labels.cluster_namespace }}/{{ $labels.cluster }}" }} end in less than two weeks.
-            description: The condition CertificatesValid of the PikaCluster says what keeps them from being renewed.
-    # Of nodes and managers, where Prometheus scrapes them. A manager that does not lead counts nothing: its counts are 0.
+            summary: Internal TLS certificates of {{ "{{ $labels.cluster_namespace }}/{{ $labels.cluster }}" }} expire in less than two weeks.
+            description: The condition CertificatesValid of the PikaCluster says why they are not renewed.
+    # These need the metrics of nodes and managers. A standby manager reports 0 for all counts.
     - name: pika
       rules:
         - alert: PikaSlotsWithoutLeader
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_without_leader_count) > 0
-          # Longer than a planned restart of a node takes as a rule.
+          # Longer than a typical planned restart of a node.
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "{{ "{{ $value }}" }} slots of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} are not served: nobody leads them."
-            description: A node that leads them is away, or their table has no place yet. The conditions Ready and Available of the PikaCluster say which, and whether a person must decide.
+            summary: "{{ "{{ $value }}" }} slots of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} have no leader and are unavailable."
+            description: Their leader is down, or their table has not been placed yet. The conditions Ready and Available of the PikaCluster say which, and whether you must act.
         - alert: PikaFailoverBlocked
           expr: max by (namespace, pika_io_cluster) (pika_manager_failovers_blocked_count) > 0
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: A node of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} has failed, and no follower takes over by itself.
-            description: The condition Available of the PikaCluster says what a person must do.
+            summary: A node of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} has failed, and automatic failover is blocked.
+            description: The condition Available of the PikaCluster says what to do.
         - alert: PikaWritesRefused
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_refusing_writes_count) > 0
           for: 2m
@@ -80,35 +80,61 @@ spec:
           annotations:
             summary: Slots of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} have fewer followers in sync than minInSyncReplicas.
             description: Bring the missing node back, or lower minInSyncReplicas of the PikaTable.
+        - alert: PikaDiskSpaceLow
+          expr: pika_node_disk_space_low == 1 unless pika_node_disk_full == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Disk space is low on node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }}.
+            description: Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data before writes are refused.
+        - alert: PikaDiskFull
+          expr: pika_node_disk_full == 1
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: The disk of node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} is full.
+            description: The node refuses writes to the slots that it leads. Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data.
+        - alert: PikaDiskWriteFailed
+          expr: pika_node_disk_write_failing == 1
+          labels: {severity: critical}
+          annotations:
+            summary: The disk of node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} fails writes.
+            description: The node's log has the error code. Check the volume and the kernel log of the machine.
+        - alert: PikaDataDamaged
+          expr: pika_node_data_damaged == 1
+          labels: {severity: critical}
+          annotations:
+            summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} has damaged data.
+            description: Commands that need the damaged part fail until the node is replaced. The node's log names the file.
         - alert: PikaNodeWithoutLease
           expr: pika_node_lease_held == 0 and pika_node_replicas_leading > 0
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} may not serve the slots that it leads.
-            description: It reaches neither a manager nor half of the other nodes.
+            summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} has no lease and cannot serve the slots that it leads.
+            description: The node can reach neither a manager nor half of the other nodes.
         - alert: PikaFailoversRepeat
           expr: sum by (namespace, pika_io_cluster) (increase(pika_manager_failovers_total[1h])) > 3
           labels: {severity: warning}
           annotations:
-            summary: Nodes of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} fail again and again.
+            summary: Nodes of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} keep failing.
             description: The condition FailedOver of the PikaCluster names them.
         - alert: PikaMovesBlocked
           expr: max by (namespace, pika_io_cluster) (pika_manager_move_obstacles_count) > 0
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: Replicas of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} cannot move to where they should be.
-            description: The condition Balanced of the PikaCluster says what is in the way, and what to do.
+            summary: Replicas of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} cannot be moved.
+            description: The condition Balanced of the PikaCluster names the blocker and the remedy.
         - alert: PikaSlotsLost
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_lost_count) > 0
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: "{{ "{{ $value }}" }} slots of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} are lost: all nodes that had their data are retired."
-            description: Nobody leads them until pika accept-loss lets them start again empty. The condition DataAtRisk of the PikaCluster has more.
+            summary: "{{ "{{ $value }}" }} slots of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} are lost, because all nodes that had their data are retired."
+            description: They stay unavailable until pika accept-loss recreates them empty. The condition DataAtRisk of the PikaCluster has details.
         - alert: PikaNoManagerLeads
-          # Also of a cluster whose pods are known, while none of its managers can be read.
+          # Also fires if Prometheus knows a cluster's pods but can scrape none of its managers.
           expr: >-
             max by (namespace, pika_io_cluster) (pika_manager_is_leading) == 0
             or group by (namespace, pika_io_cluster) (up{pika_io_cluster!=""})
@@ -116,10 +142,10 @@ spec:
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: No manager of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} leads, or none can be read.
+            summary: No manager of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} is the leader, or none can be scraped.
             description: >-
-              Nodes serve on with the leaders that they have; nothing is placed or healed, and the alerts about slots and missing
-              nodes are silent meanwhile. The managers' /readyz says why; look at etcd first.
+              Nodes keep serving, but there is no failover or placement, and the alerts for slots and missing nodes cannot fire.
+              The managers' /readyz gives the reason. Check etcd first.
         - alert: PikaNodesMissing
           expr: >-
             max by (namespace, pika_io_cluster) (pika_manager_nodes_alive_count)
@@ -127,42 +153,42 @@ spec:
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "{{ "{{ $value }}" }} nodes of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} are alive, fewer than it should have."
+            summary: "{{ "{{ $value }}" }} nodes of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} are alive, fewer than desired."
         - alert: PikaSlotsUnderReplicated
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_under_replicated_count) > 0
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: "{{ "{{ $value }}" }} slots of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} have fewer replicas in sync than they should."
+            summary: "{{ "{{ $value }}" }} slots of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} have fewer replicas in sync than desired."
         - alert: PikaNodeNotReady
-          # Of nodes that can be read; PikaNodesMissing has the others.
+          # Covers nodes that can be scraped. PikaNodesMissing covers the others.
           expr: pika_node_ready == 0
           for: 10m
           labels: {severity: warning}
           annotations:
             summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} does not serve clients.
         - alert: PikaWritesLost
-          # A node may set writes aside before it is read for the first time: then there is no increase.
+          # A node can record lost writes before its first scrape, and then the counter shows no increase.
           expr: >-
             increase(pika_node_lost_entries_total[15m]) > 0
             or (pika_node_lost_entries_total > 0 unless pika_node_lost_entries_total offset 15m)
           labels: {severity: critical}
           annotations:
-            summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} set writes aside that a new leader never had.
-            description: Its directory lost-writes has them; `pika lost-writes` shows them.
+            summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} had writes that were lost in a failover.
+            description: The writes are saved in the node's directory lost-writes. `pika lost-writes` shows them.
         - alert: PikaProcessCertificateEnds
-          # What a process itself has: also where no operator acts, or it does not understand the cluster's spec.
+          # Reported by the processes themselves, so it also fires if no operator is active or the spec is invalid.
           expr: min by (namespace, pika_io_cluster) (pika_inner_tls_certificate_expiry_seconds) < 14 * 86400
           for: 1h
           labels: {severity: critical}
           annotations:
-            summary: Processes of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} refuse each other in less than two weeks.
-            description: Their certificates end, and no operator renews them. The condition Ready of the PikaCluster says why, where one acts.
+            summary: The internal TLS certificates in use in {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} expire in less than two weeks.
+            description: The cluster's processes will then refuse each other. If an operator is active, the condition Ready of the PikaCluster says why it does not renew them.
         - alert: PikaWritesSlowed
           expr: pika_node_write_delay_seconds > 0.01
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} slows writes down because its disk falls behind.
+            summary: Node {{ "{{ $labels.namespace }}/{{ $labels.pod }}" }} is throttling writes because its disk cannot keep up.
 {{- end }}
 {{- end }}

@@ -26,8 +26,8 @@ subjects: {{- include "pika-operator.subjects" $ | nindent 2 }}
 {{- end }}
 {{- if .Values.rbac.namespaceDeletion }}
 ---
-# A namespace that is deleted loses its Role and RoleBinding with all else, in any order: the operator must still be able to
-# take its finalizer off PikaTables, or the namespace would never end.
+# A deleted namespace may lose its Role first. The operator must still be able to remove its finalizer from PikaTables,
+# or the deletion would hang.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -70,7 +70,7 @@ roleRef:
 subjects: {{- include "pika-operator.subjects" . | nindent 2 }}
 {{- end }}
 ---
-# Which of several operators acts.
+# For leader election among the operator's replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -82,7 +82,7 @@ rules:
     resources: [leases]
     resourceNames: [{{ $name | quote }}]
     verbs: [get, update]
-  # To create cannot be bound to a name.
+  # resourceNames cannot restrict create.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]

@@ -1,4 +1,4 @@
-# Metrics and readiness; nobody needs it to use a cluster.
+# For metrics and `helm test`. Clients of a cluster do not use this Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,4 +10,4 @@ metadata:
 spec:
   selector: {{- include "pika-operator.selector" . | nindent 4 }}
   ports:
-    - {name: http, port: 9240, targetPort: http, protocol: TCP}
+    - {name: http, port: 9240, targetPort: http, protocol: TCP, appProtocol: http}

@@ -1,8 +1,6 @@
-# The operator and the clusters of a repository, by Argo CD. Put your repository in; health.yaml beside this tells Argo CD
-# when a cluster is healthy.
-# Back to an older chart: Argo CD cannot leave newer definitions as they are, as Helm does, and the policy definitions.pika.io
-# refuses older ones. Set targetRevision and crds.install: false (below) in one change. The definitions stay, by their
-# annotation Prune=false; the application is OutOfSync for them until it is true again with a chart that is at least as new.
+# Argo CD applications for the operator and for a repository of clusters. Replace the repository URLs and the image.
+# health.yaml in this folder teaches Argo CD when a cluster is healthy.
+# Going back to an older chart needs extra steps: docs/operations/upgrade.md, "Downgrade the operator".
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -43,16 +41,16 @@ spec:
   destination:
     server: https://kubernetes.default.svc
     namespace: production
-  # Only with an autoscaler, which owns the field then: changes in git are ignored.
+  # Enable this if an autoscaler owns the field. Changes to it in Git are then ignored.
   # ignoreDifferences:
   #   - group: pika.io
   #     kind: PikaCluster
   #     jsonPointers: [/spec/nodes/replicas]
   syncPolicy:
-    # Never prune by itself: a PikaCluster that is removed from the repository should be a decision.
+    # No automatic pruning: removing a file by mistake must not delete a PikaCluster.
     automated: {prune: false, selfHeal: true}
     syncOptions: [CreateNamespace=true, ServerSideApply=true, RespectIgnoreDifferences=true, SkipDryRunOnMissingResource=true]
-    # Until the operator's Application has installed the definitions.
+    # Retry until the operator's Application has installed the CRDs.
     retry:
       limit: 10
       backoff: {duration: 10s, factor: 2, maxDuration: 3m}

@@ -1,4 +1,4 @@
-# How Argo CD reads the state of PikaClusters and PikaTables: merge it into its ConfigMap.
+# Health checks for PikaClusters and PikaTables. Merge them into Argo CD's ConfigMap:
 #   kubectl patch configmap argocd-cm -n argocd --patch-file examples/gitops/argo-cd/health.yaml
 apiVersion: v1
 kind: ConfigMap

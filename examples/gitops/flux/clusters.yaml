@@ -1,6 +1,5 @@
-# The clusters of a repository by Flux. Flux reads their conditions by itself: it waits until they are Ready, and reports
-# one that is Stalled. Until the operator has installed the definitions this is tried again.
-# Flux does not make the namespace that clusters are put into.
+# Applies a repository of clusters with Flux. Flux waits until they are Ready, and reports one that is Stalled.
+# It retries until the operator has installed the CRDs. Flux does not create the target namespace, so this file does.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -32,5 +31,5 @@ spec:
   retryInterval: 1m
   timeout: 10m
   wait: true
-  # Never prune by itself: a PikaCluster that is removed from the repository should be a decision.
+  # No automatic pruning: removing a file by mistake must not delete a PikaCluster.
   prune: false

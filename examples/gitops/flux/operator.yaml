@@ -1,4 +1,4 @@
-# The operator by Flux, from the chart in a repository. Put your repository and image in.
+# Installs the operator with Flux, from the chart in a Git repository. Replace the repository URL and the image.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata:
@@ -29,7 +29,7 @@ spec:
   install:
     createNamespace: true
     remediation: {retries: 3}
-  # No remediation of upgrades: Helm's rollback would put older definitions back.
+  # Upgrades have no remediation, because the chart's admission policies refuse a rollback to an older chart.
   values:
     replicas: 2
     image:

@@ -1,22 +1,20 @@
 /**
- * A call whose script has interrupted it (scripts/attendance.ts), from then until it is executed: its needs are met one after
- * the other, and after each it is tried again.
+ * A script or an EXEC that has interrupted itself (scripts/attendance.ts), from then until it is executed: its needs are met one
+ * after the other, and after each it is tried again. If it needs time, it runs in slices, and the next try only commits it.
  *
  * Invariants
  * 1. Its owner hears exactly one thing, unless it cancels the call, which is then not executed.
- * 2. Journals count only under the hold that they were made under, and only while the table's data are those of its beginning.
+ * 2. A run in slices counts only under the hold that it was made under, and only while the table's data are those of its beginning.
  */
 
-import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
-import { LONG } from "../../commands/reply-part.ts";
-import { ReplyWriter } from "../../resp/reply.ts";
+import { MISS } from "../../engine/transaction.ts";
+import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../../resp/reply.ts";
 import { Attendance, type PreparedScript, type ScriptNeed } from "../../scripts/attendance.ts";
-import { refusal, SHORT_RUN_MS } from "../../scripts/limits.ts";
+import { refusal } from "../../scripts/limits.ts";
 import type { ScriptRunner } from "../../scripts/script-runner.ts";
-import type { BatchStep, Executors } from "../../shard/executor.ts";
-import type { ScriptRuns, TrialRun } from "../../shard/script-runs.ts";
+import type { Executors } from "../../shard/executor.ts";
 import { NOT_SERVED } from "../../shard/table-run.ts";
 import type { Backlog } from "../backlog.ts";
 import type { CallOrigin } from "../call-origin.ts";
@@ -24,16 +22,21 @@ import type { Attempt, Pace } from "../local-slots.ts";
 import { execAbortText, failureText } from "../refusals.ts";
 import { type Reply, render } from "../replies.ts";
 import type { SlotCall } from "../slot-call.ts";
-import { LongScript } from "./long-script.ts";
 import type { RunningScript } from "./running-scripts.ts";
 import type { ScriptPeers } from "./script-peers.ts";
+import { SlicedCall } from "./sliced-call.ts";
 import type { Hold, TableHolds } from "./table-holds.ts";
 
 /** The call has waited for its turn already. */
 const AT_ONCE: Pace = { takesTurns: false, isThrottled: false, wasDelayed: false };
 
+/** One long command can outlast the node's lease. A finished run waits so long for its renewal, rather than begin again. */
+const LEASE_WAIT_MS = 5_000;
+const LEASE_POLL_MS = 5;
+
 export interface ScriptOwner {
   readonly origin: CallOrigin | undefined;
+  readonly outputLimitBytes: number;
   /** @param announced the reply leaves only after this. */
   onExecuted(reply: Reply, announced?: Promise<unknown>): void;
   /** It was not executed, and is to be routed again. */
@@ -49,7 +52,6 @@ export interface AttendedCallDeps {
   readonly runner: ScriptRunner;
   readonly holds: TableHolds;
   readonly peers: ScriptPeers;
-  readonly runs: () => ScriptRuns;
   readonly attempt: (call: SlotCall, pace: Pace, reply: ReplyWriter) => Attempt;
   readonly describe: (call: SlotCall, script: PreparedScript, sinceMs: number) => RunningScript;
   readonly limitMs: () => number;
@@ -61,8 +63,8 @@ export class AttendedCall {
   readonly #deps: AttendedCallDeps;
   readonly #attendance = new Attendance();
   #hold: Hold | undefined;
-  /** When its first long script began. */
-  #sinceMs: number | undefined;
+  /** Of the hold's run, once all its commands have been executed. */
+  #replies: Buffer | undefined;
   #isOver = false;
 
   constructor(call: SlotCall, owner: ScriptOwner, deps: AttendedCallDeps) {
@@ -77,11 +79,12 @@ export class AttendedCall {
         need = (await this.#meet(need)) ?? (await this.#tryAgain());
       }
     } catch (thrown) {
-      await this.#release();
+      this.#release();
+      await Promise.all(this.#attendance.announcements);
       if (this.#isOver) return;
       const text = thrown === NOT_SERVED ? undefined : failureText(thrown, this.#deps.log);
       if (text === undefined) this.#owner.onMoved();
-      else this.#owner.fail(this.#call.kind === "batch" ? execAbortText(text) : text);
+      else this.#owner.fail(this.#call.kind === "batch" && text !== OUTPUT_LIMIT_TEXT ? execAbortText(text) : text);
     }
   }
 
@@ -93,34 +96,41 @@ export class AttendedCall {
   async #meet(need: ScriptNeed): Promise<ScriptNeed | undefined> {
     if ("ready" in need) {
       // What it waits for may have to read the table.
-      void this.#release();
+      this.#release();
       const error = await need.ready;
       if (typeof error === "string") throw refusal(error);
       return undefined;
     }
-    const call = this.#call;
-    // A single command's arguments were copied since its first try.
-    const script = call.kind === "command" ? { ...need.long, argv: call.argv } : need.long;
-    const hold = this.#hold ?? this.#takeHold(script);
-    const { clock, runner, holds } = this.#deps;
-    const open = () => this.#openTrial(hold, script.argv);
-    const checkTime = (nowMs: number) => this.#checkTime(nowMs);
-    hold.script = new LongScript(script, {
-      clock,
-      runner,
-      protocol: call.protocol,
+    const hold = this.#takeHold();
+    const sliced = new SlicedCall(hold, {
+      ...this.#deps,
+      attendance: this.#attendance,
       origin: this.#owner.origin,
-      nextSlice: holds.nextSlice,
-      open,
-      checkTime,
+      outputLimitBytes: this.#owner.outputLimitBytes,
+      check: () => this.#checkHold(),
+      onLong: (script, sinceMs) => this.#announceRunning(hold, script, sinceMs),
+      onScriptEnd: () => this.#announceEnd(hold),
     });
     try {
-      const journal = await hold.script.run();
-      this.#attendance.journals?.set(script.argv, journal);
-      return undefined;
+      const outcome = await sliced.run();
+      if (!Buffer.isBuffer(outcome)) return outcome;
+      this.#replies = outcome;
     } catch (thrown) {
-      if (thrown !== LONG) throw thrown;
-      return runner.takeNeed();
+      if (thrown !== MISS) throw thrown;
+      // The database is closed until its disk has room. This try will miss, too, and wait for that.
+      this.#release();
+      return undefined;
+    }
+    await this.#awaitLease();
+    return undefined;
+  }
+
+  async #awaitLease(): Promise<void> {
+    const { clock, executors } = this.#deps;
+    const endMs = clock.monotonicMs() + LEASE_WAIT_MS;
+    while (!executors.lease.isHeld && clock.monotonicMs() < endMs) {
+      await new Promise<void>((resolve) => clock.after(LEASE_POLL_MS, resolve));
+      this.#checkHold();
     }
   }
 
@@ -139,86 +149,63 @@ export class AttendedCall {
   /** Undefined: it was executed. */
   #attempt(): ScriptNeed | undefined {
     const call = this.#call;
-    const { attempt, runs, executors, holds } = this.#deps;
-    const hold = this.#hold;
-    this.#checkState();
+    const { attempt, runner, executors, holds } = this.#deps;
+    const [hold, replies] = [this.#hold, this.#replies];
+    this.#checkHold();
     let outcome = "done" as Attempt;
-    const run = (reply: ReplyWriter) => {
-      outcome = this.#attended(() => attempt(call, { ...AT_ONCE, origin: this.#owner.origin }, reply));
-    };
-    const bytes = render(call.protocol, hold ? (reply) => runs().withStamp(hold.stamp, () => run(reply)) : run);
+    const bytes = render(call.protocol, (reply) => {
+      const run = () => attempt(call, { ...AT_ONCE, origin: this.#owner.origin }, reply);
+      runner.attendance = this.#attendance;
+      try {
+        outcome = hold !== undefined && replies !== undefined ? hold.table.commitIn(replies, run) : run();
+      } finally {
+        runner.attendance = undefined;
+      }
+    });
     if (typeof outcome === "object" && "need" in outcome) return outcome.need;
     if (outcome === "miss") return { ready: executors.find(call.table.id, call.slot)?.loaded() ?? Promise.resolve() };
     if (outcome === "held") return { ready: new Promise<void>((resolve) => holds.wait(call.table.id, resolve)) };
     if (outcome !== "done") throw NOT_SERVED;
     this.#isOver = true;
-    this.#owner.onExecuted([bytes], Promise.all([...this.#attendance.announcements, this.#release()]));
+    this.#release();
+    this.#owner.onExecuted([bytes], Promise.all(this.#attendance.announcements));
     return undefined;
   }
 
-  #takeHold(script: PreparedScript): Hold {
-    const { clock, holds, peers, describe } = this.#deps;
+  #takeHold(): Hold {
+    const { holds } = this.#deps;
     // Two calls that have run out of time in one turn: the second begins again when the first has ended.
     if (holds.find(this.#call.table.id) !== undefined) throw NOT_SERVED;
-    this.#sinceMs ??= clock.monotonicMs() - SHORT_RUN_MS;
-    this.#hold = holds.take(this.#call, describe(this.#call, script, this.#sinceMs));
-    this.#attendance.journals = new Map();
-    peers.announceRunning(this.#hold.running);
+    this.#hold = holds.take(this.#call);
+    this.#attendance.isSliced = true;
     return this.#hold;
   }
 
-  /** Resolves when no living node answers BUSY for it any more. */
-  async #release(): Promise<void> {
+  #release(): void {
     const hold = this.#hold;
     if (hold === undefined) return;
     this.#hold = undefined;
-    this.#attendance.journals = undefined;
+    this.#replies = undefined;
+    this.#attendance.isSliced = false;
+    this.#announceEnd(hold);
     this.#deps.holds.release(hold);
-    await this.#deps.peers.announceEnd(hold.running.table);
   }
 
-  #openTrial(hold: Hold, argv: Argv): TrialRun {
-    const { table, slot } = this.#call;
-    this.#checkTime(this.#deps.clock.monotonicMs());
-    this.#checkState();
-    const steps: readonly BatchStep[] = this.#call.kind === "batch" ? this.#call.steps : [];
-    const batch = steps.slice(
-      0,
-      steps.findIndex((step) => step.argv === argv),
-    );
-    const trial = this.#deps.runs().beginTrial({ table: table.id, slot }, table, hold.stamp);
-    if (batch.length === 0) return trial;
-    const ignored = new ReplyWriter();
-    ignored.protocol = this.#call.protocol;
-    try {
-      this.#attended(() => trial.executeAll({ batch, reach: table, mayBlock: false }, ignored));
-    } catch (thrown) {
-      trial.rollback();
-      throw thrown;
-    }
-    return trial;
+  #announceRunning(hold: Hold, script: PreparedScript, sinceMs: number): void {
+    const running = this.#deps.describe(this.#call, script, sinceMs);
+    this.#deps.holds.setRunning(hold, running);
+    this.#deps.peers.announceRunning(running);
+  }
+
+  /** The reply waits until no living node answers BUSY for the script any more. */
+  #announceEnd(hold: Hold): void {
+    if (hold.running === undefined) return;
+    this.#deps.holds.setRunning(hold, undefined);
+    this.#attendance.announcements.push(this.#deps.peers.announceEnd(this.#call.table.id));
   }
 
   /** Throws where the call cannot go on from where it is. A long write that began before the hold may have changed the table. */
-  #checkState(): void {
-    const { table, slot } = this.#call;
-    const { executors, runs } = this.#deps;
-    const isChanged = this.#hold !== undefined && runs().versionOf(table.id) !== this.#hold.version;
-    if (this.#isOver || isChanged || !executors.find(table.id, slot)?.isServing) throw NOT_SERVED;
-  }
-
-  #checkTime(nowMs: number): void {
-    const limitMs = this.#deps.limitMs();
-    if (nowMs - (this.#sinceMs ?? nowMs) < limitMs) return;
-    throw refusal(`ERR Script ran longer than script-time-limit (${limitMs} ms), and was rolled back`);
-  }
-
-  #attended<Result>(work: () => Result): Result {
-    this.#deps.runner.attendance = this.#attendance;
-    try {
-      return work();
-    } finally {
-      this.#deps.runner.attendance = undefined;
-    }
+  #checkHold(): void {
+    if (this.#isOver || this.#hold?.table.isIntact === false) throw NOT_SERVED;
   }
 }

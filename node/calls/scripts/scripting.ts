@@ -71,7 +71,7 @@ export class Scripting {
     this.peers = peers;
     this.evals = evals;
     this.functions = functions;
-    this.#attending = { ...deps, runner, holds, peers, runs, describe: this.#describe, limitMs: () => this.limitMs };
+    this.#attending = { ...deps, runner, holds, peers, describe: this.#describe, limitMs: () => this.limitMs };
     deps.tables.onUpdate(() => this.#forgetDeletedTables());
     executors.scriptRuns?.useHost({
       eval: evals.program({ isBySha: false, isReadOnly: false }),

@@ -1,8 +1,8 @@
-/** The tables that a long script holds on this node. Other calls to them wait until it ends, or until they are answered BUSY. */
+/** The tables that a long script or EXEC holds on this node. Other calls to them wait until it ends, or until they are answered BUSY. */
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { PinnedStamp, ScriptRuns } from "../../shard/script-runs.ts";
+import type { HeldTable, ScriptRuns } from "../../shard/script-runs.ts";
 import type { SlotCall } from "../slot-call.ts";
 import type { LongScript } from "./long-script.ts";
 import { busyText, type RunningScript, type RunningScripts } from "./running-scripts.ts";
@@ -12,11 +12,10 @@ const LOOK_AGAIN_MS = 100;
 
 export interface Hold {
   readonly call: SlotCall;
-  readonly running: RunningScript;
-  readonly stamp: PinnedStamp;
-  /** Of the table's data when the hold began. */
-  readonly version: string;
+  readonly table: HeldTable;
   script: LongScript | undefined;
+  /** That script, once it has run long. As in Redis, only a script makes others BUSY; for an EXEC they wait. */
+  running: RunningScript | undefined;
 }
 
 export class TableHolds {
@@ -49,36 +48,42 @@ export class TableHolds {
   check(call: SlotCall): string | undefined {
     const hold = this.#holds.get(call.table.id);
     if (hold === undefined || hold.call === call || call.kind === "task" || call.kind === "watch") return undefined;
-    return this.#running.msUntilBusy(hold.running) > 0 ? "held" : busyText(hold.running.kind);
+    const { running } = hold;
+    return running === undefined || this.#running.msUntilBusy(running) > 0 ? "held" : busyText(running.kind);
   }
 
   /** Calls `again` once, when a held call may get another answer. */
   wait(table: TableId, again: () => void): void {
     const hold = this.#holds.get(table);
     this.#waiters.push(again);
-    const delayMs = hold === undefined ? 0 : Math.min(LOOK_AGAIN_MS, this.#running.msUntilBusy(hold.running));
+    const untilBusyMs = hold?.running === undefined ? LOOK_AGAIN_MS : this.#running.msUntilBusy(hold.running);
+    const delayMs = hold === undefined ? 0 : Math.min(LOOK_AGAIN_MS, untilBusyMs);
     this.#timer ??= this.#clock.after(Math.max(1, delayMs), () => this.#wake());
   }
 
-  take(call: SlotCall, running: RunningScript): Hold {
-    const runs = this.#runs();
-    const { id } = call.table;
-    const hold = { call, running, stamp: runs.hold(id), version: runs.versionOf(id), script: undefined };
-    this.#holds.set(id, hold);
-    this.#running.add(running);
+  take(call: SlotCall): Hold {
+    const table = this.#runs().hold({ table: call.table.id, slot: call.slot }, call.table);
+    const hold = { call, table, script: undefined, running: undefined };
+    this.#holds.set(call.table.id, hold);
     this.isAny = true;
     return hold;
   }
 
-  release({ running: { node, table } }: Hold): void {
-    this.#holds.delete(table);
-    this.#runs().release(table);
-    this.#running.remove(node, table);
+  /** Says which script of the hold is running long, if any. */
+  setRunning(hold: Hold, running: RunningScript | undefined): void {
+    if (hold.running !== undefined) this.#running.remove(hold.running.node, hold.running.table);
+    if (running !== undefined) this.#running.add(running);
+    hold.running = running;
+  }
+
+  release(hold: Hold): void {
+    this.#holds.delete(hold.call.table.id);
+    hold.table.release();
     this.isAny = this.#holds.size > 0;
     queueMicrotask(() => this.#wake());
   }
 
-  /** Resolves in a callback of its own. All long scripts together get one slice for each round of the event loop. */
+  /** Resolves in a callback of its own. All holds together get one slice for each round of the event loop. */
   readonly nextSlice = (): Promise<void> =>
     new Promise((resolve) => {
       if (this.#slices.push(resolve) === 1) setImmediate(this.#giveSlice);

@@ -20,9 +20,9 @@ const DEFAULT_PASSWORD_BITS = 256;
 const DEFAULT_LOG_ENTRIES = 10;
 
 const NO_FILE =
-  "ERR This Redis instance is not configured to use an ACL file. Users are the tables of the cluster's manifest, and admin";
+  "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration.";
 const NO_CHANGE =
-  "ERR users are not made or changed here: each PikaTable is one, its spec.passwordSecretRef names the password's Secret";
+  "ERR users cannot be created or changed with ACL: each PikaTable is a user, and its spec.passwordSecretRef sets the password";
 
 function wrongSyntax(argv: Argv): string {
   return wrongSubcommandText(argv.text(1), "ACL");

@@ -197,7 +197,7 @@ function readWhole(argv: Argv, index: number): number | undefined {
   return /^-?\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-const REFUSED = "ERR the cluster is changed through its manifests and the manager, not by CLUSTER commands";
+const REFUSED = "ERR CLUSTER commands cannot change this cluster: edit its manifest instead";
 
 function keySlot(_session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.integer(redisSlotOf(argv.buf, argv.start(2), argv.end(2)));

@@ -32,6 +32,10 @@ const EXAMPLES: Readonly<Record<string, (reply: ReplyWriter) => void>> = {
   string: (reply) => reply.bulkText("Hello World"),
   integer: (reply) => reply.integer(12345),
   double: (reply) => reply.double(3141 / 1000),
+  bignum: (reply) => {
+    if (reply.protocol === 3) reply.raw(Buffer.from(`(${BIG_NUMBER}\r\n`));
+    else reply.bulkText(BIG_NUMBER);
+  },
   null: (reply) => reply.nil(),
   array: (reply) => {
     reply.array(3);
@@ -71,10 +75,6 @@ const EXAMPLES: Readonly<Record<string, (reply: ReplyWriter) => void>> = {
   verbatim: (reply) => reply.verbatim("txt", "This is a verbatim\nstring"),
   true: (reply) => reply.boolean(true),
   false: (reply) => reply.boolean(false),
-  bignum: (reply) => {
-    if (reply.protocol === 3) reply.raw(Buffer.from(`(${BIG_NUMBER}\r\n`));
-    else reply.bulkText(BIG_NUMBER);
-  },
 };
 
 function protocol(_session: Session, argv: Argv, reply: ReplyWriter): void {

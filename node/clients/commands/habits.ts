@@ -41,8 +41,7 @@ function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
   for (const fields of followers) replyTexts(reply, fields);
 }
 
-const NO_REPLICAOF =
-  "ERR REPLICAOF is not how replicas are made here: set the table's replicas (spec.replicas of its PikaTable)";
+const NO_REPLICAOF = "ERR REPLICAOF not allowed in cluster mode.";
 
 function save(session: Session): ReturnType<Execute> {
   return session.node
@@ -59,7 +58,7 @@ function saveInBackground(session: Session, argv: Argv, reply: ReplyWriter): voi
 }
 
 function rewriteLog(_session: Session, _argv: Argv, reply: ReplyWriter): void {
-  reply.simple("There is no append only file: binlog segments are deleted by themselves");
+  reply.simple("There is no append only file: binlog segments are deleted automatically");
 }
 
 export const habitCommands = defineSessionCommands("server", [

@@ -34,8 +34,8 @@ function histogram(session: Session, argv: Argv, reply: ReplyWriter): void {
 const GRAPH_COLUMNS = 80;
 const GRAPH_ROWS = 4;
 const ELSEWHERE =
-  "LATENCY HISTOGRAM and INFO latencystats tell how long commands took, SLOWLOG which ones were slow, " +
-  "/metrics of the node how long its turns are.\n";
+  "LATENCY HISTOGRAM and INFO latencystats show command latencies, SLOWLOG lists slow commands, " +
+  "and the node's /metrics show the duration of event-loop iterations.\n";
 
 function latest(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const events = session.latencyEvents.list();
@@ -106,11 +106,11 @@ function doctor({ latencyEvents }: Session, _argv: Argv, reply: ReplyWriter): vo
 }
 
 const latencyHelp = answerHelp("LATENCY", [
-  ["DOCTOR", "Sums up the events, and says where else to look."],
+  ["DOCTOR", "Summarizes the events and lists other diagnostics."],
   ["GRAPH <event>", "Draws the samples of an event."],
   ["HISTORY <event>", "The time and the milliseconds of each sample of an event."],
   ["LATEST", "The newest sample of each event, and its worst."],
-  ["RESET [<event> ...]", "Forgets the samples of these events, or of all."],
+  ["RESET [<event> ...]", "Deletes the samples of these events, or of all."],
   ["HISTOGRAM [<command> ...]", "How many calls of each command took at most so many microseconds."],
 ]);
 

@@ -88,11 +88,11 @@ function doctor(session: Session, _argv: Argv, reply: ReplyWriter): void {
   if (of("mem_fragmentation_ratio") > LARGE_GAP) {
     found.push(
       `The process holds ${lines.used_memory_rss_human}, of which ${lines.used_memory_human} are in use: V8 and the ` +
-        "database's own cache keep the rest for what comes.",
+        "LevelDB block cache keep the rest for reuse.",
     );
   }
   if (of("mem_clients_normal") > of("used_memory_dataset")) {
-    found.push("Clients' buffers take more than cached data: CLIENT LIST tells whose (tot-mem).");
+    found.push("Client buffers use more memory than cached data: see tot-mem in CLIENT LIST.");
   }
   const text = found.length === 0 ? ["No memory problem was found."] : found;
   reply.verbatim("txt", `${text.join("\n")}\n`);
@@ -103,11 +103,11 @@ function mallocStats(session: Session, _argv: Argv, reply: ReplyWriter): void {
 }
 
 const memoryHelp = answerHelp("MEMORY", [
-  ["DOCTOR", "What is unusual about the node's memory."],
-  ["MALLOC-STATS", "What V8 says of its heap."],
-  ["PURGE", "Answers OK: memory is given back by itself."],
-  ["STATS", "What the node's memory is used for."],
-  ["USAGE <key> [SAMPLES <count>]", "Bytes that the key and its value take, estimated."],
+  ["DOCTOR", "Report memory problems of the node."],
+  ["MALLOC-STATS", "Return V8's heap statistics."],
+  ["PURGE", "Return OK. Memory is released automatically."],
+  ["STATS", "Return the node's memory usage by purpose."],
+  ["USAGE <key> [SAMPLES <count>]", "Estimate the bytes of the key and its value."],
 ]);
 
 export const memoryCommands = defineSessionCommands("server", [

@@ -11,7 +11,8 @@ import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, answerEmpty, defineSessionCommands, refuse } from "./session-rows.ts";
 
-const NO_MODULES = "ERR MODULE command not allowed: Redis modules cannot be loaded here";
+const NO_MODULES =
+  'ERR MODULE command not allowed. If the enable-module-command option is set to "local", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.';
 
 /** LOLWUT [VERSION n …]: the last line of what Redis draws. */
 function lolwut(_session: Session, argv: Argv, reply: ReplyWriter): void {

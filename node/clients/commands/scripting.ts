@@ -12,7 +12,7 @@ import type { FunctionStatistics } from "./scripting-port.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";
 
-const NO_DEBUGGER = "ERR there is no Lua debugger here: debug the script on a Redis";
+const NO_DEBUGGER = "ERR the Lua debugger is not supported: debug the script on a Redis server";
 
 function load(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
   const script = session.scripts.load(argv.text(2));
@@ -74,10 +74,10 @@ function writeStatistics({ running, libraryCount, functionCount }: FunctionStati
 
 const scriptHelp = answerHelp("SCRIPT", [
   ["DEBUG NO", "Answer OK; there is no debugger."],
-  ["EXISTS <sha1> [<sha1> ...]", "Say for each SHA-1 whether the table has that script."],
-  ["FLUSH [ASYNC|SYNC]", "Forget the table's scripts on all nodes."],
-  ["KILL", "End the table's running script, unless it has written."],
-  ["LOAD <script>", "Give a script to all nodes without running it, and return its SHA-1."],
+  ["EXISTS <sha1> [<sha1> ...]", "Report for each SHA-1 whether the script is cached."],
+  ["FLUSH [ASYNC|SYNC]", "Empty the table's script cache on all nodes."],
+  ["KILL", "Stop the table's running script, unless it has written."],
+  ["LOAD <script>", "Cache a script on all nodes without running it, and return its SHA-1."],
 ]);
 
 const functionHelp = answerHelp("FUNCTION", [
@@ -85,7 +85,7 @@ const functionHelp = answerHelp("FUNCTION", [
   ["DELETE <library>", "Remove a library with its functions."],
   ["LIST [LIBRARYNAME <pattern>] [WITHCODE]", "Describe the table's libraries."],
   ["STATS", "Show the running function, and count libraries and functions."],
-  ["KILL", "End the table's running function, unless it has written."],
+  ["KILL", "Stop the table's running function, unless it has written."],
   ["FLUSH [ASYNC|SYNC]", "Remove all libraries of the table."],
   ["DUMP", "Return all libraries as a payload for RESTORE."],
   ["RESTORE <payload> [FLUSH|APPEND|REPLACE]", "Store the libraries of a payload."],

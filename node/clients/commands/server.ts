@@ -77,7 +77,7 @@ function slowLogGet(session: Session, argv: Argv, reply: ReplyWriter): void {
   }
 }
 
-const NO_REWRITE = "ERR The server is running without a config file: settings belong into the cluster's manifest";
+const NO_REWRITE = "ERR The server is running without a config file";
 
 function shutdown(session: Session): void {
   session.node.shutdown();
@@ -93,7 +93,7 @@ function resetStatistics(session: Session, _argv: Argv, reply: ReplyWriter): voi
 const configHelp = answerHelp("CONFIG", [
   ["GET <pattern>", "Parameters that match the glob-like pattern."],
   ["SET <directive> <value>", "Sets a parameter of this node until it stops."],
-  ["RESETSTAT", "Sets all counters back."],
+  ["RESETSTAT", "Resets all counters."],
 ]);
 
 function slowLogReset(session: Session, _argv: Argv, reply: ReplyWriter): void {

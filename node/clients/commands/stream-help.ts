@@ -6,12 +6,12 @@ import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 const groupHelp = answerHelp("XGROUP", [
   [
     "CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]",
-    "Make a group that reads behind <id>. MKSTREAM makes the stream too, if there is none.",
+    "Create a group that reads the entries after <id>. MKSTREAM creates a missing stream.",
   ],
   ["CREATECONSUMER <key> <group> <consumer>", "Add a consumer to the group."],
   ["DELCONSUMER <key> <group> <consumer>", "Remove a consumer with its pending entries."],
   ["DESTROY <key> <group>", "Remove the group with its consumers and pending entries."],
-  ["SETID <key> <group> <id|$> [ENTRIESREAD <count>]", "Let the group read on behind <id>."],
+  ["SETID <key> <group> <id|$> [ENTRIESREAD <count>]", "Set the group's last delivered id."],
 ]);
 
 const infoHelp = answerHelp("XINFO", [

@@ -48,7 +48,7 @@ export class EventSettings {
     const version = Math.max(this.#deps.clock.wallMs(), (this.#settings.get(table)?.version ?? 0) + 1);
     const news = this.#merge([{ table, classes, version }]);
     const [fault] = await Promise.all([this.#save(), this.#topic.askAll(news)]);
-    return fault && `ERR the setting is in force, but this node could not store it (${fault}): set it again later`;
+    return fault && `ERR the setting is active, but this node could not save it (${fault}): set it again later`;
   }
 
   /** Forgets the settings of deleted tables. The file follows with the next change. */

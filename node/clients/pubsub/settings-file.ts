@@ -41,7 +41,7 @@ export class SettingsFile {
       return fileSchema.parse(JSON.parse(readFileSync(path, "utf8"))).tables;
     } catch (error) {
       if (codeOf(error) !== "ENOENT")
-        this.#log.warn({ path, reason: messageOf(error) }, "a file of settings is ignored");
+        this.#log.warn({ path, reason: messageOf(error) }, "ignoring an unreadable notification settings file");
       return [];
     }
   }

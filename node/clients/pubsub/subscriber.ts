@@ -28,9 +28,9 @@ const MAX_SUBSCRIBED_BYTES = 64 * 1024 * 1024;
 const LIST_SLICE_STEPS = 1_000_000;
 const NAME_STEPS = 100;
 
-const LONG_NAME = `ERR a channel or pattern to subscribe to has at most ${MAX_NAME_BYTES} bytes`;
+const LONG_NAME = `ERR channel name or pattern is too long: at most ${MAX_NAME_BYTES} bytes`;
 const TOO_MANY = "ERR this table has too many subscriptions at this node";
-const OTHER_TABLE = "ERR this connection has subscriptions in another table: end them first";
+const OTHER_TABLE = "ERR this connection has subscriptions in another table: unsubscribe first";
 const PREFIXES = { channel: "", shard: "s", pattern: "p" } as const;
 
 /** The connection, as its subscriptions see it. */

@@ -147,7 +147,7 @@ export class Tracker implements TrackingState {
     queue.onLeft ??= () => queueMicrotask(() => this.#release(queue.leftCount));
     if (client.blocking?.isBlocked)
       this.#passTimer ??= this.#deps.clock.after(PASS_BLOCKED_MS, () => this.#pass(client));
-    if (this.#heldBytes > MAX_HELD_BYTES) client.close("invalidations wait behind replies that do not leave");
+    if (this.#heldBytes > MAX_HELD_BYTES) client.close("too many invalidations are queued behind pending replies");
   }
 
   #release(leftCount: number): void {

@@ -7,6 +7,7 @@
  * 2. Nobody leads in a term that an entry of a known log has already, or that its own log has passed.
  * 3. A term of a replica's own making is led only when every other replica has promised it.
  * 4. Where replies wait for w followers, w + 1 replicas have each acknowledged write, so at most w may be left unheard.
+ *    A suspect replica, the candidate included, counts as unheard: it may have lost what it acknowledged.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -40,6 +41,8 @@ export interface CandidateView {
   readonly others: readonly OtherReplica[];
   /** See WantedReplica. */
   readonly minInSync: number;
+  /** See suspect-replicas.ts. */
+  readonly isSuspect?: boolean;
 }
 
 export type CandidateStep =
@@ -63,7 +66,7 @@ export function decideCandidacy(view: CandidateView): CandidateStep {
     if (isRefused || seenTerm >= term || others.some((other) => refusesTerm(other, term))) {
       return { kind: "raise", term: highestTerm + 1 };
     }
-    if (!others.every(({ standing }) => standing?.kind === "standing" || standing?.kind === "copying")) return WAIT;
+    if (!others.every(({ standing }) => hasLog(standing) || standing?.kind === "copying")) return WAIT;
   } else if (others.some(({ standing, isAwaited }) => isAwaited && !isFinal(standing))) return WAIT;
   if (!hasHeardEnough(view)) return WAIT;
   const best = findMore(view);
@@ -76,7 +79,13 @@ function hasHeardEnough(view: CandidateView): boolean {
   const { minInSync } = view;
   const others = view.others.filter(({ isJoining }) => !isJoining);
   if (minInSync === 0 || others.every(({ standing }) => isFinal(standing))) return true;
-  return others.filter(({ standing, isLearner }) => isLearner || standing?.kind !== "standing").length <= minInSync;
+  const unheard = others.filter(({ standing, isLearner }) => isLearner || standing?.kind !== "standing");
+  return unheard.length + (view.isSuspect ? 1 : 0) <= minInSync;
+}
+
+/** Whether the replica's log can be fetched. */
+function hasLog(standing: Standing | undefined): boolean {
+  return standing?.kind === "standing" || standing?.kind === "suspect";
 }
 
 /** Whether `a` is the log that wins over `b`. */
@@ -101,7 +110,7 @@ function isFinal(standing: Standing | undefined): boolean {
 function findMore({ last, others }: CandidateView): { node: NodeId; last: LogPosition } | undefined {
   let best: { node: NodeId; last: LogPosition } | undefined;
   for (const { node, standing, isGivenUp } of others) {
-    if (isGivenUp || standing?.kind !== "standing" || standing.last.index === 0) continue;
+    if (isGivenUp || standing === undefined || !hasLog(standing) || standing.last.index === 0) continue;
     if (isMore(standing.last, best?.last ?? last)) best = { node, last: standing.last };
   }
   return best;

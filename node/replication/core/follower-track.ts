@@ -2,7 +2,7 @@
  * What a leader knows of one follower: how far it was sent, how far it has come, whether it keeps up. Pure.
  *
  * Invariants: appendedIndex ≤ sentIndex; durableIndex ≤ appendedIndex; both only grow while a stream lasts; at most a
- * window of bytes is on its way, and one message more only when nothing is.
+ * window of bytes is in flight, and one message more only when nothing is.
  */
 
 export type FollowerMode =

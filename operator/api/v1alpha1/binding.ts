@@ -2,6 +2,9 @@
 
 export const BINDING_TYPE = "redis";
 
+/** The keys that hold the CA: Kubernetes' customary name, and the specification's. */
+export const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
+
 export interface BindingInput {
   readonly host: string;
   readonly port: number;
@@ -18,6 +21,7 @@ const ANY_PASSWORD = "any";
 export function bindingEntries({ host, port, table, tls, ...input }: BindingInput): Readonly<Record<string, string>> {
   const password = input.password === "" && table !== "default" ? ANY_PASSWORD : input.password;
   const login = password === "" ? "" : `${table}:${escapeInUri(password)}@`;
+  const uri = `${tls ? "rediss" : "redis"}://${login}${host.includes(":") ? `[${host}]` : host}:${port}`;
   return {
     type: BINDING_TYPE,
     provider: "pika",
@@ -26,8 +30,10 @@ export function bindingEntries({ host, port, table, tls, ...input }: BindingInpu
     username: table,
     password,
     ssl: String(tls !== undefined),
-    uri: `${tls ? "rediss" : "redis"}://${login}${host}:${port}`,
-    ...(tls?.ca ? { "ca.crt": tls.ca } : {}),
+    uri,
+    // Spring Cloud Bindings reads neither `uri` nor `username`. Without `url` it would log in to the table `default`.
+    url: uri,
+    ...(tls?.ca ? Object.fromEntries(CA_KEYS.map((key) => [key, tls.ca])) : {}),
   };
 }
 

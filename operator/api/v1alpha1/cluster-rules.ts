@@ -31,15 +31,11 @@ function growsOnly(size: string): string {
 }
 
 /** What to do about a field that stays as it was when the cluster was created. */
-const PUT_BACK = "put it back as it was, or make a new cluster and copy";
-const KEEP_SIZE = "can only grow: volumes cannot shrink; give the present size or a greater one";
+const PUT_BACK = "restore the previous value, or create a new cluster and copy the data with pika import";
+const KEEP_SIZE = "can only grow, because volumes cannot shrink: set the current size or a larger one";
 
 export const CLUSTER_SPEC_RULES: readonly ValidationRule[] = [
   { rule: growsOnly(NODE_SIZE), message: `spec.nodes.storage.size ${KEEP_SIZE}` },
-  {
-    rule: isUnchanged(NODE_CLASS),
-    message: `spec.nodes.storage.storageClassName cannot be changed, set or removed later, since volumes keep their class: ${PUT_BACK}`,
-  },
   {
     rule: isUnchanged(HAS_ZONES),
     message: `spec.nodes.zones cannot go from none to some or back, since the nodes' names depend on it: ${PUT_BACK}`,
@@ -57,10 +53,6 @@ export const CLUSTER_SPEC_RULES: readonly ValidationRule[] = [
     message: `spec.etcd.managed.replicas is fixed when the cluster is created: ${PUT_BACK}`,
   },
   { rule: growsOnly(ETCD_SIZE), message: `spec.etcd.managed.storage.size ${KEEP_SIZE}` },
-  {
-    rule: isUnchanged(ETCD_CLASS),
-    message: `spec.etcd.managed.storage.storageClassName cannot be changed, set or removed later, since volumes keep their class: ${PUT_BACK}`,
-  },
 ];
 
 export const ETCD_RULES: readonly ValidationRule[] = [
@@ -81,8 +73,26 @@ export const TLS_RULES: readonly ValidationRule[] = [
   },
 ];
 
+/**
+ * A class may change while the status says that no claim was ever bound. It may also go back to the class in the status.
+ * @param className an expression over the spec.
+ */
+function keepsClassOnceBound(field: string, className: string, role: "nodes" | "etcd"): ValidationRule {
+  const wanted = className.replaceAll("self.", "self.spec.");
+  const known = `oldSelf.status.volumes.${role}`;
+  const inUse = `has(${known}.storageClassName) ? '=' + ${known}.storageClassName : ''`;
+  return {
+    rule:
+      `${isUnchanged(wanted)} || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(${known}) && ` +
+      `((has(${known}.wasBound) && !${known}.wasBound) || (${wanted}) == (${inUse})))`,
+    message: `${field} cannot be changed, set or removed unless status.volumes.${role}.wasBound is false, since volumes keep their class: ${PUT_BACK}`,
+  };
+}
+
 export const CLUSTER_ROOT_RULES: readonly ValidationRule[] = [
   RESOURCE_NAME_RULE,
+  keepsClassOnceBound("spec.nodes.storage.storageClassName", NODE_CLASS, "nodes"),
+  keepsClassOnceBound("spec.etcd.managed.storage.storageClassName", ETCD_CLASS, "etcd"),
   {
     rule:
       "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || " +
@@ -90,6 +100,6 @@ export const CLUSTER_ROOT_RULES: readonly ValidationRule[] = [
       "oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || " +
       "!self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))",
     message:
-      "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: put it back until status.featureLevel is 2",
+      "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: keep the zone until status.featureLevel is 2",
   },
 ];

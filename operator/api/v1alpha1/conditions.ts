@@ -10,36 +10,36 @@ export const conditions = z
   .array(
     z
       .strictObject({
-        type: z.string().min(1).max(64).describe("What it is about, such as Ready."),
-        status: z.enum(["True", "False", "Unknown"]).describe("Whether it holds."),
-        reason: z.string().min(1).max(128).describe("Why, as one word for programs."),
-        message: z.string().max(4096).describe("Why, for people: what is wrong, where, and what to do."),
-        observedGeneration: z.int().min(0).optional().describe("Generation of the spec that it was computed from."),
+        type: z.string().min(1).max(64).describe("Type of the condition, such as Ready."),
+        status: z.enum(["True", "False", "Unknown"]).describe("Whether the condition holds."),
+        reason: z.string().min(1).max(128).describe("Machine-readable reason, in CamelCase."),
+        message: z.string().max(4096).describe("Human-readable message: what is wrong, where, and what to do."),
+        observedGeneration: z.int().min(0).optional().describe("Generation of the spec that the condition reflects."),
         lastTransitionTime: z.iso
           .datetime()
           .meta({ format: "date-time" })
-          .describe("When status last changed, or, of Reconciling, the generation that it is about."),
+          .describe("When the status last changed. For Reconciling, a new generation also counts as a change."),
       })
-      .describe("One aspect of the state."),
+      .describe("A condition of the resource."),
   )
   .max(32)
   .meta(listMap("type"))
-  .describe("The state, aspect by aspect.");
+  .describe("Conditions of the resource.");
 
 /** Counts of slots, of a cluster or of a table. */
 export const slotCounts = z
   .strictObject({
-    total: z.int().min(0).optional().describe("Slots that there are."),
-    withLeader: z.int().min(0).optional().describe("Slots that have a leader which takes writes."),
-    underReplicated: z.int().min(0).optional().describe("Slots with fewer replicas in sync than wanted."),
+    total: z.int().min(0).optional().describe("Number of slots."),
+    withLeader: z.int().min(0).optional().describe("Number of slots with a leader that accepts writes."),
+    underReplicated: z.int().min(0).optional().describe("Number of slots with fewer replicas in sync than desired."),
     migrating: z
       .int()
       .min(0)
       .optional()
       .describe(
-        "Slots that are moving. From one count above 0 to another it changes only with the rest of the status.",
+        "Number of slots that are moving. While it stays above 0, it is updated only when other status fields change.",
       ),
-    summary: z.string().max(32).optional().describe("Slots with a leader of all, such as 64/64."),
+    summary: z.string().max(32).optional().describe("Slots with a leader and all slots, such as 64/64."),
   })
   .describe("Counts of slots.");
 
@@ -47,6 +47,4 @@ export const slotCounts = z
 export const usageTime = z.iso
   .datetime()
   .meta({ format: "date-time" })
-  .describe(
-    "When the figures of what is stored were last changed: another number of keys within half a minute, bytes alone after five minutes.",
-  );
+  .describe("When the stored sizes or the number of keys last changed. They are updated at most every 20 seconds.");

@@ -30,6 +30,7 @@ interface Resource {
   readonly plural: string;
   readonly shortName: string;
   readonly description: string;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly spec: z.ZodType;
   readonly status: z.ZodType;
   readonly rules: readonly ValidationRule[];
@@ -53,7 +54,7 @@ const MESSAGE: Column = {
   name: "Message",
   type: "string",
   jsonPath: ready("message"),
-  description: "Why, in words.",
+  description: "Message of the Ready condition.",
   priority: 1,
 };
 
@@ -71,17 +72,34 @@ const PIKA_CLUSTER: Resource = {
     labelSelectorPath: ".status.selector",
   },
   columns: [
-    { name: "Ready", type: "string", jsonPath: ready("status"), description: "Whether all is as it should be." },
-    { name: "Status", type: "string", jsonPath: ready("reason"), description: "Why." },
-    { name: "Nodes", type: "string", jsonPath: ".status.nodes.summary", description: "Ready nodes of the desired." },
+    { name: "Ready", type: "string", jsonPath: ready("status"), description: "Status of the Ready condition." },
+    { name: "Status", type: "string", jsonPath: ready("reason"), description: "Reason of the Ready condition." },
+    { name: "Nodes", type: "string", jsonPath: ".status.nodes.summary", description: "Ready nodes and desired nodes." },
     { name: "Tables", type: "integer", jsonPath: ".status.tables.total", description: "Tables." },
-    { name: "Slots", type: "string", jsonPath: ".status.slots.summary", description: "Slots with a leader of all." },
+    {
+      name: "Slots",
+      type: "string",
+      jsonPath: ".status.slots.summary",
+      description: "Slots with a leader and all slots.",
+    },
     { name: "Version", type: "string", jsonPath: ".status.version", description: "Version of Pika." },
     AGE,
-    { name: "Migrating", type: "integer", jsonPath: ".status.slots.migrating", description: "Slots.", priority: 1 },
+    {
+      name: "Migrating",
+      type: "integer",
+      jsonPath: ".status.slots.migrating",
+      description: "Slots that are moving.",
+      priority: 1,
+    },
     { name: "Leader", type: "string", jsonPath: ".status.managerLeader", description: "Leading manager.", priority: 1 },
-    { name: "Epoch", type: "integer", jsonPath: ".status.epoch", description: "Of the assignment.", priority: 1 },
-    { name: "Bytes", type: "integer", jsonPath: ".status.storageBytes", description: "Bytes stored.", priority: 1 },
+    {
+      name: "Epoch",
+      type: "integer",
+      jsonPath: ".status.epoch",
+      description: "Version of the slot assignment.",
+      priority: 1,
+    },
+    { name: "Bytes", type: "string", jsonPath: ".status.storageSize", description: "Disk use.", priority: 1 },
     MESSAGE,
   ],
 };
@@ -91,21 +109,33 @@ const PIKA_TABLE: Resource = {
   plural: "pikatables",
   shortName: "pkt",
   description: "A table of a Pika cluster: a named keyspace with slots, replicas and a password of its own.",
+  // Tools find the kinds that have `status.binding` by this label (servicebinding.io, "Provisioned Service").
+  labels: { "servicebinding.io/provisioned-service": "true" },
   spec: tableSpec,
   status: tableStatus,
   rules: TABLE_ROOT_RULES,
   selectableFields: [".spec.clusterRef.name"],
   columns: [
-    { name: "Ready", type: "string", jsonPath: ready("status"), description: "Whether all is as it should be." },
+    { name: "Ready", type: "string", jsonPath: ready("status"), description: "Status of the Ready condition." },
     { name: "Cluster", type: "string", jsonPath: ".spec.clusterRef.name", description: "Its PikaCluster." },
-    { name: "Slots", type: "string", jsonPath: ".status.slots.summary", description: "Slots with a leader of all." },
+    {
+      name: "Slots",
+      type: "string",
+      jsonPath: ".status.slots.summary",
+      description: "Slots with a leader and all slots.",
+    },
     { name: "Replicas", type: "integer", jsonPath: ".status.replicas", description: "Replicas of each slot." },
-    { name: "Consistency", type: "string", jsonPath: ".spec.consistency", description: "How writes are confirmed." },
+    {
+      name: "Consistency",
+      type: "string",
+      jsonPath: ".spec.consistency",
+      description: "When writes are acknowledged.",
+    },
     { name: "Keys", type: "integer", jsonPath: ".status.keys", description: "Keys, rounded." },
-    { name: "Size", type: "integer", jsonPath: ".status.bytes", description: "Bytes, rounded." },
+    { name: "Size", type: "string", jsonPath: ".status.size", description: "Keys and values, rounded." },
     AGE,
     // Behind the others: scripts count the columns that were there before.
-    { name: "Status", type: "string", jsonPath: ready("reason"), description: "Why." },
+    { name: "Status", type: "string", jsonPath: ready("reason"), description: "Reason of the Ready condition." },
     MESSAGE,
   ],
 };
@@ -120,7 +150,7 @@ function define(resource: Resource): CustomResourceDefinition {
   return {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
-    metadata: { name: `${plural}.${API_GROUP}`, labels: { "app.kubernetes.io/part-of": "pika" } },
+    metadata: { name: `${plural}.${API_GROUP}`, labels: { "app.kubernetes.io/part-of": "pika", ...resource.labels } },
     spec: {
       group: API_GROUP,
       scope: "Namespaced",

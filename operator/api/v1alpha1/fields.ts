@@ -48,7 +48,7 @@ export const resourceName = z
 export const RESOURCE_NAME_RULE: ValidationRule = {
   rule: "self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
   message:
-    "metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035): names of children are made from it",
+    "metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035), because the names of child objects are derived from it",
 };
 
 /** A Kubernetes quantity of bytes: `10Gi`, `500M`, `1024`. */
@@ -61,7 +61,9 @@ export const secretKeyRef = z.strictObject({
   name: z.string().min(1).max(253).describe("Name of the Secret, in the same namespace."),
   key: z.string().min(1).max(253).describe("Key within the Secret."),
 });
-export const nameRef = z.strictObject({ name: z.string().min(1).max(253).describe("Name, in the same namespace.") });
+export const nameRef = z.strictObject({
+  name: z.string().min(1).max(253).describe("Name of the object, in the same namespace."),
+});
 
 /** What of `metadata` the program reads; the rest belongs to Kubernetes. */
 export const objectMeta = z.looseObject({ name: resourceName, namespace: z.string().max(63).optional() });

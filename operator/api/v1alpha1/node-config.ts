@@ -20,7 +20,9 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "announceHost",
   "announcePort",
   "zone",
+  "machine",
   "dataDir",
+  "engine",
   "managers",
   "secretFile",
   "innerTlsDir",
@@ -36,6 +38,7 @@ const ADDED_IN: Readonly<Record<string, string>> = {
   memoryBytes: "0.2.0",
   busyReplyMs: "0.2.0",
   scriptLimitMs: "0.2.0",
+  dataCheckSeconds: "0.3.0",
 };
 
 /** The options in `config` that not all versions have, each with its first one. */

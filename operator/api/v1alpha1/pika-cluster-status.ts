@@ -8,80 +8,119 @@ export const MAX_ZONES = 16;
 
 const zoneStatus = z.strictObject({
   name: z.string().max(63).describe("Name of the zone."),
-  nodes: z.int().min(0).optional().describe("Nodes that are members there."),
-  ready: z.int().min(0).optional().describe("Of them, those that are ready."),
+  nodes: z.int().min(0).optional().describe("Number of member nodes in the zone."),
+  ready: z.int().min(0).optional().describe("Number of ready nodes in the zone."),
 });
 
 const nodeCounts = z
   .strictObject({
-    desired: z.int().min(0).optional().describe("Nodes that the spec asks for."),
-    current: z.int().min(0).optional().describe("Nodes that are members, ready or not."),
-    ready: z.int().min(0).optional().describe("Nodes that are ready."),
-    updated: z.int().min(0).optional().describe("Nodes that run the wanted revision."),
-    summary: z.string().max(32).optional().describe("Ready nodes of the desired ones, such as 3/3."),
-    zones: z.array(zoneStatus).max(MAX_ZONES).meta(listMap("name")).optional().describe("The same, zone by zone."),
+    desired: z.int().min(0).optional().describe("Desired number of nodes."),
+    current: z.int().min(0).optional().describe("Number of member nodes, ready or not."),
+    ready: z.int().min(0).optional().describe("Number of ready nodes."),
+    updated: z.int().min(0).optional().describe("Number of nodes that run the desired revision."),
+    summary: z.string().max(32).optional().describe("Ready nodes and desired nodes, such as 3/3."),
+    engines: z
+      .strictObject({
+        rocksDB: z.int().min(0).optional().describe("Number of nodes that use RocksDB."),
+        levelDB: z.int().min(0).optional().describe("Number of nodes that use LevelDB."),
+      })
+      .optional()
+      .describe("Node counts for each storage engine. A node that has stored nothing yet may have no engine."),
+    zones: z.array(zoneStatus).max(MAX_ZONES).meta(listMap("name")).optional().describe("Node counts for each zone."),
   })
   .describe("Counts of storage nodes.");
 
+const volumeState = z.strictObject({
+  wasBound: z
+    .boolean()
+    .optional()
+    .describe("Whether a claim was ever bound. While this is false, storageClassName can be changed."),
+  storageClassName: z.string().max(253).optional().describe("The StorageClass in use; absent for the default one."),
+});
+
 export const clusterStatus = z
   .strictObject({
-    observedGeneration: z.int().min(0).optional().describe("Generation of the spec that this status is about."),
-    version: z.string().max(64).optional().describe("Version of Pika that the cluster runs or is going to."),
+    observedGeneration: z.int().min(0).optional().describe("Generation of the spec that this status reflects."),
+    version: z.string().max(64).optional().describe("Version of Pika that the cluster runs or is being updated to."),
     images: z
       .strictObject({
-        pika: z.string().max(512).optional().describe("Of nodes and managers."),
-        etcd: z.string().max(512).optional().describe("Of a managed etcd."),
+        pika: z.string().max(512).optional().describe("Image of nodes and managers."),
+        etcd: z.string().max(512).optional().describe("Image of the managed etcd."),
       })
       .optional()
-      .describe(
-        "What that version was resolved to, for what the spec names no image of; it stays until the version changes.",
-      ),
+      .describe("The images that are used if the spec names none. They change only with the version."),
     featureLevel: z
       .string()
       .max(16)
       .optional()
-      .describe("Feature level of the cluster. It never goes down; from 2 on, version 0.1.0 cannot run the cluster."),
-    clusterID: z.string().max(64).optional().describe("Identity of the cluster, also on its volumes and in etcd."),
+      .describe(
+        "Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, and level 3 needs 0.3.0.",
+      ),
+    clusterID: z
+      .string()
+      .max(64)
+      .optional()
+      .describe("ID of the cluster. It is also stored on the volumes and in etcd."),
     selector: z.string().max(1024).optional().describe("Label selector of the node pods, for autoscalers."),
-    managerLeader: z.string().max(253).optional().describe("The manager that leads."),
+    managerLeader: z.string().max(253).optional().describe("Name of the manager leader."),
     epoch: z
       .int()
       .min(0)
       .optional()
-      .describe("Version of the assignment of slots. While replicas move it is renewed with move.percent."),
+      .describe("Version of the slot assignment. While replicas move, it is updated together with move.percent."),
     nodes: nodeCounts.optional(),
     tables: z
       .strictObject({
-        total: z.int().min(0).optional().describe("Tables that there are."),
-        ready: z.int().min(0).optional().describe("Tables that are ready."),
+        total: z.int().min(0).optional().describe("Number of tables."),
+        ready: z.int().min(0).optional().describe("Number of ready tables."),
       })
       .optional()
       .describe("Counts of tables."),
     slots: slotCounts.optional(),
     move: z
-      .strictObject({ percent: z.int().min(0).max(100).optional().describe("In steps of five.") })
+      .strictObject({ percent: z.int().min(0).max(100).optional().describe("Percentage done, in steps of five.") })
       .optional()
-      .describe("Progress of the replicas that move; absent while none do."),
-    storageBytes: z.int().min(0).meta({ format: "int64" }).optional().describe("Bytes stored, to two digits."),
+      .describe("Progress of replica moves. Absent while no replica moves."),
+    storageBytes: z
+      .int()
+      .min(0)
+      .meta({ format: "int64" })
+      .optional()
+      .describe("Bytes stored, rounded to two significant digits."),
+    storageSize: z.string().max(16).optional().describe("storageBytes for people, such as 1.2GB."),
     usageTime: usageTime.optional(),
+    volumes: z
+      .strictObject({
+        nodes: volumeState.optional().describe("The volumes of the nodes."),
+        etcd: volumeState.optional().describe("The volumes of a managed etcd."),
+      })
+      .optional()
+      .describe("Whether the StorageClasses can still be changed."),
     tls: z
       .strictObject({
         notAfter: z.iso
           .datetime()
           .meta({ format: "date-time" })
           .optional()
-          .describe("When the first of the inner ones ends."),
+          .describe("When the first internal TLS certificate expires."),
         clients: z
           .strictObject({
-            mode: z.enum(["Disabled", "Preferred", "Required"]).optional().describe("The mode that all nodes have."),
-            notAfter: z.iso.datetime().meta({ format: "date-time" }).optional().describe("When the certificate ends."),
-            host: z.string().max(253).optional().describe("A name of the Service that the certificate is good for."),
+            mode: z
+              .enum(["Disabled", "Preferred", "Required"])
+              .optional()
+              .describe("The mode that all nodes have applied."),
+            notAfter: z.iso
+              .datetime()
+              .meta({ format: "date-time" })
+              .optional()
+              .describe("When the certificate expires."),
+            host: z.string().max(253).optional().describe("A name of the Service that the certificate covers."),
           })
           .optional()
-          .describe("TLS for clients, where the nodes have a certificate for it."),
+          .describe("Client TLS. Present if the nodes have a certificate for clients."),
       })
       .optional()
       .describe("The cluster's certificates."),
     conditions: conditions.optional(),
   })
-  .describe("What the operator saw last.");
+  .describe("The state that the operator last observed.");

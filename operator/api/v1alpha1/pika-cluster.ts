@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster-rules.ts";
 import {
   API_VERSION,
@@ -16,6 +17,7 @@ import {
   secretKeyRef,
   withRules,
 } from "./fields.ts";
+import { inheritedMetadata } from "./inherited-metadata.ts";
 import { podTemplate } from "./pod-template.ts";
 
 /** Of each etcd member's volume, also where a spec says nothing of etcd. */
@@ -24,10 +26,14 @@ const storageClassName = z
   .string()
   .max(253)
   .optional()
-  .describe("StorageClass of the volumes; absent, the default one of the Kubernetes cluster.");
+  .describe("StorageClass of the volumes. Defaults to the default StorageClass of Kubernetes.");
 
 const zone = z.strictObject({
-  name: z.string().min(1).max(63).describe("Value of the label topology.kubernetes.io/zone of its Kubernetes nodes."),
+  name: z
+    .string()
+    .min(1)
+    .max(63)
+    .describe("Value of the label topology.kubernetes.io/zone on the zone's Kubernetes nodes."),
 });
 
 const nodes = z
@@ -39,23 +45,31 @@ const nodes = z
       .meta(listMap("name"))
       .default([])
       .describe(
-        "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. A zone that is added gets its share of the nodes; those of a zone that is removed are replaced in the others.",
+        "Zones to spread the nodes over, with one StatefulSet each. Without zones there is one StatefulSet. An added zone gets its share of the nodes. The nodes of a removed zone are replaced in the other zones.",
       ),
     storage: z
       .strictObject({
-        size: quantity.default("10Gi").describe("Size of each node's volume; it can only grow."),
+        size: quantity.default("10Gi").describe("Size of each node's volume. It can only grow."),
         storageClassName,
+        engine: z
+          .enum(STORAGE_ENGINES)
+          .optional()
+          .describe(
+            "Storage engine of the nodes. Nodes with the other engine restart and convert their data, one at a time. RocksDB waits for feature level 3. If unset, each node keeps its engine, and new nodes get RocksDB from level 3 on. Needs version 0.3.0.",
+          ),
         onScaleIn: z
           .enum(["Retain", "Delete"])
           .default("Retain")
-          .describe("What becomes of the volume of a node that was removed, once it holds nothing any more."),
+          .describe("Whether to keep or delete the volume of a removed node after its replicas have moved away."),
       })
       .prefault({})
       .describe("The volume of each node."),
     podTemplate: podTemplate.optional(),
     config: boundedMap(z.union([z.int(), z.string().max(256)]), 64)
       .default({})
-      .describe("Options of the nodes by name, such as cacheBytes; live ones take effect without a restart."),
+      .describe(
+        "Node options by name, such as cacheBytes. Live options take effect without a restart. Others restart the nodes one at a time.",
+      ),
   })
   .describe("The storage nodes.");
 
@@ -64,10 +78,10 @@ const manager = z
     replicas: z
       .union([z.literal(1), z.literal(3), z.literal(5), z.literal(7)])
       .default(3)
-      .describe("Number of managers; one leads, the others stand by."),
+      .describe("Number of managers. One is the leader, and the others are standbys."),
     podTemplate: podTemplate.optional(),
   })
-  .describe("The managers, which place slots and watch nodes.");
+  .describe("The managers, which assign slots to nodes and run failovers.");
 
 const managedEtcd = z
   .strictObject({
@@ -86,10 +100,12 @@ const managedEtcd = z
       .string()
       .max(512)
       .default("")
-      .describe("Image of etcd; empty: the operator's choice when the cluster came to its version."),
+      .describe(
+        "Image of etcd. If empty, the cluster uses status.images.etcd, which the operator chooses when the version changes.",
+      ),
     podTemplate: podTemplate.optional(),
   })
-  .describe("An etcd that the operator runs.");
+  .describe("An etcd cluster that the operator runs.");
 
 const externalEtcd = z
   .strictObject({
@@ -104,11 +120,13 @@ const externalEtcd = z
       .max(256)
       .regex(/^(\/[A-Za-z0-9_./-]+)?$/, "must begin with / and have letters, digits and _ . / - only")
       .default("")
-      .describe("Prefix of all keys, such as /pika/team/demo; empty: /pika/<namespace>/<name>."),
+      .describe(
+        "Prefix of all keys, such as /pika/team/demo. Defaults to /pika/<namespace>/<name>. It cannot be changed.",
+      ),
     tlsSecretRef: nameRef.optional().describe("Secret with ca.crt and, for a client certificate, tls.crt and tls.key."),
     authSecretRef: nameRef.optional().describe("Secret with username and password."),
   })
-  .describe("An etcd that somebody else runs.");
+  .describe("An existing etcd cluster that the operator does not manage.");
 
 const etcd = z
   .strictObject({ managed: managedEtcd.optional(), external: externalEtcd.optional() })
@@ -116,7 +134,7 @@ const etcd = z
     message: "at most one of managed and external may be set: remove one",
   })
   .meta(withRules(ETCD_RULES))
-  .describe("Where the metadata is; absent, an etcd of three members that the operator runs.");
+  .describe("Where the cluster stores its metadata. Defaults to a managed etcd with three members.");
 
 const tls = z
   .strictObject({
@@ -124,12 +142,12 @@ const tls = z
       .enum(["Disabled", "Preferred", "Required"])
       .default("Disabled")
       .describe(
-        "Whether clients may or must use TLS; it changes without a restart. Links within the cluster always do.",
+        "Whether clients may or must use TLS. A change needs no restart. Connections within the cluster always use TLS.",
       ),
     secretRef: nameRef
       .optional()
       .describe(
-        "Secret with tls.crt, tls.key and, for connection Secrets, ca.crt. To add or remove it restarts the nodes one at a time.",
+        "Secret with tls.crt and tls.key. An optional ca.crt is copied to connection Secrets. Adding or removing this field restarts the nodes one at a time.",
       ),
     certManager: z
       .strictObject({
@@ -140,7 +158,7 @@ const tls = z
         }),
       })
       .optional()
-      .describe("Have cert-manager issue the certificate."),
+      .describe("Not supported yet. Create a cert-manager Certificate yourself and name its Secret in secretRef."),
   })
   .meta(withRules(TLS_RULES))
   .describe("Encryption between clients and nodes.");
@@ -153,7 +171,7 @@ const service = z
     announce: z
       .record(z.string().max(64), z.unknown())
       .optional()
-      .describe("How nodes announce themselves to clients outside."),
+      .describe("Not supported yet. How nodes announce their addresses to clients outside Kubernetes."),
   })
   .describe("The Service that clients connect to.");
 
@@ -163,15 +181,22 @@ const placement = z
       .enum(["Automatic", "Manual"])
       .default("Automatic")
       .describe(
-        "Whether replicas move by themselves to even out the nodes, or wait for `pika rebalance`. Drains and a table's placement move them in both modes.",
+        "Whether replicas move automatically to balance the nodes, or only after `pika rebalance`. Drains and a table's placement move replicas in both modes.",
       ),
     maxConcurrentMoves: z
       .int()
       .min(1)
       .max(64)
       .default(2)
-      .describe("Slots that are copied at once. One of less than 64 MiB counts as a fraction."),
-    bandwidthMiBps: z.int().min(1).max(10_000).default(50).describe("Limit of all moves together, in MiB a second."),
+      .describe(
+        "Maximum number of slots that are copied at the same time. A slot under 64 MiB counts as a fraction of one.",
+      ),
+    bandwidthMiBps: z
+      .int()
+      .min(1)
+      .max(10_000)
+      .default(50)
+      .describe("Bandwidth limit for all moves together, in MiB per second."),
   })
   .describe("When and how fast replicas move. Needs feature level 2.");
 
@@ -181,7 +206,7 @@ const failover = z
       .enum(["Automatic", "Manual"])
       .default("Automatic")
       .describe(
-        "Whether followers take over by themselves from a node that is lost, or wait for `pika failover`. A node that stops hands over in both modes.",
+        "Whether followers take over from a failed node automatically, or only after `pika failover`. A node that shuts down hands over its slots in both modes.",
       ),
     detectionSeconds: z
       .int()
@@ -189,40 +214,48 @@ const failover = z
       .max(300)
       .default(2)
       .describe(
-        "Seconds without a sign of life after which a node that hangs or is cut off counts as lost. A process that has died is noticed at once.",
+        "Seconds of silence after which a hung or unreachable node counts as failed. A crashed process is detected at once.",
       ),
   })
-  .describe("What happens when a leader is lost. Needs feature level 2.");
+  .describe("What happens when a leader fails. Needs feature level 2.");
 
 const update = z
   .strictObject({
-    paused: z.boolean().default(false).describe("Whether rolling updates stand still."),
+    paused: z.boolean().default(false).describe("Pauses rolling updates."),
     allowInterruption: z
       .boolean()
       .default(true)
       .describe(
-        "Whether an update may interrupt slots that have one replica, or no follower to spare for minInSyncReplicas.",
+        "Whether a rolling update may interrupt slots that have only one replica, or no spare follower for minInSyncReplicas.",
       ),
   })
   .describe("Rolling updates.");
 
 const networkPolicy = z
   .strictObject({
-    enabled: z.boolean().default(true).describe("Whether NetworkPolicies are made."),
+    enabled: z.boolean().default(true).describe("Whether the operator creates NetworkPolicies."),
     clients: z
       .array(z.record(z.string().max(253), z.unknown()))
       .max(64)
       .meta(ATOMIC_LIST)
       .optional()
-      .describe("Peers, as in a NetworkPolicy, that may connect as clients; absent: everybody, empty: nobody."),
+      .describe(
+        "NetworkPolicy peers that may connect to the client port. If unset, everybody may connect. An empty list allows nobody.",
+      ),
   })
   .describe("Who may reach the pods.");
 
 const monitoring = z
   .strictObject({
-    serviceMonitor: z.boolean().default(false).describe("Make a ServiceMonitor."),
-    prometheusRule: z.boolean().default(false).describe("Make a PrometheusRule."),
-    dashboard: z.boolean().default(false).describe("Make a ConfigMap with a Grafana dashboard."),
+    serviceMonitor: z
+      .boolean()
+      .default(false)
+      .describe("Not supported yet. Use the chart value monitoring.podMonitor."),
+    prometheusRule: z
+      .boolean()
+      .default(false)
+      .describe("Not supported yet. Use the chart value monitoring.prometheusRule."),
+    dashboard: z.boolean().default(false).describe("Not supported yet. Use the chart value monitoring.dashboard."),
   })
   .describe("Objects for the Prometheus operator and Grafana.");
 
@@ -235,19 +268,26 @@ export const clusterSpec = z
       .regex(/^(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)?$/, "must be a version such as 0.1.0")
       .default("")
       .describe(
-        "Version of Pika, at most the operator's; empty: the one that the cluster was created with. Set it to upgrade.",
+        "Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator. If empty, a new cluster gets the operator's version and keeps it.",
       ),
     image: z
       .string()
       .max(512)
       .default("")
-      .describe("Image; empty: the one that the operator had for that version when the cluster came to it."),
+      .describe(
+        "Image of nodes and managers. If empty, the cluster uses status.images.pika, which the operator chooses when the version changes.",
+      ),
     featureLevel: z
       .string()
       .max(16)
       .default("")
       .describe(
-        "Feature level to hold; empty: raised by itself ten minutes after every process runs the version. It never goes down.",
+        "Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down.",
+      ),
+    inheritedMetadata: inheritedMetadata
+      .optional()
+      .describe(
+        "Labels and annotations for every object of the cluster, including pods and volume claims. A change restarts no pod. Keys that the operator sets itself are ignored.",
       ),
     nodes,
     manager: manager.prefault({}),
@@ -255,7 +295,9 @@ export const clusterSpec = z
     auth: z
       .strictObject({ adminSecretRef: secretKeyRef.optional().describe("Password of the user admin.") })
       .optional()
-      .describe("The administrator; absent, the operator makes a password."),
+      .describe(
+        "Credentials of the administrator. By default the operator generates a password in the Secret <cluster>-admin.",
+      ),
     tls: tls.prefault({}),
     service: service.prefault({}),
     placement: placement.prefault({}),
@@ -269,14 +311,14 @@ export const clusterSpec = z
       .max(86_400)
       .default(600)
       .describe("Seconds without progress after which a change counts as stalled."),
-    suspend: z.boolean().default(false).describe("Run no pods; the data stay."),
+    suspend: z.boolean().default(false).describe("Stops all pods and keeps the volumes."),
     deletionPolicy: z
       .enum(["Retain", "Delete"])
       .default("Retain")
-      .describe("What becomes of the volumes when the PikaCluster is deleted."),
+      .describe("Whether to keep or delete the volumes when the PikaCluster is deleted."),
   })
   .meta(withRules(CLUSTER_SPEC_RULES))
-  .describe("What the cluster should be.");
+  .describe("Desired state of the cluster.");
 
 export const pikaCluster = z.strictObject({
   apiVersion: z.literal(API_VERSION),

@@ -5,17 +5,32 @@ import { conditions, slotCounts, usageTime } from "./conditions.ts";
 
 export const tableStatus = z
   .strictObject({
-    observedGeneration: z.int().min(0).optional().describe("Generation of the spec that this status is about."),
-    replicas: z.int().min(0).optional().describe("Replicas of each slot, when the spec leaves them out."),
+    observedGeneration: z.int().min(0).optional().describe("Generation of the spec that this status reflects."),
+    replicas: z
+      .int()
+      .min(0)
+      .optional()
+      .describe("Number of replicas of each slot, including when the spec leaves it to the default."),
     slots: slotCounts.optional(),
-    keys: z.int().min(0).meta({ format: "int64" }).optional().describe("Keys, to two digits."),
-    bytes: z.int().min(0).meta({ format: "int64" }).optional().describe("Bytes stored, to two digits."),
+    keys: z
+      .int()
+      .min(0)
+      .meta({ format: "int64" })
+      .optional()
+      .describe("Number of keys, rounded to two significant digits."),
+    bytes: z
+      .int()
+      .min(0)
+      .meta({ format: "int64" })
+      .optional()
+      .describe("Bytes stored, rounded to two significant digits."),
+    size: z.string().max(16).optional().describe("bytes for people, such as 1.2GB."),
     usageTime: usageTime.optional(),
-    address: z.string().max(512).optional().describe("Where clients connect to."),
+    address: z.string().max(512).optional().describe("The address that clients connect to."),
     binding: z
       .strictObject({ name: z.string().max(253).optional().describe("Name of the Secret.") })
       .optional()
-      .describe("The connection Secret once it is there, where the Service Binding specification looks for it."),
+      .describe("The connection Secret, once it exists. Service Binding controllers read this field."),
     conditions: conditions.optional(),
   })
-  .describe("What the operator saw last.");
+  .describe("The state that the operator last observed.");

@@ -26,23 +26,29 @@ const tableName = resourceName.refine((name) => name !== "admin", {
 /** `spec` of a PikaTable. */
 export const tableSpec = z
   .strictObject({
-    clusterRef: nameRef.describe("The PikaCluster that it is in."),
+    clusterRef: nameRef.describe("The PikaCluster that holds the table. It cannot be changed."),
     tableName: z
       .union([z.literal(""), tableName])
       .default("")
-      .describe("Name in the cluster, which clients use in AUTH; empty: metadata.name."),
+      .describe(
+        "Name of the table in the cluster, which clients send as the user name in AUTH. Defaults to metadata.name.",
+      ),
     slots: z
       .int()
       .refine((count) => SLOT_COUNTS.includes(count), { message: "must be a power of two from 1 to 16384" })
       .meta({ enum: SLOT_COUNTS })
       .default(64)
-      .describe("Number of slots, a power of two. A table of one slot behaves as one Redis."),
+      .describe(
+        "Number of slots, a power of two. It cannot be changed. A table with one slot behaves like a single Redis server.",
+      ),
     replicas: z
       .int()
       .min(1)
       .max(7)
       .optional()
-      .describe("Replicas of each slot, the leader included; absent: two, or one where there is one node."),
+      .describe(
+        "Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node.",
+      ),
     // A default would appear in every stored table, and an operator that is rolled back to 0.1.0 would refuse them all.
     minInSyncReplicas: z
       .int()
@@ -50,38 +56,44 @@ export const tableSpec = z
       .max(6)
       .optional()
       .describe(
-        "Followers that must have a write before it is answered; with fewer in sync, writes are refused. Below replicas; absent: 0. Needs feature level 2.",
+        "Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2.",
       ),
     consistency: z
       .enum(["Asynchronous", "Consistent"])
       .default("Asynchronous")
-      .describe("Whether a write is answered before or after a majority of replicas has it."),
+      .describe(
+        "Whether a write is acknowledged before or after a majority of replicas has it. Consistent is not supported yet.",
+      ),
     distribution: z.enum(["Hash"]).default("Hash").describe("How keys are spread over slots."),
-    passwordSecretRef: secretKeyRef.optional().describe("Password of the table; absent: none is needed."),
+    passwordSecretRef: secretKeyRef
+      .optional()
+      .describe("Password of the table. If unset, anybody who can connect can use the table."),
     connectionSecret: z
       .string()
       .max(253)
       .regex(/^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$/, "must be the name of a Secret")
       .optional()
       .describe(
-        "Name of a Secret that the operator keeps for applications, with host, port, username, password, uri and ca.crt; absent or empty: none.",
+        "Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
       ),
     clientRouting: z
       .enum(["Forward", "Redirect"])
       .default("Forward")
-      .describe("Whether a node forwards what another one leads, or redirects the client as Redis Cluster does."),
+      .describe(
+        "Whether a node forwards a command to the slot's leader, or redirects the client as Redis Cluster does.",
+      ),
     quota: z
       .strictObject({
-        maxBytes: quantity.optional().describe("Bytes of keys and values."),
-        maxOpsPerSecond: z.int().min(1).optional().describe("Commands a second."),
+        maxBytes: quantity.optional().describe("Maximum size of keys and values."),
+        maxOpsPerSecond: z.int().min(1).optional().describe("Maximum number of commands per second."),
       })
       .optional()
-      .describe("Limits of the table."),
+      .describe("Not supported yet. Limits of the table."),
     leaders: z
       .enum(["Spread", "Together"])
       .optional()
       .describe(
-        "Spread: the slots lead on all nodes. Together: all are on the same nodes and have one leader. It can be changed; absent: Spread. Together needs feature level 2.",
+        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed.",
       ),
     placement: z
       .strictObject({
@@ -90,25 +102,25 @@ export const tableSpec = z
           .max(16)
           .meta(ATOMIC_LIST)
           .optional()
-          .describe("Zones that may hold it; empty: all."),
+          .describe("Zones that may hold the table. If empty, all zones may."),
         nodes: z
           .array(z.string().max(63))
           .max(256)
           .meta(ATOMIC_LIST)
           .optional()
-          .describe("Nodes that may hold it, by the names of their pods; empty: all."),
+          .describe("Nodes that may hold the table, by pod name. If empty, all nodes may."),
       })
       .optional()
       .describe(
-        "Where its slots may be: on nodes that both lists allow. Replicas move when it changes. Absent: anywhere. Needs feature level 2.",
+        "Restricts the table to nodes that both lists allow. Replicas move when this changes. Needs feature level 2.",
       ),
     deletionPolicy: z
       .enum(["Retain", "Delete"])
       .default("Retain")
-      .describe("What becomes of the data when the PikaTable is deleted."),
+      .describe("Whether to keep or delete the data when the PikaTable is deleted."),
   })
   .meta(withRules(TABLE_SPEC_RULES))
-  .describe("What the table should be.");
+  .describe("Desired state of the table.");
 
 export const pikaTable = z
   .strictObject({

@@ -18,13 +18,17 @@ const stringMap = boundedMap(z.string().max(4096), 64);
 
 export const podTemplate = z
   .strictObject({
-    labels: stringMap.optional().describe("Labels added to the pods; those of the operator win."),
-    annotations: stringMap.optional().describe("Annotations added to the pods; those of the operator win."),
+    labels: stringMap.optional().describe("Labels for the pods. They cannot override the operator's own labels."),
+    annotations: stringMap
+      .optional()
+      .describe("Annotations for the pods. They cannot override the operator's own annotations."),
     resources: passedOn.optional().describe("Requests and limits of the main container."),
     nodeSelector: stringMap.optional().describe("Labels that a Kubernetes node must have."),
-    tolerations: passedOnList.optional().describe("Taints of Kubernetes nodes that are tolerated."),
-    affinity: passedOn.optional().describe("Affinity; absent, pods of a role avoid each other's nodes."),
-    topologySpreadConstraints: passedOnList.optional().describe("How pods spread over domains."),
+    tolerations: passedOnList.optional().describe("Tolerations of the pods."),
+    affinity: passedOn
+      .optional()
+      .describe("Affinity of the pods. By default, pods of the same role prefer different Kubernetes nodes."),
+    topologySpreadConstraints: passedOnList.optional().describe("Topology spread constraints of the pods."),
     priorityClassName: z.string().max(253).optional().describe("PriorityClass of the pods."),
     imagePullSecrets: z
       .array(nameRef)
@@ -33,18 +37,24 @@ export const podTemplate = z
       .optional()
       .describe("Secrets for pulling the image."),
     imagePullPolicy: z.enum(["Always", "IfNotPresent", "Never"]).optional().describe("When the image is pulled."),
-    securityContext: passedOn.optional().describe("Pod security context, laid over the operator's restricted one."),
-    serviceAccountName: z.string().max(253).optional().describe("ServiceAccount; absent, the operator makes one."),
+    securityContext: passedOn
+      .optional()
+      .describe("Pod security context. Each field replaces the same field of the operator's default."),
+    serviceAccountName: z
+      .string()
+      .max(253)
+      .optional()
+      .describe("ServiceAccount of the pods. By default the operator creates one."),
     terminationGracePeriodSeconds: z
       .int()
       .min(0)
       .max(86_400)
       .optional()
       .describe(
-        "Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.",
+        "Seconds that a pod has to shut down before it is killed. A node needs up to 20 to hand over its slots, plus time to close its database.",
       ),
     env: namedList.optional().describe("Environment variables added to the main container."),
     volumes: namedList.optional().describe("Volumes added to the pods, for sidecars."),
     sidecars: namedList.optional().describe("Containers that run beside the main one."),
   })
-  .describe("What to add to the pods of this role.");
+  .describe("Settings for the pods of this role.");

@@ -30,6 +30,6 @@ export function secretValue(object: Secret, key: string): string | undefined {
 export function findPasswordFault(password: string): string | undefined {
   if (password === "") return "is empty";
   if (password.includes("\uFFFD")) return "is not UTF-8 text";
-  if (/[\r\n]/.test(password)) return "has a line break in it: write it without (printf, not echo)";
+  if (/[\r\n]/.test(password)) return "has a line break in it: write the value with printf, not echo";
   return undefined;
 }

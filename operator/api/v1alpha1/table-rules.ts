@@ -6,7 +6,7 @@ import { RESOURCE_NAME_RULE, type ValidationRule } from "./fields.ts";
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";
 
 function cannotChange(field: string, rule: string): ValidationRule {
-  return { rule, message: `spec.${field} cannot be changed: make a new table and copy` };
+  return { rule, message: `spec.${field} cannot be changed: create a new table and copy the data with pika import` };
 }
 
 export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
@@ -14,8 +14,8 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
     rule: "self.clusterRef.name == oldSelf.clusterRef.name",
     // Who has two clusters in a namespace, each with a table `default`, applies the second one over the first.
     message:
-      "spec.clusterRef cannot be changed: this PikaTable is a table of another cluster. For a table of the same name in " +
-      "each cluster, give this object another metadata.name, and the table's name as spec.tableName, such as tableName: default",
+      "spec.clusterRef cannot be changed: this PikaTable belongs to another cluster. For a table of the same name in " +
+      "each cluster, give this object another metadata.name and put the table's name in spec.tableName, such as tableName: default",
   },
   cannotChange("slots", "(has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)"),
   cannotChange(
@@ -33,8 +33,7 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   },
   {
     rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : 2)",
-    message:
-      "spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which is 2 where it is absent",
+    message: "spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2",
   },
 ];
 

@@ -45,7 +45,8 @@ export function findUnbuiltOfTable(spec: z.infer<typeof tableSpec>): Unbuilt[] {
   ]);
 }
 
-const NO_CERTIFICATES = "this release makes no Certificate; write one yourself, and name its Secret as secretRef";
+const NO_CERTIFICATES =
+  "this release does not create a Certificate; create one yourself and name its Secret in secretRef";
 export const LEVEL_IS_HELD = `it needs feature level ${FAILOVER_LEVEL}, and spec.featureLevel holds the cluster at 1; leave one of them out`;
 
 function asked(rows: readonly Row[]): Unbuilt[] {

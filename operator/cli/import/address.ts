@@ -4,6 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 
 export type Side = "source" | "target";
@@ -18,8 +19,10 @@ export interface Address extends HostAndPort {
   /** The URL without its password. */
   readonly label: string;
   readonly isTls: boolean;
-  /** Authorities (PEM) in place of the system's. */
+  /** CA certificates (PEM) instead of the system's. */
   readonly ca: Buffer | undefined;
+  /** The name that certificates are verified against, instead of the host. */
+  readonly tlsServerName: string | undefined;
   /** Empty where there is none. */
   readonly user: string;
   readonly password: string;
@@ -33,6 +36,7 @@ export interface GivenEnd {
   readonly passwordFile?: string | undefined;
   readonly passwordVariable?: string | undefined;
   readonly caFile?: string | undefined;
+  readonly tlsServerName?: string | undefined;
 }
 
 const DEFAULT_PORT = 6379;
@@ -45,11 +49,16 @@ export function readAddress(side: Side, given: GivenEnd): Address {
   const isRight = url !== null && /^rediss?:$/.test(url.protocol) && /^(\/\d{0,9})?$/.test(url.pathname);
   if (!isRight || url.hostname === "" || url.search + url.hash !== "" || user === undefined || password === undefined) {
     const form = "redis[s]://[user[:password]@]host[:port][/database]";
-    throw invalid(`the ${side} is no URL of the form ${form}; write / ? # % in a password as %2F %3F %23 %25`);
+    throw invalid(`the ${side} is not a URL of the form ${form}; write / ? # % in a password as %2F %3F %23 %25`);
   }
   const isTls = url.protocol === "rediss:";
   if (given.caFile !== undefined && !isTls)
     throw invalid(`--${side}-ca-file needs a ${side} that begins with rediss://`);
+  const { tlsServerName } = given;
+  if (tlsServerName !== undefined && !isTls)
+    throw invalid(`--${side}-tls-server-name needs a ${side} that begins with rediss://`);
+  if (tlsServerName !== undefined && (!/^[\w.-]+$/.test(tlsServerName) || isIP(tlsServerName) !== 0))
+    throw invalid(`--${side}-tls-server-name must be a DNS name without a port, such as demo.default.svc`);
   const port = url.port === "" ? DEFAULT_PORT : Number(url.port);
   const database = url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined;
   const path = database === undefined ? "" : `/${database}`;
@@ -67,6 +76,7 @@ export function readAddress(side: Side, given: GivenEnd): Address {
     port,
     isTls,
     ca: read(given.caFile, `--${side}-ca-file`),
+    tlsServerName,
     user,
     password: chosen,
     database,

@@ -44,7 +44,7 @@ export class Connection {
     this.#name = `the ${address.side} at ${node.host}:${node.port}`;
     const { host, port } = node;
     // A cluster announces its nodes by their IP addresses, and its certificate names the host that was given.
-    const name = [host, address.host].find((candidate) => isIP(candidate) === 0);
+    const name = address.tlsServerName ?? [host, address.host].find((candidate) => isIP(candidate) === 0);
     const tls = { ...(name === undefined ? {} : { servername: name }), ...(address.ca && { ca: address.ca }) };
     this.#socket = (address.isTls ? connectTls({ host, port, ...tls }) : connect({ host, port })).setNoDelay();
     const parser = new ReplyParser({
@@ -55,7 +55,11 @@ export class Connection {
       this.#isConnected = true;
     });
     this.#socket.on("data", (chunk: Buffer) => this.#read(parser, chunk));
-    this.#socket.on("error", (error) => this.#break(messageOf(error).trim(), error));
+    this.#socket.on("error", (error) => {
+      const isOtherName = codeOf(error) === "ERR_TLS_CERT_ALTNAME_INVALID";
+      const remedy = isOtherName ? `; pass one of its names with --${address.side}-tls-server-name` : "";
+      this.#break(`${messageOf(error).trim()}${remedy}`, error);
+    });
     this.#socket.on("close", () => this.#break("it closed the connection"));
     this.#watchdog = every(clock, 1000, () => this.#watch());
   }
@@ -121,7 +125,7 @@ export class Connection {
 
   #take(reply: Reply | undefined): void {
     const waiting = this.#waiting[this.#answeredCount];
-    if (waiting === undefined) this.#break("it sent what nobody asked for");
+    if (waiting === undefined) this.#break("it sent an unexpected reply");
     else {
       this.#answeredCount++;
       waiting.resolve(reply);

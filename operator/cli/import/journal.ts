@@ -17,7 +17,7 @@ const positionSchema = z.object({
   /** Identities of the source's masters that this pass has been through, and of the one that `cursor` belongs to. */
   doneMasters: z.array(z.string()).readonly(),
   master: z.string(),
-  cursor: z.string().regex(/^(\d+|x[0-9a-f]+)$/),
+  cursor: z.string().regex(/^(\d+|x[0-9a-f]+(-[0-9a-f]*)?)$/),
   /** Keys of this pass. */
   seen: count,
   copied: count,
@@ -33,7 +33,16 @@ const positionSchema = z.object({
   failures: z.array(z.string()).readonly(),
 });
 
-const fileSchema = z.object({ version: z.literal(1), job: z.string(), position: positionSchema });
+const fileSchema = z.object({
+  version: z.literal(1),
+  job: z.string(),
+  position: positionSchema,
+  losses: z.array(z.string()).default([]),
+});
+
+/** Of the parts of values that were left out, this many are named. */
+const NAMED_LOSSES = 100;
+const MORE_LOSSES = "parts of further keys";
 
 export type Position = z.infer<typeof positionSchema>;
 
@@ -46,7 +55,10 @@ export const START: Position = {
 
 export class Journal {
   readonly path: string;
+  /** Parts of copied values that the target lacks. They are saved at once, because a resumed import skips those keys. */
+  losses: readonly string[] = [];
   readonly #job: string;
+  #position = START;
 
   /** @param job what is copied where, and how. Without a path the file is named for it, in the working directory. */
   constructor(job: string, path: string | undefined) {
@@ -64,27 +76,37 @@ export class Journal {
       const why = codeOf(error) === undefined ? "is not the state of an import" : `cannot be read (${codeOf(error)})`;
       throw new OperatingError(
         "StateFile",
-        `${this.path} ${why}: remove it to begin anew, or name another --state-file`,
+        `${this.path} ${why}: delete it to start over, or pass another --state-file`,
       );
     }
+    this.losses = file.losses;
     if (file.job === this.#job) return file.position;
     throw new OperatingError(
       "StateFile",
-      `${this.path} belongs to another import (${file.job}): name another --state-file`,
+      `${this.path} belongs to another import (${file.job}): pass another --state-file`,
     );
   }
 
   /** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
   write(position: Position): void {
+    this.#position = position;
     try {
-      const text = `${JSON.stringify({ version: 1, job: this.#job, position })}\n`;
+      const text = `${JSON.stringify({ version: 1, job: this.#job, position, losses: this.losses })}\n`;
       replaceFile(this.path, text, 0o600);
     } catch (error) {
       throw new OperatingError(
         "StateFile",
-        `the state cannot be written, name another --state-file: ${messageOf(error)}`,
+        `the state cannot be written, pass another --state-file: ${messageOf(error)}`,
       );
     }
+  }
+
+  /** @throws OperatingError `StateFile` */
+  noteLoss(text: string): void {
+    const named = this.losses.length < NAMED_LOSSES ? text : MORE_LOSSES;
+    if (this.losses.includes(text) || this.losses.includes(named)) return;
+    this.losses = [...this.losses, named];
+    this.write(this.#position);
   }
 
   remove(): void {

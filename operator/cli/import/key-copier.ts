@@ -8,7 +8,7 @@ import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { RDB_TYPE } from "../../../node/base/rdb-payload.ts";
 import { ByteBudget } from "./byte-budget.ts";
 import { PieceWriter, workKeyOf } from "./piece-writer.ts";
-import type { Ends, Plan } from "./preflight.ts";
+import { type Ends, MEMORY_SAMPLES, type Plan } from "./preflight.ts";
 import { errorReplyOf, unlessRefused } from "./server.ts";
 import { readStreamCommands } from "./stream-commands.ts";
 import { cutsKeysAtZero, isPikaBefore4 } from "./survey.ts";
@@ -25,6 +25,12 @@ export interface KeyTask {
   mayBeWritten: boolean;
 }
 
+interface CopierDeps {
+  readonly clock: Clock;
+  /** Called for a part of a value that cannot be copied, before the rest of the value appears in the target. */
+  readonly onLoss: (key: Buffer, part: string) => void;
+}
+
 /** What the replies of the source may take together. */
 const BUDGET_BYTES = 64 * 1024 * 1024;
 /** A larger value goes in pieces: DUMP and RESTORE each hold up their server, and the smallest node takes no more. */
@@ -33,8 +39,6 @@ const WHOLE_BYTES = 4 * 1024 * 1024;
 const SPARE_BYTES = 64 * 1024;
 /** Of a collection that is read by its type in one command. */
 const SMALL_COLLECTION_BYTES = 256 * 1024;
-/** MEMORY USAGE is exact up to this many elements. */
-const SAMPLES = 1000;
 /** Pika 3 keeps an expiry as seconds in 32 bits. */
 const PIKA_3_LAST_END_MS = (2 ** 31 - 2) * 1000;
 
@@ -47,10 +51,12 @@ export class KeyCopier {
   readonly #ends: Ends;
   readonly #plan: Plan;
   readonly #clock: Clock;
+  readonly #onLoss: CopierDeps["onLoss"];
   readonly #reader: ValueReader;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
 
-  constructor(ends: Ends, plan: Plan, clock: Clock) {
+  constructor(ends: Ends, plan: Plan, { clock, onLoss }: CopierDeps) {
+    this.#onLoss = onLoss;
     this.#ends = ends;
     this.#plan = plan;
     this.#clock = clock;
@@ -86,9 +92,9 @@ export class KeyCopier {
 
   async #copyByDump(task: KeyTask): Promise<CopyOutcome | undefined> {
     const { source } = this.#ends;
-    const estimate = await source.call(["MEMORY", "USAGE", task.key, "SAMPLES", SAMPLES]);
+    const estimate = await source.call(["MEMORY", "USAGE", task.key, "SAMPLES", MEMORY_SAMPLES]).catch(toOtherWay);
     if (estimate === null) return "gone";
-    if (Number(estimate) > WHOLE_BYTES) return undefined;
+    if (estimate === undefined || Number(estimate) > WHOLE_BYTES) return undefined;
     const maxBytes = Math.min(2 * Number(estimate) + SPARE_BYTES, WHOLE_BYTES);
     return await this.#budget.within(maxBytes, async () => {
       const dump = source.call(["DUMP", task.key], maxBytes).catch(toOtherWay);
@@ -177,7 +183,13 @@ export class KeyCopier {
   }
 
   async #addStream(writer: PieceWriter, key: Buffer): Promise<void> {
-    const copy = { source: this.#ends.source, plan: this.#plan, key, targetKey: writer.into };
+    const copy = {
+      ...this.#ends,
+      plan: this.#plan,
+      key,
+      targetKey: writer.into,
+      onLoss: (part: string) => this.#onLoss(key, part),
+    };
     for await (const commands of readStreamCommands(copy)) {
       await writer.add(commands);
       for (const command of commands) this.#countSent(command.slice(2));

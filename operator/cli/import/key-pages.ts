@@ -2,6 +2,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Position } from "./journal.ts";
+import { scanKvrocks } from "./kvrocks.ts";
 import { WORK_KEY_PREFIX } from "./piece-writer.ts";
 import { type Names, PikaKeys, typesToList } from "./pika-keys.ts";
 import { itemsOf, type Server, stringsOf } from "./server.ts";
@@ -71,7 +72,12 @@ export class KeyPages {
 
   async #readNames({ node, type }: Listing, cursor: string): Promise<Names> {
     if (type !== undefined) return await this.#pikaKeys.read(type, cursor);
-    const [next, names] = itemsOf(await this.#source.callAt(node, ["SCAN", cursor, "COUNT", PAGE_KEYS], PAGE_BYTES));
-    return { names: stringsOf(names), cursor: String(next) };
+    const scan = async (from: Buffer | string) => {
+      const [next, names] = itemsOf(await this.#source.callAt(node, ["SCAN", from, "COUNT", PAGE_KEYS], PAGE_BYTES));
+      return { names: stringsOf(names), cursor: next as Buffer };
+    };
+    if (this.#facts.product === "Kvrocks") return await scanKvrocks(cursor, this.#facts, scan);
+    const page = await scan(cursor);
+    return { names: page.names, cursor: String(page.cursor) };
   }
 }

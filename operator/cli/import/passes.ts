@@ -11,6 +11,7 @@ import { type Position, START_OF_PASS } from "./journal.ts";
 import type { CopyOutcome, KeyCopier, KeyTask } from "./key-copier.ts";
 import type { KeyPages } from "./key-pages.ts";
 import type { Patience } from "./patience.ts";
+import { quote } from "./progress.ts";
 import type { Server } from "./server.ts";
 
 export interface PassDeps {
@@ -30,7 +31,6 @@ const TRIES = 3;
 /** Of work that an interruption of the target puts in doubt. Without a limit, a bad network could keep an import from ending. */
 const MAX_REPEATS = 10;
 const NAMED_FAILURES = 20;
-const SHOWN_KEY_BYTES = 100;
 /** A lost replacement leaves the old value, which the check cannot tell from the new one, so this much is copied again. */
 const REWIND_MS = 30_000;
 
@@ -146,11 +146,4 @@ export class Passes {
 function noteFailure(counts: Position, kind: "stale" | "missing", text: string): void {
   counts[kind]++;
   if (counts.failures.length < NAMED_FAILURES) counts.failures = [...counts.failures, text];
-}
-
-/** As redis-cli shows a key and takes it back. */
-function quote(key: Buffer): string {
-  const toHex = (char: string) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  const text = key.toString("latin1", 0, SHOWN_KEY_BYTES).replaceAll(/[^ -~]|["\\]/g, toHex);
-  return `"${text}"${key.length > SHOWN_KEY_BYTES ? "…" : ""}`;
 }

@@ -5,6 +5,7 @@
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { RdbWriter, readRdbVersion } from "../../../node/base/rdb-payload.ts";
+import { countKvrocksDatabases } from "./kvrocks.ts";
 import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
 import { findMasters, identify, isAtLeast, isReplica, type ServerFacts } from "./survey.ts";
 
@@ -25,6 +26,9 @@ export interface Plan {
 /** That of Redis 2.6, which every server with RESTORE takes. */
 export const OLDEST_RDB_VERSION = 6;
 
+/** MEMORY USAGE is exact up to this many elements. */
+export const MEMORY_SAMPLES = 1000;
+
 const PROBE_KEY = Buffer.from("pika-import:probe");
 /** No version has this type, so a server that takes the version says "Bad data format" and stores nothing. */
 const NO_TYPE = 99;
@@ -37,11 +41,24 @@ export async function preflight({ source, target }: Ends): Promise<Plan> {
     throw unfit(`the source is Redis ${facts.source.version}, which has no SCAN: 2.8 or later is needed`);
   }
   if (isSamePlace({ source, target }, facts)) throw unfit("the source and the target are the same");
+  await refuseUnknownDatabase(source, facts.source);
+  await refuseUnknownDatabase(target, facts.target);
   const sample = await sampleKeys(source, facts.source);
   const canRestore = await checkTarget(target, facts.target);
   const canRename = /no such key/i.test(await target.call(["RENAMENX", PROBE_KEY, PROBE_KEY]).then(String, refusal));
-  const whyByType = canRestore ? await findWhyByType({ source, target }, sample) : "the target has no RESTORE";
+  const whyByType = canRestore
+    ? await findWhyByType({ source, target }, facts.source, sample)
+    : "the target has no RESTORE";
   return { ...facts, whyByType, canRestore, canRename };
+}
+
+async function refuseUnknownDatabase(server: Server, { product }: ServerFacts): Promise<void> {
+  const { side, database = 0 } = server.address;
+  if (product === "Kvrocks" && database > 0 && database >= (await countKvrocksDatabases(server))) {
+    throw unfit(
+      `the ${side} has no database ${database}: a namespace of Kvrocks is chosen by its token as the password`,
+    );
+  }
 }
 
 function isSamePlace(ends: Ends, facts: Pick<Plan, "source" | "target">): boolean {
@@ -79,18 +96,25 @@ async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean>
     return false;
   }
   if (answer.includes("payload version")) {
-    throw unfit("a node of the target runs 0.1.0, which takes no payloads of Redis: upgrade it first");
+    throw unfit("a node of the target runs 0.1.0, which cannot RESTORE Redis's DUMP format: upgrade it first");
   }
   throw unfit(`the target is not ready: ${answer}`);
 }
 
-async function findWhyByType({ source, target }: Ends, sample: readonly Buffer[]): Promise<string | undefined> {
+async function findWhyByType(
+  { source, target }: Ends,
+  facts: ServerFacts,
+  sample: readonly Buffer[],
+): Promise<string | undefined> {
+  if (facts.product === "Kvrocks") return "Kvrocks cannot tell which values are too large for DUMP";
   if ((await unlessRefused(source.call(["DUMP", PROBE_KEY]))) === undefined) return "the source refuses DUMP";
   // A DUMP of a huge value would stop the source for seconds, and could fill its memory.
   const sizes = await Promise.all(
-    [PROBE_KEY, ...sample].map((key) => unlessRefused(source.call(["MEMORY", "USAGE", key]))),
+    [PROBE_KEY, ...sample].map((key) =>
+      unlessRefused(source.call(["MEMORY", "USAGE", key, "SAMPLES", MEMORY_SAMPLES])),
+    ),
   );
-  if (sizes[0] === undefined) return "the source refuses MEMORY USAGE, which tells what is too large for DUMP";
+  if (sizes[0] === undefined) return "the source refuses MEMORY USAGE, so values too large for DUMP cannot be detected";
   const key = sample.find((_, index) => Number(sizes[index + 1] ?? SAMPLE_BYTES) < SAMPLE_BYTES / 16);
   const payload = key && (await source.call(["DUMP", key], SAMPLE_BYTES).catch(refusal));
   if (!Buffer.isBuffer(payload)) return undefined;

@@ -1,4 +1,4 @@
-/** The line that says how far a pass is, how fast it goes and how long it will take. */
+/** The line that says how far a pass is, how fast it goes and how long it will take, and how output shows numbers and keys. */
 
 import { formatBytes } from "../../../node/base/format-bytes.ts";
 
@@ -11,6 +11,7 @@ export interface ProgressSample {
 
 /** Rates are those of this much time before now. */
 const WINDOW_MS = 30_000;
+const SHOWN_KEY_BYTES = 100;
 
 export class Progress {
   readonly #totalKeys: number;
@@ -53,4 +54,11 @@ function formatSeconds(exact: number): string {
   if (seconds < 120) return `${seconds} s`;
   const minutes = Math.round(seconds / 60);
   return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+/** As redis-cli shows a key and takes it back. */
+export function quote(key: Buffer): string {
+  const toHex = (char: string) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  const text = key.toString("latin1", 0, SHOWN_KEY_BYTES).replaceAll(/[^ -~]|["\\]/g, toHex);
+  return `"${text}"${key.length > SHOWN_KEY_BYTES ? "…" : ""}`;
 }

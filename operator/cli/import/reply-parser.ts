@@ -106,5 +106,5 @@ export class ReplyParser {
 }
 
 function notRedis(): OperatingError {
-  return new OperatingError("NotRedis", "its answer is not in the protocol of Redis");
+  return new OperatingError("NotRedis", "its reply is not in the Redis protocol");
 }

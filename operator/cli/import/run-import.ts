@@ -4,22 +4,25 @@ import { every } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Output } from "../output.ts";
 import { type Address, type GivenEnd, readAddress } from "./address.ts";
+import { copyFunctions } from "./functions.ts";
 import { Journal, type Position, START } from "./journal.ts";
 import { KeyCopier } from "./key-copier.ts";
 import { KeyPages } from "./key-pages.ts";
+import { countKvrocksDatabases, findNamespaces } from "./kvrocks.ts";
 import { Passes } from "./passes.ts";
 import { type ImportDeps, Patience } from "./patience.ts";
 import { type Ends, type Plan, preflight } from "./preflight.ts";
-import { formatNumber, Progress } from "./progress.ts";
+import { formatNumber, Progress, quote } from "./progress.ts";
 import { Server, unlessRefused } from "./server.ts";
-import { countKeys, findDatabases } from "./survey.ts";
+import { countKeys, findDatabases, hasStaleCounts } from "./survey.ts";
 
 export interface ImportOptions {
   readonly source: GivenEnd;
   readonly target: GivenEnd;
   readonly isReplacing: boolean;
+  readonly skipsFunctions?: boolean;
   readonly stateFile: string | undefined;
-  /** How long an end may be away. */
+  /** How long an end may be down. */
   readonly patienceSeconds: number;
 }
 
@@ -78,9 +81,12 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       await conclude(job, position, output);
       isIncomplete ||= position.missing + position.stale > 0;
     }
+    const libraries = options.skipsFunctions ? [] : await importFunctions(first, output);
+    const losses = [...journal.losses, ...libraries];
+    for (const loss of losses) output.line(`not copied: ${loss}`);
     for (const line of leftOut) output.line(line);
     journal.remove();
-    return !isIncomplete && (leftOut.length === 0 || addresses.source.database !== undefined);
+    return !isIncomplete && losses.length === 0 && (leftOut.length === 0 || addresses.source.database !== undefined);
   } finally {
     signal.removeEventListener("abort", abort);
     close(new OperatingError("Stopped", "the import has ended"));
@@ -99,7 +105,7 @@ async function introduce(job: Job, output: Output): Promise<number> {
     const facts = job.plan[side];
     counts[side] = await countKeys(job[side], facts);
     const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
-    const size = facts.product === "Pika" && counts[side] === 0 ? "keys not counted" : keys(counts[side]);
+    const size = hasStaleCounts(facts) && counts[side] === 0 ? "keys not counted" : keys(counts[side]);
     output.line(`${side}: ${job[side].address.label}, ${product}, ${size}`);
   }
   if (job.plan.whyByType !== undefined) output.line(`copying by type: ${job.plan.whyByType}`);
@@ -113,18 +119,35 @@ async function chooseDatabases({ source, target, plan, patience }: Job): Promise
   const copied = [0];
   const names: string[] = [];
   for (const [number, count] of others.sort(([one], [other]) => one - other)) {
-    if (isForAll && (await patience.insist(() => hasDatabase(target, number)))) copied.push(number);
+    if (isForAll && (await patience.insist(() => hasDatabase(target, plan, number)))) copied.push(number);
     else names.push(`${number}${count > 0 ? ` (${keys(count)})` : ""}`);
   }
-  if (names.length === 0) return { copied, leftOut: [] };
+  const namespaces = plan.source.product === "Kvrocks" ? await describeNamespaces(source) : [];
+  if (names.length === 0) return { copied, leftOut: namespaces };
   const why = isForAll ? ", which the target does not have" : "";
   const remedy = "end the source's URL with /N to copy database N, or with /0 if only that one is wanted";
   const line = `not copied: the source's database ${names.join(", ")}${why}`;
-  return { copied, leftOut: [database === undefined ? `${line}; ${remedy}` : line] };
+  return { copied, leftOut: [database === undefined ? `${line}; ${remedy}` : line, ...namespaces] };
+}
+
+async function describeNamespaces(source: Server): Promise<readonly string[]> {
+  const names = (await findNamespaces(source)).map((name) => JSON.stringify(name));
+  const remedy = "copy each with its token as the password, and end the source's URL with /0 to accept that";
+  return names.length === 0 ? [] : [`not copied: the source's namespace ${names.join(", ")}; ${remedy}`];
+}
+
+/** Returns what was not copied. */
+async function importFunctions(job: Job, output: Output): Promise<readonly string[]> {
+  const { plan, options, patience } = job;
+  const { copiedCount, kept, failures } = await patience.insist(() => copyFunctions(job, plan, options.isReplacing));
+  if (copiedCount > 0) output.line(`copied ${copiedCount} function ${copiedCount === 1 ? "library" : "libraries"}`);
+  const why = "the target has other code under that name (--replace overwrites)";
+  return [...failures, ...kept.map((name) => `function library ${JSON.stringify(name)}: ${why}`)];
 }
 
 /** Nothing else may use `target` meanwhile, whose database is 0. */
-async function hasDatabase(target: Server, database: number): Promise<boolean> {
+async function hasDatabase(target: Server, plan: Plan, database: number): Promise<boolean> {
+  if (plan.target.product === "Kvrocks") return database < (await countKvrocksDatabases(target));
   if ((await unlessRefused(target.call(["SELECT", database]))) === undefined) return false;
   await target.call(["SELECT", 0]);
   return true;
@@ -135,7 +158,9 @@ async function runPasses(
   run: { readonly from: Position; readonly totalKeys: number; readonly close: (reason: unknown) => void },
   { clock, output }: ImportDeps,
 ): Promise<Position> {
-  const copier = new KeyCopier({ source, target }, plan, clock);
+  const where = run.from.database === 0 ? "" : ` in database ${run.from.database}`;
+  const onLoss = (key: Buffer, part: string) => journal.noteLoss(`part of ${quote(key)}${where}: ${part}`);
+  const copier = new KeyCopier({ source, target }, plan, { clock, onLoss });
   const pages = new KeyPages(source, plan.source);
   const passes = new Passes(run.from, options.isReplacing, { clock, pages, copier, patience, target });
   const sample = () => {
@@ -157,7 +182,7 @@ async function runPasses(
     return passes.position;
   } catch (error) {
     journal.write(passes.safePosition);
-    output.line(`not finished: the same command goes on from here, by ${journal.path}`);
+    output.line(`not finished: run the same command again to resume from ${journal.path}`);
     throw error;
   } finally {
     ticker.cancel();
@@ -172,8 +197,7 @@ async function conclude({ target, plan, patience }: Job, position: Position, out
   if (kept > 0) parts.push(`left ${formatNumber(kept)} as the target had them (--replace overwrites)`);
   if (gone > 0) parts.push(`${formatNumber(gone)} expired or were deleted meanwhile`);
   output.line(parts.join("; "));
-  const total =
-    plan.target.product === "Pika" ? undefined : await patience.insist(() => countKeys(target, plan.target));
+  const total = hasStaleCounts(plan.target) ? undefined : await patience.insist(() => countKeys(target, plan.target));
   const inAll = total === undefined ? "" : `, and ${formatNumber(total)} in all`;
   output.line(`the source has ${keys(present + missing)}; the target has ${formatNumber(present)} of them${inAll}`);
   if (stale > 0) output.line(`not replaced: ${keys(stale)}`);

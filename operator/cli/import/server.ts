@@ -20,6 +20,7 @@ export interface ClusterNode extends HostAndPort {
 
 /** Of a reply that holds no value. */
 const SMALL_REPLY_BYTES = 64 * 1024;
+const NODES_BYTES = 4 * 1024 * 1024;
 const MAX_REDIRECTIONS = 8;
 const PASSING =
   /^(CLUSTERDOWN|TRYAGAIN|LOADING|MASTERDOWN|BUSY|NOREPLICAS|READONLY|MISCONF|OOM|ERR outcome unknown|ERR max number of clients)\b/;
@@ -119,7 +120,7 @@ export class Server {
     if (user !== "") await demand(["AUTH", user, password], `the user '${user}'`);
     else if (password !== "") await demand(["AUTH", password], "the password");
     if (database !== 0) await demand(["SELECT", database], `database ${database}`);
-    if (node.id !== undefined && String(await connection.send(["CLUSTER", "MYID"], SMALL_REPLY_BYTES)) !== node.id) {
+    if (node.id !== undefined && (await readNodeId(connection)) !== node.id) {
       throw new OperatingError(
         "Interrupted",
         `${node.host}:${node.port} is not the node that the ${side} announces there`,
@@ -143,6 +144,13 @@ export class Server {
   }
 }
 
+async function readNodeId(connection: Connection): Promise<string | undefined> {
+  const id = await connection.send(["CLUSTER", "MYID"], SMALL_REPLY_BYTES);
+  if (!(id instanceof ErrorReply)) return String(id);
+  // Kvrocks has no CLUSTER MYID.
+  return /^(\S+) \S+ myself/m.exec(String(await connection.send(["CLUSTER", "NODES"], NODES_BYTES)))?.[1];
+}
+
 /** The error reply that a command was rejected for; empty for any other failure. */
 export function errorReplyOf(error: unknown): string {
   return error instanceof OperatingError ? String(error.data.reply ?? "") : "";
@@ -156,12 +164,18 @@ export function unlessRefused(reply: Promise<Reply>): Promise<Reply | undefined>
 /** @throws OperatingError `Refused` where the reply is no array. */
 export function itemsOf(reply: Reply | undefined): readonly Reply[] {
   if (Array.isArray(reply)) return reply;
-  throw new OperatingError("Refused", "a reply is not the array that it should be");
+  throw new OperatingError("Refused", "unexpected reply: not an array");
 }
 
 /** @throws OperatingError `Refused` where the reply is no array of strings. */
 export function stringsOf(reply: Reply | undefined): readonly Buffer[] {
   const items = itemsOf(reply);
   if (items.every((item) => Buffer.isBuffer(item))) return items;
-  throw new OperatingError("Refused", "a reply is not the array of strings that it should be");
+  throw new OperatingError("Refused", "unexpected reply: not an array of strings");
+}
+
+/** A reply that alternates names and values, as a map. */
+export function fieldsOf(reply: Reply): ReadonlyMap<string, Reply | undefined> {
+  const items = itemsOf(reply);
+  return new Map(items.flatMap((name, index) => (index % 2 === 0 ? [[String(name), items[index + 1]] as const] : [])));
 }

@@ -1,78 +1,125 @@
 /**
- * Reads a stream from the source in pieces, as the commands that make it again under another name. No command can set when
- * a consumer was last seen, or make an entry pending that was deleted, so these two are not copied.
+ * Reads a stream from the source in pieces, as the commands that build it again under another name. What no command can
+ * build is reported to `onLoss`. The idle time of consumers starts again at 0.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Command } from "./connection.ts";
 import type { Ends, Plan } from "./preflight.ts";
+import { quote } from "./progress.ts";
 import type { Reply } from "./reply-parser.ts";
-import { itemsOf, type Server, stringsOf } from "./server.ts";
+import { fieldsOf, itemsOf, type Server, stringsOf } from "./server.ts";
 import { isAtLeast } from "./survey.ts";
 import { LARGEST_REPLY_BYTES, Pacer } from "./value-reader.ts";
 
-interface StreamCopy extends Pick<Ends, "source"> {
+interface StreamCopy extends Ends {
   readonly plan: Plan;
   readonly key: Buffer;
   readonly targetKey: Buffer;
+  readonly onLoss: (part: string) => void;
+}
+
+interface Group {
+  readonly name: Buffer;
+  readonly lastId: string;
+  /** -1 where it is unknown. */
+  readonly entriesRead: number;
+  /** The entries after `lastId` that were copied so far. */
+  unreadCount: number;
 }
 
 const LARGEST_SEQUENCE = 2n ** 64n - 1n;
 
+/** The caller must have sent each piece to the target before it asks for the next. */
 export async function* readStreamCommands(copy: StreamCopy): AsyncGenerator<readonly Command[]> {
-  const { source, plan, key, targetKey } = copy;
+  const { source, plan, key, targetKey, onLoss } = copy;
   const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
   const lastId = String(info.get("last-generated-id"));
-  const hasGroups = Number(info.get("groups")) > 0;
+  const isFromKvrocks = plan.source.product === "Kvrocks";
+  // Kvrocks does not report the number of groups.
+  const groups = isFromKvrocks || Number(info.get("groups")) > 0 ? await readGroups(copy) : [];
   const isForPika = plan.target.product === "Pika";
-  if (isForPika && hasGroups) throw new OperatingError("Refused", "a stream of Pika cannot have consumer groups");
-  let isEmpty = true;
+  if (isForPika && groups.length > 0)
+    throw new OperatingError("Refused", "a stream of Pika cannot have consumer groups");
+  let lastEntryId: string | undefined;
   const entries = readByIds(source, lastId, (from, count) => ["XRANGE", key, from, lastId, "COUNT", count]);
   for await (const piece of entries) {
-    isEmpty = false;
+    lastEntryId = String(piece.at(-1)?.[0]);
+    if (isFromKvrocks) countUnread(groups, piece);
     yield piece.map(([id, fields]) => ["XADD", targetKey, String(id), ...stringsOf(fields)]);
   }
-  if (isEmpty) {
+  if (lastEntryId === undefined) {
     if (isForPika) throw new OperatingError("Refused", "a stream of Pika cannot be empty");
     yield [["XGROUP", "CREATE", targetKey, "pika-import", 0, "MKSTREAM"]];
     yield [["XGROUP", "DESTROY", targetKey, "pika-import"]];
   }
-  // Pika has no XSETID.
-  if (isForPika) return;
-  const hasCounters =
-    info.has("entries-added") && (plan.target.product === "Pika cluster" || isAtLeast(plan.target, 7));
-  const counters = [
-    "ENTRIESADDED",
-    Number(info.get("entries-added")),
-    "MAXDELETEDID",
-    String(info.get("max-deleted-entry-id")),
-  ];
+  if (Number(info.get("pids-tracked")) > 0) onLoss("its idempotent producers");
+  if (isForPika) {
+    if (lastEntryId !== lastId) onLoss(`its last id ${lastId}, because Pika has no XSETID`);
+    return;
+  }
+  const takesCounters = ["Pika cluster", "Kvrocks"].includes(plan.target.product) || isAtLeast(plan.target, 7);
+  const hasCounters = info.has("entries-added") && takesCounters;
+  const added = Number(info.get("entries-added"));
+  const counters = ["ENTRIESADDED", added, "MAXDELETEDID", String(info.get("max-deleted-entry-id"))];
   yield [["XSETID", targetKey, lastId, ...(hasCounters ? counters : [])]];
-  if (!hasGroups) return;
-  for (const reply of itemsOf(await source.call(["XINFO", "GROUPS", key], LARGEST_REPLY_BYTES))) {
-    const group = fieldsOf(reply);
-    const name = group.get("name") as Buffer;
-    const read = hasCounters ? ["ENTRIESREAD", Number(group.get("entries-read") ?? -1)] : [];
-    yield [["XGROUP", "CREATE", targetKey, name, String(group.get("last-delivered-id")), ...read]];
-    yield* readConsumers(copy, name);
+  for (const group of groups) {
+    // The `entries-read` of Kvrocks does not follow the group's reads.
+    const read = isFromKvrocks && group.lastId !== "0-0" ? Math.max(-1, added - group.unreadCount) : group.entriesRead;
+    yield [["XGROUP", "CREATE", targetKey, group.name, group.lastId, ...(hasCounters ? ["ENTRIESREAD", read] : [])]];
+    yield* readConsumers(copy, group.name);
   }
 }
 
+async function readGroups({ source, key }: StreamCopy): Promise<Group[]> {
+  const groups = itemsOf(await source.call(["XINFO", "GROUPS", key], LARGEST_REPLY_BYTES)).map(fieldsOf);
+  return groups.map((fields) => ({
+    name: fields.get("name") as Buffer,
+    lastId: String(fields.get("last-delivered-id")),
+    entriesRead: Number(fields.get("entries-read") ?? -1),
+    unreadCount: 0,
+  }));
+}
+
+function countUnread(groups: readonly Group[], entries: readonly (readonly Reply[])[]): void {
+  const ids = entries.map(([id]) => toNumber(String(id)));
+  for (const group of groups) {
+    const lastId = toNumber(group.lastId);
+    group.unreadCount += ids.filter((id) => id > lastId).length;
+  }
+}
+
+function toNumber(id: string): bigint {
+  const [ms = 0n, sequence = 0n] = id.split("-").map(BigInt);
+  return (ms << 64n) + sequence;
+}
+
 async function* readConsumers(
-  { source, key, targetKey }: StreamCopy,
+  { source, target, key, targetKey, onLoss }: StreamCopy,
   group: Buffer,
 ): AsyncGenerator<readonly Command[]> {
   const consumers = itemsOf(await source.call(["XINFO", "CONSUMERS", key, group], LARGEST_REPLY_BYTES));
-  // A read of what a consumer has pending makes it, also before Redis 6.2 with its CREATECONSUMER.
+  // A read of a consumer's pending entries creates it, also before Redis 6.2 with its CREATECONSUMER.
   for (const consumer of consumers) {
     yield [["XREADGROUP", "GROUP", group, fieldsOf(consumer).get("name") as Buffer, "STREAMS", targetKey, 0]];
   }
+  let pendingCount = 0;
+  let releasedCount = 0;
   for await (const piece of readByIds(source, "", (from, count) => ["XPENDING", key, group, from, "+", count])) {
+    pendingCount += piece.length;
+    releasedCount += piece.filter(([, , idleMs]) => Number(idleMs) < 0).length;
     yield piece.map(([id, consumer, idleMs, deliveries]) => [
       ...["XCLAIM", targetKey, group, consumer as Buffer, 0, String(id)],
       ...["IDLE", Number(idleMs), "RETRYCOUNT", Number(deliveries), "FORCE", "JUSTID"],
     ]);
   }
+  if (pendingCount === 0) return;
+  // XCLAIM ignores an id that the stream does not have.
+  const [claimedCount] = itemsOf(await target.call(["XPENDING", targetKey, group], LARGEST_REPLY_BYTES));
+  const lostCount = pendingCount - Number(claimedCount);
+  const of = `of the ${pendingCount} pending entries of group ${quote(group)}`;
+  if (lostCount > 0) onLoss(`${lostCount} ${of}, which were deleted or trimmed from the stream`);
+  if (releasedCount > 0) onLoss(`the release by XNACK of ${releasedCount} ${of}`);
 }
 
 /** Pieces of a range whose rows begin with their ids. */
@@ -86,9 +133,4 @@ async function* readByIds(source: Server, lastId: string, commandFor: (from: str
     const [ms = 0n, sequence = 0n] = id.split("-").map(BigInt);
     from = sequence === LARGEST_SEQUENCE ? `${ms + 1n}-0` : `${ms}-${sequence + 1n}`;
   }
-}
-
-function fieldsOf(reply: Reply): ReadonlyMap<string, Reply | undefined> {
-  const items = itemsOf(reply);
-  return new Map(items.flatMap((name, index) => (index % 2 === 0 ? [[String(name), items[index + 1]] as const] : [])));
 }

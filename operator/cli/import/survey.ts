@@ -2,10 +2,11 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { parseAnnounced } from "./address.ts";
+import { countKvrocksDatabases } from "./kvrocks.ts";
 import { type ClusterNode, itemsOf, type Server, unlessRefused } from "./server.ts";
 
 /** `Pika` is OpenAtomFoundation/pika, and `Pika cluster` this project. */
-export type Product = "Redis" | "Valkey" | "Pika" | "Pika cluster";
+export type Product = "Redis" | "Valkey" | "Kvrocks" | "Pika" | "Pika cluster";
 
 export interface ServerFacts {
   readonly product: Product;
@@ -25,6 +26,8 @@ export interface Master {
 
 const INFO_BYTES = 4 * 1024 * 1024;
 const MAX_PIKA_DATABASES = 64;
+/** Other products also report the `redis_version` that they imitate. Older releases of Kvrocks call their own `version`. */
+const VERSION_FIELDS = ["pika_version", "valkey_version", "kvrocks_version", "version", "redis_version"];
 
 async function readInfo(server: Server, node: ClusterNode, section: string): Promise<Map<string, string>> {
   const text = String(await server.callAt(node, ["INFO", section], INFO_BYTES));
@@ -39,7 +42,7 @@ export async function identify(server: Server): Promise<ServerFacts> {
     throw new OperatingError("Unfit", `the ${server.address.side} is a Sentinel: give the address of its master`);
   }
   const product = productOf(info);
-  const version = info.get("pika_version") ?? info.get("valkey_version") ?? info.get("redis_version") ?? "";
+  const version = VERSION_FIELDS.map((field) => info.get(field)).find(Boolean) ?? "";
   if (mode === "cluster") await learnNodes(server);
   return { product, version, isSharded: mode === "cluster" && product !== "Pika cluster", info };
 }
@@ -47,6 +50,7 @@ export async function identify(server: Server): Promise<ServerFacts> {
 function productOf(info: ReadonlyMap<string, string>): Product {
   if (info.get("server_name") === "pika-cluster") return "Pika cluster";
   if (info.has("pika_version")) return "Pika";
+  if (info.has("kvrocks_version") || (info.has("version") && info.has("git_sha1"))) return "Kvrocks";
   return info.has("valkey_version") ? "Valkey" : "Redis";
 }
 
@@ -94,7 +98,12 @@ export async function findMasters(server: Server, facts: ServerFacts): Promise<r
   });
 }
 
-/** By DBSIZE. Pika answers what it counted when it was last told to, which is 0 at first. */
+/** Pika and Kvrocks answer DBSIZE with the result of the last count that somebody requested, which is 0 at first. */
+export function hasStaleCounts({ product }: ServerFacts): boolean {
+  return product === "Pika" || product === "Kvrocks";
+}
+
+/** By DBSIZE. */
 export async function countKeys(server: Server, facts: ServerFacts): Promise<number> {
   const masters = await findMasters(server, facts);
   const counts = await Promise.all(masters.map(({ node }) => unlessRefused(server.callAt(node, ["DBSIZE"]))));
@@ -103,7 +112,8 @@ export async function countKeys(server: Server, facts: ServerFacts): Promise<num
 
 /** The databases that have keys, with their counts. A count is 0 where it is not known. */
 export async function findDatabases(server: Server, facts: ServerFacts): Promise<ReadonlyMap<number, number>> {
-  if (facts.product === "Pika") return await probeDatabases(server);
+  if (facts.product === "Pika") return await probeDatabases(server, MAX_PIKA_DATABASES);
+  if (facts.product === "Kvrocks") return await probeDatabases(server, await countKvrocksDatabases(server));
   const counts = new Map<number, number>();
   for (const { node } of await findMasters(server, facts)) {
     for (const [name, value] of await readInfo(server, node, "keyspace")) {
@@ -115,11 +125,11 @@ export async function findDatabases(server: Server, facts: ServerFacts): Promise
   return counts;
 }
 
-/** Pika's INFO keyspace is as old as its DBSIZE, so each database is looked into. Nothing else may use `server` meanwhile. */
-async function probeDatabases(server: Server): Promise<ReadonlyMap<number, number>> {
+/** Scans each database, for a server whose INFO keyspace is stale. Nothing else may use `server` meanwhile. */
+async function probeDatabases(server: Server, maxCount: number): Promise<ReadonlyMap<number, number>> {
   const counts = new Map<number, number>();
   let database = 0;
-  for (; database < MAX_PIKA_DATABASES; database++) {
+  for (; database < maxCount; database++) {
     if ((await unlessRefused(server.call(["SELECT", database]))) === undefined) break;
     const [cursor, keys] = itemsOf(await server.call(["SCAN", 0, "COUNT", 1], INFO_BYTES));
     if (String(cursor) !== "0" || itemsOf(keys).length > 0) counts.set(database, 0);

@@ -6,9 +6,10 @@
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { RDB_TYPE, RdbWriter } from "../../../node/base/rdb-payload.ts";
 import type { Command } from "./connection.ts";
+import { elementCursorOf } from "./kvrocks.ts";
 import { OLDEST_RDB_VERSION } from "./preflight.ts";
 import type { Reply } from "./reply-parser.ts";
-import { itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
+import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
 import { isAtLeast, isPikaBefore4, type ServerFacts } from "./survey.ts";
 
 /** The commands that ask for the length of each type. */
@@ -26,7 +27,7 @@ export type ValueType = keyof typeof LENGTH_COMMANDS;
 export interface SourceValue {
   readonly key: Buffer;
   readonly type: ValueType;
-  /** In elements, or in bytes for a string. */
+  /** In elements, or in bytes for a string. 0 for a bitmap of Kvrocks. */
   readonly length: number;
 }
 
@@ -70,16 +71,26 @@ export class Pacer {
 export class ValueReader {
   readonly #source: Server;
   readonly #facts: ServerFacts;
+  /** For Kvrocks this is true until it turns out to have no HPTTL. */
+  #mayExpireFields: boolean;
 
   constructor(source: Server, facts: ServerFacts) {
     this.#source = source;
     this.#facts = facts;
+    const { product } = facts;
+    this.#mayExpireFields =
+      product === "Kvrocks" ||
+      (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));
   }
 
   /** Undefined where the key is gone. */
   async describe(key: Buffer): Promise<SourceValue | undefined> {
     const type = await this.#readType(key);
     if (type === "none") return undefined;
+    // Kvrocks has a type of its own for a bitmap, which GET converts and STRLEN refuses.
+    if (type === "bitmap") return { key, type: "string", length: 0 };
+    if (type === "hyperloglog")
+      throw new OperatingError("Refused", "Kvrocks has no command that exports a HyperLogLog");
     if (!Object.hasOwn(LENGTH_COMMANDS, type))
       throw new OperatingError("Refused", `the type '${type}' is not supported`);
     const known = type as ValueType;
@@ -111,16 +122,30 @@ export class ValueReader {
   /** A scan may give an element twice. */
   async *readPieces(value: SourceValue): AsyncGenerator<Elements> {
     const { key, type } = value;
+    if (type === "string" && this.#facts.product === "Kvrocks") return yield* this.#readAtOnce(key);
     if (type !== "set" && type !== "hash" && type !== "zset") return yield* this.#readRanges(value);
     const pacer = new Pacer(this.#source);
-    let cursor = "0";
+    let cursor: Buffer = Buffer.from("0");
     do {
       const [next, items] = itemsOf(await pacer.read((count) => [SCAN_COMMANDS[type], key, cursor, "COUNT", count]));
       const elements = stringsOf(items);
       if (type === "hash") await this.#refuseFieldExpiries(key, elements);
       if (elements.length > 0) yield elements;
-      cursor = String(next);
-    } while (cursor !== "0");
+      const lastOfFullPage = elements[(pacer.count - 1) * (type === "set" ? 1 : 2)];
+      cursor = next as Buffer;
+      if (this.#facts.product === "Kvrocks" && lastOfFullPage) cursor = elementCursorOf(cursor, lastOfFullPage);
+    } while (String(cursor) !== "0");
+  }
+
+  /** Kvrocks reads the whole string for each GETRANGE, and has no GETRANGE for bitmaps. */
+  async *#readAtOnce(key: Buffer): AsyncGenerator<Elements> {
+    const value = await this.#source.call(["GET", key], LARGEST_REPLY_BYTES);
+    if (!Buffer.isBuffer(value)) return;
+    let at = 0;
+    do {
+      yield [value.subarray(at, at + PIECE_BYTES / 2)];
+      at += PIECE_BYTES / 2;
+    } while (at < value.length);
   }
 
   /** Pika's ZRANGE skips members whose score is -inf, and makes up the number with members of the next sorted set. */
@@ -160,12 +185,15 @@ export class ValueReader {
 
   /** No command that lists fields shows their expiries, which would be lost without a word. */
   async #refuseFieldExpiries(key: Buffer, pairs: Elements): Promise<void> {
-    const facts = this.#facts;
-    const mayExpire =
-      facts.product === "Valkey" ? isAtLeast(facts, 9) : facts.product === "Redis" && isAtLeast(facts, 7, 4);
-    if (!mayExpire || pairs.length === 0) return;
+    if (!this.#mayExpireFields || pairs.length === 0) return;
     const fields = pairs.filter((_, index) => index % 2 === 0);
-    const reply = await this.#source.call(["HPTTL", key, "FIELDS", fields.length, ...fields], LARGEST_REPLY_BYTES);
+    const reply = await this.#source
+      .call(["HPTTL", key, "FIELDS", fields.length, ...fields], LARGEST_REPLY_BYTES)
+      .catch((error: unknown) => {
+        if (this.#facts.product !== "Kvrocks" || !/unknown command/.test(errorReplyOf(error))) throw error;
+        this.#mayExpireFields = false;
+        return [];
+      });
     if (itemsOf(reply).some((leftMs) => Number(leftMs) >= 0)) {
       throw new OperatingError("Refused", "expiries of hash fields are not supported");
     }

@@ -36,7 +36,7 @@ export function judgeBalanced(manager: LeadingManager): Condition {
   if (moves === undefined && featureLevel >= FAILOVER_LEVEL) {
     return makeCondition("Balanced", "Unknown", {
       reason: SETTLING,
-      message: "the manager has made no plan of moves yet",
+      message: "the manager has not planned moves yet",
     });
   }
   const skew = moves ? findUnmoved(manager, moves) : findSkewAtFirstLevel(manager);
@@ -52,12 +52,12 @@ function findUnmoved({ nodes, cluster }: LeadingManager, moves: MoveSummary): Wh
     const isManual = cluster.spec?.placement?.rebalance === "Manual";
     const next = isManual
       ? "spec.placement.rebalance is Manual: run `pika rebalance`"
-      : "`pika rebalance --dry-run` shows what is to move";
+      : "`pika rebalance --dry-run` shows what would move";
     return { reason: "RebalanceNeeded", message: `some nodes hold more than others; ${next}` };
   }
   const relieved = nodes.find(({ state, isRelieved }) => state === "active" && isRelieved)?.name;
   if (relieved === undefined) return undefined;
-  const message = `${relieved} is relieved until its next start, or until \`pika handover ${relieved} --undo\``;
+  const message = `the leaders of ${relieved} are evicted until its next start, or until \`pika handover ${relieved} --undo\``;
   return { reason: "LeadersUneven", message };
 }
 

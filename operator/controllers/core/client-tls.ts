@@ -41,8 +41,8 @@ export function chooseClientCertificate({ spec, clientTls, nowMs }: ClusterObser
   const { validity } = kept.certificate;
   const rest =
     validity.untilMs <= nowMs
-      ? "clients refuse the certificate that the nodes have, which has expired"
-      : `the nodes keep the certificate that they have, which ends at ${timeText(validity.untilMs)}`;
+      ? "the nodes' current certificate has expired, and clients refuse it"
+      : `the nodes keep their current certificate, which expires at ${timeText(validity.untilMs)}`;
   return { certificate: kept.certificate, fault: waitFor(reason, `${message}; ${rest}`) };
 }
 
@@ -105,7 +105,7 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
   }
   if (certificate.host !== undefined) return [];
   const service = `${live.metadata.name}.${live.metadata.namespace}.svc`;
-  const message = `the certificate for clients is good for no name of the Service, such as ${service}: clients that connect by one refuse it`;
+  const message = `the certificate for clients is not valid for any name of the Service, such as ${service}: clients that use such a name refuse it`;
   return risk("CertificateNameMismatch", message);
 }
 

@@ -5,7 +5,8 @@
 
 import type { V1PersistentVolumeClaim, V1PodSpec, V1PodStatus, V1StatefulSet } from "@kubernetes/client-node";
 import type { z } from "zod";
-import type { ClusterReply, NodeReply, StatusReply } from "../../../node/meta/manager-api.ts";
+import type { MachineZones } from "../../../node/meta/machines-api.ts";
+import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import type { clusterStatus } from "../../api/v1alpha1/pika-cluster-status.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
@@ -120,6 +121,10 @@ export interface ClusterObservation {
   /** Absent where the cluster neither has nor wants a certificate for clients. */
   readonly clientTls?: ClientTlsObservation | undefined;
   readonly manager: ManagerView;
+  /** Tables that no PikaTable declares; undefined while the managers or the PikaTables cannot be read. */
+  readonly orphanedTables?: readonly TableReply[] | undefined;
+  /** The zone labels of the machines that nodes run on (machine-zones.ts). */
+  readonly machineZones?: MachineZones | undefined;
   /** Why Kubernetes makes no pod of a StatefulSet that lacks one, by its name. */
   readonly refusals?: ReadonlyMap<string, string>;
   /** Milliseconds since 1970. */

@@ -9,9 +9,12 @@ import { isMoving, judgeBalanced } from "./balance.ts";
 import { chooseClientCertificate, clientsStatusOf, judgeClientCertificate } from "./client-tls.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
+import { countEngines, engineConditions } from "./engine-status.ts";
 import { failoverConditions, judgeAvailable } from "./failover-conditions.ts";
 import { judgeMemory } from "./judge-memory.ts";
+import { memberNamed } from "./node-places.ts";
 import { isReady, podsOf } from "./node-sets.ts";
+import { judgeOrphans } from "./orphaned-tables.ts";
 import { doubtOfCluster } from "./password-doubts.ts";
 import { judgeClaims } from "./plan-claims.ts";
 import type { ClusterPlan } from "./plan-cluster.ts";
@@ -20,8 +23,11 @@ import { isCurrent } from "./plan-update.ts";
 import { lastEnd } from "./pod-ends.ts";
 import { releaseOf } from "./release.ts";
 import type { OperatorSettings } from "./settings.ts";
+import { spreadConditions } from "./spread-condition.ts";
 import type { Unfinished } from "./task.ts";
-import { diskBytesOf, settleUsage } from "./usage.ts";
+import { volumesStatusOf } from "./unbound-claims.ts";
+import { diskBytesOf, settleUsage, sizeText } from "./usage.ts";
+import { findWriteFault, judgeDiskSpace } from "./write-faults.ts";
 
 type LeadingManager = Extract<ClusterObservation["manager"], { kind: "Leads" }>;
 
@@ -60,10 +66,15 @@ function describeCluster(input: StatusInput): ClusterStatus {
     nodes,
     ...about,
     ...usageOf(observation),
+    volumes: volumesStatusOf(observation),
     ...tlsPart(input),
     conditions: progressConditions(progressOf(input), [
       ...aspects(input),
       ...failoverConditions(observation),
+      ...spreadConditions(observation),
+      ...judgeDiskSpace(observation),
+      ...engineConditions(observation),
+      ...judgeOrphans(observation),
       ...doubtOfCluster(observation),
       ...judgeClientCertificate(observation),
     ]),
@@ -112,16 +123,20 @@ function managerPart(manager: ClusterObservation["manager"], previous: ClusterSt
   };
 }
 
-function usageOf({ live, manager, nowMs }: ClusterObservation): Pick<ClusterStatus, "storageBytes" | "usageTime"> {
+function usageOf({
+  live,
+  manager,
+  nowMs,
+}: ClusterObservation): Pick<ClusterStatus, "storageBytes" | "storageSize" | "usageTime"> {
   const { storageBytes, usageTime } = live.status ?? {};
   const isKnown = storageBytes !== undefined && usageTime !== undefined;
   const before = isKnown ? { values: { storageBytes }, time: usageTime } : undefined;
-  // The first word holds for minutes: it waits for all nodes to have come.
+  // The first figure waits until all nodes have registered.
   const mayTell =
     manager.kind === "Leads" && (isKnown || manager.status.nodes.registered >= manager.status.nodes.desired);
   const bytes = mayTell ? diskBytesOf(manager.nodes) : undefined;
   const usage = settleUsage(before, bytes === undefined ? undefined : { storageBytes: bytes }, nowMs);
-  return usage ? { ...usage.values, usageTime: usage.time } : {};
+  return usage ? { ...usage.values, storageSize: sizeText(usage.values.storageBytes), usageTime: usage.time } : {};
 }
 
 /** The first end of an inner certificate, and what clients are served. What this plan does not know stays as it was. */
@@ -140,7 +155,10 @@ function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNull
   const pods = podsOf(observation, "node");
   const spread = plan.spread?.spread ?? currentSpread(observation);
   const hash = plan.blueprint && inputHash(plan.blueprint, "node");
-  const ready = pods.filter(isReady);
+  // The managers notice a dead machine in seconds. Kubernetes shows its pods as ready for almost a minute.
+  const ready = pods.filter(
+    (pod) => isReady(pod) && memberNamed(observation, pod.metadata.name ?? "")?.isAlive !== false,
+  );
   // Of a zone that was taken away an empty StatefulSet stays.
   const isShown = (zone: string, nodes: number) => nodes > 0 || spec.nodes.zones.some(({ name }) => name === zone);
   const zones = [...spread]
@@ -158,6 +176,7 @@ function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNull
         ? (live.status?.nodes?.updated ?? 0)
         : pods.filter((pod) => isCurrent(observation, pod, { role: "node", hash })).length,
     summary: `${ready.length}/${spec.nodes.replicas}`,
+    ...countEngines(observation),
     ...(zones.length === 0 ? {} : { zones }),
   };
 }
@@ -178,8 +197,8 @@ export function progressOf({ observation, unfinished }: StatusInput): ProgressIn
     deadlineMs: spec.progressDeadlineSeconds * 1000,
     progressedMs: Math.max(lastSyncMs(manager), moves?.progressedMs ?? 0, ...pods.map(becameReadyMs)),
     done: spec.suspend
-      ? { reason: SUSPENDED, message: "no pods run; the data stay" }
-      : { reason: "Ready", message: "all nodes, tables and slots are as they should be" },
+      ? { reason: SUSPENDED, message: "no pods run; the data is kept" }
+      : { reason: "Ready", message: "all nodes, tables and slots are ready" },
     // Nobody is making an etcd that somebody else runs.
     failures: spec.etcd?.external ? ["EtcdUnavailable"] : [],
   };
@@ -198,16 +217,22 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   const { result: inner, notAfterMs } = plan.certificates ?? {};
   const certified = inner && inner.kind !== "Complete" ? inner : (chooseClientCertificate(observation).fault ?? inner);
   if (certified?.kind === "Complete" && notAfterMs !== undefined) {
-    const message = `the inner certificates are good; the first ends at ${new Date(notAfterMs).toISOString()}`;
+    const message = `the internal certificates are valid; the first expires at ${new Date(notAfterMs).toISOString()}`;
     add("CertificatesValid", true, { reason: "CertificatesValid", message });
   } else if (certified !== undefined && certified.kind !== "Complete") {
     add("CertificatesValid", false, certified);
   }
   if (spec.suspend)
-    add("Suspended", true, { reason: SUSPENDED, message: "spec.suspend is true: no pods run; the data stay" });
+    add("Suspended", true, { reason: SUSPENDED, message: "spec.suspend is true: no pods run; the data is kept" });
   if (manager.kind === "Leads") {
     const { slots, nodes } = manager.status;
-    conditions.push(judgeAvailable(slots, manager.status.failoverObstacles, nodes.ready > 0));
+    conditions.push(
+      judgeAvailable(slots, {
+        obstacles: manager.status.failoverObstacles,
+        hasNodes: nodes.ready > 0,
+        writeFault: findWriteFault(observation),
+      }),
+    );
     const isHealthy = slots.underReplicated === 0;
     const behind = `${slots.underReplicated} slots have fewer replicas in sync than wanted`;
     add("ReplicationHealthy", isHealthy, { reason: isHealthy ? "InSync" : "ReplicasBehind", message: behind });
@@ -263,10 +288,10 @@ function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condit
 function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): string | undefined {
   const told = manager.cluster.spec?.nodeConfig ?? {};
   if (manager.cluster.spec && desired && !isSameData(desired.spec.nodeConfig ?? {}, told)) {
-    return "the managers are being told of other options of the nodes";
+    return "sending the new node options to the managers";
   }
   const names = manager.status.behind?.config ?? [];
-  return names.length > 0 ? `not all options are taken over yet by ${listNames(names)}` : undefined;
+  return names.length > 0 ? `the options are not applied yet on ${listNames(names)}` : undefined;
 }
 
 /** Whether what is wanted is what every node takes: passwords of administrator and tables, and the secret between processes. */
@@ -275,30 +300,22 @@ function judgeCredentials(observation: ClusterObservation, { desired }: ClusterP
   const condition = (status: Condition["status"], reason: string, message: string) =>
     makeCondition("CredentialsApplied", status, { reason, message });
   if (secretIds.length > 2) {
-    const message = `the Secret between processes has ${secretIds.length} lines; one is wanted, or two during a rotation`;
+    const message = `the cluster secret has ${secretIds.length} lines; it must have one, or two during a rotation`;
     return condition("False", "SecretMalformed", message);
   }
   if (manager.kind === "Away") return condition("Unknown", "ManagerUnavailable", manager.message);
   const [told] = manager.cluster.spec?.adminPasswordHashes ?? [];
   if (manager.cluster.spec && desired && desired.spec.adminPasswordHashes[0] !== told) {
-    return condition("False", "Applying", "the managers are being told of another password of the administrator");
+    return condition("False", "Applying", "sending the new administrator password to the managers");
   }
   const names = manager.status.behind?.credentials ?? [];
   if (names.length > 0)
-    return condition("False", "Applying", `not all passwords are taken over yet by ${listNames(names)}`);
+    return condition("False", "Applying", `the passwords are not applied yet on ${listNames(names)}`);
   const others = processesWithOtherSecrets(manager, secretIds);
   if (others.length > 0) {
-    return condition(
-      "False",
-      "Applying",
-      `the secret between processes is not yet that of now in ${listNames(others)}`,
-    );
+    return condition("False", "Applying", `the current cluster secret is not in use yet on ${listNames(others)}`);
   }
-  return condition(
-    "True",
-    "Applied",
-    "every node takes the passwords that there are now, and has the secret between processes",
-  );
+  return condition("True", "Applied", "every node uses the current passwords and the current cluster secret");
 }
 
 /** The leading manager and the nodes that say that they accept other secrets, or use another first. */

@@ -6,7 +6,7 @@
 
 import type { Condition } from "../../kube/core/status-change.ts";
 import { SETTLING } from "./cluster-observation.ts";
-import { isFinal, type Unfinished, WAITING_FOR_LEVEL } from "./task.ts";
+import { hasDeadline, isFinal, type Unfinished, WAITING_FOR_LEVEL } from "./task.ts";
 
 /** The reason of Ready where a cluster runs no pods since its spec says so, of its tables too. */
 export const SUSPENDED = "Suspended";
@@ -96,7 +96,7 @@ function asFirst(condition: Condition): Condition {
 
 function isOverdue(input: ProgressInput): boolean {
   const { before, unfinished, generation, nowMs, deadlineMs, progressedMs } = input;
-  if (unfinished?.reason === WAITING_FOR_LEVEL) return false;
+  if (!hasDeadline(unfinished?.reason)) return false;
   const stalled = before?.find(({ type }) => type === "Stalled");
   // What was impossible is possible since another object changed: waiting begins now. The same reason again is a manager's,
   // which is asked again and again.
@@ -109,7 +109,7 @@ function isOverdue(input: ProgressInput): boolean {
 /** Undefined where it did not wait. An edit begins it anew: its `lastTransitionTime` is then about to be (status-change.ts). */
 function waitingSinceMs({ before, generation, nowMs, progressedMs }: ProgressInput): number | undefined {
   const reconciling = before?.find(({ type }) => type === "Reconciling");
-  if (!reconciling || reconciling.reason === WAITING_FOR_LEVEL) return undefined;
+  if (!reconciling || !hasDeadline(reconciling.reason)) return undefined;
   return reconciling.observedGeneration === generation ? Math.max(timeOf(reconciling), progressedMs) : nowMs;
 }
 

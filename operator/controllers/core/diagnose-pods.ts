@@ -1,9 +1,10 @@
 /** Why pods of a role are not ready, from what Kubernetes says of them and of their volumes. Pure. */
 
 import { COMPONENT_LABEL, type Role } from "../../resources/child-names.ts";
-import type { ClusterObservation, Pod, StatefulSet } from "./cluster-observation.ts";
+import type { Claim, ClusterObservation, Pod, StatefulSet } from "./cluster-observation.ts";
 import { isReady, podsOf, setsOf } from "./node-sets.ts";
 import { endOf } from "./pod-ends.ts";
+import { CLASS_FIELDS, type VolumeRole, wasBound } from "./unbound-claims.ts";
 
 export interface Diagnosis {
   readonly reason: string;
@@ -26,18 +27,39 @@ const CRASH_REASONS: ReadonlySet<string> = new Set([
 export function diagnosePods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
   const unready = podsOf(observation, role).filter((pod) => !isReady(pod));
   const found = unready.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
-  if (found) return found;
-  const unreachable = unready.map((pod) => findUnreachable(pod, observation.nowMs)).find((one) => one !== undefined);
-  if (unreachable) return unreachable;
   const pending = observation.claims.find(({ metadata, status }) => {
     const isOfRole = metadata.labels?.[COMPONENT_LABEL] === role && status?.phase === "Pending";
     // One whose pod is not there waits for nothing but the pod.
     return isOfRole && unready.some((pod) => isPending(pod) && metadata.name?.endsWith(`-${pod.metadata.name}`));
   });
-  if (pending) {
-    return { reason: "WaitingForVolumes", message: `the volume ${pending.metadata.name} is not bound yet` };
+  const unbound = pending && role !== "manager" ? describeUnbound(observation, role, pending) : undefined;
+  if (found?.reason === "PodUnschedulable" && unbound !== undefined) {
+    if (UNBOUND_CLAIM.test(found.message)) return { reason: "WaitingForVolumes", message: unbound };
+    const name = pending?.spec?.storageClassName;
+    return name ? { ...found, message: `${found.message} (its claim of StorageClass "${name}" is not bound)` } : found;
   }
-  return missingPods(observation, role);
+  if (found) return found;
+  const unreachable = unready.map((pod) => findUnreachable(pod, observation.nowMs)).find((one) => one !== undefined);
+  if (unreachable) return unreachable;
+  return unbound === undefined ? missingPods(observation, role) : { reason: "WaitingForVolumes", message: unbound };
+}
+
+/** The scheduler says this too where the claim's StorageClass does not exist. */
+const UNBOUND_CLAIM = /unbound immediate PersistentVolumeClaims/;
+/** Kubernetes sets this on a claim once it has found the StorageClass. The operator has no right to read classes. */
+const PROVISIONER = "volume.kubernetes.io/storage-provisioner";
+
+function describeUnbound(observation: ClusterObservation, role: VolumeRole, { metadata, spec }: Claim): string {
+  const name = spec?.storageClassName;
+  const provisioner = metadata.annotations?.[PROVISIONER];
+  let cause = `StorageClass "${name}" does not exist or provisions no volume (kubectl get storageclass)`;
+  if (name === undefined) cause = "it names no StorageClass, and Kubernetes has no default one";
+  else if (name === "") cause = "its StorageClass is empty, and no PersistentVolume matches it";
+  else if (provisioner !== undefined) {
+    cause = `the provisioner ${provisioner} of StorageClass "${name}" has not created a volume yet (kubectl describe pvc)`;
+  }
+  const remedy = wasBound(observation, role) ? "" : `. ${CLASS_FIELDS[role]} can still be changed`;
+  return `the claim ${metadata.name} is not bound: ${cause}${remedy}`;
 }
 
 function isPending({ status }: Pod): boolean {
@@ -53,7 +75,7 @@ export function diagnosePod(pod: Pod): Diagnosis | undefined {
   const name = pod.metadata.name ?? "";
   const scheduled = pod.status?.conditions?.find(({ type }) => type === "PodScheduled");
   if (scheduled?.status === "False" && scheduled.reason === "Unschedulable") {
-    return { reason: "PodUnschedulable", message: `${name}: ${scheduled.message ?? "no Kubernetes node takes it"}` };
+    return { reason: "PodUnschedulable", message: `${name}: ${scheduled.message ?? "no Kubernetes node fits"}` };
   }
   for (const status of statusesOf(pod)) {
     const { state, lastState, image } = status;
@@ -84,9 +106,9 @@ function findUnreachable({ metadata, spec, status }: Pod, nowMs: number): Diagno
   const isStuck = nowMs - Date.parse(metadata.deletionTimestamp ?? "") > STUCK_MS;
   if (!isStuck && !(isUntold && condition("ContainersReady")?.status === "True")) return undefined;
   const what = isStuck
-    ? `is being deleted, and ${node} does not say that it has ended`
-    : `runs on ${node}, which is away`;
-  return { reason: "PodUnreachable", message: `${metadata.name} ${what}; it is back with that node` };
+    ? `is being deleted, and ${node} has not confirmed that it stopped`
+    : `runs on ${node}, which is unreachable`;
+  return { reason: "PodUnreachable", message: `${metadata.name} ${what}; the pod recovers when that node does` };
 }
 
 /** Of what a container said last; the kubelet keeps the end of its log. */
@@ -105,7 +127,7 @@ function missingPods(observation: ClusterObservation, role: Role): Diagnosis | u
   if (!refused) return undefined;
   const { name } = refused.metadata;
   const why = wordsOf(refused) ?? `kubectl describe statefulset ${name} says why`;
-  return { reason: "PodsRefused", message: `StatefulSet ${name} cannot make its pods: ${why}` };
+  return { reason: "PodsRefused", message: `StatefulSet ${name} cannot create its pods: ${why}` };
 }
 
 export function isRefused(observation: ClusterObservation, set: StatefulSet): boolean {

@@ -52,7 +52,10 @@ export function judgeMembers(observation: ClusterObservation, memberCount: numbe
   if (first === undefined) return otherwise;
   const quorum = Math.floor(memberCount / 2) + 1;
   if (memberCount - lost.length >= quorum) {
-    return waitFor("EtcdMemberLost", `${first.pod} lost its volume and is exchanged by the managers: ${first.message}`);
+    return waitFor(
+      "EtcdMemberLost",
+      `${first.pod} lost its volume, and the managers are replacing it: ${first.message}`,
+    );
   }
   const names = lost.map(({ pod }) => pod);
   const cluster = observation.live.metadata.name ?? "";
@@ -62,8 +65,8 @@ export function judgeMembers(observation: ClusterObservation, memberCount: numbe
   const volumes = [...kept.map((pod) => `data-${pod}`), `data-${nameOf(cluster, "node")}-*`].join(", ");
   const text =
     `${lost.length} of ${memberCount} etcd members lost their volumes (${names.join(", ")}), and ${quorum} are needed: ` +
-    "the cluster's metadata cannot be read or changed, and are not made anew. Nodes go on serving as they did last; " +
-    `change nothing of them. Put the lost volumes back, and keep ${volumes}`;
+    "the cluster's metadata cannot be read or changed, and will not be re-created. Nodes keep serving with the last topology; " +
+    `do not change them. Restore the lost volumes, and keep ${volumes}`;
   return fail("EtcdQuorumLost", text);
 }
 

@@ -1,7 +1,7 @@
 /** The conditions that say whether slots are served, whether leaders can change, and what failovers have happened. Pure. */
 
 import type { SlotCounts, StatusReply } from "../../../node/meta/manager-api.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { FAILOVER_LEVEL, rollbackLimitText } from "../../../node/meta/protocol-version.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";
@@ -9,13 +9,23 @@ import { makeCondition } from "./conditions.ts";
 /** By the kind of incident. Each line of their messages is one incident, so the status records which were told as events. */
 export const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAside" } as const;
 
-/** @param obstacles the manager's words on failed nodes that still lead some of these slots. */
-export function judgeAvailable(slots: SlotCounts, obstacles: readonly string[] = [], hasNodes = true): Condition {
+interface Blockers {
+  /** What the manager reports about failed nodes that still lead some of these slots. */
+  readonly obstacles: readonly string[] | undefined;
+  readonly hasNodes?: boolean;
+  readonly writeFault: Pick<Condition, "reason" | "message"> | undefined;
+}
+
+export function judgeAvailable(
+  slots: SlotCounts,
+  { obstacles = [], hasNodes = true, writeFault }: Blockers,
+): Condition {
   const { total, withLeader, refusingWrites = 0 } = slots;
   const led = `${withLeader} of ${total} slots have a leader`;
   const no = (reason: string, message: string) => makeCondition("Available", false, { reason, message });
   if (obstacles.length > 0) return no("NoFailoverCandidate", obstacles.join("\n"));
   if (withLeader < total || !hasNodes) return no("SlotsWithoutLeader", led);
+  if (writeFault) return no(writeFault.reason, writeFault.message);
   if (refusingWrites > 0) {
     return no(
       "TooFewInSync",
@@ -39,8 +49,8 @@ export function failoverConditions({ live, manager }: ClusterObservation): Condi
 function judgeLevel({ featureLevel }: StatusReply, mode = "Automatic"): Condition {
   const isEnabled = featureLevel >= FAILOVER_LEVEL;
   const effect = isEnabled
-    ? "followers can take over; there is no way back to level 1 or to version 0.1.0"
-    : `slots wait while their leader is away; level ${FAILOVER_LEVEL} brings failover, and there is no way back from it`;
+    ? `followers can take over; there is ${rollbackLimitText(featureLevel)}`
+    : `slots are unavailable while their leader is down; level ${FAILOVER_LEVEL} brings failover, and there is no way back from it`;
   const message = `at feature level ${featureLevel} ${effect}`;
   return makeCondition("FailoverEnabled", isEnabled, { reason: isEnabled ? mode : "FeatureLevelTooLow", message });
 }

@@ -7,6 +7,7 @@ import { etcdReplicas } from "../../resources/addresses.ts";
 import { CLUSTER_ID, COMPONENT_LABEL, MEMBERS, ZONE_LABEL } from "../../resources/child-names.ts";
 import type { Claim, ClusterObservation } from "./cluster-observation.ts";
 import { COMPLETE, type TaskResult, waitFor } from "./task.ts";
+import { type VolumeRole, wasBound } from "./unbound-claims.ts";
 
 export interface Identity {
   /** Undefined where it cannot be told yet. */
@@ -36,20 +37,22 @@ function checkVolumes({ claims }: ClusterObservation, clusterId: string): Identi
   const other = claims.find((claim) => idOf(claim) !== "" && idOf(claim) !== clusterId);
   if (!other) return { clusterId, result: COMPLETE };
   const message =
-    `the volume ${other.metadata.name} is of the cluster ${idOf(other)}, this one is ${clusterId}: ` +
-    "remove or rename it; it is left alone";
+    `the volume ${other.metadata.name} belongs to the cluster ${idOf(other)}, but this one is ${clusterId}: ` +
+    "remove or rename it; the operator does not change it";
   return { clusterId, result: waitFor("AdoptionMismatch", message) };
 }
 
 function severalClusters(ids: ReadonlySet<string>): string {
-  return `the volumes of this name are of several clusters (${[...ids].join(", ")}): keep those of one`;
+  return `the volumes of this name belong to several clusters (${[...ids].join(", ")}): keep those of one`;
 }
 
 /** Where the spec and the volumes that it would go on with do not agree on what can never be changed later. */
 function findMisfit(observation: ClusterObservation): string | undefined {
   const { nodes, etcd } = observation.spec;
-  const members = etcd?.external ? [] : adoptedClaims(observation, "etcd");
-  const held = adoptedClaims(observation, "node");
+  // Claims that were never bound are replaced (unbound-claims.ts).
+  const withData = (role: VolumeRole) => (wasBound(observation, role) ? adoptedClaims(observation, role) : []);
+  const members = etcd?.external ? [] : withData("etcd");
+  const held = withData("node");
   return (
     findOtherSize(members, String(etcdReplicas(observation))) ??
     findOtherZoning(held, nodes.zones.length > 0) ??
@@ -58,13 +61,13 @@ function findMisfit(observation: ClusterObservation): string | undefined {
   );
 }
 
-const MAKE_AGAIN = "delete this PikaCluster, its volumes stay, and make it again with";
+const MAKE_AGAIN = "delete this PikaCluster (its volumes are kept) and create it again with";
 
 /** The members that there were make the quorum, whatever the spec says. */
 function findOtherSize(members: readonly Claim[], size: string): string | undefined {
   const other = members.find(({ metadata }) => (metadata.annotations?.[MEMBERS] ?? size) !== size);
   const before = other?.metadata.annotations?.[MEMBERS];
-  const what = `the volume ${other?.metadata.name} is of an etcd of ${before} members`;
+  const what = `the volume ${other?.metadata.name} belongs to an etcd of ${before} members`;
   return other && `${what}, spec.etcd.managed.replicas is ${size}: ${MAKE_AGAIN} ${before}`;
 }
 
@@ -75,14 +78,14 @@ function findOtherZoning(claims: readonly Claim[], hasZones: boolean): string | 
   const [before, now] = hasZones
     ? ["no zone", "not empty"]
     : [`zone "${other.metadata.labels?.[ZONE_LABEL]}"`, "empty"];
-  return `the volume ${other.metadata.name} is of ${before}, spec.nodes.zones is ${now}: ${MAKE_AGAIN} ${hasZones ? "none" : "its zones"}`;
+  return `the volume ${other.metadata.name} has ${before}, but spec.nodes.zones is ${now}: ${MAKE_AGAIN} ${hasZones ? "none" : "its zones"}`;
 }
 
 function findOtherClass(claims: readonly Claim[], field: string, wanted: string | undefined): string | undefined {
   const other = claims.find(({ spec }) => (spec?.storageClassName ?? wanted) !== wanted);
   if (wanted === undefined || !other) return undefined;
-  const what = `the volume ${other.metadata.name} is of StorageClass "${other.spec?.storageClassName}"`;
-  return `${what}, ${field}.storageClassName is "${wanted}": ${MAKE_AGAIN} that of the volumes, or none`;
+  const what = `the volume ${other.metadata.name} has StorageClass "${other.spec?.storageClassName}"`;
+  return `${what}, ${field}.storageClassName is "${wanted}": set it to the class of the volumes`;
 }
 
 /** Whether it is being deleted, or will be: the garbage collector takes along what an earlier PikaCluster owned. */

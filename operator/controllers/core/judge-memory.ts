@@ -15,7 +15,7 @@ export function judgeMemory({ nodes }: ClusterSpec, table: OptionTable): Conditi
   const limitNanos = nanosOf(String(limit));
   if (limitNanos === undefined || BigInt(neededBytes) * 1_000_000_000n <= limitNanos) return undefined;
   const message =
-    `spec.nodes.config.cacheBytes is ${cacheBytes}: with it a node may use ${showBytes(neededBytes)}, and Kubernetes ends it ` +
+    `spec.nodes.config.cacheBytes is ${cacheBytes}: with it a node may use ${showBytes(neededBytes)}, and Kubernetes kills it ` +
     `above its limit of ${limit}. Raise spec.nodes.podTemplate.resources.limits.memory, or lower cacheBytes`;
   return makeCondition("MemoryAtRisk", true, { reason: "CacheAboveLimit", message });
 }

@@ -4,7 +4,11 @@
  */
 
 import type { Condition } from "../../kube/core/status-change.ts";
+import { ENGINE_BLOCKED } from "./engine-status.ts";
 import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
+import { TABLES_ORPHANED } from "./orphaned-tables.ts";
+import { ENGINE_APPLIED } from "./plan-engine.ts";
+import { DISK_SPACE_LOW, WRITE_FAULT_REASONS } from "./write-faults.ts";
 
 export interface News {
   readonly type: "Normal" | "Warning";
@@ -34,6 +38,7 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
   MemoryAtRisk: "Warning",
   CertificateAtRisk: "Warning",
   NodeNearlyFull: "Warning",
+  [DISK_SPACE_LOW]: "Warning",
 };
 /** Those of which other words are another event: one more end, other slots that are lost. */
 const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded"]);
@@ -49,16 +54,17 @@ function newsOfProgress(before: Told | undefined, after: Told): News[] {
   if (is === undefined || was?.reason === is.reason) return [];
   const isStalled = find(after, "Stalled") !== undefined;
   // That one begins is no news beside its creation.
-  if (was === undefined && is.status !== "True" && !isStalled) return [];
+  const isAlarming = isStalled || WRITE_FAULT_REASONS.has(is.reason);
+  if (was === undefined && is.status !== "True" && !isAlarming) return [];
   const news = { action: "Reconcile", message: is.message };
-  if (is.status !== "True") return [{ ...news, type: isStalled ? "Warning" : "Normal", reason: is.reason }];
+  if (is.status !== "True") return [{ ...news, type: isAlarming ? "Warning" : "Normal", reason: is.reason }];
   if (find(before, "Stalled") === undefined) return [{ ...news, type: "Normal", reason: is.reason }];
   return [
     {
       ...news,
       type: "Normal",
       reason: "Healed",
-      message: `${was?.reason ?? "what stalled it"} is over: ${is.message}`,
+      message: `${was?.reason ?? "the stall"} is over: ${is.message}`,
     },
   ];
 }
@@ -68,40 +74,57 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
   const add = (reason: string, message: string, type: News["type"] = "Normal") =>
     news.push({ type, reason, action: "Reconcile", message });
   if (before?.clusterID === undefined && after.clusterID !== undefined) {
-    add("Created", `it is the cluster ${after.clusterID}`);
+    add("Created", `created the cluster ${after.clusterID}`);
   }
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
-  news.push(...newsOfBegins(before, after), ...newsOfMoves(before, after));
-  for (const type of Object.values(INCIDENT_CONDITIONS)) {
+  news.push(...newsOfBegins(before, after), ...newsOfMoves(before, after), ...newsOfBlockers(before, after));
+  for (const type of [...Object.values(INCIDENT_CONDITIONS), TABLES_ORPHANED]) {
     const [told, lines = []] = [before, after].map((status) => find(status, type)?.message.split("\n"));
     for (const line of lines) if (!told?.includes(line)) add(type, line, "Warning");
   }
+  const spread = find(after, "ReplicasSpread");
+  if (spread?.status === "False" && spread.reason !== find(before, "ReplicasSpread")?.reason)
+    add(spread.reason, spread.message, "Warning");
   const level = find(after, "FailoverEnabled");
   // A new cluster passes through level 1, too, before it leads any slot.
-  if (level?.status === "True" && before?.featureLevel === "1" && before.slots?.withLeader)
-    add("FeatureLevelRaised", level.message);
+  const hasRisen = Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN);
+  if (level?.status === "True" && hasRisen && before?.slots?.withLeader) add("FeatureLevelRaised", level.message);
   const updated = find(before, "Updating");
   if (updated && find(after, "Updating") === undefined) {
-    if (updated.reason === "ApplyingOptions") add("OptionsApplied", "all nodes have the present options");
-    else add("Updated", "all pods run what the spec says");
+    if (updated.reason === "ApplyingOptions") add("OptionsApplied", "all nodes use the current options");
+    else add("Updated", "all pods match the spec");
   }
   if (find(before, "CredentialsApplied")?.status === "False" && find(after, "CredentialsApplied")?.status === "True") {
-    add("CredentialsApplied", "all nodes take the present passwords");
+    add("CredentialsApplied", "all nodes use the current passwords");
   }
-  return [...news, ...newsOfProgress(before, after)];
+  if (find(before, DISK_SPACE_LOW) && !find(after, DISK_SPACE_LOW) && !find(after, "Suspended")) {
+    add("DiskSpaceRecovered", "all nodes have enough disk space again");
+  }
+  // A full disk changes both DiskSpaceLow and Ready.
+  const isNew = ({ reason }: News): boolean => reason !== "DiskFull" || !news.some((one) => one.reason === reason);
+  return [...news, ...newsOfProgress(before, after).filter(isNew)];
+}
+
+/** One event for each node that newly reports why it cannot convert. */
+function newsOfBlockers(before: Told | undefined, after: Told): News[] {
+  const linesOf = (status: Told | undefined): string[] =>
+    find(status, ENGINE_APPLIED)?.message.split("\n").slice(1) ?? [];
+  const known = linesOf(before);
+  return linesOf(after)
+    .filter((line) => !known.includes(line))
+    .map((message) => ({ type: "Warning", reason: ENGINE_BLOCKED, action: "Update", message }));
 }
 
 function newsOfMoves(before: ToldCluster | undefined, after: ToldCluster): News[] {
   const news: News[] = [];
   const add = (reason: string, message: string, type: News["type"] = "Normal") =>
     news.push({ type, reason, action: "Move", message });
-  if (after.move && !before?.move)
-    add("MovesStarted", "replicas are moving; status.move.percent says how far they are");
+  if (after.move && !before?.move) add("MovesStarted", "replicas are moving; status.move.percent shows the progress");
   const { reason = "", message = "" } = find(after, "Balanced") ?? {};
   const isBlocked = reason === "InsufficientCapacity" || reason === "MoveBlocked";
   if (isBlocked && find(before, "Balanced")?.reason !== reason) add(reason, message, "Warning");
-  if (!isBlocked && before?.move && !after.move) add("MovesEnded", `no replica moves any more: ${message}`);
+  if (!isBlocked && before?.move && !after.move) add("MovesEnded", `the moves have finished: ${message}`);
   return news;
 }
 

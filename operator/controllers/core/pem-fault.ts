@@ -17,7 +17,7 @@ export function findPemFault(text: string, kind: PemKind): string | undefined {
   for (const [, label = "", body = ""] of blocks) {
     if (label.startsWith("ENCRYPTED") || /^\s*Proc-Type:/.test(body))
       return "is encrypted: give the key without a password";
-    if (!isDer(body)) return `has a ${kind} that is torn or no PEM`;
+    if (!isDer(body)) return `has a ${kind} that is truncated or not PEM`;
   }
   return undefined;
 }

@@ -1,5 +1,5 @@
 /**
- * What is due of a cluster's inner certificates (docs/operator.md, "Inner certificates"). Pure.
+ * What is due of a cluster's inner certificates (docs/operator.md, "Internal certificates"). Pure.
  * Invariants: whoever checks a certificate has had its authority in `ca.crt` for a day, or has been started with it;
  * an authority is taken out only when no certificate of it can be alive; one step of an authority's renewal at a time,
  * planned on a version of its Secret and written to that version alone.
@@ -76,7 +76,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
   const foreign = [authority, ...roles].find((facts) => facts.kind === "Foreign");
   if (foreign) return { ...idle, result: retry("FieldConflict", foreign.message, 10_000) };
   if (authority.kind === "Absent") {
-    const result = isInPlace ? COMPLETE : retry("Creating", "the inner certificates are being made", 0);
+    const result = isInPlace ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
     return { ...idle, result, authority: planBirth(roles, authority.version, nowMs) };
   }
   const fault = authority.kind === "Known" ? findFault(authority, input) : authority.message;
@@ -87,7 +87,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
   // A step changes what the roles are compared with: they follow in the next look.
   const steps = step ? [] : roles.flatMap((facts) => planRole(facts, authority, input) ?? []);
   const isDone = isInPlace && !steps.some(({ role }) => isDead(roles, role, nowMs));
-  const result = isDone ? COMPLETE : retry("Creating", "the inner certificates are being made", 0);
+  const result = isDone ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
   return { ...common, result, authority: step, steps };
 }
 
@@ -112,17 +112,17 @@ function isAlive({ notBeforeMs, notAfterMs }: CertificateFacts, nowMs: number): 
 
 /** Why the authority must not be worked with. */
 function findFault({ current, next }: KnownAuthority, { roles, nowMs }: CertificateInput): string | undefined {
-  const remedy = "delete the Secret to have a new one made";
+  const remedy = "delete the Secret to get a new CA";
   if (current.notBeforeMs > nowMs) {
-    return `the authority is valid from ${timeText(current.notBeforeMs)} on: is the operator's clock right? Else ${remedy}`;
+    return `the CA is not valid before ${timeText(current.notBeforeMs)}: check the operator's clock, or ${remedy}`;
   }
   if (current.notAfterMs <= nowMs && next === undefined) {
-    return `the authority ended at ${timeText(current.notAfterMs)}: ${remedy}`;
+    return `the CA expired at ${timeText(current.notAfterMs)}: ${remedy}`;
   }
   const inUse = roles.filter((facts) => issuerInUse(facts, nowMs) !== undefined) as readonly KnownCertificate[];
   const isKnown = inUse.some(({ bundle }) => bundle?.some(({ fingerprint }) => fingerprint === current.fingerprint));
   if (inUse.length === 0 || isKnown) return undefined;
-  return "the authority is not the one of the certificates that are in use: put that one back, or delete the Secret to have one made that follows it";
+  return "the CA did not issue the certificates in use: restore the old CA, or delete the Secret to rotate to a new one";
 }
 
 function timeText(ms: number): string {
@@ -195,7 +195,7 @@ function planRole(facts: RoleFacts, authority: KnownAuthority, input: Certificat
     notBeforeMs: nowMs - BACKDATED_MS,
     notAfterMs: Math.min(nowMs - BACKDATED_MS + CERTIFICATE_LIFE_MS, authorityEndMs),
     bundleSinceMs: isBundled ? known.bundleSinceMs : nowMs,
-    why: issuer === undefined ? "its authorities are others" : (why?.text ?? ""),
+    why: issuer === undefined ? "the CA bundle changed" : (why?.text ?? ""),
   };
 }
 
@@ -221,16 +221,16 @@ function whyIssued(
   const { current, next } = authority;
   const issuers = authoritiesOf(authority);
   const issuer = issuers.find(({ fingerprint }) => fingerprint === certificate.issuer);
-  if (!issuer) return { text: "it was of another authority", isUrgent: true };
+  if (!issuer) return { text: "another CA had issued it", isUrgent: true };
   if (!isAlive(certificate, nowMs)) return { text: "it was expired or not valid yet", isUrgent: true };
-  if (certificate.names !== names) return { text: "its names are others", isUrgent: true };
+  if (certificate.names !== names) return { text: "its names changed", isUrgent: true };
   if (issuer !== current && !(issuer === next && !current.hasKey)) {
-    return { text: "its authority is another", isUrgent: false };
+    return { text: "the CA was rotated", isUrgent: false };
   }
   // One that ends with its authority cannot be made to last longer.
   const isAsLongAsMayBe = certificate.notAfterMs >= issuer.notAfterMs;
   if (isTwoThirdsOver(certificate, nowMs) && !isAsLongAsMayBe) {
-    return { text: "two thirds of its time were over", isUrgent: false };
+    return { text: "two thirds of its lifetime had passed", isUrgent: false };
   }
   return undefined;
 }

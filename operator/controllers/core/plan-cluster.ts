@@ -4,6 +4,7 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
+import { MACHINES_SINCE } from "../../../node/meta/machines-api.ts";
 import type { PutClusterRequest } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { failoverOf } from "../../api/v1alpha1/failover.ts";
@@ -24,17 +25,20 @@ import { joinNames } from "./certificate-facts.ts";
 import { chooseClientCertificate, planClientCertificate, tlsConfigOf } from "./client-tls.ts";
 import { type Claim, type ClusterObservation, weakSlots } from "./cluster-observation.ts";
 import { diagnosePods } from "./diagnose-pods.ts";
+import { findEngineWait } from "./engine-status.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { identify, isBootstrapped } from "./identity.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "./node-sets.ts";
 import { type CertificatePlan, planCertificates } from "./plan-certificates.ts";
 import { type ClaimChange, hasSmallEtcdVolume, judgeClaims, planClaimRemovals, planClaims } from "./plan-claims.ts";
+import { chooseEngine, describeConverting, findConverting } from "./plan-engine.ts";
 import { planSpread, type SpreadPlan } from "./plan-spread.ts";
 import { outdatedPods, planUpdate, type RenewStep, type UpdatePlan } from "./plan-update.ts";
 import { hasSince, releaseOf } from "./release.ts";
 import type { OperatorSettings } from "./settings.ts";
 import {
   COMPLETE,
+  CONVERTING_ENGINE,
   POLL_MS,
   retry,
   type TaskName,
@@ -44,7 +48,9 @@ import {
   waitFor,
   waitForLevel,
 } from "./task.ts";
+import { isHeld, planUnbound, type UnboundPlan } from "./unbound-claims.ts";
 import { validateCluster } from "./validate-cluster.ts";
+import { findWriteFault } from "./write-faults.ts";
 
 /** What a plan may need that is random: used only where nothing is there yet. */
 export interface FreshValues {
@@ -82,6 +88,8 @@ export interface ClusterPlan {
   readonly claims: readonly ClaimChange[];
   /** Volumes of nodes that went, to be deleted. */
   readonly removals: readonly Claim[];
+  /** Claims that were never bound and their StatefulSets, to be replaced. */
+  readonly unbound?: UnboundPlan;
   /** What is due of the inner certificates; undefined where nothing may be written. */
   readonly certificates: CertificatePlan | undefined;
 }
@@ -129,17 +137,20 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const planned = planChildren(input, blueprint, { spread, update });
   const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
   if (!isSound) return { ...nothing, certificates, children: [...forClients, ...planned.filter(isUpkeep)] };
-  outcomes.push({ task: "secrets", result: certificates.result });
+  const unbound = planUnbound(observation);
+  outcomes.push({ task: "secrets", result: certificates.result }, { task: "storage class", result: unbound.result });
   const desired = planDesired(input, clusterId);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
   // Pods start with certificates, and what etcd's are renewed for is told by what its Secret has.
-  const due = certificates.isInPlace ? planned : planned.filter(({ resource }) => resource !== STATEFUL_SETS);
-  const children = [...forClients, ...due];
+  const isDue = ({ resource, object }: PlannedChild): boolean =>
+    resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
+  const children = [...forClients, ...planned.filter(isDue)];
   const claims = planClaims(observation, clusterId, spread);
   const stuck = stuckMember(observation);
   const remade: RenewStep | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
-  return { outcomes, clusterId, blueprint, children, desired, spread, update, remade, claims, removals, certificates };
+  const volumes = { claims, removals, unbound };
+  return { outcomes, clusterId, blueprint, children, desired, spread, update, remade, certificates, ...volumes };
 }
 
 /** What goes on for what runs, whatever the spec says, and whatever lies beside it: certificates, and budgets that follow the slots. */
@@ -162,8 +173,8 @@ function judgeAge({ live, manager }: ClusterObservation): TaskResult | undefined
   const { owner, generation } = manager.cluster;
   const seen = live.metadata.generation ?? 0;
   if (owner !== live.metadata.uid || generation <= seen) return undefined;
-  const remedy = "was the API server restored from a backup? Then edit the spec until its generation is above that";
-  const message = `the managers were told of generation ${generation} already, this operator sees ${seen}: ${remedy}`;
+  const remedy = "if the API server was restored from a backup, edit the spec until its generation is higher";
+  const message = `the managers already have generation ${generation}, but this operator sees ${seen}: ${remedy}`;
   return retry("Outdated", message);
 }
 
@@ -188,6 +199,9 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     etcdUser: userSecrets.get(spec.etcd?.external?.authSecretRef?.name ?? "")?.username,
     etcdQuotaSize: etcd?.metadata.annotations?.[QUOTA_SIZE],
     nodeMemoryBytes: memoryOf(observation, settings),
+    omitsUserIds: settings.omitsUserIds,
+    reportsMachine: hasSince(observation, settings, MACHINES_SINCE),
+    engine: chooseEngine(observation),
     nodeFlags: startFlagsOf(spec.nodes.config, settings.nodeOptions),
   };
 }
@@ -265,6 +279,7 @@ function planDesired(
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
     ...level,
     ...newer,
+    ...(observation.machineZones && { machineZones: observation.machineZones }),
   };
   const known = manager.cluster;
   if (known.clusterId !== clusterId) return undefined;
@@ -275,6 +290,7 @@ function planDesired(
     known.spec.featureLevel === level.featureLevel &&
     isSameData(known.spec.failover, wanted.failover) &&
     isSameData(known.spec.placement, wanted.placement) &&
+    isSameData(known.spec.machineZones, wanted.machineZones) &&
     known.spec.adminPasswordHashes.length === 1 &&
     known.spec.adminPasswordHashes[0] === wanted.adminPasswordHashes[0] &&
     isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
@@ -296,20 +312,21 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   const { spec, manager } = observation;
   if (spec.suspend) {
     const left = observation.pods.length;
-    const result = left === 0 ? COMPLETE : waitFor("Suspending", `${left} pods are still there`);
+    const result = left === 0 ? COMPLETE : waitFor("Suspending", `${left} pods have not stopped yet`);
     return [{ task: "nodes", result }];
   }
   const etcd = etcdIsManaged(blueprint) ? judgeEtcd(observation, etcdReplicas(blueprint)) : COMPLETE;
   const managers = judgeRole(observation, "manager", spec.manager.replicas);
   const away = manager.kind === "Away" ? retry("ManagerUnavailable", manager.message) : COMPLETE;
   const isStrange = manager.kind === "Leads" && manager.cluster.clusterId !== blueprint.clusterId;
-  const strange = `the metadata are of the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
+  const strange = `the metadata belong to the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
   const results: [TaskName, TaskResult][] = [
     ["etcd", etcd],
     ["etcd", judgeStore(observation)],
     ["managers", managers],
     ["managers", isStrange ? waitFor("AdoptionMismatch", strange) : away],
     ["nodes", judgeRole(observation, "node", totalOf(judged.spread.spread))],
+    ["writes", findWriteFault(observation) ?? COMPLETE],
     ["update", judged.update.result],
     ["desired state", judgeDesired(observation, judged.desired)],
     ["storage", judgeClaims(observation, blueprint.clusterId, judged.spread.spread)],
@@ -334,6 +351,11 @@ function judgeRole(observation: ClusterObservation, role: Role, wanted: number):
   const why = diagnosePods(observation, role);
   const counts = `${ready} of ${wanted} ${noun} are ready`;
   if (why) return waitFor(why.reason, `${counts}: ${why.message}`);
+  const converting = role === "node" ? findConverting(observation) : [];
+  if (ready + converting.length >= wanted) {
+    const which = converting.map(describeConverting).join(", ");
+    return waitFor(CONVERTING_ENGINE, `${counts}: ${which}; the pod's /readyz shows the progress`);
+  }
   return waitFor(reason, `${counts} (${nameOf(observation.live.metadata.name ?? "", role)})`);
 }
 
@@ -351,17 +373,17 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
     );
   if (progress !== undefined) return retry("ScalingIn", progress);
   const [claim] = removals;
-  if (claim) return retry("ScalingIn", `the volume ${claim.metadata.name} of a node that went is being deleted`);
-  return steps.length > 0 ? retry("ScalingOut", "nodes that were to go stay") : COMPLETE;
+  if (claim) return retry("ScalingIn", `the volume ${claim.metadata.name} of a removed node is being deleted`);
+  return steps.length > 0 ? retry("ScalingOut", "cancelling the removal of nodes") : COMPLETE;
 }
 
 function judgeDesired({ manager }: ClusterObservation, desired: PutClusterRequest | undefined): TaskResult {
-  if (desired) return retry("Applying", "the manager is being told what is wanted");
+  if (desired) return retry("Applying", "sending the spec to the managers");
   const behind = manager.kind === "Leads" ? manager.status.behind : undefined;
   const [first] = [...(behind?.config ?? []), ...(behind?.credentials ?? [])];
   return first === undefined
     ? COMPLETE
-    : retry("Applying", `${first} has not taken over all options and passwords of now yet`);
+    : retry("Applying", `${first} has not applied the current options and passwords yet`);
 }
 
 function judgeSlots({ manager, spec }: ClusterObservation): TaskResult {
@@ -382,8 +404,9 @@ function judgeSlots({ manager, spec }: ClusterObservation): TaskResult {
   return COMPLETE;
 }
 
-function judgeLevel({ manager, spec }: ClusterObservation): TaskResult {
+function judgeLevel(observation: ClusterObservation): TaskResult {
+  const { manager, spec } = observation;
   const isTooLow = manager.kind === "Leads" && manager.status.featureLevel < FAILOVER_LEVEL;
   const [field] = Object.keys(levelTwoFields(spec));
-  return isTooLow && field ? waitForLevel(`spec.${field}`, FAILOVER_LEVEL) : COMPLETE;
+  return isTooLow && field ? waitForLevel(`spec.${field}`, FAILOVER_LEVEL) : (findEngineWait(observation) ?? COMPLETE);
 }

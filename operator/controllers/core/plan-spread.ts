@@ -1,5 +1,5 @@
 /**
- * How many nodes each zone has, and what becomes of those that have to go (docs/operator.md, "Nodes that go"):
+ * How many nodes each zone has, and what becomes of those that have to go (docs/operator.md, "Scale-in"):
  *   drained      the manager moves its replicas away; all that have to go at once, so that nothing moves twice
  *   empty        its StatefulSet gets smaller, the highest of the zone with the most first, and only a few at a time
  *   stopped      its pod is gone and the manager no longer hears of it: it is retired
@@ -96,11 +96,11 @@ function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited
   const [first, ...others] = placesToGo(grown, zones, spec.nodes.replicas);
   const pod = first && podNameOf(observation, first);
   if (manager.kind === "Away") {
-    return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager says what it holds" } };
+    return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager can report its replicas" } };
   }
   // Nodes that are to go are told by the spec that the manager knows, too: it places by that.
   if (manager.cluster.spec?.nodes !== spec.nodes.replicas) {
-    return pod === undefined ? still : { ...still, progress: `the manager is told that ${pod} has to go` };
+    return pod === undefined ? still : { ...still, progress: `telling the managers to remove ${pod}` };
   }
   const plan = planGoing(observation, grown, first ? [first, ...others] : []);
   const held = plan.steps.find(({ kind }) => kind === "drain");
@@ -133,14 +133,14 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
     // The order of going is that of ordinals: behind one that stays nobody goes.
     if (blocked || progress !== undefined) continue;
     if (node?.isAlive && stopsLeft <= 0) {
-      progress = `${pod} holds nothing, and stops when the nodes that went before it are retired`;
+      progress = `${pod} holds nothing, and stops when the nodes removed before it are retired`;
       continue;
     }
     const claim = claimNameOf(pod);
     if (node && isToBeDeleted(observation, claim)) {
       leaving.set(claim, node.id);
       if (!isMarked(observation, claim, node.id)) {
-        progress = `the volume of ${pod} is marked as going with it`;
+        progress = `the volume of ${pod} is being marked for deletion`;
         continue;
       }
     }
@@ -191,7 +191,7 @@ function planGone(
     if (!isOut) continue;
     if (node.state === "active") steps.push({ kind: "drain", node });
     else if (!pods.has(node.name) && !node.isAlive) steps.push({ kind: "retire", node });
-    progress ??= `${node.name} is on its way out`;
+    progress ??= `${node.name} is being removed`;
   }
   return { steps, progress };
 }

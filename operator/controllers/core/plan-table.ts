@@ -14,6 +14,7 @@ import type { LeadingManager } from "./cluster-observation.ts";
 import { SUSPENDED } from "./conditions.ts";
 import { type LiveTable, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
 import { fail, POLL_MS, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
+import { findTableWriteFault } from "./write-faults.ts";
 
 /** Held while there is something to delete in the cluster when the PikaTable goes. */
 export const TABLE_FINALIZER = "pika.io/table";
@@ -41,13 +42,16 @@ export function planTable(observation: TableObservation, hashPassword: (password
     return { unfinished, desired: undefined, known };
   }
   if (manager.clusterId !== observation.cluster?.status?.clusterID) {
-    const unfinished = waitFor("ManagerUnavailable", "the metadata are of another cluster; the PikaCluster says more");
+    const unfinished = waitFor(
+      "ManagerUnavailable",
+      "the metadata belong to another cluster: see the status of the PikaCluster",
+    );
     return { unfinished, desired: undefined, known };
   }
   // The first table would be placed before all nodes have come, and the new cluster would begin at feature level 1.
   if (manager.isUntold && manager.tables.length === 0) {
     return {
-      unfinished: retry("Applying", "the managers are being told of the cluster first"),
+      unfinished: retry("Applying", "waiting for the managers to receive the cluster's spec"),
       desired: undefined,
       known,
     };
@@ -59,14 +63,15 @@ export function planTable(observation: TableObservation, hashPassword: (password
     const unplaced = findUnplaced(known, manager.moves);
     // A lack of nodes explains slots without leaders or followers. A move does not.
     const unfinished = unplaced?.reason === "InsufficientCapacity" ? unplaced : (judge(known) ?? unplaced);
-    return { unfinished, desired: undefined, known, isSaid: true };
+    const writeFault = findTableWriteFault(known, manager.nodes, observation.cluster);
+    return { unfinished: writeFault ?? unfinished, desired: undefined, known, isSaid: true };
   }
   const frozen = known && known.spec.slots !== request.spec.slots;
   if (frozen) {
-    const message = `spec.slots: the table ${known.name} that is there has ${known.spec.slots} slots; that never changes`;
+    const message = `spec.slots: the existing table ${known.name} has ${known.spec.slots} slots, which cannot be changed`;
     return { unfinished: fail("Immutable", message), desired: undefined, known };
   }
-  return { unfinished: retry("Applying", "the manager is being told what is wanted"), desired: request, known };
+  return { unfinished: retry("Applying", "sending the spec to the managers"), desired: request, known };
 }
 
 function levelTwoFields(spec: TableObservation["spec"]) {
@@ -185,7 +190,7 @@ function isSaid(known: TableReply, { owner, generation, spec }: PutTableRequest)
 
 function judge({ isReady, slots, notes, behind }: TableReply): Unfinished | undefined {
   const [first] = behind ?? [];
-  if (first !== undefined) return retry("Applying", `${first} has not taken over the table's password of now yet`);
+  if (first !== undefined) return retry("Applying", `${first} has not applied the table's current password yet`);
   if (isReady) return undefined;
   const detail = notes.length > 0 ? `: ${notes.slice(0, 3).join("; ")}` : "";
   if (slots.withLeader < slots.total) {

@@ -1,5 +1,5 @@
 /**
- * Which pod is renewed next (docs/operator.md, "When a pod must be renewed"): one at a time, etcd before managers before
+ * Which pod is renewed next (docs/operator.md, "Rolling updates"): one at a time, etcd before managers before
  * nodes, of a role a broken one first, and a whole one only while its own role and those before it are as they should be.
  * The StatefulSet of the pod whose turn it is gives new pods the newest revision until the new one is there; all others keep
  * the old one.
@@ -13,6 +13,7 @@ import { type ClusterObservation, type Pod, type StatefulSet, weakSlots } from "
 import { diagnosePod, isRefused } from "./diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "./node-places.ts";
 import { awaitsRestart, isReady, podsOf, setsOf } from "./node-sets.ts";
+import { describeConverting, findConverting } from "./plan-engine.ts";
 import { COMPLETE, retry, type TaskResult, type Unfinished, waitFor } from "./task.ts";
 
 /** In the order in which they are renewed. */
@@ -62,7 +63,7 @@ export function planUpdate(
   const { suspend, update } = observation.spec;
   if (!suspend && !update.paused) for (const set of findRefused(observation, blueprint, roles)) openSets.add(set);
   if (!turn || suspend || update.paused) return { result: COMPLETE, openSets, outdatedCount };
-  const wait = (why: string) => waitFor("Updating", `${outdatedCount} pods are to be renewed: ${why}`);
+  const wait = (why: string) => waitFor("Updating", `${outdatedCount} pods need a restart: ${why}`);
   const hash = inputHash(blueprint, turn.role);
   const broken = turn.pods.find((pod) => !isReady(pod));
   const obstacle = broken ? findDoubt(observation, { ...turn, hash, broken }) : findUnrest(observation, turn.role);
@@ -174,7 +175,11 @@ function findDoubt(
   { role, hash, broken }: { readonly role: Role; readonly hash: string; readonly broken: Pod },
 ): string | undefined {
   const gap = setsOf(observation, role).find((set) => hasGap(observation, set));
-  if (gap) return `a pod of ${nameOfSet(gap)} is being made again`;
+  if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
+  // The broken node would convert too, and stay down for as long.
+  const converting = role === "node" ? findConverting(observation) : [];
+  const other = converting.includes(broken.metadata.name ?? "") ? undefined : converting[0];
+  if (other !== undefined) return describeConverting(other);
   const all = podsOf(observation, role);
   const isNew = (pod: Pod) => isCurrent(observation, pod, { role, hash });
   const isOldGood = all.some((pod) => hashOf(pod) === hashOf(broken) && isNew(pod) === isNew(broken) && isReady(pod));
@@ -185,7 +190,7 @@ function findDoubt(
       !isLeftBehind(observation, role, pod) &&
       (isOldGood || diagnosePod(pod) !== undefined),
   );
-  return failed && `${failed.metadata.name}, which was renewed, is not ready`;
+  return failed && `${failed.metadata.name}, which was updated, is not ready`;
 }
 
 /** It is not ready yet, and nothing says that it will not be: what it served waits for it. */
@@ -202,7 +207,7 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
     (claim) => claim.metadata.name === name && claim.metadata.deletionTimestamp !== undefined,
   );
   if (!isDying) return undefined;
-  return `the volume ${name} was deleted and goes when ${metadata.name} does: delete that pod when its data may go`;
+  return `the volume ${name} was deleted and will be lost when ${metadata.name} stops: delete that pod when you no longer need its data`;
 }
 
 /**
@@ -212,7 +217,7 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
 function findUnrest(observation: ClusterObservation, role: Role): string | undefined {
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);
   const gap = roles.flatMap((each) => setsOf(observation, each)).find((set) => hasGap(observation, set));
-  if (gap) return `a pod of ${nameOfSet(gap)} is being made again`;
+  if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
   const unready = roles.flatMap((each) => podsOf(observation, each)).find((pod) => !isReady(pod));
   if (unready) return `${unready.metadata.name} is not ready`;
   return role === "node" ? findWeakSlots(observation) : undefined;
@@ -222,7 +227,7 @@ function findWeakSlots(observation: ClusterObservation): string | undefined {
   const { manager } = observation;
   if (manager.kind === "Away") return manager.message;
   if (manager.status.nodes.ready < podsOf(observation, "node").length) {
-    return "the managers do not know all nodes as ready yet";
+    return "not all nodes have reported to the managers as ready yet";
   }
   const { leaderless, behind } = weakSlots(manager.status.slots);
   if (leaderless > 0) return `${leaderless} slots have no leader`;

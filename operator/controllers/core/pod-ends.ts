@@ -21,13 +21,13 @@ const TOLD_MS = 24 * 3_600_000;
 
 /** By exit code: 128 and the number of the signal. Those of an orderly end are no news. */
 const SIGNALS: Readonly<Record<number, readonly [reason: string, words: string]>> = {
-  134: ["Aborted", "by SIGABRT: its log says why, such as a heap that is full"],
+  134: ["Aborted", "by SIGABRT: its log has the cause, such as a full heap"],
   135: [
     "DiskReadError",
-    "by SIGBUS: the disk gave a read error, or a file was cut under it. Look at the disk of its Kubernetes node",
+    "by SIGBUS: the disk returned a read error, or a file was truncated. Check the disk of its Kubernetes node",
   ],
-  137: ["Killed", "by SIGKILL: it did not answer its liveness probe, or did not end in time, or somebody killed it"],
-  139: ["Crashed", "by SIGSEGV: a fault of the program, or of the machine's memory"],
+  137: ["Killed", "by SIGKILL: it failed its liveness probe, did not stop in time, or was killed by hand"],
+  139: ["Crashed", "by SIGSEGV: a bug in the program, or faulty memory"],
 };
 
 /** The last such end of any pod's main container. */
@@ -51,7 +51,7 @@ export function endOf(pod: Pod, { name, state, lastState }: ContainerStatus): Pr
   if (!terminated || !words) return undefined;
   const [reason, how] = words;
   const at = terminated.finishedAt ?? "";
-  return { reason, message: `${pod.metadata.name} was ended at ${at} ${how}`, atMs: Date.parse(String(at)) };
+  return { reason, message: `${pod.metadata.name} was killed at ${at} ${how}`, atMs: Date.parse(String(at)) };
 }
 
 function describe(
@@ -67,7 +67,7 @@ function describe(
   const cure = container === "node" ? `${raise}, or lower spec.nodes.config.cacheBytes` : raise;
   const cause =
     limit === undefined
-      ? "since the memory of its Kubernetes node ran out"
-      : `since it needed more memory than its limit of ${limit}`;
+      ? "because its Kubernetes node ran out of memory"
+      : `because it exceeded its memory limit of ${limit}`;
   return ["OOMKilled", `${cause} (OOMKilled): ${limit === undefined ? "give it a request and a limit" : cure}`];
 }

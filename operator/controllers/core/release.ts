@@ -7,7 +7,8 @@
  * on, as after a rollback of the operator.
  */
 
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
+import { isNewer } from "../../resources/version-order.ts";
 import type { ClusterObservation, LiveCluster } from "./cluster-observation.ts";
 import type { OperatorSettings } from "./settings.ts";
 
@@ -16,9 +17,6 @@ export interface Release {
   /** What they are where the spec names none. */
   readonly images: { readonly pika: string; readonly etcd: string };
 }
-
-/** The first version that knows the feature level of failover. */
-const FAILOVER_SINCE = "0.2.0";
 
 type Observed = Pick<ClusterObservation, "live" | "spec">;
 
@@ -51,13 +49,16 @@ function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSetti
 export function findVersionFault({ live, spec }: Observed, { programVersion }: OperatorSettings): string | undefined {
   const { version } = spec;
   if (version === "" || version === live.status?.version) return undefined;
-  if (Number(live.status?.featureLevel) >= FAILOVER_LEVEL && isNewer(FAILOVER_SINCE, version)) {
-    return `spec.version: ${version} cannot run a cluster at feature level ${live.status?.featureLevel}, and the level never goes down: take this out`;
+  const level = Number(live.status?.featureLevel ?? 1);
+  const oldest = releaseOfLevel(level);
+  // A level that this operator does not know needs a version that is newer than the operator.
+  if (level > 1 && (oldest === undefined ? !isNewer(version, programVersion) : isNewer(oldest, version))) {
+    return `spec.version: ${version} cannot run a cluster at feature level ${live.status?.featureLevel}, and the level cannot be lowered: remove this field`;
   }
   if (!isNewer(version, programVersion)) return undefined;
   return (
-    `spec.version: ${version} is newer than this operator, which is ${programVersion} and cannot know what that needs: ` +
-    `upgrade the operator first, or take this out, or name a version up to ${programVersion}`
+    `spec.version: ${version} is newer than this operator, which is ${programVersion}: ` +
+    `upgrade the operator first, remove this field, or set a version up to ${programVersion}`
   );
 }
 
@@ -68,36 +69,4 @@ function imageOfVersion(settings: OperatorSettings, version: string): string {
   const colon = name.lastIndexOf(":");
   const repository = colon > name.lastIndexOf("/") ? name.slice(0, colon) : name;
   return `${repository}:${version}`;
-}
-
-/** By the precedence of Semantic Versioning 2.0, section 11. */
-function isNewer(a: string, b: string): boolean {
-  const [[coreA, restA], [coreB, restB]] = [splitVersion(a), splitVersion(b)];
-  const order = compareParts(coreA, coreB);
-  if (order !== 0) return order > 0;
-  // A pre-release comes before its release.
-  if (restA.length === 0 || restB.length === 0) return restA.length === 0 && restB.length > 0;
-  return compareParts(restA, restB) > 0;
-}
-
-function splitVersion(version: string): [core: string[], preRelease: string[]] {
-  const dash = version.indexOf("-");
-  if (dash === -1) return [version.split("."), []];
-  return [version.slice(0, dash).split("."), version.slice(dash + 1).split(".")];
-}
-
-function compareParts(a: readonly string[], b: readonly string[]): number {
-  for (let i = 0; i < Math.min(a.length, b.length); i++) {
-    const order = comparePart(a[i] ?? "", b[i] ?? "");
-    if (order !== 0) return order;
-  }
-  return a.length - b.length;
-}
-
-/** Numbers by value, before all words; words by their characters. */
-function comparePart(a: string, b: string): number {
-  const [isNumberA, isNumberB] = [/^\d+$/.test(a), /^\d+$/.test(b)];
-  if (isNumberA && isNumberB) return Number(a) - Number(b);
-  if (isNumberA !== isNumberB) return isNumberA ? -1 : 1;
-  return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -8,6 +8,8 @@ export interface OperatorSettings {
   readonly image: string;
   readonly etcdImage: string;
   readonly clusterDomain: string;
+  /** Whether pods leave their user and groups to the platform. */
+  readonly omitsUserIds?: boolean | undefined;
   /** The options that `spec.nodes.config` may have, and those that are the operator's own. */
   readonly nodeOptions: OptionTable;
 }

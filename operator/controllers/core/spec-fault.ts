@@ -8,6 +8,6 @@ import { fail, type Unfinished } from "./task.ts";
 
 export function strangeSpec({ issues: [issue] }: z.ZodError): Unfinished {
   const field = ["spec", ...(issue?.path ?? [])].join(".");
-  const remedy = "the CRD is of a newer operator: upgrade the operator, or take this out of the spec";
+  const remedy = "the CRD comes from a newer operator: upgrade the operator, or remove this field";
   return fail("InvalidSpec", `${field}: ${issue?.message ?? "it is not understood"}; ${remedy}`);
 }

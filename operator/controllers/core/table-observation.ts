@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import type { NodeReply, TableReply } from "../../../node/meta/manager-api.ts";
 import type { MoveSummary } from "../../../node/meta/moves-api.ts";
-import { type PikaTable, tableSpec } from "../../api/v1alpha1/pika-table.ts";
+import type { PikaTable } from "../../api/v1alpha1/pika-table.ts";
 import type { tableStatus } from "../../api/v1alpha1/pika-table-status.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
@@ -59,9 +59,8 @@ export interface TableObservation {
 
 /** Name of the table in the cluster. */
 export function tableNameOf({ metadata, spec }: LiveTable): string {
-  const parsed = tableSpec.safeParse(spec);
-  const named = parsed.success ? parsed.data.tableName : "";
-  return named === "" ? (metadata.name ?? "") : named;
+  // Also where this operator does not understand the rest of the spec.
+  return (spec as { readonly tableName?: string } | undefined)?.tableName || (metadata.name ?? "");
 }
 
 /** Name of its PikaCluster, also where this operator does not understand the rest of its spec. */

@@ -9,11 +9,13 @@ import { PORTS } from "../../resources/child-names.ts";
 import { judgePlaced } from "./balance.ts";
 import { type LiveCluster, lastSyncMs } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
+import { lastConvertedMs } from "./engine-status.ts";
 import { judgeAvailable } from "./failover-conditions.ts";
 import { doubtOfTable } from "./password-doubts.ts";
 import type { TablePlan } from "./plan-table.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
-import { settleUsage, tableUsageOf } from "./usage.ts";
+import { settleUsage, sizeText, tableUsageOf } from "./usage.ts";
+import { findTableWriteFault } from "./write-faults.ts";
 
 /** As long as clusters have by default: for a table whose cluster is not there. */
 const DEADLINE_MS = 600_000;
@@ -47,11 +49,11 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
     observedGeneration: live.metadata.generation ?? 0,
     ...(replicas === undefined ? {} : { replicas }),
     ...(slots === undefined ? {} : { slots }),
-    ...(usage ? { ...usage.values, usageTime: usage.time } : {}),
+    ...(usage ? { ...usage.values, size: sizeText(usage.values.bytes), usageTime: usage.time } : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
     conditions: progressConditions(tableProgressOf(observation, plan), [
-      ...aspects(plan, manager),
+      ...aspects(plan, observation),
       ...doubtOfTable(observation),
       ...judgeCrowding(observation, plan),
     ]),
@@ -100,9 +102,13 @@ export function tableProgressOf(observation: TableObservation, { unfinished }: T
     unfinished,
     nowMs,
     deadlineMs: tableDeadlineMs(observation.cluster),
-    progressedMs: Math.max(lastSyncMs(manager), movesOf(manager)?.progressedMs ?? 0),
+    progressedMs: Math.max(
+      lastSyncMs(manager),
+      movesOf(manager)?.progressedMs ?? 0,
+      lastConvertedMs(observation.cluster, nowMs),
+    ),
     done: isSuspended(manager)
-      ? { reason: SUSPENDED, message: `${manager.message}; the data stay` }
+      ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
       : { reason: "Ready", message: "every slot has a leader, and every follower is in sync" },
     // A manager that leads says so: its store refuses what the table needs.
     failures: ["EtcdUnavailable"],
@@ -113,15 +119,16 @@ function movesOf(manager: TablesView) {
   return manager.kind === "Leads" ? manager.moves : undefined;
 }
 
-function aspects({ known, isSaid }: TablePlan, manager: TablesView): Condition[] {
+function aspects({ known, isSaid }: TablePlan, { manager, cluster }: TableObservation): Condition[] {
   if (!known) return [];
   const { withLeader, total, underReplicated } = known.slots;
   const obstacles = manager.kind === "Leads" && withLeader < total ? manager.failoverObstacles : [];
+  const writeFault = manager.kind === "Leads" ? findTableWriteFault(known, manager.nodes, cluster) : undefined;
   const isHealthy = underReplicated === 0;
   const fragility = findFragility(known);
   const behind = `${underReplicated} slots have fewer replicas in sync than wanted`;
   return [
-    judgeAvailable(known.slots, obstacles),
+    judgeAvailable(known.slots, { obstacles, writeFault }),
     makeCondition("ReplicationHealthy", isHealthy, {
       reason: isHealthy ? "InSync" : "ReplicasBehind",
       message: behind,

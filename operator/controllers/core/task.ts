@@ -5,11 +5,13 @@ export type TaskName =
   | "validate"
   | "identity"
   | "secrets"
+  | "storage class"
   | "config"
   | "network"
   | "etcd"
   | "managers"
   | "nodes"
+  | "writes"
   | "desired state"
   | "storage"
   | "update"
@@ -49,6 +51,13 @@ export function retry(reason: string, message: string, afterMs: number = POLL_MS
 
 /** The level rises ten minutes after an upgrade, which is as long as the default deadline. So this wait has no deadline. */
 export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
+
+/** A conversion takes as long as the node's data need, so this wait has no deadline either. */
+export const CONVERTING_ENGINE = "ConvertingEngine";
+
+export function hasDeadline(reason: string | undefined): boolean {
+  return reason !== WAITING_FOR_LEVEL && reason !== CONVERTING_ENGINE;
+}
 
 /** The look at the managers that is taken at rest finds the new level. */
 export function waitForLevel(field: string, level: number): Unfinished {

@@ -1,16 +1,15 @@
 /**
- * How much is stored, as a status tells it: to two significant digits, so that it is written only when it changed by some
- * per cent. Another number of keys is told within half a minute, since people watch it; bytes at most every five minutes, or
- * with the keys; only the first data where there were none are told at once. At rest that is no write, and under any load at most
- * three a minute for a table, or six for one that is empty now and then, as one of locks. The time of the last change is in
- * the status: no operator need remember it. Exact figures are metrics. Pure.
+ * How much is stored, as a status reports it: rounded to two significant digits and updated at most every 20 seconds.
+ * The first data of an empty table are reported at once. At rest nothing is written. Under load a status is written at most
+ * three times a minute, or six times for a table that is empty now and then. The status holds the time of the last change,
+ * so the operator remembers nothing. Metrics have the exact figures. Pure.
  */
 
+import { formatBytes } from "../../../node/base/format-bytes.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/manager-api.ts";
 
-const MIN_INTERVAL_MS = 5 * 60_000;
-/** With the heartbeats and looks that bring them, keys are told within half a minute. */
-const MIN_KEYS_INTERVAL_MS = 20_000;
+/** With the heartbeats and looks that bring them, changes show within half a minute. */
+const MIN_INTERVAL_MS = 20_000;
 /** Of a step of the last digit: a count that goes up and down around the middle of two steps is no news each time. */
 const MIN_CHANGE = 0.6;
 
@@ -42,10 +41,14 @@ export function settleUsage<T extends Readonly<Record<string, number>>>(
     const isFirst = changed.some((name) => before.values[name] === 0);
     // A time that lies ahead is of a clock that was wrong.
     const sinceMs = nowMs - Date.parse(before.time);
-    const intervalMs = changed.includes("keys") ? MIN_KEYS_INTERVAL_MS : MIN_INTERVAL_MS;
-    if (changed.length === 0 || (!isFirst && sinceMs >= 0 && sinceMs < intervalMs)) return before;
+    if (changed.length === 0 || (!isFirst && sinceMs >= 0 && sinceMs < MIN_INTERVAL_MS)) return before;
   }
   return { values, time: `${new Date(nowMs).toISOString().slice(0, 19)}Z` };
+}
+
+/** For a column of `kubectl get`: `1.2GB`. It has no space, because scripts split the columns there. */
+export function sizeText(roundedBytes: number): string {
+  return formatBytes(roundedBytes).replace(/(\.0)? /, "");
 }
 
 /** Bytes that all members' data take on their disks; undefined until each has measured them. */

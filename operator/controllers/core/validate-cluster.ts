@@ -6,6 +6,7 @@
 
 import { addedOptions, findConfigFault } from "../../api/v1alpha1/node-config.ts";
 import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
+import { ENGINE_FIELD, ENGINE_SINCE } from "../../api/v1alpha1/storage-engines.ts";
 import { findUnbuiltOfCluster } from "../../api/v1alpha1/unbuilt.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../resources/configuration.ts";
@@ -18,7 +19,8 @@ import { COMPLETE, fail, type TaskResult, waitFor } from "./task.ts";
 
 export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): TaskResult {
   const { spec } = observation;
-  const refused = findUnsupported(spec) ?? findTlsTooNew(observation, settings);
+  const refused =
+    findUnsupported(spec) ?? findTlsTooNew(observation, settings) ?? findEngineTooNew(observation, settings);
   if (refused) return fail("NotSupported", refused);
   const tooNew = findVersionFault(observation, settings);
   if (tooNew) return fail("UnsupportedVersion", tooNew);
@@ -42,12 +44,19 @@ function findTlsTooNew(observation: ClusterObservation, settings: OperatorSettin
   return `spec.tls.${field}: TLS for clients came with version ${CLIENT_TLS_SINCE}, and nodes of ${version} have none: set spec.version, or leave it out`;
 }
 
+function findEngineTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+  if (observation.spec.nodes.storage.engine === undefined || hasSince(observation, settings, ENGINE_SINCE))
+    return undefined;
+  const { version } = releaseOf(observation, settings);
+  return `spec.${ENGINE_FIELD}: the choice of an engine came with version ${ENGINE_SINCE}, and nodes of ${version} have only LevelDB: set spec.version, or leave it out`;
+}
+
 function findUnsupported(spec: ClusterSpec): string | undefined {
   const [unbuilt] = findUnbuiltOfCluster(spec);
   if (unbuilt) return `spec.${unbuilt.path.join(".")}: ${unbuilt.reason}`;
   const { serviceMonitor, prometheusRule, dashboard } = spec.monitoring;
   if (serviceMonitor || prometheusRule || dashboard) {
-    return "spec.monitoring: this release makes no objects of others; the chart has them for all clusters";
+    return "spec.monitoring: this release creates no Prometheus objects; the chart provides them for all clusters";
   }
   return undefined;
 }
@@ -109,7 +118,7 @@ function checkSecrets(observation: ClusterObservation): TaskResult {
 /** The administrator's password that the operator made may be changed by hand. */
 function checkOwnPassword({ live, adminSecret }: ClusterObservation): TaskResult {
   const name = secretNames.admin(live.metadata.name ?? "");
-  const where = `the value of ${ADMIN_KEY} in Secret ${name} (deleted, another one is made)`;
+  const where = `the value of ${ADMIN_KEY} in Secret ${name} (delete it to get a new one)`;
   return adminSecret === undefined ? COMPLETE : checkPassword(where, adminSecret);
 }
 
@@ -126,7 +135,7 @@ function findTlsFault(secret: NonNullable<UserSecret>): string | undefined {
   const [ca = "", certificate = "", key = ""] = texts;
   if ((certificate === "") !== (key === "")) {
     const [lacking, given] = certificate === "" ? ["tls.crt", "tls.key"] : ["tls.key", "tls.crt"];
-    return `${lacking} is missing: it goes together with ${given}`;
+    return `${lacking} is missing: it is required together with ${given}`;
   }
   const faults = [
     ["ca.crt", findPemFault(ca, "certificate")],

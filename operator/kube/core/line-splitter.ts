@@ -29,7 +29,7 @@ export class LineSplitter {
       this.#parts.push(chunk.subarray(start));
       this.#sizeBytes += chunk.length - start;
       if (this.#sizeBytes > MAX_LINE_BYTES) {
-        throw new OperatingError("LineTooLong", `a line of a watch is above ${MAX_LINE_BYTES} bytes`);
+        throw new OperatingError("LineTooLong", `a watch event is larger than ${MAX_LINE_BYTES} bytes`);
       }
     }
     return lines;

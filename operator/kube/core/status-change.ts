@@ -26,7 +26,7 @@ export interface ConditionedStatus {
 const OF_ONE_GENERATION: ReadonlySet<string> = new Set(["Reconciling"]);
 
 /** These waits have no deadline, so their time does not count against what is awaited next. */
-const UNTIMED_REASONS: ReadonlySet<string> = new Set(["WaitingForFeatureLevel"]);
+const UNTIMED_REASONS: ReadonlySet<string> = new Set(["WaitingForFeatureLevel", "ConvertingEngine"]);
 
 /** `next` with its conditions in the order of their types, each with the time since which it has its status. */
 export function withTransitionTimes<S extends ConditionedStatus>(

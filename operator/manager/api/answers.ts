@@ -1,16 +1,27 @@
 /** The questions that the API answers, from a leader's session: status, nodes, tables, restart safety. */
 
+import { engineOf } from "../../../node/meta/engine-report.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
-import type { ClusterReply, NodeReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type {
+  ClusterReply,
+  NodeReply,
+  SlotCounts,
+  StatusReply,
+  TableReply,
+  WriteFault,
+} from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findNode, findTable, type NodeRecord, type TableRecord } from "../core/cluster-state.ts";
 import { holdingsOf } from "../core/holdings.ts";
+import { describeMachine } from "../core/locations.ts";
+import { describeSpread } from "../core/replica-spread.ts";
 import { countNodes, countSlots, describeTable, judgeRestart, type KnownEpochs, listBehind } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { NO_LOAD } from "../table-load-book.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { findWriteFaults } from "./write-faults.ts";
 
 /** Notes in one status; each table has its own in its answer. */
 const MAX_NOTES = 100;
@@ -96,6 +107,7 @@ function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | und
   const observation = question.session.heartbeats.of(node.id);
   return {
     ...node,
+    ...describeMachine(question.state, question.session.mover.machines.machineOf(record)),
     programVersion: record.programVersion,
     isAlive: question.session.observed.isAlive(node.id),
     isReady: observation?.isReady ?? false,
@@ -104,6 +116,7 @@ function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | und
     leads: holdings?.leads ?? 0,
     replicas: holdings?.replicas ?? 0,
     load: observation?.load ?? null,
+    engine: engineOf(observation?.load),
     ...(record.isRelieved && { isRelieved: true }),
     ...(isBarred(question.state.settings.leases, node.id) && { isBarred: true }),
     drainedBy: record.drainedBy ?? null,
@@ -176,6 +189,13 @@ export function answerCluster({ state }: Question): ApiReply {
   return answer(reply);
 }
 
+function writeFaultsOf({ session, nowMs }: Question, members: readonly NodeReply[]): WriteFault[] {
+  return findWriteFaults(members, {
+    peersOf: (node) => session.heartbeats.of(node)?.peers ?? [],
+    readyForMs: (node) => nowMs - (session.heartbeats.of(node)?.readySinceMs ?? nowMs),
+  });
+}
+
 export function answerStatus(question: Question): ApiReply {
   const { session, state } = question;
   const tables = allTables(question);
@@ -194,7 +214,7 @@ export function answerStatus(question: Question): ApiReply {
     ["options", behind.config],
     ["passwords", behind.credentials],
   ] as const) {
-    if (names.length > 0) notes.unshift(`${names.slice(0, 3).join(", ")}: not all ${what} are taken over yet`);
+    if (names.length > 0) notes.unshift(`${names.slice(0, 3).join(", ")}: not all ${what} are applied yet`);
   }
   notes.push(
     ...(session.mover.summary?.obstacles ?? []).filter(({ table }) => table === undefined).map(({ text }) => text),
@@ -203,10 +223,13 @@ export function answerStatus(question: Question): ApiReply {
   notes.unshift(...failoverObstacles, ...session.found.notes(state), ...session.setbacks.notes(state, question.nowMs));
   if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL)
     notes.push(`spec.failover takes effect at feature level ${FAILOVER_LEVEL} (docs/operations/upgrade.md)`);
+  const writeFaults = writeFaultsOf(question, members);
+  notes.unshift(...writeFaults.map(({ text }) => text));
   if (session.storeFault !== undefined) notes.unshift(session.storeFault);
   if (nodes.registered < desired)
     notes.unshift(`${desired - nodes.registered} of ${desired} nodes have not registered`);
-  if (nodes.registered > desired) notes.unshift(`${nodes.registered} nodes are members, ${desired} are wanted`);
+  if (nodes.registered > desired)
+    notes.unshift(`${nodes.registered} nodes are members, but the desired number is ${desired}`);
   const { settlingReason } = session;
   if (settlingReason !== undefined) notes.unshift(settlingReason);
   const reply: StatusReply = {
@@ -223,9 +246,12 @@ export function answerStatus(question: Question): ApiReply {
     behind,
     failoverObstacles,
     moves: session.mover.summary,
+    spread: describeSpread(session.mover.machines.overlay(state)),
     incidents: session.incidents.recent,
     ...(session.storeFault === undefined ? {} : { storeFault: session.storeFault }),
+    ...(writeFaults.length > 0 && { writeFaults }),
     isReady:
+      writeFaults.length === 0 &&
       session.storeFault === undefined &&
       settlingReason === undefined &&
       nodes.ready >= desired &&

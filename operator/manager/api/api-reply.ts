@@ -37,6 +37,7 @@ const FAULT_STATUS = {
   NoLeader: 503,
   ManagerSettling: 503,
   StoreUnavailable: 503,
+  NodeSilent: 504,
   Internal: 500,
 } as const;
 

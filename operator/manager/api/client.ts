@@ -50,6 +50,7 @@ import {
 } from "../../../node/meta/moves-api.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import { decodeTopology } from "../../../node/meta/topology-codec.ts";
+import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/verify-api.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
@@ -152,6 +153,11 @@ export class ManagerClient {
   /** Begins a move. A table whose slots lead together moves as a whole. */
   moveSlot(table: string, slot: number, body: MoveSlotRequest): Promise<{ clusterId: string; epoch: number }> {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/slots/${slot}/move`, body }, changedSchema);
+  }
+
+  /** Runs a step of `pika verify` on a node. @param node id or name. */
+  verifyStep(node: string, body: VerifyStep): Promise<VerifyState> {
+    return this.#ask({ method: "POST", path: `${nodePath(node)}/verify`, body }, verifyStateSchema);
   }
 
   async tables(): Promise<readonly TableReply[]> {

@@ -115,13 +115,20 @@ async function failOver(
   );
   if (stale !== undefined) return fault(stale.code, stale.message);
   const slots = slotsToReplace(state, wish);
+  // These slots keep their leader, which stops waiting for other replicas.
+  const resumed = slots.filter(({ slot }) => isThere && wish.acceptsLoss && !isLed(slot, view));
+  if (isThere && wish.to === wish.node) {
+    const { clusterId, epoch } = session.state ?? state;
+    return answer({ clusterId, epoch, moved: resumed.length, left: 0 } satisfies FailoverReply);
+  }
   if (isThere) for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
   else leadership.wishes.add(wish);
   const now = await waitForChange(session, wish).finally(() => leadership.wishes.delete(wish));
-  const left = slotsToReplace(now, wish).filter(({ slot }) => !(isThere && slot.acceptsLoss));
+  const resumedKeys = new Set(resumed.map(({ table, index }) => `${table}/${index}`));
+  const left = slotsToReplace(now, wish).filter(({ table, index }) => !resumedKeys.has(`${table}/${index}`));
   const isUnderWay = left.every(({ slot }) => slot.successor !== undefined);
   const ofLeader = isUnderWay
-    ? "their followers are catching up, and take them then"
+    ? "their followers are catching up, and will then take over"
     : `no follower${wish.to ? " on that node" : ""} is in sync and ready to lead`;
   const reason = isThere
     ? ofLeader

@@ -27,7 +27,7 @@ export function answerMoves(question: Question): ApiReply {
   const { mover, state = question.state } = question.session;
   const { summary } = mover;
   if (summary === undefined)
-    return refusalOf(question) ?? fault("ManagerSettling", "this manager has made no plan yet");
+    return refusalOf(question) ?? fault("ManagerSettling", "this manager has not planned any moves yet");
   const nameOf = (node: NodeId | undefined) => (node && state.nodes.get(node)?.node.name) ?? null;
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
   const nodes = new Map(

@@ -42,6 +42,14 @@ import {
 import { cancelReplySchema, moveSlotRequestSchema, movesReplySchema } from "../../../node/meta/moves-api.ts";
 import { tableNameSchema } from "../../../node/meta/schemas.ts";
 import {
+  verifyPollReplySchema,
+  verifyPollRequestSchema,
+  verifyResultReplySchema,
+  verifyResultRequestSchema,
+  verifyStateSchema,
+  verifyStepSchema,
+} from "../../../node/meta/verify-api.ts";
+import {
   answerCluster,
   answerNode,
   answerNodes,
@@ -55,6 +63,7 @@ import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { answerHandOver, answerNodeFailover, answerSlotFailover } from "./leadership-steps.ts";
 import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "./move-steps.ts";
 import { answerDrain, answerRetire } from "./node-steps.ts";
+import { answerVerifyPoll, answerVerifyStep } from "./verify-steps.ts";
 
 /** One call, checked: the path's parameters and the decoded query and body. */
 export interface Call extends Question {
@@ -115,7 +124,8 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/nodes/register",
-    summary: "A node says at its start who and where it is and what it holds, and gets new terms for what it leads.",
+    summary:
+      "Registers a starting node with its address and replicas, and assigns new terms to the slots that it leads.",
     body: registerRequestSchema,
     reply: registerReplySchema,
     run: ({ session }, _query, body) => session.register(body),
@@ -123,7 +133,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/nodes/heartbeat",
-    summary: "A node says how it is, whom it misses, and what it has promised.",
+    summary: "A node's heartbeat: its state, its unreachable peers, and the lease votes that it withholds.",
     body: heartbeatRequestSchema,
     reply: heartbeatReplySchema,
     run: ({ session }, _query, body) => session.heartbeat(body),
@@ -131,7 +141,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/topology",
-    summary: "A node tells a topology that the metadata do not know: an older copy of them was put back.",
+    summary: "A node reports a topology that is newer than the metadata, after a restore from a backup.",
     body: tellTopologyRequestSchema,
     reply: tellTopologyReplySchema,
     run: ({ session }, _query, body) => session.tellTopology(body),
@@ -139,7 +149,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/topology",
-    summary: "What changed since an epoch; waits for a change.",
+    summary: "Long-polls for topology changes since an epoch.",
     query: topologyQuery,
     reply: topologyReplySchema,
     run: (call, query) => answerTopology(call, query),
@@ -161,7 +171,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/cluster",
-    summary: "States what the cluster shall be.",
+    summary: "Sets the desired state of the cluster.",
     body: putClusterRequestSchema,
     reply: changedReplySchema,
     run: ({ session }, _query, body) => session.putCluster(body),
@@ -204,7 +214,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/tables/{name}",
-    summary: "Makes a table, or changes what of it may change.",
+    summary: "Creates a table, or updates its mutable fields.",
     body: putTableRequestSchema,
     reply: changedReplySchema,
     run: ({ session, params }, _query, body) => session.putTable(params.name ?? "", body),
@@ -212,7 +222,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "DELETE",
     path: "/v1/tables/{name}",
-    summary: "Takes a table and its data away.",
+    summary: "Deletes a table and its data.",
     body: deleteTableRequestSchema,
     reply: changedReplySchema,
     run: ({ session, params }, _query, body) => session.deleteTable(params.name ?? "", body),
@@ -220,7 +230,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/tables/{name}/accept-loss",
-    summary: "The slots of a table whose data no member has start again empty.",
+    summary: "Restarts a table's lost slots empty.",
     body: acceptLossRequestSchema,
     reply: changedReplySchema,
     run: ({ session, params }, _query, body) => session.acceptLoss(params.name ?? "", body),
@@ -229,7 +239,7 @@ export const ROUTES: readonly Route[] = [
     method: "POST",
     path: "/v1/nodes/{node}/drain",
     summary:
-      "A node gets no new replicas from now on, or gets them again. From feature level 2 on, what it holds moves away.",
+      "Starts or cancels the drain of a node. A draining node gets no new replicas. From feature level 2 on, its replicas move to other nodes.",
     body: drainRequestSchema,
     reply: nodeStepReplySchema,
     run: (call, _query, body) => answerDrain(call, call.params.node ?? "", body),
@@ -237,7 +247,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/nodes/{node}/retire",
-    summary: "A node that is drained, empty and stopped is no member any more, for ever.",
+    summary: "Permanently removes a node that is drained, empty and stopped.",
     body: retireRequestSchema,
     reply: nodeStepReplySchema,
     run: (call, _query, body) => answerRetire(call, call.params.node ?? "", body),
@@ -245,7 +255,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/etcd/members/{member}/replace",
-    summary: "A member of etcd whose volume is empty is removed and added again.",
+    summary: "Replaces an etcd member whose volume is empty.",
     body: replaceMemberRequestSchema,
     reply: replaceMemberReplySchema,
     run: ({ session, params }, _query, body) => session.members.replace({ name: params.member ?? "", ...body }),
@@ -253,7 +263,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/nodes/grant",
-    summary: "A node that has too few grants of its peers asks for a lease.",
+    summary: "A node with too few lease votes from its peers asks the manager for a lease.",
     body: grantRequestSchema,
     reply: grantReplySchema,
     run: ({ session, state }, _query, body) =>
@@ -273,7 +283,7 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/nodes/{node}/hand-over",
-    summary: "A node hands over what it leads, and is handed nothing until its next start.",
+    summary: "Evicts a node's leaders. The node leads no slots until it restarts.",
     body: handOverRequestSchema,
     reply: handOverReplySchema,
     run: (call, _query, body) => answerHandOver(call, call.params.node ?? "", body),
@@ -312,16 +322,43 @@ export const ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/moves/rebalance",
-    summary: "All planned moves are done, also those that were cancelled or have failed.",
+    summary: "Starts all planned moves, including those that were cancelled or have failed.",
     reply: movesReplySchema,
     run: answerRebalance,
   }),
   route({
     method: "POST",
     path: "/v1/moves/cancel",
-    summary: "Moves are taken back. None begins until a rebalance, a drain or another declared placement.",
+    summary: "Cancels the running moves. No move starts until a rebalance, a drain or a change of placement.",
     reply: cancelReplySchema,
     run: answerCancel,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/verify",
+    summary: "Runs a step of pika verify on a node, and returns the state of its job.",
+    body: verifyStepSchema,
+    reply: verifyStateSchema,
+    run: (call, _query, body) => answerVerifyStep(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/verify/poll",
+    summary: "A node long-polls for steps of pika verify.",
+    body: verifyPollRequestSchema,
+    reply: verifyPollReplySchema,
+    run: (call, _query, body) => answerVerifyPoll(call, body.nodeId),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/verify/result",
+    summary: "A node reports the result of a step of pika verify.",
+    body: verifyResultRequestSchema,
+    reply: verifyResultReplySchema,
+    run: ({ session }, _query, body) => {
+      session.verifyRelay.noteResult(body);
+      return answer({});
+    },
   }),
 ];
 
@@ -329,8 +366,8 @@ async function answerTopology(call: Call, query: z.infer<typeof topologyQuery>):
   const { feed, found } = call.session;
   if (found.isUnknown(query.from)) {
     const newest = feed.current?.epoch ?? 0;
-    const text = `the manager, at epoch ${newest}, does not know epoch ${query.from}: its metadata are of an older copy`;
-    return fault("EpochAhead", `${text}; tell it that topology`, "from");
+    const text = `the manager, at epoch ${newest}, does not know epoch ${query.from}: its metadata was restored from a backup`;
+    return fault("EpochAhead", `${text}; send it that topology`, "from");
   }
   await feed.waitAbove(query.from, query.waitMs, call.signal);
   const reply = feed.since(query.from);

@@ -10,6 +10,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { AddressInfo, Socket } from "node:net";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { hostPort, socketAddress } from "../../../node/base/host-port.ts";
 import type { Service } from "../../../node/base/lifecycle.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { sha256 } from "../../../node/base/mac.ts";
@@ -63,7 +64,7 @@ export interface ApiServerDeps {
   readonly leaderChange: () => AbortSignal;
   /** Why this manager is not ready; undefined when it is. */
   readonly unreadyReason: () => string | undefined;
-  /** Why the metadata store could not be asked; undefined while it answers. */
+  /** Why could not reach the metadata store; undefined while it answers. */
   readonly storeFault: () => string | undefined;
   /** What callers are shown and known by, once it is started; undefined: plain HTTP. */
   readonly tls?: TlsSource | undefined;
@@ -83,7 +84,7 @@ const NO_BODY: JsonBody = { ok: true, value: undefined };
 const FAULT_TEXTS: Readonly<Record<RequestFault, string>> = {
   ProofMissing: "the request has no complete proof of the cluster's secret (headers pika-*)",
   ProtocolVersion: "the request speaks another version of the protocol",
-  ProofWrong: "the request's proof is not of this cluster's secret",
+  ProofWrong: "the request's proof does not match this cluster's secret",
   ChallengeStale: "the request's challenge is not current; use the one in this reply",
 };
 
@@ -133,7 +134,7 @@ export class ApiServer implements Service {
     this.#server = server;
     server.maxConnections = MAX_CONNECTIONS;
     server.once("error", (error) => {
-      const text = `the manager's API cannot listen on ${host}:${port}: ${codeOf(error) ?? messageOf(error)}`;
+      const text = `the manager's API cannot listen on ${hostPort(host, port)}: ${codeOf(error) ?? messageOf(error)}`;
       reject(new OperatingError("ListenFailed", text, { cause: error }));
     });
     server.listen(port, host, resolve);
@@ -165,7 +166,7 @@ export class ApiServer implements Service {
     const server: TlsServer = createTlsServer({ ...limits, ...listenerSettings(tls.current) }, serve);
     this.#forgetTls = tls.onRenewed(() => server.setSecureContext(listenerSettings(tls.current)));
     const warn = (socket: Socket, reason: string): void => {
-      const from = `${socket.remoteAddress}:${socket.remotePort}`;
+      const from = socketAddress(socket.remoteAddress, socket.remotePort);
       this.#deps.logger.warn({ from, reason }, "a caller of the API is refused");
     };
     server.on("secureConnection", (socket) => {
@@ -204,7 +205,7 @@ export class ApiServer implements Service {
         send(outgoing, fault("BodyTooLarge", `a body has at most ${MAX_BODY_BYTES} bytes`), { connection: "close" });
         return;
       case "busy":
-        send(outgoing, fault("Busy", "too much is being sent to this manager at the moment; try again"));
+        send(outgoing, fault("Busy", "this manager is receiving too many requests; try again"));
         return;
       case "read":
         await this.#serveProven(incoming, outgoing, { path, body: body.bytes }).finally(body.release);
@@ -225,7 +226,7 @@ export class ApiServer implements Service {
     const gone = new AbortController();
     // Behind a whole reply nobody listens, and an abort makes an error with a stack for each heartbeat.
     outgoing.once("close", () => outgoing.writableEnded || gone.abort());
-    const isPoll = path === "/v1/topology" && incoming.method === "GET";
+    const isPoll = (path === "/v1/topology" && incoming.method === "GET") || path === "/v1/verify/poll";
     const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;
     const reply = checked.ok
       ? await this.#answerAcrossLeaders({ incoming, path, body, identity: checked.identity, signal })
@@ -336,7 +337,7 @@ export class ApiServer implements Service {
       if (reply === undefined) return noLeader;
       return { status: reply.status, body: JSON.parse(reply.body.toString("utf8")) as object };
     } catch (error) {
-      return this.#noLeader(`the leader could not be asked: ${messageOf(error)}`);
+      return this.#noLeader(`could not reach the leading manager: ${messageOf(error)}`);
     }
   }
 

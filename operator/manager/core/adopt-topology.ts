@@ -6,7 +6,7 @@
  * 1. A table is its id and hashSeed, never its name. Data of one are never taken for those of another: where a table of
  *    the same name has got replicas meanwhile, the found one is there again beside it, under a name that says so.
  * 2. What was deleted, before the loss or after it, stays deleted.
- * 3. What was wished since the election is newer than anything that a node knows.
+ * 3. What was declared since the election is newer than anything that a node knows.
  * 4. A topology that is part of this history, or was taken before, changes nothing.
  * 5. Of a slot those replicas stay, the found ones or the known ones, of which one was heard to have most; the known ones only
  *    where they have data; of equal ones those that were placed last. Whoever leads a slot that was led otherwise here does so

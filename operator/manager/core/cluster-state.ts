@@ -18,6 +18,8 @@ export interface NodeRecord {
   readonly startId: string;
   readonly programVersion: string;
   readonly maxFeatureLevel: number;
+  /** The machine that it runs on. Stored from feature level 3 on (machine-book.ts). */
+  readonly machine?: string | undefined;
   /** Who asked for the draining; undefined where nobody did. */
   readonly drainedBy?: string | undefined;
   /** It hands over what it leads, and is handed nothing, until its next start. */

@@ -12,7 +12,6 @@ import {
   type PutClusterRequest,
   type PutTableRequest,
 } from "../../../node/meta/manager-api.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import {
   type ClusterState,
@@ -24,7 +23,8 @@ import {
   withEntry,
   withoutTable,
 } from "./cluster-state.ts";
-import { defaultReplicas, findLaterField, wantedReplicas } from "./plan.ts";
+import { describeLevelRefusal, findLaterField } from "./field-levels.ts";
+import { defaultReplicas, wantedReplicas } from "./plan.ts";
 import { confirmWish } from "./stale-wishes.ts";
 
 export interface DesiredFault {
@@ -59,7 +59,7 @@ function intentFault(
     return { code: "GenerationTooOld", message, path: "generation" };
   }
   if (wish.adopt === state.clusterId) return undefined;
-  const message = `${what} belongs to owner ${current.owner}; to take it over give adopt with the cluster id`;
+  const message = `${what} belongs to owner ${current.owner}; to adopt it, set adopt to the cluster id`;
   return { code: "OtherOwner", message, path: wish.adopt === undefined ? "owner" : "adopt" };
 }
 
@@ -105,7 +105,7 @@ function roomFault(state: ClusterState, record: TableRecord): DesiredFault | und
   }
   const perNode = Math.ceil(count / nodes);
   if (perNode <= MAX_REPLICAS_OF_NODE) return undefined;
-  const message = `each node would hold ${perNode} replicas of slots, more than ${MAX_REPLICAS_OF_NODE}: take fewer slots or replicas, or add nodes`;
+  const message = `each node would hold ${perNode} replicas of slots, more than ${MAX_REPLICAS_OF_NODE}: use fewer slots or replicas, or add nodes`;
   return { code: "NotSupported", message, path: "spec.slots" };
 }
 
@@ -134,14 +134,14 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const leaders = spec.leaders === "Together" ? spec.leaders : undefined;
   const field = findLaterField(state, spec);
   if (field !== undefined && state.assignments.size > 0) {
-    const text = `${field} needs feature level ${FAILOVER_LEVEL}: wait until all processes are upgraded and the level has risen`;
-    return refuse("NotSupported", text, `spec.${field}`);
+    const { message, path } = describeLevelRefusal(field);
+    return refuse("NotSupported", message, path);
   }
   if (current === undefined) return createTable(state, input);
   const fault = intentFault(state, `table ${name}`, { current, wish: request });
   if (fault) return { ok: false, fault };
   if (spec.slots !== current.table.slots) {
-    const message = `table ${name} has ${current.table.slots} slots; that never changes`;
+    const message = `table ${name} has ${current.table.slots} slots, and that number cannot be changed`;
     return refuse("Immutable", message, "spec.slots");
   }
   const isAsBefore = isSameData(spec.passwordHashes, current.table.passwordHashes);

@@ -11,11 +11,12 @@ import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../nod
 import { joiningOf } from "../../../node/meta/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds } from "./cluster-state.ts";
-import { canBeFenced, isFenced, type NodeReports, promiseOf, withBar } from "./leases.ts";
+import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
+import { type LossView, LossWindow } from "./loss-window.ts";
 import { isReplicaInSync } from "./plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "./together.ts";
-import { heardByMs } from "./witnesses.ts";
+import { isSuspect } from "./waiting-leaders.ts";
 
 /** A node that is to be replaced. */
 export interface Replacement {
@@ -35,17 +36,8 @@ export interface FailoverView extends NodeReports {
   isAbsent(node: NodeId): boolean;
 }
 
-/** Beyond the time of detection, a follower may have lost its leader so much earlier than the others did. */
-const CUT_OFF_SLACK_MS = 5000;
-/** By this share two clocks may part over a long silence. */
-const CLOCK_SLACK = 0.02;
-
 /** The next step for each node that is barred or is to be replaced. */
-export function planFailover(
-  before: ClusterState,
-  replacements: readonly Replacement[],
-  view: FailoverView,
-): ClusterState {
+export function planFailover(before: ClusterState, replacements: readonly Replacement[], view: LossView): ClusterState {
   let state = before;
   for (const node of before.nodes.keys()) {
     const replacement = replacements.find((one) => one.node === node);
@@ -57,7 +49,7 @@ export function planFailover(
 }
 
 /** Undefined where nothing can be gained. */
-function replace(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState | undefined {
+function replace(state: ClusterState, replacement: Replacement, view: LossView): ClusterState | undefined {
   const { node, acceptsLoss = false } = replacement;
   const fencing = { node, isVouched: acceptsLoss };
   const choice = new SuccessorChoice(state, replacement, view);
@@ -99,7 +91,7 @@ export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeI
 }
 
 /** Why some slots of the node get no successor, for people; undefined if nothing is in the way. */
-export function explainObstacle(state: ClusterState, replacement: Replacement, view: FailoverView): string | undefined {
+export function explainObstacle(state: ClusterState, replacement: Replacement, view: LossView): string | undefined {
   const { node, acceptsLoss = false } = replacement;
   const choice = new SuccessorChoice(state, replacement, view);
   const slots = slotsToReplace(state, replacement);
@@ -107,7 +99,10 @@ export function explainObstacle(state: ClusterState, replacement: Replacement, v
   const name = state.nodes.get(node)?.node.name;
   const force = `\`pika failover ${isRetired(state, node) ? node : name} --accept-data-loss\``;
   if (stuck.length < slots.length && !canBeFenced(state, { node, isVouched: acceptsLoss }, view)) {
-    return `too few nodes are left to make sure that ${name} has stopped: bring nodes back, or, if the silent ones have ended, run ${force}`;
+    if (isUnawareOfLeases(state, node, view)) {
+      return `${name} went down before it confirmed feature level 2, so it could restart and lead without a lease: bring it back, or, if it will not return, run ${force}`;
+    }
+    return `too few nodes are left to make sure that ${name} has stopped: bring nodes back, or, if the unreachable ones have stopped, run ${force}`;
   }
   if (stuck.length === 0) return explainBar(state, node, view);
   const forced = new SuccessorChoice(state, { ...replacement, acceptsLoss: true }, view);
@@ -124,7 +119,7 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): stri
     .filter(isLate)
     .map((late) => state.nodes.get(late)?.node.name);
   if (names.length === 0) return undefined;
-  return `the failover waits for ${names.slice(0, 3).join(", ")} to write the topology: if this lasts, make room on the disk or mend it`;
+  return `the failover waits for ${names.slice(0, 3).join(", ")} to write the topology: if this persists, free disk space there or repair the disk`;
 }
 
 /** Whether a node that does not reach the manager has a slot that nobody leads: it never heard of it, or has stepped down. */
@@ -143,32 +138,26 @@ export function isStranding(state: ClusterState, node: NodeId, view: FailoverVie
 class SuccessorChoice {
   readonly #state: ClusterState;
   readonly #replacement: Replacement;
-  readonly #view: FailoverView;
+  readonly #view: LossView;
   /** Members that are alive and that the others reach. */
   readonly #present: ReadonlySet<NodeId>;
-  /** The present members whose last contact with the leader is close to the latest one that is known. */
-  readonly #near: ReadonlySet<NodeId>;
+  readonly #window: LossWindow;
   readonly #chosenCounts = new Map<NodeId, number>();
   readonly #groups = new Map<
     SlotAssignment,
     { readonly slots: Group; readonly nodes: readonly NodeId[]; chosen?: NodeId | undefined }
   >();
 
-  constructor(state: ClusterState, replacement: Replacement, view: FailoverView) {
+  constructor(state: ClusterState, replacement: Replacement, view: LossView) {
     const { node } = replacement;
     const { leases } = state.settings;
     const others = memberIds(state).filter((other) => other !== node && view.isAlive(other));
     const nodes = others.filter((other) => !view.isAbsent(other) && !isBarred(leases, other));
-    const heardMs = (other: NodeId) => heardByMs(node, other, view);
-    const hearings = [view.reportOf(node)?.lastHeardMs ?? Number.NaN, ...others.map(heardMs)].filter(Number.isFinite);
-    // If only one remembers the node, that one may have been cut off while the node went on until now.
-    const lastMs = hearings.length > 1 ? Math.max(...hearings) : view.nowMs;
-    const slackMs = (leases?.detectionMs ?? 0) + CUT_OFF_SLACK_MS + CLOCK_SLACK * (view.nowMs - lastMs);
     this.#state = state;
     this.#replacement = replacement;
     this.#view = view;
     this.#present = new Set(nodes);
-    this.#near = new Set(nodes.filter((other) => heardMs(other) >= lastMs - slackMs));
+    this.#window = new LossWindow(state, node, view);
     for (const slots of groupsToReplace(state, replacement)) this.#addGroup(slots);
   }
 
@@ -198,8 +187,11 @@ class SuccessorChoice {
     // The leader and minInSync followers have each acknowledged write, and one of them must be heard.
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
     const counted = slot.replicas.filter(({ id }) => id !== joiningOf(slot));
-    if (minInSync > 0 && counted.length - heard.filter(({ isLearner }) => !isLearner).length > minInSync) return [];
-    return wanted.filter((replica) => this.#isReady(slot, replica));
+    const trusted = heard.filter((replica) => !replica.isLearner && !isSuspect(replica, this.#view));
+    if (minInSync > 0 && counted.length - trusted.length > minInSync) return [];
+    return wanted.filter(
+      (replica) => this.#isReady(slot, replica) && this.#window.admits(slot, replica, minInSync > 0),
+    );
   }
 
   /** The one that has most, among those that have reported since the bar. It fetches what another has more before it leads. */
@@ -226,10 +218,9 @@ class SuccessorChoice {
     return chosen;
   }
 
-  #isReady(slot: SlotAssignment, { id, node }: Replica): boolean {
+  #isReady(slot: SlotAssignment, { id }: Replica): boolean {
     const position = this.#view.positionOf(id);
-    if (!this.#near.has(node) || (position?.state !== REPLICA_IN_SYNC && position?.state !== REPLICA_ORPHANED))
-      return false;
+    if (position?.state !== REPLICA_IN_SYNC && position?.state !== REPLICA_ORPHANED) return false;
     // A leader that has started again keeps a slot of which it has more: nothing is lost by waiting for it.
     const leader = slot.replicas[slot.leader];
     const own = leader && this.#view.isAlive(leader.node) ? this.#view.positionOf(leader.id) : undefined;

@@ -12,7 +12,7 @@ export function holdMoves(
 ): { readonly due: readonly PlannedMove[]; readonly obstacles: readonly Obstacle[] } {
   const { wish, stale } = state.settings.moves ?? {};
   if (wish === "cancel") {
-    const text = `${countSlots(moves)} moves were cancelled: \`pika rebalance\` takes them up again`;
+    const text = `${countSlots(moves)} moves were cancelled: \`pika rebalance\` restarts them`;
     return {
       due: [],
       obstacles: moves.length === 0 ? [] : [{ reason: "Cancelled", text, nodes: keptBy(state, moves) }],
@@ -26,7 +26,7 @@ export function holdMoves(
   if (held.length === 0) return { due, obstacles: [] };
   const wishes = new Set([...new Set(held.map(({ table }) => table))].flatMap(staleOf));
   const names = listNames([...wishes].map((one) => nameWish(state, one)));
-  const text = `${countSlots(held)} moves wait, since the metadata were put back from an older copy: declare again (${names}), or run \`pika rebalance\``;
+  const text = `${countSlots(held)} moves wait because the metadata were restored from a backup: declare again (${names}), or run \`pika rebalance\``;
   return { due, obstacles: [{ reason: "Restored", text, nodes: keptBy(state, held) }] };
 }
 

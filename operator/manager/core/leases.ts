@@ -6,7 +6,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
-import type { NodeId } from "../../../node/meta/ids.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import {
   type Bar,
   countNeededPromises,
@@ -35,6 +35,8 @@ export interface NodeReport {
   readonly keptEpoch: number;
   /** When its last grant to each barred or retired node runs out. */
   readonly promises: ReadonlyMap<NodeId, number>;
+  /** See HeartbeatRequest. */
+  readonly suspectReplicas?: ReadonlySet<ReplicaId> | undefined;
 }
 
 /** Brings the granters one step nearer to the members, and the time of detection to what is wished. */
@@ -104,6 +106,12 @@ export function isFenced(state: ClusterState, fencing: Fencing, reports: NodeRep
 /** Whether enough nodes are alive for a bar to fence the node. */
 export function canBeFenced(state: ClusterState, fencing: Fencing, reports: NodeReports): boolean {
   return hasQuorum(state, { ...fencing, promises: reports.isAlive }, reports);
+}
+
+/** Whether the node's stored topology may be from before the cluster had leases. */
+export function isUnawareOfLeases(state: ClusterState, node: NodeId, reports: NodeReports): boolean {
+  const { leases } = state.settings;
+  return leases?.formerGranters?.length === 0 && (reports.reportOf(node)?.keptEpoch ?? 0) < leases.sinceEpoch;
 }
 
 /** When the promise that one node has made about another takes effect; Infinity: it has made none. */

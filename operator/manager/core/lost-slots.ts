@@ -7,6 +7,7 @@ import { present } from "../../../node/base/assert.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, findTable, isRetired, type Observations, usableNodes, withEntry } from "./cluster-state.ts";
+import { locate } from "./locations.ts";
 import { epochFault, refuse, type StepResult } from "./node-steps.ts";
 import { placeTable, ReplicaIdSource } from "./placement.ts";
 import { chooseSuccessor, highestTerm, isKnownEmpty, loadsOf } from "./plan.ts";
@@ -37,9 +38,10 @@ export function acceptLoss(
   const moved = epochFault(state, expectedEpoch);
   if (moved) return moved;
   const nodes = usableNodes(state).filter(({ id }) => observed.isAlive(id));
-  if (nodes.length === 0) return refuse("NotFound", "no node can take the slots: all are away or draining");
+  if (nodes.length === 0) return refuse("NotFound", "no node can take the slots: all are down or draining");
   const ids = new ReplicaIdSource(state.counters.nextReplicaId);
-  const placement = { nodes, replicas: table.replicas, loads: loadsOf(state), ids };
+  const located = nodes.map((node) => locate(state, node));
+  const placement = { nodes: located, replicas: table.replicas, loads: loadsOf(state), ids };
   const restarted = slots.map((slot) => {
     if (!isLost(state, slot, observed)) return slot;
     const term = Math.max(slot.term, highestTerm(slot, observed)) + 1;

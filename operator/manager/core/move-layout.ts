@@ -7,6 +7,7 @@ import { present } from "../../../node/base/assert.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
 import { type ClusterState, type TableRecord, usableNodes } from "./cluster-state.ts";
+import { Domains, type Location, locate } from "./locations.ts";
 import { chooseHome, isAllowed } from "./table-nodes.ts";
 import { haveSameNodes } from "./together.ts";
 
@@ -50,7 +51,8 @@ export class Fleet {
   /** Those that take replicas come first, by name. */
   readonly nodes: readonly TopologyNode[];
   readonly numbers: ReadonlyMap<NodeId, number>;
-  readonly zones: Int32Array;
+  readonly locations: readonly Location[];
+  readonly domains: Domains;
   readonly isUp: readonly boolean[];
   readonly rooms: Float64Array;
   /** What each holds of all tables, as the sum of `TableLayout.sizeOf`. */
@@ -61,8 +63,8 @@ export class Fleet {
     this.view = view;
     this.nodes = [...usableNodes(state), ...others];
     this.numbers = new Map(this.nodes.map(({ id }, number) => [id, number]));
-    const zones = [...new Set(this.nodes.map(({ zone }) => zone))];
-    this.zones = Int32Array.from(this.nodes, ({ zone }) => zones.indexOf(zone));
+    this.locations = this.nodes.map((node) => locate(state, node));
+    this.domains = new Domains(this.locations);
     this.isUp = this.nodes.map(({ id }) => view.isUp(id));
     this.rooms = Float64Array.from(this.nodes, ({ id }) => view.roomOf(id));
     this.totals = new Float64Array(this.nodes.length);
@@ -106,16 +108,16 @@ export class TableLayout {
 
   /** By node number. */
   listAllowed(): boolean[] {
-    const { nodes, totals, numbers } = this.#fleet;
+    const { nodes, locations, totals, numbers } = this.#fleet;
     const { record } = this;
     const allowed = nodes.map((node) => isAllowed(record, node));
     if (!this.isGathering) return allowed;
     const loadOf = (node: NodeId) => at(totals, numbers.get(node) ?? 0);
-    const candidates = nodes.filter((_, i) => allowed[i]);
+    const candidates = locations.filter((_, i) => allowed[i]);
     const willing = candidates.filter(({ id }) => this.#mayGetAll(id));
     const count = record.table.replicas;
     const home = chooseHome(this.slots, count, { nodes: willing.length < count ? candidates : willing, loadOf });
-    return nodes.map((node) => home.includes(node));
+    return locations.map((node) => home.includes(node));
   }
 
   /** Whether the table is to lead together, and its slots are not on the same nodes yet. */
@@ -148,15 +150,15 @@ export class TableLayout {
     return false;
   }
 
-  /** How many of the cell's fellow replicas are in the zone. */
-  countInZone(cell: number, zone: number): number {
+  /** The `colocationCost` that the cell's replica would have in the domain. */
+  costIn(cell: number, domain: number): number {
     const first = cell - (cell % this.width);
-    let count = 0;
+    let cost = 0;
     for (let other = first; other < first + this.width; other++) {
       const node = this.cells[other] as number;
-      if (other !== cell && node !== NO_NODE && this.#fleet.zones[node] === zone) count++;
+      if (other !== cell && node !== NO_NODE) cost += this.#fleet.domains.costOf(domain, node);
     }
-    return count;
+    return cost;
   }
 
   #mayGetAll(node: NodeId): boolean {

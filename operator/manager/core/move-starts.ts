@@ -5,7 +5,7 @@ import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { Obstacle } from "../../../node/meta/moves-api.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
-import { type ClusterState, placementOf } from "./cluster-state.ts";
+import { type ClusterState, isRetired, placementOf } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { isInSyncNow, Takers } from "./hand-overs.ts";
 import type { MoveView } from "./move-layout.ts";
@@ -73,8 +73,22 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 
+/** A node that lost its disk passes through all three, and needs no command in any. */
+const WAITS = {
+  down: (names: string) =>
+    `moves wait for nodes that are down (${names}): start them again, with an empty disk if theirs is lost. ` +
+    "Only a node that will never return needs `pika retire NODE --force`",
+  retired: (names: string) => `moves wait until other nodes have taken over from the former ${names}`,
+  unreached: (names: string) =>
+    `moves wait until the other nodes can reach ${names}. This is normal after a start; if it lasts, check DNS and the network`,
+};
+
 /** The moves and added replicas that wait for a node: the slot's leader, a replica that is to stay, or one that may have writes to set aside. */
-export function explainWaits(state: ClusterState, planned: readonly PlannedMove[], view: MoveView): Obstacle[] {
+export function explainWaits(
+  state: ClusterState,
+  planned: readonly PlannedMove[],
+  view: FailoverView & MoveView,
+): Obstacle[] {
   const away = new Set<NodeId | undefined>();
   const kept = new Set<NodeId | undefined>();
   const down = new Set<NodeId | undefined>(state.nodes.keys().filter((node) => !view.isUp(node)));
@@ -106,7 +120,11 @@ export function explainWaits(state: ClusterState, planned: readonly PlannedMove[
   }
   const namesOf = (nodes: typeof away) =>
     [...nodes].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
-  const text = `moves wait for nodes that are away (${listNames(namesOf(away))}): bring them back, or run \`pika retire NODE --force\``;
+  const groups = Map.groupBy(away, (node) => {
+    if (node === undefined || isRetired(state, node)) return "retired";
+    return view.isAlive(node) ? "unreached" : "down";
+  });
+  const text = [...groups].map(([kind, nodes]) => WAITS[kind](listNames(namesOf(new Set(nodes))))).join("; ");
   const unledText = `moves wait for ${unled.size} slots that have no leader: \`pika status\` says what these need`;
   return [
     ...(away.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }]),

@@ -44,12 +44,12 @@ export function refuse(code: StepFault["code"], message: string): StepResult {
 }
 
 function notFound(idOrName: string): StepResult {
-  return refuse("NotFound", `there is no node ${idOrName} (retired ones go by their ids)`);
+  return refuse("NotFound", `there is no node ${idOrName} (use the id for a retired node)`);
 }
 
 export function epochFault(state: ClusterState, expectedEpoch: number): StepResult | undefined {
   if (state.epoch === expectedEpoch) return undefined;
-  const message = `the cluster is at epoch ${state.epoch}, the step was decided on at ${expectedEpoch}: look again`;
+  const message = `the cluster is at epoch ${state.epoch}, but the request expected ${expectedEpoch}: read the state again and retry`;
   return refuse("EpochChanged", message);
 }
 
@@ -58,7 +58,7 @@ export function drainNode(state: ClusterState, idOrName: string, request: DrainR
   const record = findNode(state, idOrName);
   if (record === undefined) return notFound(idOrName);
   const { node } = record;
-  if (node.state === "retired") return refuse("NodeRetired", `node ${node.name} (${node.id}) is retired, for ever`);
+  if (node.state === "retired") return refuse("NodeRetired", `node ${node.name} (${node.id}) is permanently retired`);
   const wanted = request.isDraining ? "draining" : "active";
   const confirmed = confirmWish(state, node.id);
   if (node.state === wanted) return { ok: true, state: confirmed };
@@ -88,7 +88,7 @@ export function retireNode(
   const moved = epochFault(state, request.expectedEpoch);
   if (moved) return moved;
   if (mayBeAlive(node.id)) {
-    const message = `node ${node.name} was heard of lately: stop it first, it would join again at once`;
+    const message = `node ${node.name} is still running: stop it first, or it would rejoin at once`;
     return refuse("NodeAlive", message);
   }
   const fault = request.isForced ? lossFault(state, node, copies) : drainFault(state, node);
@@ -100,7 +100,7 @@ export function retireNode(
 
 function drainFault(state: ClusterState, node: TopologyNode): StepResult | undefined {
   if (node.state !== "draining") {
-    const message = `node ${node.name} is not draining: drain it first, or force it where it is gone for good`;
+    const message = `node ${node.name} is not draining: drain it first, or use force if it is permanently lost`;
     return refuse("NotDraining", message);
   }
   const held = holdingsOf(state, node.id);
@@ -114,7 +114,7 @@ function lossFault(state: ClusterState, node: TopologyNode, observed: Observatio
   if (unsafe.length === 0) return undefined;
   const tables = listTables(unsafe.map(({ table, slots }) => `${table}: ${slots} slots`));
   const message =
-    `what node ${node.name} holds is in sync nowhere else (${tables}): ` +
+    `node ${node.name} holds replicas that are in sync nowhere else (${tables}): ` +
     "bring it back, wait for its followers, or delete those tables";
   return refuse("HoldsReplicas", message);
 }
@@ -123,7 +123,7 @@ function stuckFault(state: ClusterState, node: TopologyNode, observed: Observati
   const stuck = slotsWithoutSuccessor(state, node.id, observed);
   if (stuck.length === 0) return undefined;
   const tables = listTables(stuck.map(({ table, slots }) => `${table}: ${slots} slots`));
-  const message = `nobody could lead what node ${node.name} leads (${tables}) before the others that have it are back`;
+  const message = `no replica can take over the slots of node ${node.name} (${tables}) until the other nodes that hold them are back`;
   return refuse("HoldsReplicas", message);
 }
 

@@ -1,19 +1,17 @@
 /**
  * Where replicas go. Pure and deterministic: the same nodes, loads and slots give the same placement.
- * Invariants: never two replicas of a slot on one node; replicas of a slot are in different zones as long as there is
- * an unused zone; a fresh table's leaders differ by at most one between nodes, and lie in contiguous blocks of slots
+ * Invariants: never two replicas of a slot on one node; replicas of a slot are on different machines, and then in
+ * different zones, as far as the nodes allow; a fresh table's leaders differ by at most one between nodes, and lie in contiguous blocks of slots
  * (so CLUSTER SLOTS is short); what is already placed does not move, and unchanged slots stay the same objects.
  */
 
 import { assert, present } from "../../../node/base/assert.ts";
 import { type NodeId, type ReplicaId, replicaId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { colocationCost, type Location } from "./locations.ts";
 import type { TableRoom } from "./room-ledger.ts";
 
-export interface PlacementNode {
-  readonly id: NodeId;
-  readonly zone: string;
-}
+export type PlacementNode = Location;
 
 /** How much each node has: leaders and replicas over all tables, and replicas of the table at hand. */
 export class NodeLoads {
@@ -70,7 +68,7 @@ export interface PlacementInput {
   /** Over all tables that are placed; what is placed here is added to it. */
   readonly loads: NodeLoads;
   readonly ids: ReplicaIdSource;
-  /** All slots get the same nodes. A missing replica then goes to the first of `nodes` that has none. */
+  /** All slots get the same nodes. A missing replica then goes to the first of `nodes` with the lowest `colocationCost`. */
   readonly isTogether?: boolean;
 }
 
@@ -138,27 +136,39 @@ interface Choice {
 
 interface Candidate {
   readonly id: NodeId;
-  readonly isNewZone: boolean;
+  readonly cost: number;
   readonly inTable: number;
   readonly inAll: number;
 }
 
-/** The best node for one more replica of a group: a zone without one first, then the fewest replicas. */
+/** The best node for one more replica of a group: the lowest `colocationCost`, then the fewest replicas. */
 function chooseNode(group: readonly NodeId[], choice: Choice): NodeId | undefined {
   const { nodes, loads, table } = choice;
-  const zones = new Set(nodes.filter(({ id }) => group.includes(id)).map(({ zone }) => zone));
+  const others = nodes.filter(({ id }) => group.includes(id));
   let best: Candidate | undefined;
   for (let step = 0; step < nodes.length; step++) {
-    const { id, zone } = nodes[(choice.rotation + step) % nodes.length] as PlacementNode;
+    const node = nodes[(choice.rotation + step) % nodes.length] as PlacementNode;
+    const { id } = node;
     if (group.includes(id)) continue;
-    const candidate = { id, isNewZone: !zones.has(zone), inTable: table.replicas(id), inAll: loads.replicas(id) };
+    const candidate = {
+      id,
+      cost: colocationCost(node, others),
+      inTable: table.replicas(id),
+      inAll: loads.replicas(id),
+    };
     if (best === undefined || isBetter(candidate, best)) best = candidate;
   }
   return best?.id;
 }
 
+function chooseFirstApart(group: readonly NodeId[], nodes: readonly PlacementNode[]): NodeId | undefined {
+  const others = nodes.filter(({ id }) => group.includes(id));
+  const free = nodes.filter(({ id }) => !group.includes(id));
+  return free.sort((a, b) => colocationCost(a, others) - colocationCost(b, others))[0]?.id;
+}
+
 function isBetter(a: Candidate, b: Candidate): boolean {
-  if (a.isNewZone !== b.isNewZone) return a.isNewZone;
+  if (a.cost !== b.cost) return a.cost < b.cost;
   if (a.inTable !== b.inTable) return a.inTable < b.inTable;
   return a.inAll < b.inAll;
 }
@@ -283,7 +293,7 @@ function addMissing(
   const chooseAmong = (isFit: (node: NodeId) => boolean) => {
     const nodes = input.nodes.filter(({ id }) => group.includes(id) || isFit(id));
     return input.isTogether
-      ? nodes.find(({ id }) => !group.includes(id))?.id
+      ? chooseFirstApart(group, nodes)
       : chooseNode(group, { nodes, loads: input.loads, table, rotation: slotIndex });
   };
   const choose = (isFit: (node: NodeId) => boolean) =>

@@ -72,13 +72,16 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount 
     const lacking = lackingCount === 0 ? "" : `, ${count === 0 ? "so" : "and"} ${lackingCount} slots lack a replica`;
     say("NoRoom", `${lack}${staying}${lacking}: enlarge the volumes, or add nodes`);
   } else if (count > 0) {
-    const ways = "bring them back, end a hand-over by `pika handover NODE --undo`, or add nodes";
-    say("NodeAway", `the nodes that could take it are away, have handed over or have failed to${staying}: ${ways}`);
+    const ways = "start them, run `pika handover NODE --undo`, or add nodes";
+    say(
+      "NodeAway",
+      `all possible targets are down, have their leaders evicted, or failed an earlier move${staying}: ${ways}`,
+    );
   }
   const zoneCount = new Set(allowed.map(({ zone }) => zone)).size;
   const empty = record.spec.placement?.zones?.filter((zone) => !allowed.some((node) => node.zone === zone)) ?? [];
   if (empty.length > 0 && zoneCount < replicas) {
-    const text = `table ${table}: its ${replicas} replicas have ${zoneCount} zones, since it may use no node in ${listNames(empty)}: add nodes there, or change placement.zones`;
+    const text = `table ${table}: its ${replicas} replicas share ${zoneCount} zones, because it has no usable node in ${listNames(empty)}: add nodes there, or change placement.zones`;
     obstacles.push({ reason: "TooFewZones", text, table, nodes: [] });
   }
   return obstacles;

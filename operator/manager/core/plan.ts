@@ -18,6 +18,8 @@ import {
   type TableRecord,
   usableNodes,
 } from "./cluster-state.ts";
+import { findLaterField } from "./field-levels.ts";
+import { locate } from "./locations.ts";
 import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement.ts";
 import { type DiskView, RoomLedger } from "./room-ledger.ts";
 import { chooseHome, isAllowed } from "./table-nodes.ts";
@@ -85,26 +87,19 @@ function resolveReplicas(state: ClusterState): ClusterState {
   return tables === undefined ? state : { ...state, tables };
 }
 
-/** A field of the spec that needs a higher feature level than the cluster has. */
-export function findLaterField(state: ClusterState, spec: TableRecord["spec"]): string | undefined {
-  if (state.settings.featureLevel >= FAILOVER_LEVEL) return undefined;
-  if (spec.minInSyncReplicas) return "minInSyncReplicas";
-  return spec.leaders === "Together" ? "leaders" : spec.placement && "placement";
-}
-
 /** Why a table is not placed yet; undefined when it may be. */
 export function placementObstacle(state: ClusterState, record: TableRecord, nowMs: number): string | undefined {
   const count = usableNodes(state).length;
   const expected = Math.max(state.settings.desired?.spec.nodes ?? 1, record.table.replicas);
   const draining = [...state.nodes.values()].filter(({ node }) => node.state === "draining").length;
-  const others = draining > 0 ? `; ${draining} are draining and take nothing` : "";
+  const others = draining > 0 ? `; ${draining} are draining and get no replicas` : "";
   if (count === 0) return `waits for nodes: none of ${expected} has registered${others}`;
-  const field = findLaterField(state, record.spec);
-  if (field !== undefined) {
-    return `waits for feature level ${FAILOVER_LEVEL}, which ${field} needs; ${count} of ${expected} nodes have registered`;
+  const later = findLaterField(state, record.spec);
+  if (later !== undefined) {
+    return `waits for feature level ${later.level}, which ${later.field} needs; ${count} of ${expected} nodes have registered`;
   }
   if (!state.nodes.values().some(({ node }) => isAllowed(record, node))) {
-    return `waits for nodes: its placement allows none of the ${count} that there are; name their zones or names in it`;
+    return `waits for nodes: its placement allows none of the ${count} nodes; add their zones or names to it`;
   }
   if (count >= expected || nowMs - record.createdMs >= PLACEMENT_WAIT_MS) return undefined;
   return `waits for nodes: ${count} of ${expected} have registered${others}`;
@@ -122,7 +117,7 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
   const assignments = new Map(state.assignments);
   for (const record of waiting.toSorted((a, b) => a.table.id - b.table.id)) {
     const { table } = record;
-    const allowed = nodes.filter((node) => isAllowed(record, node));
+    const allowed = nodes.filter((node) => isAllowed(record, node)).map((node) => locate(state, node));
     assignments.set(
       table.id,
       placeTable(table.slots, {
@@ -159,7 +154,7 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
     const record = present(state.tables.get(id), "a placed table");
     const { replicas, leaders } = record.table;
     const isTogether = leaders === "Together";
-    const allowed = nodes.filter((node) => isAllowed(record, node));
+    const allowed = nodes.filter((node) => isAllowed(record, node)).map((node) => locate(state, node));
     const loadOf = (node: NodeId) => countLoads().replicas(node);
     const repaired = repairTable(slots, {
       nodes: isTogether ? chooseHome(slots, allowed.length, { nodes: allowed, loadOf }) : allowed,

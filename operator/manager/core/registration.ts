@@ -4,6 +4,7 @@
  * manager that dies between them gives new terms again.
  */
 
+import { hostPort } from "../../../node/base/host-port.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import type { RegisterRequest } from "../../../node/meta/manager-api.ts";
@@ -43,15 +44,15 @@ export function judgeRegistration(
     isAlive(known.node.id)
   ) {
     const message =
-      `the node with id ${request.nodeId} is alive at ${known.node.host}:${known.node.peerPort} and this one, at ` +
-      `${request.host}:${request.peerPort}, has the same: its data directory is a copy; stop one of them, or give this ` +
+      `the node with id ${request.nodeId} is alive at ${hostPort(known.node.host, known.node.peerPort)} and this one, at ` +
+      `${hostPort(request.host, request.peerPort)}, has the same: its data directory is a copy; stop one of them, or give this ` +
       "one an empty directory";
     return { kind: "refused", code: "NameInUse", message };
   }
   const namesake = findNamesake(state, request);
   if (namesake !== undefined && isAlive(namesake.id)) {
     const message =
-      `a node named ${request.name} (id ${namesake.id}, at ${namesake.host}:${namesake.peerPort}) is alive; ` +
+      `a node named ${request.name} (id ${namesake.id}, at ${hostPort(namesake.host, namesake.peerPort)}) is alive; ` +
       `this one has id ${request.nodeId}: stop the other one, or give this one another name`;
     return { kind: "refused", code: "NameInUse", message };
   }
@@ -129,6 +130,7 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
     startId: request.startId,
     programVersion: request.programVersion,
     maxFeatureLevel: request.maxFeatureLevel,
+    ...(known?.machine !== undefined && { machine: known.machine }),
     drainedBy: drained?.drainedBy,
     isRelieved: known?.startId === request.startId ? known.isRelieved : undefined,
   };

@@ -157,7 +157,7 @@ function tableNotes(
   const formerName = nameBeforeLoss(record.table.name);
   if (formerName !== undefined) {
     notes.push(
-      `has what ${formerName} had before the metadata were put back from an older copy (docs/operations/restore.md)`,
+      `has the data that ${formerName} had before the metadata was restored from a backup (docs/operations/restore.md)`,
     );
   }
   const usable = usableNodes(state).length;
@@ -168,7 +168,7 @@ function tableNotes(
   }
   if (input.slots.lost > 0) {
     notes.push(
-      `${input.slots.lost} slots have no replica left that has their data: those were on a node whose disk is gone; ` +
+      `${input.slots.lost} slots have no replica left that has their data: it was on a node whose disk is lost; ` +
         `\`pika accept-loss ${record.table.name}\` lets them start again empty`,
     );
   }

@@ -1,10 +1,11 @@
 /**
  * The moves of one table, made on the planner's working copy. Pure.
- * Invariant: a move for evenness makes the table more even, or leaves it as even and makes the whole more so, and never crowds
- * a zone. So planning ends, and a cluster that is even is left alone.
+ * Invariant: a move for evenness makes the table more even, or leaves it as even and makes the whole more so, and never raises
+ * a `colocationCost` (locations.ts). So planning ends, and a cluster that is even is left alone.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import { SHARED_MACHINE_COST } from "./locations.ts";
 import { at, type Fleet, NO_NODE, type TableLayout } from "./move-layout.ts";
 import { compareHoldings, type Holdings, Ranking } from "./ranking.ts";
 
@@ -19,6 +20,8 @@ export interface PlannedMove {
   readonly bytes: number;
   /** The declared state demands it. Other moves are for evenness. */
   readonly isNeeded: boolean;
+  /** It is needed only because the replica shares a machine or a zone with another one. */
+  readonly isSeparating?: boolean;
   /** It evens out all tables together, and is a gain only if every move before it in the plan is made. */
   readonly isForTotals?: boolean;
 }
@@ -36,8 +39,10 @@ export interface Shortfall {
 /** Bytes and load are taken to be uncertain by these shares, so that their ups and downs move nothing back and forth. */
 const HEAVY_SLACK = 0.25;
 export const TOTAL_SLACK = 0.1;
-/** A node that can give nothing to so many of a zone's emptiest nodes gives nothing to that zone. */
+/** A node that can give nothing to so many of a domain's emptiest nodes gives nothing to that domain. */
 const MAX_TRIES = 8;
+
+const ANY_COST = Number.POSITIVE_INFINITY;
 
 type Scope = "table" | "all";
 
@@ -88,11 +93,12 @@ export class TableBalance {
     for (let cell = 0; cell < layout.cells.length; cell++) this.#weigh(cell, 1);
   }
 
-  /** Removes surplus replicas, and moves those that are on a wrong node, crowd a zone or do not fit their disk. */
+  /** Removes surplus replicas, and moves those that are on a wrong node, share a machine or zone, or do not fit their disk. */
   comply(): void {
     const { cells, width, unitCount, record } = this.#layout;
-    const { zones } = this.#fleet;
-    const hasZones = this.#takers.some((node) => zones[node] !== zones[this.#takers[0] as number]);
+    const { ofNode } = this.#fleet.domains;
+    const hasChoice = this.#takers.some((node) => ofNode[node] !== ofNode[this.#takers[0] as number]);
+    const zones = this.#fleet.domains.onePerZone(this.#takers);
     const short: number[] = [];
     for (let unit = 0; unit < unitCount; unit++) {
       let count = 0;
@@ -100,7 +106,7 @@ export class TableBalance {
       for (let cell = unit * width; cell < (unit + 1) * width; cell++) {
         if (cells[cell] === NO_NODE) continue;
         count++;
-        isWrong ||= !this.#allowed[at(cells, cell)] || (hasZones && this.#crowdOf(cell) > 0);
+        isWrong ||= !this.#allowed[at(cells, cell)] || (hasChoice && this.#mayGetCheaper(cell, zones));
       }
       if (isWrong || count > record.table.replicas) this.#mend(unit, count - record.table.replicas);
       if (count < record.table.replicas) short.push(unit);
@@ -122,7 +128,7 @@ export class TableBalance {
       const from = this.#fleet.numbers.get(node) ?? NO_NODE;
       const cell = unit * width + cells.subarray(unit * width, (unit + 1) * width).indexOf(from);
       if (cell < unit * width || moved[cell] === 1 || left.has(unit)) continue;
-      const to = this.#findTarget(cell, width);
+      const to = this.#findTarget(cell, ANY_COST);
       if (to !== NO_NODE) this.#move(cell, to, "need");
       else {
         this.shortfall.full.set(from, this.#layout.bytesOf(unit));
@@ -143,16 +149,16 @@ export class TableBalance {
     const fullest = new Ranking(givers, this.#holdings, "fullest");
     const refused = new Map<number, Ranking[]>();
     for (let from = fullest.first; from !== undefined; from = fullest.first) {
-      const zone = this.#emptiestZone(refused.get(from));
-      const isHopeless = zone === undefined || this.#limitsOf(from, zone.first as number, within) === undefined;
+      const domain = this.#emptiestDomain(refused.get(from));
+      const isHopeless = domain === undefined || this.#limitsOf(from, domain.first as number, within) === undefined;
       if (isHopeless && !refused.has(from) && this.#slacks[from] === 0 && within === "table") return;
-      const gift = isHopeless ? undefined : this.#findGift(from, zone, { rings, within });
+      const gift = isHopeless ? undefined : this.#findGift(from, domain, { rings, within });
       if (gift !== undefined) {
         fullest.remove(gift.to);
         this.#move(gift.cell, gift.to, within);
         fullest.update(from);
       } else if (isHopeless) fullest.remove(from);
-      else refused.set(from, [zone, ...(refused.get(from) ?? [])]);
+      else refused.set(from, [domain, ...(refused.get(from) ?? [])]);
     }
   }
 
@@ -160,24 +166,24 @@ export class TableBalance {
     return compareHoldings(this.#holdings, a, b);
   }
 
-  /** The takers of each zone. */
-  get #zones(): readonly (Ranking | undefined)[] {
+  /** The takers of each domain. */
+  get #domains(): readonly (Ranking | undefined)[] {
     if (this.#ranked === undefined) {
-      const zones: number[][] = [];
+      const domains: number[][] = [];
       for (const node of this.#takers) {
-        zones[at(this.#fleet.zones, node)] ??= [];
-        zones[at(this.#fleet.zones, node)]?.push(node);
+        domains[at(this.#fleet.domains.ofNode, node)] ??= [];
+        domains[at(this.#fleet.domains.ofNode, node)]?.push(node);
       }
-      this.#ranked = Array.from(zones, (nodes) => nodes && new Ranking(nodes, this.#holdings, "emptiest"));
+      this.#ranked = Array.from(domains, (nodes) => nodes && new Ranking(nodes, this.#holdings, "emptiest"));
     }
     return this.#ranked;
   }
 
-  #emptiestZone(without: readonly Ranking[] | undefined): Ranking | undefined {
+  #emptiestDomain(without: readonly Ranking[] | undefined): Ranking | undefined {
     let best: Ranking | undefined;
-    for (const zone of this.#zones) {
-      if (zone === undefined || without?.includes(zone)) continue;
-      if (best === undefined || this.#compare(zone.first as number, best.first as number) < 0) best = zone;
+    for (const domain of this.#domains) {
+      if (domain === undefined || without?.includes(domain)) continue;
+      if (best === undefined || this.#compare(domain.first as number, best.first as number) < 0) best = domain;
     }
     return best;
   }
@@ -203,8 +209,8 @@ export class TableBalance {
     for (let left = surplusCount; left > 0; left--) this.#move(this.#worstFirst(unit)[0] as number, NO_NODE, "need");
     for (const cell of this.#worstFirst(unit)) {
       const from = at(this.#layout.cells, cell);
-      const to = this.#findTarget(cell, this.#allowed[from] ? this.#crowdOf(cell) - 1 : this.#layout.width);
-      if (to !== NO_NODE) this.#move(cell, to, "need");
+      const to = this.#findTarget(cell, this.#allowed[from] ? this.#costOf(cell) - 1 : ANY_COST);
+      if (to !== NO_NODE) this.#move(cell, to, this.#allowed[from] ? "separate" : "need");
       else if (!this.#allowed[from]) stuck.set(from, (stuck.get(from) ?? 0) + this.#layout.slotsPerUnit);
     }
   }
@@ -220,27 +226,36 @@ export class TableBalance {
       (a, b) =>
         isWanted(a) - isWanted(b) ||
         isWhole(a) - isWhole(b) ||
-        this.#crowdOf(b) - this.#crowdOf(a) ||
+        this.#costOf(b) - this.#costOf(a) ||
         Number(a % width === leader) - Number(b % width === leader) ||
         this.#compare(at(cells, b), at(cells, a)),
     );
   }
 
-  #crowdOf(cell: number): number {
-    return this.#layout.countInZone(cell, at(this.#fleet.zones, at(this.#layout.cells, cell)));
+  #costOf(cell: number): number {
+    return this.#layout.costIn(cell, at(this.#fleet.domains.ofNode, at(this.#layout.cells, cell)));
   }
 
-  /** The emptiest node of the zones that have fewest of the unit's other replicas, and no more than `maxCrowd`. */
-  #findTarget(cell: number, maxCrowd: number): number {
+  /** A quick test that spares most cells the search through all domains: it shares a machine, or another zone has fewer replicas. */
+  #mayGetCheaper(cell: number, zones: readonly number[]): boolean {
+    const cost = this.#costOf(cell);
+    if (cost === 0 || cost >= SHARED_MACHINE_COST) return cost > 0;
+    return zones.some((domain) => this.#layout.costIn(cell, domain) % SHARED_MACHINE_COST < cost);
+  }
+
+  /** The emptiest node of the domains with the lowest cost, which is at most `maxCost`. */
+  #findTarget(cell: number, maxCost: number): number {
     let best = NO_NODE;
-    let bestCrowd = maxCrowd;
-    for (let zone = 0; zone < this.#zones.length && maxCrowd >= 0; zone++) {
-      const crowd = this.#layout.countInZone(cell, zone);
+    let bestCost = maxCost;
+    for (let domain = 0; domain < this.#domains.length && maxCost >= 0; domain++) {
+      const cost = this.#layout.costIn(cell, domain);
       const to =
-        crowd > bestCrowd ? undefined : this.#zones[zone]?.find((node) => this.#takes(node, this.#layout.unitOf(cell)));
-      if (to === undefined || (best !== NO_NODE && crowd === bestCrowd && this.#compare(to, best) > 0)) continue;
+        cost > bestCost
+          ? undefined
+          : this.#domains[domain]?.find((node) => this.#takes(node, this.#layout.unitOf(cell)));
+      if (to === undefined || (best !== NO_NODE && cost === bestCost && this.#compare(to, best) > 0)) continue;
       best = to;
-      bestCrowd = crowd;
+      bestCost = cost;
     }
     return best;
   }
@@ -254,10 +269,10 @@ export class TableBalance {
     return gap < 1 || size < 1 ? undefined : { from, weight: gap - at(this.#slacks, to), size };
   }
 
-  #findGift(from: number, zone: Ranking, { rings, within }: { rings: Rings; within: Scope }): Gift | undefined {
+  #findGift(from: number, domain: Ranking, { rings, within }: { rings: Rings; within: Scope }): Gift | undefined {
     let gift: Gift | undefined;
     let tries = 0;
-    zone.find((to) => {
+    domain.find((to) => {
       const limits = this.#limitsOf(from, to, within);
       if (limits === undefined || tries >= MAX_TRIES || (gift && this.#compare(gift.to, to) < 0)) return "stop";
       const cell = this.#findCell(rings, to, limits);
@@ -276,7 +291,7 @@ export class TableBalance {
       const unit = layout.unitOf(cell);
       if (layout.moved[cell] === 1 && !this.#mayRedirect(cell, to)) continue;
       if (layout.weightOf(unit) > most.weight || layout.sizeOf(unit) > most.size) continue;
-      if (layout.countInZone(cell, at(this.#fleet.zones, to)) > this.#crowdOf(cell)) continue;
+      if (layout.costIn(cell, at(this.#fleet.domains.ofNode, to)) > this.#costOf(cell)) continue;
       if (!this.#fleet.view.isPinned(layout.record.table.id, unit) && this.#takes(to, unit)) return cell;
     }
     return undefined;
@@ -299,8 +314,8 @@ export class TableBalance {
     return false;
   }
 
-  #move(cell: number, to: number, reason: Scope | "need"): void {
-    const isNeeded = reason === "need";
+  #move(cell: number, to: number, reason: Scope | "need" | "separate"): void {
+    const isNeeded = reason === "need" || reason === "separate";
     const fleet = this.#fleet;
     const layout = this.#layout;
     const slot = layout.unitOf(cell);
@@ -320,6 +335,7 @@ export class TableBalance {
           to: target,
           bytes,
           isNeeded,
+          isSeparating: reason === "separate",
           isForTotals: reason === "all",
         };
     if (isNeeded) this.#needed.set(cell, place);
@@ -333,11 +349,11 @@ export class TableBalance {
   }
 
   #count(cell: number, sign: 1 | -1): void {
-    const { zones, totals } = this.#fleet;
+    const { domains, totals } = this.#fleet;
     const node = at(this.#layout.cells, cell);
     this.#weigh(cell, sign);
     totals[node] = at(totals, node) + sign * this.#layout.sizeOf(this.#layout.unitOf(cell));
-    this.#ranked?.[at(zones, node)]?.update(node);
+    this.#ranked?.[at(domains.ofNode, node)]?.update(node);
   }
 
   #weigh(cell: number, sign: 1 | -1): void {

@@ -3,6 +3,7 @@
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
 import type { TableRecord } from "./cluster-state.ts";
+import { interleave, type Location } from "./locations.ts";
 
 export function isAllowed(record: TableRecord, node: TopologyNode | undefined): boolean {
   return node?.state === "active" && isInPlacement(record, node);
@@ -15,14 +16,14 @@ export function isInPlacement({ spec }: TableRecord, node: TopologyNode): boolea
 }
 
 /**
- * Where the slots of a table that is to lead together gather: on the nodes that hold most of it, in as many zones as there are.
+ * Where the slots of a table that is to lead together gather: on the nodes that hold most of it, on different machines and zones.
  * Each move towards them confirms the choice.
  */
 export function chooseHome(
   slots: readonly SlotAssignment[],
   count: number,
-  from: { readonly nodes: readonly TopologyNode[]; readonly loadOf: (node: NodeId) => number },
-): TopologyNode[] {
+  from: { readonly nodes: readonly Location[]; readonly loadOf: (node: NodeId) => number },
+): Location[] {
   const held = new Map<NodeId, number>();
   for (const { replicas, move } of slots) {
     for (const { id, node } of replicas) if (id !== move?.from) held.set(node, (held.get(node) ?? 0) + 1);
@@ -30,7 +31,5 @@ export function chooseHome(
   const ranked = from.nodes.toSorted(
     (a, b) => (held.get(b.id) ?? 0) - (held.get(a.id) ?? 0) || from.loadOf(a.id) - from.loadOf(b.id),
   );
-  const zones = [...Map.groupBy(ranked, ({ zone }) => zone).values()];
-  const rankInZone = new Map(zones.flatMap((nodes) => nodes.map((node, rank) => [node, rank] as const)));
-  return ranked.sort((a, b) => (rankInZone.get(a) ?? 0) - (rankInZone.get(b) ?? 0)).slice(0, count);
+  return interleave(ranked).slice(0, count);
 }

@@ -3,6 +3,7 @@
 import type { MoveSlotRequest } from "../../../node/meta/moves-api.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
+import { colocationCost, locate, SHARED_MACHINE_COST } from "./locations.ts";
 import type { MoveView } from "./move-layout.ts";
 import { beginMoves, slotsOf } from "./move-marks.ts";
 import { mayBegin } from "./move-starts.ts";
@@ -32,8 +33,12 @@ export function beginWishedMove(
   // The caller may not have had its answer.
   if (slots.every((slot) => nodeOf(slot, slot.move?.from) === from.id && nodeOf(slot, slot.move?.to) === to.id))
     return { ok: true, state };
-  const crowdOf = (zone: string) =>
-    slots[0]?.replicas.filter(({ node }) => node !== from.id && state.nodes.get(node)?.node.zone === zone).length ?? 0;
+  const staying = slots[0]?.replicas.flatMap(({ node }) => (node === from.id ? [] : (state.nodes.get(node) ?? [])));
+  const others = staying?.map(({ node }) => locate(state, node)) ?? [];
+  const target = locate(state, to);
+  const [before, after] = [colocationCost(locate(state, from), others), colocationCost(target, others)];
+  const isMachine = Math.floor(after / SHARED_MACHINE_COST) > Math.floor(before / SHARED_MACHINE_COST);
+  const [kind, name] = isMachine ? ["machine", target.machine] : ["zone", target.zone];
   const faults: readonly (readonly [isSo: boolean, text: string])[] = [
     [slots.some((slot) => slot.move), "it is moving already: wait for that, or run `pika cancel`"],
     [slots.some((slot) => !replicaOn(slot, from.id)), `${from.name} has no replica of it`],
@@ -43,16 +48,16 @@ export function beginWishedMove(
     ],
     [to.state !== "active", `${to.name} is ${to.state}: choose another node`],
     [!isAllowed(record, to), `the table's placement does not allow ${to.name}: change that, or choose another node`],
-    [!view.isUp(to.id), `${to.name} is away: bring it back, or choose another node`],
-    [
-      crowdOf(to.zone) > crowdOf(from.zone),
-      `zone ${to.zone} has a replica already: move that one, or choose another zone`,
-    ],
+    [!view.isUp(to.id), `${to.name} is down: start it, or choose another node`],
+    [after > before, `${kind} ${name} has a replica already: move that one, or choose another ${kind}`],
     [
       bytes >= view.roomOf(to.id),
       `${explainRoom(to.name, view.roomOf(to.id), bytes)}: enlarge its volume, or choose another node`,
     ],
-    [slots.some((slot) => !mayBegin(slot, move, view)), "its leader is away or changing: try again when it is led"],
+    [
+      slots.some((slot) => !mayBegin(slot, move, view)),
+      "its leader is down or changing: try again when it has a leader",
+    ],
   ];
   const text = faults.find(([isSo]) => isSo)?.[1];
   const what =

@@ -45,7 +45,7 @@ export async function prepareMember(options: PrepareMemberOptions, deps: Prepare
   const { isBootstrapped, configFile, flags } = options;
   const dataDirectory = textOf(flags, "data-dir");
   const start = chooseStart({ hasLog: hasLog(dataDirectory), isBootstrapped });
-  deps.logger.info({ start, dataDirectory }, "how this member of etcd starts");
+  deps.logger.info({ start, dataDirectory }, "chose how to start this etcd member");
   if (start !== "ask") return writeWhole(configFile, configFileOf(flags));
   const volumeId = readVolumeId(join(dirname(configFile), "etcd-volume.json"), deps.makeVolumeId);
   const members = await askUntilReplaced(options, deps, volumeId);
@@ -64,7 +64,7 @@ async function askUntilReplaced(options: PrepareMemberOptions, deps: PrepareMemb
       return members;
     } catch (error) {
       report(error, options, volumeId);
-      deps.logger.info({ error: messageOf(error) }, "the member is not exchanged yet");
+      deps.logger.info({ error: messageOf(error) }, "the etcd member is not replaced yet");
     } finally {
       client.close();
     }

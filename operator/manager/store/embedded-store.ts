@@ -19,6 +19,7 @@ import {
   type LevelDatabase,
   type LevelOperation,
 } from "../../../node/base/level-database.ts";
+import { refuseDamagedMetadata } from "./embedded-check.ts";
 import {
   type CommitResult,
   MAX_TRANSACTION_BYTES,
@@ -72,9 +73,10 @@ export class EmbeddedMetadataStore implements MetadataStore {
 
   /**
    * Opens or makes the store in a directory.
-   * @throws OperatingError `StoreUnavailable` when another process has it open, or it cannot be read.
+   * @throws OperatingError `StoreUnavailable` when another process has it open, or it cannot be read; `StoreCorrupt`.
    */
   static async open(directory: string, clock: Clock): Promise<EmbeddedMetadataStore> {
+    await refuseDamagedMetadata(directory);
     const db = createLevelDatabase(directory);
     const store = new EmbeddedMetadataStore(db, clock);
     try {

@@ -68,7 +68,7 @@ function preferPresent(endpoints: readonly string[], clock: Clock): (endpoint: s
   return (endpoint) =>
     policyOf(async (run) => {
       if (endpoints.some((other) => lastAwayMs(other) < lastAwayMs(endpoint))) {
-        throw new Error(`${endpoint} was away a moment ago`);
+        throw new Error(`${endpoint} was unreachable a moment ago`);
       }
       try {
         return await run(NEVER_ABORTED);
@@ -90,12 +90,16 @@ export function toStoreError(error: unknown, endpoints: readonly string[]): Oper
     return new OperatingError("LeaseLost", "the lease has expired or was revoked", { cause: error });
   }
   if (isFullError(error)) {
-    return new OperatingError("StoreUnavailable", "etcd has no room left and refuses writes", { cause: error });
+    return new OperatingError("StoreUnavailable", "etcd is out of space and refuses writes", { cause: error });
   }
   const text = `etcd at ${endpoints.join(", ")} does not answer: ${reasonOf(error)}`;
-  return new OperatingError("StoreUnavailable", `${text}; see that it runs there and that the managers can reach it`, {
-    cause: error,
-  });
+  return new OperatingError(
+    "StoreUnavailable",
+    `${text}; check that it is running and that the managers can reach it`,
+    {
+      cause: error,
+    },
+  );
 }
 
 /**

@@ -10,6 +10,7 @@ import { aborted, type Clock } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { FollowedFile } from "../../../node/base/followed-file.ts";
 import type { Logger } from "../../../node/base/log.ts";
+import { decodeText, hasUtf8Mark } from "../../../node/base/text-encoding.ts";
 
 /** What etcd is shown and known by. Empty: plain HTTP without a user. */
 export interface EtcdCredentials {
@@ -46,7 +47,7 @@ export function readEtcdCredentials(options: EtcdCredentialOptions): EtcdCredent
     const wrong = options.etcd[isSecure.indexOf(false)];
     throw new OperatingError(
       "InvalidOption",
-      `--etcd ${wrong}: must begin with https:// as others do or as files for TLS are given`,
+      `--etcd ${wrong}: must begin with https://, because other endpoints do or TLS files are given`,
     );
   }
   const ca = etcdCaFile === "" ? undefined : readPem(etcdCaFile);
@@ -58,9 +59,7 @@ export function readEtcdCredentials(options: EtcdCredentialOptions): EtcdCredent
       : {
           user: {
             name: etcdUser,
-            password: read(etcdPasswordFile)
-              .toString("utf8")
-              .replace(/\r?\n$/, ""),
+            password: readPassword(etcdPasswordFile),
           },
         }),
   };
@@ -83,7 +82,7 @@ export async function followEtcdCredentials(
         deps.renewed(credentials);
         deps.logger.info({}, "the credentials for etcd were renewed");
       },
-      onFault: (error) => deps.logger.warn({ error }, "the credentials for etcd cannot be read: the old ones stay"),
+      onFault: (error) => deps.logger.warn({ error }, "cannot read the credentials for etcd; keeping the old ones"),
       rereadMs: REREAD_MS,
     },
     deps.clock,
@@ -100,14 +99,14 @@ export function isEtcdEndpoint(text: string): boolean {
 
 function refuseNoEndpoint(endpoint: string): void {
   if (isEtcdEndpoint(endpoint)) return;
-  throw new OperatingError("InvalidOption", `--etcd ${endpoint}: allowed is http://host:port or https://host:port`);
+  throw new OperatingError("InvalidOption", `--etcd ${endpoint}: must be http://host:port or https://host:port`);
 }
 
 function needBoth(...pair: readonly [readonly [string, string], readonly [string, string]]): void {
   const [[firstName, first], [secondName, second]] = pair;
   if ((first === "") === (second === "")) return;
   const [missing, given] = first === "" ? [firstName, secondName] : [secondName, firstName];
-  throw new OperatingError("InvalidOption", `${missing} is missing: it goes together with ${given}`);
+  throw new OperatingError("InvalidOption", `${missing} is missing: it is required with ${given}`);
 }
 
 function read(file: string): Buffer {
@@ -118,8 +117,14 @@ function read(file: string): Buffer {
   }
 }
 
-function readPem(file: string): Buffer {
+/** A UTF-8 byte-order mark stays part of the password, because the etcd user may have been created from the same file. */
+function readPassword(file: string): string {
   const bytes = read(file);
+  return (hasUtf8Mark(bytes) ? "\uFEFF" : "") + decodeText(bytes).replace(/\n$/, "");
+}
+
+function readPem(file: string): Buffer {
+  const bytes = Buffer.from(decodeText(read(file)));
   if (!/-----BEGIN [A-Z0-9 ]+-----[\s\S]+-----END/.test(bytes.toString("latin1"))) {
     throw new OperatingError("InvalidOption", `${file} is not PEM: "-----BEGIN …" is missing`);
   }

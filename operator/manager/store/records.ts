@@ -8,6 +8,7 @@ import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
+import { machineSchema } from "../../../node/meta/machines-api.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import {
@@ -54,6 +55,7 @@ const RECORDS = {
     startId: startIdSchema,
     programVersion: z.string(),
     maxFeatureLevel: z.int().min(1),
+    machine: machineSchema.optional(),
     drainedBy: z.string().optional(),
     isRelieved: z.literal(true).optional(),
   }),

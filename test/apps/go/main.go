@@ -86,6 +86,24 @@ func announce(client *redis.Client, messages <-chan *redis.Message, text string)
 	panic("waited in vain for the message " + text)
 }
 
+// Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+func writeThroughKill(client *redis.Client) {
+	input := bufio.NewReader(os.Stdin)
+	fmt.Println("half done")
+	must(input.ReadString('\n'))
+	err := client.RPush(ctx, "go:log", "in-flight").Err()
+	if err == nil {
+		fmt.Println("write ok")
+	} else {
+		fmt.Println("write failed:", err)
+	}
+	must(input.ReadString('\n'))
+	if err != nil {
+		expect(must(client.RPush(ctx, "go:log", "in-flight").Result()), 1)
+	}
+	expect(must(client.LLen(ctx, "go:log").Result()), 1)
+}
+
 func main() {
 	client, other := connect(), connect()
 	must(client.MSet(ctx, "go:alice", 100, "go:bob", 0, "go:stock", 5).Result())
@@ -94,8 +112,7 @@ func main() {
 	messages := connect().Subscribe(ctx, "go:news").Channel()
 	announce(client, messages, "first")
 
-	fmt.Println("half done")
-	must(bufio.NewReader(os.Stdin).ReadString('\n'))
+	writeThroughKill(client)
 
 	trade(client, other, 2)
 	announce(client, messages, "second")

@@ -1,3 +1,5 @@
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 
@@ -13,10 +15,29 @@ final class Halves {
     });
   }
 
-  /** Says that the first half is done, and returns when the leader has been killed. */
-  static void awaitKill() throws Exception {
+  /**
+   * Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+   *
+   * @param write sends a request that contains `in-flight`.
+   * @param count how often the write has taken effect.
+   */
+  static void writeThroughKill(Runnable write, Callable<Long> count) throws Exception {
+    var input = new BufferedReader(new InputStreamReader(System.in));
     System.out.println("half done");
-    System.in.read();
+    input.readLine();
+    String outcome = "ok";
+    try {
+      write.run();
+    } catch (RuntimeException error) {
+      outcome = "failed: " + Objects.requireNonNullElse(error.getCause(), error).getMessage();
+    }
+    System.out.println("write " + outcome);
+    input.readLine();
+    if (!outcome.equals("ok")) {
+      expect(count.call(), 0L);
+      write.run();
+    }
+    expect(count.call(), 1L);
   }
 
   static void until(String what, Callable<Boolean> isTrue) throws Exception {

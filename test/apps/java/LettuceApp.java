@@ -71,7 +71,7 @@ public class LettuceApp {
     Halves.expect(redis.publish("java:news", "first"), 1L);
     Halves.until("the first message", () -> heard.contains("first"));
 
-    Halves.awaitKill();
+    Halves.writeThroughKill(() -> redis.rpush("java:log", "in-flight"), () -> redis.llen("java:log"));
 
     trade(first, second, 2);
     Halves.until("the second message", () -> redis.publish("java:news", "second") > 0 && heard.contains("second"));

@@ -74,7 +74,10 @@ public class SpringSessionApp {
     visit(one, other, "alice");
     String kept = one.logIn("bob", 1800);
 
-    Halves.awaitKill();
+    Session changed = one.sessions.findById(kept);
+    changed.setAttribute("note", "in-flight");
+    Halves.writeThroughKill(
+        () -> one.sessions.save(changed), () -> one.sessions.findById(kept).getAttribute("note") == null ? 0L : 1L);
 
     Halves.expect(other.sessions.findById(kept).getAttribute("cart"), "3 books");
     // Events are lost until both servers have subscribed again.

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { FlowProducer, Queue, QueueEvents, Worker } from "bullmq";
-import { awaitKill, logErrors, until, url } from "./halves.js";
+import { logErrors, until, url, writeThroughKill } from "./halves.js";
 
 const options = { connection: { url } };
 const killed = Promise.withResolvers();
@@ -40,7 +40,9 @@ const long = await queue.add("long", { n: 7 });
 const postponed = await queue.add("square", { n: 8 }, { delay: 3_600_000 });
 await until("the long job to run", () => long.isActive());
 
-await awaitKill();
+const parked = logErrors(new Queue("parked", options));
+await parked.waitUntilReady();
+await writeThroughKill(() => parked.add("in-flight", {}), () => parked.getWaitingCount());
 
 killed.resolve();
 await postponed.promote();

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Redis } from "ioredis";
-import { awaitKill, logErrors, until, url } from "./halves.js";
+import { logErrors, until, url, writeThroughKill } from "./halves.js";
 
 const [redis, other, subscriber] = [0, 1, 2].map(() => logErrors(new Redis(url)));
 redis.defineCommand("reserve", {
@@ -42,7 +42,7 @@ await trade(1);
 assert.equal(await redis.publish("io:news", "first"), 1);
 await until("the first message", () => heard.includes("first"));
 
-await awaitKill();
+await writeThroughKill(() => redis.rpush("io:log", "in-flight"), () => redis.llen("io:log"));
 
 await trade(2);
 await until("the second message", async () => (await redis.publish("io:news", "second")) && heard.includes("second"));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createClient, defineScript, WatchError } from "redis";
-import { awaitKill, logErrors, until, url } from "./halves.js";
+import { logErrors, until, url, writeThroughKill } from "./halves.js";
 
 const reserve = defineScript({
   NUMBER_OF_KEYS: 2,
@@ -59,7 +59,7 @@ await changePrice("1", "2");
 assert.equal(await redis.publish("nr:news:shop", "first"), 1);
 await until("the first message", () => heard.includes("first"));
 
-await awaitKill();
+await writeThroughKill(() => redis.rPush("nr:log", "in-flight"), () => redis.lLen("nr:log"));
 
 // node-redis fails a command that it has written to a connection that turns out to be broken.
 for (const client of [redis, other, caching]) await until("a connection", () => client.ping().catch(() => false));

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Redis } from "ioredis";
 import { RateLimiterRedis, RateLimiterRes } from "rate-limiter-flexible";
-import { awaitKill, logErrors, until, url } from "./halves.js";
+import { logErrors, until, url, writeThroughKill } from "./halves.js";
 
 const clients = [0, 1, 2].map(() => logErrors(new Redis(url)));
 const limiters = clients.map((storeClient) => new RateLimiterRedis({ storeClient, points: 30, duration: 3600 }));
@@ -25,7 +25,7 @@ async function countAllowed(requestCount) {
 
 assert.equal(await countAllowed(20), 20);
 
-await awaitKill();
+await writeThroughKill(() => limiters[0].consume("in-flight"), async () => (await limiters[0].get("in-flight"))?.consumedPoints ?? 0);
 
 assert.equal(await countAllowed(40), 10);
 const state = await limiters[1].get("alice");

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Redis } from "ioredis";
 import Redlock from "redlock";
-import { awaitKill, logErrors, url } from "./halves.js";
+import { logErrors, url, writeThroughKill } from "./halves.js";
 
 const clients = [0, 1, 2].map(() => logErrors(new Redis(url)));
 const ACCOUNTS = ["redlock:alice", "redlock:bob"];
@@ -21,7 +21,10 @@ const [owner, rival] = clients.map((client) => new Redlock([client], { retryCoun
 await Promise.all(clients.map(count));
 const held = await owner.lock("redlock:report", 600_000);
 
-await awaitKill();
+// Redlock reports the server's error as an event, and throws an error of its own.
+const errors = [];
+owner.on("clientError", (error) => errors.push(error));
+await writeThroughKill(() => owner.lock("redlock:in-flight", 600_000).catch((error) => Promise.reject(errors[0] ?? error)), () => clients[0].exists("redlock:in-flight"));
 
 await assert.rejects(rival.lock("redlock:report", 1000), { name: "LockError" });
 await (await held.extend(600_000)).unlock();

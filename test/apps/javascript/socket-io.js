@@ -7,7 +7,7 @@ import { createAdapter } from "@socket.io/redis-adapter";
 import { Redis } from "ioredis";
 import { Server } from "socket.io";
 import { io } from "socket.io-client";
-import { awaitKill, logErrors, until, url } from "./halves.js";
+import { logErrors, until, url, writeThroughKill } from "./halves.js";
 
 async function startServer(room) {
   const publisher = logErrors(new Redis(url));
@@ -42,6 +42,6 @@ async function chat(half) {
 }
 
 await chat(1);
-await awaitKill();
+await writeThroughKill(() => sites[0].server.to("in-flight").timeout(5000).emitWithAck("room?"));
 await chat(2);
 process.exit(0);

@@ -6,7 +6,7 @@ import sys
 import redis
 from celery import Celery, chord
 
-from halves import URL, await_kill, expect, until
+from halves import URL, expect, until, write_through_kill
 
 app = Celery("celery_app", broker=URL, backend=URL)
 
@@ -53,7 +53,11 @@ if __name__ == "__main__":
     kept = square.delay(9)
     until("a result", kept.ready)
 
-    await_kill()
+    # No worker takes tasks from this queue.
+    write_through_kill(
+        lambda: square.apply_async([1], queue="parked", argsrepr="in-flight", ignore_result=True),
+        lambda: redis.Redis.from_url(URL).llen("parked"),
+    )
 
     run_tasks()
     expect(app.AsyncResult(kept.id).get(timeout=30), 81)

@@ -5,7 +5,7 @@ from django.conf import settings
 from django.contrib.sessions.backends.cache import SessionStore
 from django.core.cache import caches
 
-from halves import URL, await_kill, expect, until
+from halves import URL, expect, until, write_through_kill
 
 settings.configure(
     SECRET_KEY="for this test only",
@@ -39,7 +39,7 @@ session.create()
 lock = extra.lock("report", timeout=600)
 expect(lock.acquire(), True)
 
-await_kill()
+write_through_kill(lambda: own.set("in-flight", 1, timeout=600), lambda: own.get("in-flight", 0))
 
 use(own, 2)
 use(extra, 2)

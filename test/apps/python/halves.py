@@ -4,13 +4,29 @@ import os
 import sys
 import time
 
+from redis import RedisError
+
 URL = os.environ["REDIS_URL"]
 
 
-def await_kill():
-    """Says that the first half is done, and returns when the leader has been killed."""
+def write_through_kill(write, count):
+    """Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+
+    `write` sends a request that contains `in-flight`. `count` says how often that has taken effect.
+    """
     print("half done", flush=True)
     sys.stdin.readline()
+    try:
+        write()
+        outcome = "ok"
+    except RedisError as error:
+        outcome = f"failed: {error}"
+    print(f"write {outcome}", flush=True)
+    sys.stdin.readline()
+    if outcome != "ok":
+        expect(count(), 0)
+        write()
+    expect(count(), 1)
 
 
 def until(what, is_true):

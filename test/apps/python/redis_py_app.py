@@ -5,7 +5,7 @@ from urllib.parse import urlparse
 
 from redis import Redis
 
-from halves import URL, await_kill, expect, until
+from halves import URL, expect, until, write_through_kill
 
 address = urlparse(URL)
 redis, other, third = (Redis(address.hostname, address.port, decode_responses=True) for _ in range(3))
@@ -59,7 +59,7 @@ until("the first message", lambda: hears("first"))
 lock = redis.lock("py:lock", timeout=600)
 expect(lock.acquire(), True)
 
-await_kill()
+write_through_kill(lambda: redis.rpush("py:log", "in-flight"), lambda: redis.llen("py:log"))
 
 trade(2)
 until("the second message", lambda: redis.publish("py:news", "second") >= 0 and hears("second"))

@@ -7,7 +7,7 @@ from datetime import timedelta
 from redis import Redis
 from rq import Queue, Retry, Worker, get_current_job
 
-from halves import URL, await_kill, expect, until
+from halves import URL, expect, until, write_through_kill
 
 
 def square(n):
@@ -57,7 +57,8 @@ if __name__ == "__main__":
     # A worker ends if its connection breaks while it finishes a job.
     until("idle workers", lambda: [worker.get_state() for worker in Worker.all(redis)] == ["idle"] * 4)
 
-    await_kill()
+    parked = Queue("parked", connection=redis)
+    write_through_kill(lambda: parked.enqueue("rq_app.square", 1, description="in-flight"), lambda: parked.count)
 
     run_jobs(2)
     expect([worker.poll() for worker in workers], [None] * 4)

@@ -33,8 +33,25 @@ spawn("sidekiq", "-r", "./jobs.rb", "-c", "3", "-q", "urgent", "-q", "default", 
 run_jobs(1)
 Square.perform_in(3600, 3, 7)
 
+# No worker takes jobs from this queue.
+parked = Sidekiq::Queue.new("parked")
+write = -> { Square.set(queue: "parked").perform_async("in-flight", 0) }
 puts "half done"
 $stdin.gets
+outcome = begin
+  write.call
+  "ok"
+rescue StandardError => error
+  "failed: #{error.message}"
+end
+puts "write #{outcome}"
+$stdin.gets
+unless outcome == "ok"
+  expect(parked.size, 0)
+  write.call
+end
+expect(parked.size, 1)
+parked.clear
 
 run_jobs(2)
 Sidekiq::ScheduledSet.new.each(&:add_to_queue)

@@ -20,6 +20,9 @@ const { values } = parseArgs({
   },
 });
 
+const METHOD = `Each cluster has three nodes, three managers, three etcd members and one table. The API server, its etcd and the other controllers are real,
+and share the cores with the operator. Pods, volumes and managers are simulated, and the managers answer without TLS.`;
+
 /** No pods but ours, no volumes but ours; budgets, endpoints and garbage are tended as usual. */
 const CONTROLLERS = "*,-statefulset-controller,-persistentvolume-binder-controller,-node-lifecycle-controller";
 
@@ -40,10 +43,11 @@ try {
     const row = await scene.measure({ count, edits: Number(values.edits), restSeconds: Number(values.rest) });
     rows.push(row);
   }
-  const text = `${formatMeasured(rows)}\n\n${judgeOperator(rows)}`;
-  process.stdout.write(`${text}\n`);
+  const table = formatMeasured(rows);
+  process.stdout.write(`${table}\n\n${judgeOperator(rows)}\n`);
   if (!values["no-write"]) {
-    writeSection("operator", `## The operator with many clusters\n${describeMachine()}\n\n${text}`);
+    const head = `## The operator with many clusters\n\`make bench-operator\`, ${describeMachine()}`;
+    writeSection("operator", `${head}\n\n${METHOD}\n\n${table}`);
   }
 } finally {
   await scene?.close();

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -22,6 +22,30 @@ spec:
   ingress:
     - ports:
         - {protocol: TCP, port: 9240}
+
+---
+# Source: pika-operator/templates/pod-disruption-budget.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pika-operator
+  namespace: "pika-system"
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: pika-operator
+      app.kubernetes.io/instance: "pika-operator"
+      app.kubernetes.io/component: operator
+
 ---
 # Source: pika-operator/templates/service-account.yaml
 apiVersion: v1
@@ -32,11 +56,12 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 automountServiceAccountToken: false
+
 ---
 # Source: pika-operator/templates/aggregated-roles.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -46,10 +71,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [pika.io]
@@ -64,10 +89,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -78,6 +103,44 @@ rules:
     resources: [pikaclusters/scale]
     verbs: [update, patch]
 ---
+# Source: pika-operator/templates/aggregated-roles.yaml
+# Lets a Service Binding controller (servicebinding.io) read status.binding of PikaTables.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pika-system:pika-operator:service-binding
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+    servicebinding.io/controller: "true"
+rules:
+  - apiGroups: [pika.io]
+    resources: [pikatables]
+    verbs: [get, list, watch]
+
+---
+# Source: pika-operator/templates/rbac-nodes.yaml
+# The operator reads the zone label of the Kubernetes nodes that Pika nodes run on.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pika-system:pika-operator:nodes
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+---
 # Source: pika-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -86,10 +149,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables]
@@ -97,11 +160,11 @@ rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters/status, pikatables/status]
     verbs: [patch]
-  # The finalizer of tables whose data go with them.
+  # For the finalizer of tables with deletionPolicy Delete.
   - apiGroups: [pika.io]
     resources: [pikatables]
     verbs: [patch]
-  # Children name their PikaCluster as an owner that waits for them, where Kubernetes checks who may say so.
+  # Needed to set blockOwnerDeletion on child objects, if the API server enforces owner reference permissions.
   - apiGroups: [pika.io]
     resources: [pikaclusters/finalizers]
     verbs: [update]
@@ -123,18 +186,40 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, patch, delete]
-  # To create is used for dry runs alone: whether a quota or a policy would refuse a pod before the one that it follows goes.
-  # Who may create StatefulSets can have any pod made anyway.
+  # Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
+  # to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, create]
+    verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # Written as the core API has them; events.k8s.io takes none with the times that older tools order them by.
+  # Events use the core API, because events.k8s.io rejects the timestamps that older tools sort by.
   - apiGroups: ["", events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+---
+# Source: pika-operator/templates/rbac-nodes.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: pika-system:pika-operator:nodes
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: pika-system:pika-operator:nodes
+subjects:
+  - kind: ServiceAccount
+    name: "pika-operator"
+    namespace: "pika-system"
+
 ---
 # Source: pika-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -144,10 +229,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -158,7 +243,7 @@ subjects:
     namespace: "pika-system"
 ---
 # Source: pika-operator/templates/rbac.yaml
-# Which of several operators acts.
+# For leader election among the operator's replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -167,16 +252,16 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: ["pika-operator"]
     verbs: [get, update]
-  # To create cannot be bound to a name.
+  # resourceNames cannot restrict create.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
@@ -190,10 +275,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -202,9 +287,10 @@ subjects:
   - kind: ServiceAccount
     name: "pika-operator"
     namespace: "pika-system"
+
 ---
 # Source: pika-operator/templates/service.yaml
-# Metrics and readiness; nobody needs it to use a cluster.
+# For metrics and `helm test`. Clients of a cluster do not use this Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -213,10 +299,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -224,7 +310,8 @@ spec:
     app.kubernetes.io/instance: "pika-operator"
     app.kubernetes.io/component: operator
   ports:
-    - {name: http, port: 9240, targetPort: http, protocol: TCP}
+    - {name: http, port: 9240, targetPort: http, protocol: TCP, appProtocol: http}
+
 ---
 # Source: pika-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -235,13 +322,13 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
-  replicas: 1
+  replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: pika-operator
@@ -256,29 +343,53 @@ spec:
     spec:
       serviceAccountName: "pika-operator"
       automountServiceAccountToken: true
-      # Longer than it takes to end what is under way and to let the Lease go.
+      tolerations:
+        - effect: NoExecute
+          key: node.kubernetes.io/not-ready
+          operator: Exists
+          tolerationSeconds: 5
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 5
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: pika-operator
+                    app.kubernetes.io/instance: "pika-operator"
+                    app.kubernetes.io/component: operator
+                # Ignore the pods that a rollout is replacing, or both new pods could end up on one machine.
+                matchLabelKeys: [pod-template-hash]
+      # Long enough to finish running reconciles and release the Lease.
       terminationGracePeriodSeconds: 30
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: operator
-          image: "pika:0.2.0"
+          image: "pika:0.3.0"
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=pika:0.2.0
+            - --image=pika:0.3.0
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --lease-name=pika-operator
-            - --http-host=0.0.0.0
+            # Empty: all IPv4 and IPv6 addresses.
+            - --http-host=
             - --http-port=9240
             - --cluster-domain=cluster.local
             - --log-level=info
-          # Of the memory limit, so that garbage is collected before it counts; the rest is for code and buffers.
           env:
-            - {name: NODE_OPTIONS, value: --max-old-space-size-percentage=60}
+            - name: NODE_OPTIONS
+              value: --max-old-space-size-percentage=60
           ports:
             - {name: http, containerPort: 9240, protocol: TCP}
           livenessProbe:
@@ -298,8 +409,10 @@ spec:
               memory: 192Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
       volumes:
@@ -307,7 +420,7 @@ spec:
           emptyDir: {}
 ---
 # Source: pika-operator/templates/tests/ready.yaml
-# `helm test`: the operator answers through its Service, has read all that it watches, and one of its pods acts.
+# `helm test`: the operator answers through its Service, its caches are filled, and one replica is active.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -316,10 +429,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -330,19 +443,20 @@ spec:
   activeDeadlineSeconds: 120
   terminationGracePeriodSeconds: 1
   securityContext:
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
-    runAsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
+    seccompProfile:
+      type: RuntimeDefault
   containers:
     - name: test
-      image: "pika:0.2.0"
+      image: "pika:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/node, -e]
       args:
         - |
           const address = "http://pika-operator.pika-system.svc.cluster.local:9240";
-          // A connection for each request: behind the Service are all pods, and only one acts.
+          // One connection per request, because the Service selects all replicas and only one is active.
           const ask = (path) => new Promise((resolve, reject) => {
             const request = require("node:http").get(address + path, {agent: false, timeout: 5000}, async (answer) => {
               try {
@@ -363,10 +477,10 @@ spec:
               try {
                 await ask("/readyz");
                 if (/^leader_election_master_status\{[^}]*\} 1$/m.test(await ask("/metrics"))) {
-                  console.log("the operator is ready and acts");
+                  console.log("the operator is ready and active");
                   return;
                 }
-                reason = "nobody holds the Lease";
+                reason = "no replica holds the Lease";
               } catch (error) {
                 reason = error.message;
               }
@@ -380,5 +494,8 @@ spec:
         limits: {memory: 128Mi}
       securityContext:
         allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
+

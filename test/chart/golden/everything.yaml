@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -33,6 +33,13 @@ spec:
     - ports:
         - {protocol: UDP, port: 53}
         - {protocol: TCP, port: 53}
+    # OpenShift's DNS pods listen on 5353, and a policy sees the port of the pod, not that of the Service.
+    - ports:
+        - {protocol: UDP, port: 5353}
+        - {protocol: TCP, port: 5353}
+      to:
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: openshift-dns}
     # The API server has no pods that a policy could select.
     - ports:
         - {protocol: TCP, port: 6443}
@@ -44,6 +51,7 @@ spec:
             matchLabels:
               app.kubernetes.io/managed-by: pika-operator
               app.kubernetes.io/component: manager
+
 ---
 # Source: pika-operator/templates/pod-disruption-budget.yaml
 apiVersion: policy/v1
@@ -54,10 +62,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -66,6 +74,7 @@ spec:
       app.kubernetes.io/name: pika-operator
       app.kubernetes.io/instance: "pika-operator"
       app.kubernetes.io/component: operator
+
 ---
 # Source: pika-operator/templates/service-account.yaml
 apiVersion: v1
@@ -76,13 +85,14 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
   annotations:
     cloud.example/role: pika
 automountServiceAccountToken: false
+
 ---
 # Source: pika-operator/templates/aggregated-roles.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -92,10 +102,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [pika.io]
@@ -110,10 +120,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -124,6 +134,44 @@ rules:
     resources: [pikaclusters/scale]
     verbs: [update, patch]
 ---
+# Source: pika-operator/templates/aggregated-roles.yaml
+# Lets a Service Binding controller (servicebinding.io) read status.binding of PikaTables.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pika-system:pika-operator:service-binding
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+    servicebinding.io/controller: "true"
+rules:
+  - apiGroups: [pika.io]
+    resources: [pikatables]
+    verbs: [get, list, watch]
+
+---
+# Source: pika-operator/templates/rbac-nodes.yaml
+# The operator reads the zone label of the Kubernetes nodes that Pika nodes run on.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pika-system:pika-operator:nodes
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+---
 # Source: pika-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -132,10 +180,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables]
@@ -143,11 +191,11 @@ rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters/status, pikatables/status]
     verbs: [patch]
-  # The finalizer of tables whose data go with them.
+  # For the finalizer of tables with deletionPolicy Delete.
   - apiGroups: [pika.io]
     resources: [pikatables]
     verbs: [patch]
-  # Children name their PikaCluster as an owner that waits for them, where Kubernetes checks who may say so.
+  # Needed to set blockOwnerDeletion on child objects, if the API server enforces owner reference permissions.
   - apiGroups: [pika.io]
     resources: [pikaclusters/finalizers]
     verbs: [update]
@@ -169,18 +217,40 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, patch, delete]
-  # To create is used for dry runs alone: whether a quota or a policy would refuse a pod before the one that it follows goes.
-  # Who may create StatefulSets can have any pod made anyway.
+  # Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
+  # to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, create]
+    verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # Written as the core API has them; events.k8s.io takes none with the times that older tools order them by.
+  # Events use the core API, because events.k8s.io rejects the timestamps that older tools sort by.
   - apiGroups: ["", events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+---
+# Source: pika-operator/templates/rbac-nodes.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: pika-system:pika-operator:nodes
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: pika-system:pika-operator:nodes
+subjects:
+  - kind: ServiceAccount
+    name: "pika-operator"
+    namespace: "pika-system"
+
 ---
 # Source: pika-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -190,10 +260,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -204,7 +274,7 @@ subjects:
     namespace: "pika-system"
 ---
 # Source: pika-operator/templates/rbac.yaml
-# Which of several operators acts.
+# For leader election among the operator's replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -213,16 +283,16 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: ["pika-operator"]
     verbs: [get, update]
-  # To create cannot be bound to a name.
+  # resourceNames cannot restrict create.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
@@ -236,10 +306,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -248,9 +318,10 @@ subjects:
   - kind: ServiceAccount
     name: "pika-operator"
     namespace: "pika-system"
+
 ---
 # Source: pika-operator/templates/service.yaml
-# Metrics and readiness; nobody needs it to use a cluster.
+# For metrics and `helm test`. Clients of a cluster do not use this Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -259,10 +330,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -270,7 +341,8 @@ spec:
     app.kubernetes.io/instance: "pika-operator"
     app.kubernetes.io/component: operator
   ports:
-    - {name: http, port: 9240, targetPort: http, protocol: TCP}
+    - {name: http, port: 9240, targetPort: http, protocol: TCP, appProtocol: http}
+
 ---
 # Source: pika-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -281,10 +353,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
   replicas: 2
@@ -313,6 +385,14 @@ spec:
       tolerations:
         - key: dedicated
           operator: Exists
+        - effect: NoExecute
+          key: node.kubernetes.io/not-ready
+          operator: Exists
+          tolerationSeconds: 5
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 5
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -324,13 +404,16 @@ spec:
                     app.kubernetes.io/name: pika-operator
                     app.kubernetes.io/instance: "pika-operator"
                     app.kubernetes.io/component: operator
-      # Longer than it takes to end what is under way and to let the Lease go.
+                # Ignore the pods that a rollout is replacing, or both new pods could end up on one machine.
+                matchLabelKeys: [pod-template-hash]
+      # Long enough to finish running reconciles and release the Lease.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
+        supplementalGroups:
+        - 5
       containers:
         - name: operator
           image: "registry.example/pika@sha256:0000000000000000000000000000000000000000000000000000000000000000"
@@ -340,13 +423,18 @@ spec:
             - --image=registry.example/pika:1.2.3
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --lease-name=pika-operator
-            - --http-host=0.0.0.0
+            # Empty: all IPv4 and IPv6 addresses.
+            - --http-host=
             - --http-port=9240
             - --cluster-domain=cluster.local
             - --log-level=debug
-          # Of the memory limit, so that garbage is collected before it counts; the rest is for code and buffers.
+            - --omit-user-ids=true
+            - "--lease-namespace=locks"
           env:
-            - {name: NODE_OPTIONS, value: --max-old-space-size-percentage=60}
+            - name: NODE_OPTIONS
+              value: --max-old-space-size-percentage=60
+            - name: TZ
+              value: UTC
           ports:
             - {name: http, containerPort: 9240, protocol: TCP}
           livenessProbe:
@@ -366,16 +454,19 @@ spec:
               memory: 192Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tmp
           emptyDir: {}
+
 ---
 # Source: pika-operator/templates/flow-control.yaml
-# What it asks waits behind nobody else's requests, nor they behind its own.
+# The operator's requests get their own queues.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -383,10 +474,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   matchingPrecedence: 950
   priorityLevelConfiguration: {name: "pika-system-pika-operator"}
@@ -397,7 +488,7 @@ spec:
         - {apiGroups: ["*"], resources: ["*"], verbs: ["*"], namespaces: ["*"], clusterScope: true}
 ---
 # Source: pika-operator/templates/flow-control.yaml
-# Its Lease waits behind nothing, not even that: who cannot renew it in time stops to act.
+# Lease requests bypass those queues, because an operator that cannot renew its Lease in time stops working.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -405,10 +496,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   matchingPrecedence: 180
   priorityLevelConfiguration: {name: leader-election}
@@ -420,9 +511,10 @@ spec:
           resources: [leases]
           verbs: [get, create, update]
           namespaces: ["pika-system"]
+
 ---
 # Source: pika-operator/templates/pod-monitor.yaml
-# Of all clusters that are watched.
+# Scrapes this component in all watched clusters.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -431,10 +523,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -448,7 +540,7 @@ spec:
       interval: "30s"
 ---
 # Source: pika-operator/templates/pod-monitor.yaml
-# Of all clusters that are watched.
+# Scrapes this component in all watched clusters.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -457,10 +549,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -474,7 +566,7 @@ spec:
       interval: "30s"
 ---
 # Source: pika-operator/templates/pod-monitor.yaml
-# Of all clusters that are watched.
+# Scrapes this component in all watched clusters.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -483,10 +575,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -498,6 +590,7 @@ spec:
     - port: http
       path: /metrics
       interval: "30s"
+
 ---
 # Source: pika-operator/templates/flow-control.yaml
 apiVersion: flowcontrol.apiserver.k8s.io/v1
@@ -507,10 +600,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   type: Limited
   limited:
@@ -529,10 +622,10 @@ metadata:
     release: prometheus
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   groups:
     - name: pika-operator
@@ -542,58 +635,58 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: No Pika operator acts.
+            summary: No Pika operator is active.
             description: >-
-              Clusters go on serving; nothing is created, changed or healed meanwhile. It renews the certificates between their
-              processes, too: the first ends 30 days later at the earliest.
+              Clusters keep serving, but their status is stale and changes are not applied. Only the operator renews internal TLS
+              certificates, and the first can expire after 30 days.
         - alert: PikaOperatorReconcilesFail
           expr: sum by (controller) (increase(controller_runtime_reconcile_errors_total{namespace="pika-system",service="pika-operator"}[15m])) > 3
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: Reconciles of {{ $labels.controller }} fail again and again.
-            description: The operator's log names the cluster and why.
+            summary: Reconciles of {{ $labels.controller }} keep failing.
+            description: The operator's log names the cluster and the error.
         - alert: PikaOperatorForbidden
           expr: >-
             sum by (verb, resource) (increase(pika_operator_api_requests_total{namespace="pika-system",service="pika-operator",code="403"}[15m])) > 0
-          # Longer than a namespace takes to end, in which nothing new may be created.
+          # Longer than the deletion of a namespace, during which creates in it are forbidden.
           for: 30m
           labels: {severity: warning}
           annotations:
-            summary: The operator may not {{ $labels.verb }} {{ $labels.resource }}.
+            summary: The operator lacks permission to {{ $labels.verb }} {{ $labels.resource }}.
             description: Compare its roles with the chart's.
         - alert: PikaOperatorCacheStale
           expr: sum by (resource) (increase(pika_operator_cache_failures_total{namespace="pika-system",service="pika-operator",code!="403"}[15m])) > 15
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: Lists and watches of {{ $labels.resource }} fail again and again.
+            summary: Lists and watches of {{ $labels.resource }} keep failing.
         - alert: PikaCertificatesEnd
-          # They are renewed when 30 days are left. An operator that leads no more keeps what it saw last.
+          # Certificates are renewed when 30 days are left. An operator that became a standby keeps its last value.
           expr: max by (cluster_namespace, cluster) (pika_operator_certificate_expiry_timestamp_seconds{namespace="pika-system",service="pika-operator"}) - time() < 14 * 86400
           for: 1h
           labels: {severity: warning}
           annotations:
-            summary: Inner certificates of {{ $labels.cluster_namespace }}/{{ $labels.cluster }} end in less than two weeks.
-            description: The condition CertificatesValid of the PikaCluster says what keeps them from being renewed.
-    # Of nodes and managers, where Prometheus scrapes them. A manager that does not lead counts nothing: its counts are 0.
+            summary: Internal TLS certificates of {{ $labels.cluster_namespace }}/{{ $labels.cluster }} expire in less than two weeks.
+            description: The condition CertificatesValid of the PikaCluster says why they are not renewed.
+    # These need the metrics of nodes and managers. A standby manager reports 0 for all counts.
     - name: pika
       rules:
         - alert: PikaSlotsWithoutLeader
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_without_leader_count) > 0
-          # Longer than a planned restart of a node takes as a rule.
+          # Longer than a typical planned restart of a node.
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are not served: nobody leads them."
-            description: A node that leads them is away, or their table has no place yet. The conditions Ready and Available of the PikaCluster say which, and whether a person must decide.
+            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have no leader and are unavailable."
+            description: Their leader is down, or their table has not been placed yet. The conditions Ready and Available of the PikaCluster say which, and whether you must act.
         - alert: PikaFailoverBlocked
           expr: max by (namespace, pika_io_cluster) (pika_manager_failovers_blocked_count) > 0
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: A node of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} has failed, and no follower takes over by itself.
-            description: The condition Available of the PikaCluster says what a person must do.
+            summary: A node of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} has failed, and automatic failover is blocked.
+            description: The condition Available of the PikaCluster says what to do.
         - alert: PikaWritesRefused
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_refusing_writes_count) > 0
           for: 2m
@@ -601,35 +694,61 @@ spec:
           annotations:
             summary: Slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have fewer followers in sync than minInSyncReplicas.
             description: Bring the missing node back, or lower minInSyncReplicas of the PikaTable.
+        - alert: PikaDiskSpaceLow
+          expr: pika_node_disk_space_low == 1 unless pika_node_disk_full == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Disk space is low on node {{ $labels.namespace }}/{{ $labels.pod }}.
+            description: Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data before writes are refused.
+        - alert: PikaDiskFull
+          expr: pika_node_disk_full == 1
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: The disk of node {{ $labels.namespace }}/{{ $labels.pod }} is full.
+            description: The node refuses writes to the slots that it leads. Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data.
+        - alert: PikaDiskWriteFailed
+          expr: pika_node_disk_write_failing == 1
+          labels: {severity: critical}
+          annotations:
+            summary: The disk of node {{ $labels.namespace }}/{{ $labels.pod }} fails writes.
+            description: The node's log has the error code. Check the volume and the kernel log of the machine.
+        - alert: PikaDataDamaged
+          expr: pika_node_data_damaged == 1
+          labels: {severity: critical}
+          annotations:
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} has damaged data.
+            description: Commands that need the damaged part fail until the node is replaced. The node's log names the file.
         - alert: PikaNodeWithoutLease
           expr: pika_node_lease_held == 0 and pika_node_replicas_leading > 0
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} may not serve the slots that it leads.
-            description: It reaches neither a manager nor half of the other nodes.
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} has no lease and cannot serve the slots that it leads.
+            description: The node can reach neither a manager nor half of the other nodes.
         - alert: PikaFailoversRepeat
           expr: sum by (namespace, pika_io_cluster) (increase(pika_manager_failovers_total[1h])) > 3
           labels: {severity: warning}
           annotations:
-            summary: Nodes of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} fail again and again.
+            summary: Nodes of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} keep failing.
             description: The condition FailedOver of the PikaCluster names them.
         - alert: PikaMovesBlocked
           expr: max by (namespace, pika_io_cluster) (pika_manager_move_obstacles_count) > 0
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: Replicas of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} cannot move to where they should be.
-            description: The condition Balanced of the PikaCluster says what is in the way, and what to do.
+            summary: Replicas of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} cannot be moved.
+            description: The condition Balanced of the PikaCluster names the blocker and the remedy.
         - alert: PikaSlotsLost
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_lost_count) > 0
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are lost: all nodes that had their data are retired."
-            description: Nobody leads them until pika accept-loss lets them start again empty. The condition DataAtRisk of the PikaCluster has more.
+            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are lost, because all nodes that had their data are retired."
+            description: They stay unavailable until pika accept-loss recreates them empty. The condition DataAtRisk of the PikaCluster has details.
         - alert: PikaNoManagerLeads
-          # Also of a cluster whose pods are known, while none of its managers can be read.
+          # Also fires if Prometheus knows a cluster's pods but can scrape none of its managers.
           expr: >-
             max by (namespace, pika_io_cluster) (pika_manager_is_leading) == 0
             or group by (namespace, pika_io_cluster) (up{pika_io_cluster!=""})
@@ -637,10 +756,10 @@ spec:
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: No manager of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} leads, or none can be read.
+            summary: No manager of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} is the leader, or none can be scraped.
             description: >-
-              Nodes serve on with the leaders that they have; nothing is placed or healed, and the alerts about slots and missing
-              nodes are silent meanwhile. The managers' /readyz says why; look at etcd first.
+              Nodes keep serving, but there is no failover or placement, and the alerts for slots and missing nodes cannot fire.
+              The managers' /readyz gives the reason. Check etcd first.
         - alert: PikaNodesMissing
           expr: >-
             max by (namespace, pika_io_cluster) (pika_manager_nodes_alive_count)
@@ -648,43 +767,44 @@ spec:
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $value }} nodes of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are alive, fewer than it should have."
+            summary: "{{ $value }} nodes of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are alive, fewer than desired."
         - alert: PikaSlotsUnderReplicated
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_under_replicated_count) > 0
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have fewer replicas in sync than they should."
+            summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have fewer replicas in sync than desired."
         - alert: PikaNodeNotReady
-          # Of nodes that can be read; PikaNodesMissing has the others.
+          # Covers nodes that can be scraped. PikaNodesMissing covers the others.
           expr: pika_node_ready == 0
           for: 10m
           labels: {severity: warning}
           annotations:
             summary: Node {{ $labels.namespace }}/{{ $labels.pod }} does not serve clients.
         - alert: PikaWritesLost
-          # A node may set writes aside before it is read for the first time: then there is no increase.
+          # A node can record lost writes before its first scrape, and then the counter shows no increase.
           expr: >-
             increase(pika_node_lost_entries_total[15m]) > 0
             or (pika_node_lost_entries_total > 0 unless pika_node_lost_entries_total offset 15m)
           labels: {severity: critical}
           annotations:
-            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} set writes aside that a new leader never had.
-            description: Its directory lost-writes has them; `pika lost-writes` shows them.
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} had writes that were lost in a failover.
+            description: The writes are saved in the node's directory lost-writes. `pika lost-writes` shows them.
         - alert: PikaProcessCertificateEnds
-          # What a process itself has: also where no operator acts, or it does not understand the cluster's spec.
+          # Reported by the processes themselves, so it also fires if no operator is active or the spec is invalid.
           expr: min by (namespace, pika_io_cluster) (pika_inner_tls_certificate_expiry_seconds) < 14 * 86400
           for: 1h
           labels: {severity: critical}
           annotations:
-            summary: Processes of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} refuse each other in less than two weeks.
-            description: Their certificates end, and no operator renews them. The condition Ready of the PikaCluster says why, where one acts.
+            summary: The internal TLS certificates in use in {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} expire in less than two weeks.
+            description: The cluster's processes will then refuse each other. If an operator is active, the condition Ready of the PikaCluster says why it does not renew them.
         - alert: PikaWritesSlowed
           expr: pika_node_write_delay_seconds > 0.01
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} slows writes down because its disk falls behind.
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} is throttling writes because its disk cannot keep up.
+
 ---
 # Source: pika-operator/templates/service-monitor.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -695,10 +815,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   selector:
     matchLabels:
@@ -711,7 +831,7 @@ spec:
       interval: "30s"
 ---
 # Source: pika-operator/templates/tests/ready.yaml
-# `helm test`: the operator answers through its Service, has read all that it watches, and one of its pods acts.
+# `helm test`: the operator answers through its Service, its caches are filled, and one replica is active.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -720,10 +840,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -742,9 +862,10 @@ spec:
   terminationGracePeriodSeconds: 1
   securityContext:
     runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
+    seccompProfile:
+      type: RuntimeDefault
+    supplementalGroups:
+    - 5
   containers:
     - name: test
       image: "registry.example/pika@sha256:0000000000000000000000000000000000000000000000000000000000000000"
@@ -753,7 +874,7 @@ spec:
       args:
         - |
           const address = "http://pika-operator.pika-system.svc.cluster.local:9240";
-          // A connection for each request: behind the Service are all pods, and only one acts.
+          // One connection per request, because the Service selects all replicas and only one is active.
           const ask = (path) => new Promise((resolve, reject) => {
             const request = require("node:http").get(address + path, {agent: false, timeout: 5000}, async (answer) => {
               try {
@@ -774,10 +895,10 @@ spec:
               try {
                 await ask("/readyz");
                 if (/^leader_election_master_status\{[^}]*\} 1$/m.test(await ask("/metrics"))) {
-                  console.log("the operator is ready and acts");
+                  console.log("the operator is ready and active");
                   return;
                 }
-                reason = "nobody holds the Lease";
+                reason = "no replica holds the Lease";
               } catch (error) {
                 reason = error.message;
               }
@@ -791,5 +912,8 @@ spec:
         limits: {memory: 128Mi}
       securityContext:
         allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
+

@@ -1,6 +1,6 @@
 ---
 # Source: pika-operator/templates/service.yaml
-# Metrics and readiness; nobody needs it to use a cluster.
+# For metrics and `helm test`. Clients of a cluster do not use this Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,10 +9,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -20,7 +20,8 @@ spec:
     app.kubernetes.io/instance: "pika-operator"
     app.kubernetes.io/component: operator
   ports:
-    - {name: http, port: 9240, targetPort: http, protocol: TCP}
+    - {name: http, port: 9240, targetPort: http, protocol: TCP, appProtocol: http}
+
 ---
 # Source: pika-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -31,10 +32,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
   replicas: 1
@@ -52,29 +53,40 @@ spec:
     spec:
       serviceAccountName: "given"
       automountServiceAccountToken: true
-      # Longer than it takes to end what is under way and to let the Lease go.
+      tolerations:
+        - effect: NoExecute
+          key: node.kubernetes.io/not-ready
+          operator: Exists
+          tolerationSeconds: 5
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 5
+      # Long enough to finish running reconciles and release the Lease.
       terminationGracePeriodSeconds: 30
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: operator
-          image: "pika:0.2.0"
+          image: "pika:0.3.0"
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=pika:0.2.0
+            - --image=pika:0.3.0
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --lease-name=pika
-            - --http-host=0.0.0.0
+            # Empty: all IPv4 and IPv6 addresses.
+            - --http-host=
             - --http-port=9240
             - --cluster-domain=cluster.local
             - --log-level=info
-          # Of the memory limit, so that garbage is collected before it counts; the rest is for code and buffers.
           env:
-            - {name: NODE_OPTIONS, value: --max-old-space-size-percentage=60}
+            - name: NODE_OPTIONS
+              value: --max-old-space-size-percentage=60
           ports:
             - {name: http, containerPort: 9240, protocol: TCP}
           livenessProbe:
@@ -94,8 +106,10 @@ spec:
               memory: 192Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
       volumes:
@@ -103,7 +117,7 @@ spec:
           emptyDir: {}
 ---
 # Source: pika-operator/templates/tests/ready.yaml
-# `helm test`: the operator answers through its Service, has read all that it watches, and one of its pods acts.
+# `helm test`: the operator answers through its Service, its caches are filled, and one replica is active.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -112,10 +126,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -126,19 +140,20 @@ spec:
   activeDeadlineSeconds: 120
   terminationGracePeriodSeconds: 1
   securityContext:
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
-    runAsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
+    seccompProfile:
+      type: RuntimeDefault
   containers:
     - name: test
-      image: "pika:0.2.0"
+      image: "pika:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/node, -e]
       args:
         - |
           const address = "http://pika.pika-system.svc.cluster.local:9240";
-          // A connection for each request: behind the Service are all pods, and only one acts.
+          // One connection per request, because the Service selects all replicas and only one is active.
           const ask = (path) => new Promise((resolve, reject) => {
             const request = require("node:http").get(address + path, {agent: false, timeout: 5000}, async (answer) => {
               try {
@@ -159,10 +174,10 @@ spec:
               try {
                 await ask("/readyz");
                 if (/^leader_election_master_status\{[^}]*\} 1$/m.test(await ask("/metrics"))) {
-                  console.log("the operator is ready and acts");
+                  console.log("the operator is ready and active");
                   return;
                 }
-                reason = "nobody holds the Lease";
+                reason = "no replica holds the Lease";
               } catch (error) {
                 reason = error.message;
               }
@@ -176,5 +191,8 @@ spec:
         limits: {memory: 128Mi}
       securityContext:
         allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
+

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -22,6 +22,30 @@ spec:
   ingress:
     - ports:
         - {protocol: TCP, port: 9240}
+
+---
+# Source: pika-operator/templates/pod-disruption-budget.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pika-operator
+  namespace: "pika-system"
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: pika-operator
+      app.kubernetes.io/instance: "pika-operator"
+      app.kubernetes.io/component: operator
+
 ---
 # Source: pika-operator/templates/service-account.yaml
 apiVersion: v1
@@ -32,11 +56,30 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 automountServiceAccountToken: false
+
+---
+# Source: pika-operator/templates/rbac-nodes.yaml
+# The operator reads the zone label of the Kubernetes nodes that Pika nodes run on.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pika-system:pika-operator:nodes
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
 ---
 # Source: pika-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -46,10 +89,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables]
@@ -57,11 +100,11 @@ rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters/status, pikatables/status]
     verbs: [patch]
-  # The finalizer of tables whose data go with them.
+  # For the finalizer of tables with deletionPolicy Delete.
   - apiGroups: [pika.io]
     resources: [pikatables]
     verbs: [patch]
-  # Children name their PikaCluster as an owner that waits for them, where Kubernetes checks who may say so.
+  # Needed to set blockOwnerDeletion on child objects, if the API server enforces owner reference permissions.
   - apiGroups: [pika.io]
     resources: [pikaclusters/finalizers]
     verbs: [update]
@@ -83,18 +126,40 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, patch, delete]
-  # To create is used for dry runs alone: whether a quota or a policy would refuse a pod before the one that it follows goes.
-  # Who may create StatefulSets can have any pod made anyway.
+  # Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
+  # to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, create]
+    verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # Written as the core API has them; events.k8s.io takes none with the times that older tools order them by.
+  # Events use the core API, because events.k8s.io rejects the timestamps that older tools sort by.
   - apiGroups: ["", events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+---
+# Source: pika-operator/templates/rbac-nodes.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: pika-system:pika-operator:nodes
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: pika-system:pika-operator:nodes
+subjects:
+  - kind: ServiceAccount
+    name: "pika-operator"
+    namespace: "pika-system"
+
 ---
 # Source: pika-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -104,10 +169,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -118,7 +183,7 @@ subjects:
     namespace: "pika-system"
 ---
 # Source: pika-operator/templates/rbac.yaml
-# Which of several operators acts.
+# For leader election among the operator's replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -127,16 +192,16 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: ["pika-operator"]
     verbs: [get, update]
-  # To create cannot be bound to a name.
+  # resourceNames cannot restrict create.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
@@ -150,10 +215,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -162,9 +227,10 @@ subjects:
   - kind: ServiceAccount
     name: "pika-operator"
     namespace: "pika-system"
+
 ---
 # Source: pika-operator/templates/service.yaml
-# Metrics and readiness; nobody needs it to use a cluster.
+# For metrics and `helm test`. Clients of a cluster do not use this Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -173,10 +239,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -184,7 +250,8 @@ spec:
     app.kubernetes.io/instance: "pika-operator"
     app.kubernetes.io/component: operator
   ports:
-    - {name: http, port: 9240, targetPort: http, protocol: TCP}
+    - {name: http, port: 9240, targetPort: http, protocol: TCP, appProtocol: http}
+
 ---
 # Source: pika-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -195,13 +262,13 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: operator
 spec:
-  replicas: 1
+  replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: pika-operator
@@ -216,29 +283,53 @@ spec:
     spec:
       serviceAccountName: "pika-operator"
       automountServiceAccountToken: true
-      # Longer than it takes to end what is under way and to let the Lease go.
+      tolerations:
+        - effect: NoExecute
+          key: node.kubernetes.io/not-ready
+          operator: Exists
+          tolerationSeconds: 5
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 5
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: pika-operator
+                    app.kubernetes.io/instance: "pika-operator"
+                    app.kubernetes.io/component: operator
+                # Ignore the pods that a rollout is replacing, or both new pods could end up on one machine.
+                matchLabelKeys: [pod-template-hash]
+      # Long enough to finish running reconciles and release the Lease.
       terminationGracePeriodSeconds: 30
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: operator
-          image: "pika:0.2.0"
+          image: "pika:0.3.0"
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=pika:0.2.0
+            - --image=pika:0.3.0
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --lease-name=pika-operator
-            - --http-host=0.0.0.0
+            # Empty: all IPv4 and IPv6 addresses.
+            - --http-host=
             - --http-port=9240
             - --cluster-domain=cluster.local
             - --log-level=info
-          # Of the memory limit, so that garbage is collected before it counts; the rest is for code and buffers.
           env:
-            - {name: NODE_OPTIONS, value: --max-old-space-size-percentage=60}
+            - name: NODE_OPTIONS
+              value: --max-old-space-size-percentage=60
           ports:
             - {name: http, containerPort: 9240, protocol: TCP}
           livenessProbe:
@@ -258,8 +349,10 @@ spec:
               memory: 192Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
       volumes:
@@ -267,7 +360,7 @@ spec:
           emptyDir: {}
 ---
 # Source: pika-operator/templates/tests/ready.yaml
-# `helm test`: the operator answers through its Service, has read all that it watches, and one of its pods acts.
+# `helm test`: the operator answers through its Service, its caches are filled, and one replica is active.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -276,10 +369,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.2.0
+    helm.sh/chart: pika-operator-0.3.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -290,19 +383,20 @@ spec:
   activeDeadlineSeconds: 120
   terminationGracePeriodSeconds: 1
   securityContext:
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
-    runAsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
+    seccompProfile:
+      type: RuntimeDefault
   containers:
     - name: test
-      image: "pika:0.2.0"
+      image: "pika:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/node, -e]
       args:
         - |
           const address = "http://pika-operator.pika-system.svc.cluster.local:9240";
-          // A connection for each request: behind the Service are all pods, and only one acts.
+          // One connection per request, because the Service selects all replicas and only one is active.
           const ask = (path) => new Promise((resolve, reject) => {
             const request = require("node:http").get(address + path, {agent: false, timeout: 5000}, async (answer) => {
               try {
@@ -323,10 +417,10 @@ spec:
               try {
                 await ask("/readyz");
                 if (/^leader_election_master_status\{[^}]*\} 1$/m.test(await ask("/metrics"))) {
-                  console.log("the operator is ready and acts");
+                  console.log("the operator is ready and active");
                   return;
                 }
-                reason = "nobody holds the Lease";
+                reason = "no replica holds the Lease";
               } catch (error) {
                 reason = error.message;
               }
@@ -340,5 +434,8 @@ spec:
         limits: {memory: 128Mi}
       securityContext:
         allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
+

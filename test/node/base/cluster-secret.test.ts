@@ -17,7 +17,7 @@ test.each<[string, readonly string[] | RegExp]>([
   ["one\n", ["one"]],
   ["  one  ", ["one"]],
   ["one\r\n\n two\n", ["one", "two"]],
-  ["\n \n", /has 0 secrets; one is wanted, or two during a rotation/],
+  ["\n \n", /has 0 secrets; expected one, or two during a rotation/],
   ["a\nb\nc", /has 3 secrets/],
 ])("the lines of %j", (text, expected) => {
   writeFileSync(file, text);

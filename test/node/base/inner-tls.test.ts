@@ -94,7 +94,7 @@ describe("inner TLS", () => {
       [{ ...first, cert: second.cert }, "tls.key is not the key of"],
       [{ ...second, ca: "nonsense" }, "ca.crt is not PEM of certificates"],
       [{ ca: second.ca, cert: second.cert }, "cannot read"],
-      [{ ...stranger, ca: authority.ca }, "tls.crt is of another authority"],
+      [{ ...stranger, ca: authority.ca }, "tls.crt was not issued by a CA in"],
     ];
     for (const [i, [material, fault]] of wrong.entries()) {
       directory.swap(material);
@@ -126,7 +126,7 @@ describe("inner TLS", () => {
     const early = await authority.identity("early", { fromDays: 2, untilDays: 30 });
     directory.swap(early);
     await until(() => lines.length === 2, "the refusal");
-    expect(lines[1]).toMatch(/tls\.crt is not good before/);
+    expect(lines[1]).toMatch(/tls\.crt is not valid before/);
     clock.jumpWall(3 * DAY_MS);
     await until(() => tls.current.material.cert === early.cert, "its time");
   });
@@ -150,7 +150,7 @@ describe("inner TLS", () => {
     await expect(make({ ...first, key: "" }).tls.start()).rejects.toMatchObject({
       code: "BadCertificate",
       message: expect.stringMatching(
-        /\/tls\.key is not PEM of a private key: .*; wanted are ca\.crt, tls\.crt and tls\.key/,
+        /\/tls\.key is not a PEM private key: .*; expected ca\.crt, tls\.crt and tls\.key/,
       ),
     });
     expect(() => make(first).tls.current).toThrow(/tls\.crt was not read yet/);

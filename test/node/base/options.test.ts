@@ -50,7 +50,7 @@ describe("readOptions", () => {
     [{ cacheBytes: "8" }, '--cache-bytes is "8"; allowed is an amount of bytes'],
     [{ verbose: "yes" }, '--verbose is "yes"; allowed are true and false'],
     [{ name: "A b" }, '--name is "A b"; allowed is a text like'],
-    [{ colour: "red" }, "--colour is not an option; known are cacheBytes"],
+    [{ colour: "red" }, "--colour is not an option; valid options are cacheBytes"],
   ])("refuses %o and says what is allowed", (values, message) => {
     expect(() => readOptions(table, [layer(values as Record<string, string>)])).toThrow(message);
   });

@@ -68,7 +68,7 @@ test("tells why there was no handshake, once for each connection", async () => {
   await waitFor(() => acceptor.pendingCount === 1, { what: "the connection" });
   gone.destroy();
   await waitFor(() => told.length === 2, { what: "the second" });
-  expect(told[1]).toBe("true the connection was closed before the handshake of TLS was done");
+  expect(told[1]).toBe("true the connection was closed during the TLS handshake");
   expect(acceptor.pendingCount).toBe(0);
 });
 

@@ -43,20 +43,20 @@ describe("credentials for TLS", () => {
   });
 
   test("what is torn or malformed is refused with its name and what is wanted", () => {
-    const wanted = "wanted are ca.crt, tls.crt and tls.key (PEM) that were issued together";
+    const wanted = "expected ca.crt, tls.crt and tls.key (PEM) that were issued together";
     const cases: readonly [Partial<TlsMaterial>, string][] = [
       [{ ca: "" }, "/t/ca.crt is not PEM of certificates"],
       [{ ca: "ca" }, "/t/ca.crt is not PEM of certificates"],
-      [{ ca: good.cert }, "/t/ca.crt holds CN=good, which is no authority's certificate"],
+      [{ ca: good.cert }, "/t/ca.crt holds CN=good, which is not a CA certificate"],
       [{ ca: good.ca + good.key }, "/t/ca.crt is not PEM of certificates"],
       [{ ca: good.ca.replace(/(BEGIN CERTIFICATE-----\n).{40}/, "$1") }, "/t/ca.crt has a certificate that cannot be"],
       [{ ca: good.ca.slice(0, -40) }, "/t/ca.crt is not PEM of certificates"],
       [{ cert: "" }, "/t/tls.crt is not PEM of certificates"],
       [{ cert: good.cert.slice(0, 100) }, "/t/tls.crt is not PEM of certificates"],
-      [{ key: "" }, "/t/tls.key is not PEM of a private key"],
-      [{ key: good.cert }, "/t/tls.key is not PEM of a private key"],
+      [{ key: "" }, "/t/tls.key is not a PEM private key"],
+      [{ key: good.cert }, "/t/tls.key is not a PEM private key"],
       [{ key: strange.key }, "/t/tls.key is not the key of /t/tls.crt"],
-      [{ ca: strange.ca }, "/t/tls.crt is of another authority than those of /t/ca.crt (issuer: CN=authority)"],
+      [{ ca: strange.ca }, "/t/tls.crt was not issued by a CA in /t/ca.crt (issuer: CN=authority)"],
     ];
     for (const [torn, fault] of cases) {
       const said = faultOf({ ...good, ...torn });
@@ -69,6 +69,6 @@ describe("credentials for TLS", () => {
 
   test("an authority of the same name with another key is another one", async () => {
     const twin = await TestAuthority.create("authority");
-    expect(faultOf({ ...good, ca: twin.ca })).toContain("is of another authority");
+    expect(faultOf({ ...good, ca: twin.ca })).toContain("was not issued by a CA in");
   });
 });

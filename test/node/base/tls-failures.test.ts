@@ -66,18 +66,20 @@ describe("a call over TLS", () => {
     const { url } = await serve(identity);
     expect(await ask(clientOf(fixedTls(identity)), url)).toMatch(/^client, right, /);
     expect(await ask(clientOf(fixedTls({ ca: identity.ca })), url)).toMatch(
-      /^nobody, it shows no certificate: it needs --inner-tls-dir, /,
+      /^nobody, it presents no certificate: it needs --inner-tls-dir, /,
     );
   });
 
   test("a caller of another authority, and one whose certificate has expired, can be told why", async () => {
     const { url } = await serve(identity);
     const stranger = { ...(await other.issue("stranger")), ca: identity.ca + other.ca };
-    expect(await ask(clientOf(fixedTls(stranger)), url)).toMatch(/^stranger, its certificate is of another authority/);
+    expect(await ask(clientOf(fixedTls(stranger)), url)).toMatch(
+      /^stranger, its certificate was issued by a CA that is not trusted/,
+    );
     const late = await authority.identity("late", { fromDays: -9, untilDays: -1 });
     expect(await ask(clientOf(fixedTls(late)), url)).toMatch(/^late, its certificate has expired/);
     const early = await authority.identity("early", { fromDays: 1, untilDays: 2 });
-    expect(await ask(clientOf(fixedTls(early)), url)).toMatch(/^early, its certificate is not good yet/);
+    expect(await ask(clientOf(fixedTls(early)), url)).toMatch(/^early, its certificate is not valid yet/);
   });
 
   test("new connections show what was renewed; one that is open lives on", async () => {
@@ -95,12 +97,12 @@ describe("a call over TLS", () => {
   test("the failure says whose fault it is and what to do", async () => {
     const client = clientOf(fixedTls(identity));
     const cases: readonly [Promise<TlsMaterial>, string][] = [
-      [other.identity("x"), "its certificate is of another authority than those that are trusted here"],
+      [other.identity("x"), "its certificate was issued by a CA that is not trusted here"],
       [authority.identity("x", { fromDays: -9, untilDays: -1 }), "its certificate has expired"],
-      [authority.identity("x", { fromDays: 1, untilDays: 2 }), "its certificate is not good yet"],
+      [authority.identity("x", { fromDays: 1, untilDays: 2 }), "its certificate is not valid yet"],
       [
         authority.identity("x", { names: ["node-7.example"] }),
-        "its certificate is not good for the name that was dialled: IP: 127.0.0.1 is not in the cert's list",
+        "its certificate is not valid for the host name that was used: IP: 127.0.0.1 is not in the cert's list",
       ],
     ];
     for (const [material, fault] of cases) {
@@ -118,9 +120,7 @@ describe("a call over TLS", () => {
     await expect(ask(clientOf(fixedTls(identity)), plain)).rejects.toThrow("it does not speak TLS");
     const { url } = await serve(identity);
     await expect(ask(clientOf(), url)).rejects.toThrow("give --inner-tls-dir or --ca-file");
-    await expect(ask(clientOf(fixedTls(identity)), url.replace("https", "http"))).rejects.toThrow(
-      "call it by https://",
-    );
+    await expect(ask(clientOf(fixedTls(identity)), url.replace("https", "http"))).rejects.toThrow("use https://");
     await expect(ask(clientOf(), url.replace("https", "http"))).rejects.toMatchObject({ code: "HttpFailed" });
   });
 });

@@ -198,7 +198,7 @@ test("the replies of one turn are bounded, however many clients ask", async () =
 
 test("a command whose keys are not of the named slot is not executed; one without clear keys gives its error", async () => {
   const { run, forward, executor } = await start();
-  const misplaced = [expect.stringMatching(/^-ERR the keys of a forwarded command are not of the slot/)];
+  const misplaced = [expect.stringMatching(/^-ERR the keys of a forwarded command do not belong to the slot/)];
   await expectAnswers(run(["SET a 1"]), misplaced);
   await expectAnswers(forward(["SET a 1"]), misplaced);
   await expectAnswers(forward(["GET a", "SET b 1"]), misplaced);

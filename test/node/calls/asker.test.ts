@@ -106,7 +106,7 @@ describe("without a link", () => {
     client.send(command("INCR", "a").repeat(50));
     await waitFor(() => server.statistics.readCount === 1);
     await clock.advanceAsync(5200);
-    await waitFor(() => client.received.match(/-CLUSTERDOWN [^\r]*not executed/g)?.length === 50);
+    await waitFor(() => client.received.match(/-CLUSTERDOWN The cluster is down\r/g)?.length === 50);
     await links.connect();
     client.received = "";
     await client.send(command("INCR", "a") + command("INFO", "commandstats")).expect(":1\r\n");

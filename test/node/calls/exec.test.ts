@@ -28,7 +28,7 @@ describe.each([
   it("EXEC with arguments ends the transaction and says why", async () => {
     const client = await (await start(options)).raw(node);
     const reason = "wrong number of arguments for 'exec' command";
-    await client.send(command("eXEC", "x")).expect(`-ERR ${reason}\r\n`);
+    await client.send(command("eXEC", "x")).expect(`-EXECABORT Transaction discarded because of: ${reason}\r\n`);
     client.send(command("MULTI") + command("SET", "a", 1) + command("EXEC", "x") + command("EXEC"));
     await client.expect(
       `+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: ${reason}\r\n-ERR EXEC without MULTI\r\n`,
@@ -109,8 +109,7 @@ it("a transaction stays in its table: what is queued behind SELECT or AUTH must 
       { name: "other", slots: 4 },
     ],
   });
-  const refusal =
-    "-ERR Command not allowed inside a transaction: AUTH and SELECT of another table come before MULTI\r\n";
+  const refusal = "-ERR Command not allowed inside a transaction\r\n";
   const abort = "-EXECABORT Transaction discarded because of previous errors.\r\n";
   for (const entering of [
     ["SELECT", "other"],
@@ -132,8 +131,7 @@ it("a transaction stays in its table: what is queued behind SELECT or AUTH must 
 
 it("keys of several slots are refused when they are queued", async () => {
   const client = await (await start()).raw();
-  const cross =
-    "-CROSSSLOT Keys in request don't hash to the same slot: 'a' and 'b'; give them one {hash tag}, or set 'leaders: Together' for the table\r\n";
+  const cross = "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
   client.send(command("MULTI") + command("SET", "a", 1) + command("SET", "b", 1) + command("EXEC"));
   await client.expect(`+OK\r\n+QUEUED\r\n${cross}-EXECABORT Transaction discarded because of previous errors.\r\n`);
   client.send(command("MULTI") + command("SET", "{t}a", 1) + command("SET", "{t}b", 1) + command("EXEC"));

@@ -69,6 +69,32 @@ describe.each([0, 1])("at node %i", (node) => {
     await client.expect(`-${UNCONFIRMED_WRITE}\r\n`);
   });
 
+  test("a stall of the leader does not use up the wait for the lease", async () => {
+    const client = (await start(node)).send("INCR b\r\n");
+    await cluster.lapse();
+    const waiting = (await cluster.harness.raw(0)).send("INCR b\r\n");
+    await cluster.settle();
+    cluster.clock.stall(20_000);
+    await cluster.clock.advanceAsync(200);
+    cluster.regain();
+    await client.expect(":1\r\n");
+    await waiting.expect(":2\r\n");
+  });
+
+  test("a write waits for a follower as long as that is busy", async () => {
+    const client = (await start(node, 1)).send("INCR b\r\nINCR b\r\n");
+    cluster.acknowledge(0);
+    await waitFor(() => cluster.indexOf(0) === 2);
+    await cluster.settle();
+    cluster.node(0).calls.held.isBusy = () => true;
+    await cluster.clock.advanceAsync(12_000);
+    cluster.acknowledge(1);
+    await client.expect(":1\r\n");
+    cluster.node(0).calls.held.isBusy = () => false;
+    await cluster.clock.advanceAsync(300);
+    await client.expect(`-${UNREPLICATED_WRITE}\r\n`);
+  });
+
   test("a pipeline runs ahead of the followers, and what they never get is in doubt", async () => {
     const client = (await start(node, 1)).send("INCR b\r\n".repeat(10));
     cluster.acknowledge(0);

@@ -123,20 +123,18 @@ describe.each([
       ([id, table]) => [id, { ...table, leaders: undefined }] as const,
     );
     harness.topology.replace({ tables: new Map(tables) });
-    const refusal = "CROSSSLOT Keys in request don't hash to the same slot: 'a' and 'b'; give them one {hash tag}";
+    const refusal = "CROSSSLOT Keys in request don't hash to the same slot";
     client.send(command("EXEC") + command("EXISTS", "a", "b"));
-    await client.expect(
-      `-EXECABORT Transaction discarded because of: ${refusal}, or set 'leaders: Together' for the table\r\n:0\r\n`,
-    );
+    await client.expect(`-EXECABORT Transaction discarded because of: ${refusal}\r\n:0\r\n`);
   });
 });
 
-it("a table whose slots are not on the same nodes yet says what to wait for", async () => {
+it("a table whose slots are not on the same nodes yet refuses keys of several slots", async () => {
   await start();
   const { assignments } = harness.topology.value;
   const elsewhere = { term: 1, leader: 0, replicas: [{ id: 99 as never, node: harness.nodes[1]?.id as never }] };
   harness.topology.replace({ assignments: new Map([[TABLE, assignments.get(TABLE)?.with(0, elsewhere) ?? []]]) });
   const client = await harness.raw();
   await client.send(command("RENAME", "a", "b")).until(() => client.received.endsWith("\n"), 3000, String);
-  expect(client.received).toMatch(/^-CROSSSLOT .* 'a' and 'b'.* wait until the table's slots are on the same nodes/);
+  expect(client.received).toMatch(/^-CROSSSLOT Keys in request don't hash to the same slot\r\n/);
 });

@@ -79,7 +79,7 @@ it("without a password given, a table that wants one refuses all but AUTH, HELLO
 it("with an admin password, rights and other tables want it", async () => {
   const own = await start({ adminPassword: "root" });
   const client = await own.raw();
-  const refused = "-NOPERM this connection has no administrator's rights: AUTH admin <password>\r\n";
+  const refused = "-NOPERM this user has no permissions to run the 'config|set' command\r\n";
   await client.send(command("CONFIG", "SET", "timeout", 0)).expect(refused);
   await client
     .send(command("SELECT", "orders"))
@@ -100,7 +100,7 @@ it("without one, users of the default table may change the node's options, and e
   await orders.send(command("AUTH", "orders", "secret") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
   await orders
     .send(command("DEBUG", "SLEEP", 0))
-    .expect("-NOPERM this connection has no administrator's rights: AUTH admin <password>\r\n");
+    .expect("-NOPERM this user has no permissions to run the 'debug|sleep' command\r\n");
 });
 
 it("SELECT 0 enters the table that was authenticated for; the administrator's is the default table", async () => {
@@ -131,8 +131,7 @@ it("SELECT 0 enters the table that was authenticated for; the administrator's is
     .send(command("AUTH", "sessions", "any") + command("SELECT", "orders"))
     .expect("+OK\r\n-NOPERM this connection may not enter table 'orders'");
   // In a transaction it is taken where it enters no other table.
-  const refused =
-    "-ERR Command not allowed inside a transaction: AUTH and SELECT of another table come before MULTI\r\n";
+  const refused = "-ERR Command not allowed inside a transaction\r\n";
   await orders
     .send(command("MULTI") + command("SELECT", 0) + command("EXEC") + command("SELECT", "default"))
     .expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n+OK\r\n");
@@ -140,16 +139,13 @@ it("SELECT 0 enters the table that was authenticated for; the administrator's is
   await plain.send(command("SELECT", 16)).expect("-ERR DB index is out of range\r\n");
 });
 
-const WITH_NAME =
-  "A table with its own password wants its name, too: AUTH <table> <password>, redis://<table>:<password>@host\r\n";
-
-it("a password without a name is answered with how it is given, whatever password and tables there are", async () => {
+it("a password without a name gets the errors of Redis, whatever password and tables there are", async () => {
   const open = await (await start()).raw();
   const notConfigured =
-    "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct? ";
+    "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?\r\n";
   for (const password of ["secret", "wrong"]) {
-    await open.send(command("AUTH", password)).expect(notConfigured + WITH_NAME);
-    await open.send(command("AUTH", "", password)).expect(`${WRONG.trimEnd()} ${WITH_NAME}`);
+    await open.send(command("AUTH", password)).expect(notConfigured);
+    await open.send(command("AUTH", "", password)).expect(WRONG);
   }
   await harness?.stop();
   for (const tables of [
@@ -158,7 +154,7 @@ it("a password without a name is answered with how it is given, whatever passwor
   ]) {
     const client = await (await start({ tables })).raw();
     for (const password of ["secret", "wrong"]) {
-      await client.send(command("AUTH", password)).expect(`${WRONG.trimEnd()} ${WITH_NAME}`);
+      await client.send(command("AUTH", password)).expect(WRONG);
     }
     await harness?.stop();
   }
@@ -232,14 +228,12 @@ it("without a table default a connection has no rights, and waits for the table"
   const client = await own.raw();
   await client.send(command("SELECT", "orders")).expect("-NOPERM this connection may not enter table 'orders': AUTH");
   client.received = "";
-  await client
-    .send(command("CONFIG", "SET", "timeout", 0))
-    .expect("-NOAUTH Authentication required. There is no table");
+  await client.send(command("CONFIG", "SET", "timeout", 0)).expect("-NOAUTH Authentication required.\r\n");
   const [known] = own.topology.value.tables.values();
   if (known === undefined) throw new Error("no table");
   const created = { ...known, id: tableId(7), name: "default" };
   const later = await own.raw();
-  const unknown = "-NOAUTH Authentication required. There is no table 'default'.\r\n";
+  const unknown = "-NOAUTH Authentication required.\r\n";
   await later.send(command("GET", "a") + command("PING")).expect(unknown.repeat(2));
   // Nor may it see or hold up those who are about to say who they are.
   await later
@@ -259,7 +253,7 @@ it("who never gave a password has no rights by a table default that wants one, w
   if (known === undefined) throw new Error("no table");
   const created = { ...known, id: tableId(7), name: "default", passwordHashes: ["0".repeat(64)] };
   own.topology.replace({ tables: new Map([...own.topology.value.tables, [created.id, created]]) });
-  await client.send(command("CONFIG", "SET", "timeout", 0)).expect("-NOPERM this connection has no administrator's");
+  await client.send(command("CONFIG", "SET", "timeout", 0)).expect("-NOPERM this user has no permissions");
   client.received = "";
   await client.send(command("SELECT", 0)).expect("-NOPERM this connection may not enter table 'default'");
 });
@@ -340,7 +334,7 @@ it("a table default that comes later takes commands of any size at once", async 
   const { tables } = own.topology.value;
   own.topology.replace({ tables: new Map([...tables].filter(([, { name }]) => name !== "default")) });
   const client = await own.raw();
-  await client.send(command("PING")).expect("-NOAUTH Authentication required. There is no table 'default'.\r\n");
+  await client.send(command("PING")).expect("-NOAUTH Authentication required.\r\n");
   own.topology.replace({ tables });
   await client.send(command("SET", "a", "x".repeat(100_000)) + command("STRLEN", "a")).expect("+OK\r\n:100000\r\n");
 });

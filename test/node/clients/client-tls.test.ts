@@ -120,7 +120,7 @@ test("TLS is not turned on without a certificate", async () => {
   const { harness, server, directory } = await start("disabled");
   directory.swap({ cert: first.cert });
   expect(server.config.set([["tls-mode", "required"]])).toMatch(/cannot read .*tls\.key/);
-  expect(server.config.set([["tls-mode", "yes"]])).toContain("one of disabled, preferred, required");
+  expect(server.config.set([["tls-mode", "yes"]])).toContain("one of the following: disabled, preferred, required");
   await ping(await harness.raw());
   const started = (tlsDir: string) => new Harness({ server: { tls: { tlsMode: "required", tlsDir } } }).start();
   await expect(started("")).rejects.toThrow("needs --tls-dir");

@@ -91,10 +91,7 @@ describe("refusals", () => {
     [command("NOPE", "a", "b"), "-ERR unknown command 'NOPE', with args beginning with: 'a' 'b' \r\n"],
     [command("GET"), "-ERR wrong number of arguments for 'get' command\r\n"],
     [command("CLIENT", "NOPE"), "-ERR unknown subcommand 'NOPE'. Try CLIENT HELP.\r\n"],
-    [
-      command("RENAME", "a", "b"),
-      "-CROSSSLOT Keys in request don't hash to the same slot: 'a' and 'b'; give them one {hash tag}, or set 'leaders: Together' for the table\r\n",
-    ],
+    [command("RENAME", "a", "b"), "-CROSSSLOT Keys in request don't hash to the same slot\r\n"],
     [command("SELECT", 16), "-ERR DB index is out of range\r\n"],
     [command("EXEC"), "-ERR EXEC without MULTI\r\n"],
     [command("DISCARD"), "-ERR DISCARD without MULTI\r\n"],

@@ -17,11 +17,17 @@ async function setUp() {
   }));
   const options = readOptions(nodeOptions, [{ describe: (name) => name, values: { fsync: "no" } }]);
   const log: LogSettings = { level: "info" };
-  const config = new Config(listPlaneParameters(plane, options, log));
+  const check = { periodMs: 1 };
+  const config = new Config(listPlaneParameters(plane, options, { log, check }));
   const set = (name: string, value: string) => config.set([[name, value]]);
   const get = (name: string) => config.get([name]).get(name);
-  return { plane, run, endTurn, log, set, get };
+  return { plane, run, endTurn, log, check, set, get };
 }
+
+test("the period of the background check changes at once", async () => {
+  const { set, check } = await setUp();
+  expect([set("data-check-seconds", "60"), check.periodMs]).toEqual([undefined, 60_000]);
+});
 
 test("CONFIG shows what the node was started with", async () => {
   const { get } = await setUp();
@@ -65,8 +71,8 @@ test("the log's limits, the watermark and the level of log lines change at once"
 });
 
 test.each([
-  ["appendfsync", "sometimes", "must be one of always, everysec, no"],
-  ["loglevel", "loud", "must be one of debug, verbose"],
+  ["appendfsync", "sometimes", "must be one of the following: everysec, always, no"],
+  ["loglevel", "loud", "must be one of the following: debug, verbose"],
   ["segment-bytes", "1", "must be between 1048576 and"],
 ])("CONFIG SET %s %s is refused with what is allowed", async (name, value, text) => {
   const { set, get } = await setUp();

@@ -91,8 +91,8 @@ test.each([
   ],
   [80, "18 00", "type 24 of RDB version 80 is not supported"],
   [14, "1c 00", "type 28 of RDB version 14 is not supported"],
-])("RESTORE names what cannot be held: version %i, %s", async (version, body, reason) => {
-  expect(await ours("RESTORE", "none", "0", seal(body, version))).toEqual({ error: `${BAD_DATA.error}: ${reason}` });
+])("RESTORE refuses what cannot be held: version %i, %s: %s", async (version, body, _reason) => {
+  expect(await ours("RESTORE", "none", "0", seal(body, version))).toEqual(BAD_DATA);
 });
 
 test("a score in a pack that is no number is refused, where Redis keeps it unread", async () => {

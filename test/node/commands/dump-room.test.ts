@@ -92,9 +92,9 @@ test("the names of fields count once for each entry of a stream that shares them
 });
 
 test("no node takes a string beyond 512 MiB, or a value beyond 1 GiB", async () => {
-  const error = "ERR Bad data format: a string has more than 536870912 bytes";
+  const error = "ERR Bad data format";
   expect(await send(["RESTORE", "k", "0", bomb(2_040_000)])).toEqual([{ error }]);
   const admit = createSizeGuard(100, new ReplyWriter({ isLimited: false }));
   admit(MAX_RESTORED_BYTES);
-  expect(() => admit(MAX_RESTORED_BYTES + 1)).toThrow("ERR Bad data format: the value has more than");
+  expect(() => admit(MAX_RESTORED_BYTES + 1)).toThrow("ERR Bad data format");
 });

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { withoutLag } from "../../differential/same-reply.ts";
 import { hangLimitMs, seeds } from "../../support/random-budget.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
 import { streamFamily } from "../../support/random-commands/streams.ts";
@@ -14,7 +15,7 @@ function withoutNoise(parts: readonly string[], reply: string, nowMs: number): s
   if (parts[0] !== "xinfo" && parts[0] !== "xpending") return reply;
   const roughly = (text: string) => Math.round((text.length === 13 ? nowMs - Number(text) : Number(text)) / 1e6) + 0;
   if (parts[0] === "xpending") return reply.replaceAll(/(?<=\n:)\d+(?=\r\n:)/g, (idle) => `${roughly(idle)}`);
-  return reply
+  return withoutLag(reply)
     .replaceAll(parts[2] === "capped" ? /(?<=radix-tree-nodes\r\n:)\d+/g : /(?<=radix-tree-\w+\r\n:)\d+/g, "")
     .replaceAll(/(?<=\nidle\r\n:)\d+|(?<=\n:)\d{13}(?=\r)/g, (time) => `${roughly(time)}`);
 }

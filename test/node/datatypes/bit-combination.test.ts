@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { BitCombination } from "../../../node/datatypes/bit-combination.ts";
 import { LiveRecord } from "../../../node/datatypes/record.ts";
 import { copyFromString, overwriteString, stringSize } from "../../../node/datatypes/string.ts";
@@ -46,10 +47,10 @@ test("strings whose chunks and holes do not line up combine as their bytes do, i
       const tree = new ByteTree();
       const isTree = tx.runToEnd(() => {
         const combination = new BitCombination(tx, operator);
-        for (const key of sources.keys()) combination.add(find(tx, key));
+        for (const key of sources.keys()) finishSteps(combination.add(find(tx, key)));
         combination.plan();
         const target = find(tx, 0);
-        combination.store(target);
+        finishSteps(combination.store(target));
         expect(stringSize(target)).toBe(size);
         if (target.isTree) tree.open(tx, target.buf, target.payloadStart);
         return target.isTree;

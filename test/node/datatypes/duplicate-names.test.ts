@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { hash32 } from "../../../node/base/hash.ts";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { ByteRange } from "../../../node/datatypes/collection.ts";
 import { DuplicateNames } from "../../../node/datatypes/duplicate-names.ts";
 
@@ -8,14 +9,14 @@ const KEY = { k0: 1, k1: 2 };
 function hasDuplicates(names: readonly string[]): boolean {
   const duplicates = new DuplicateNames(KEY);
   const range = new ByteRange();
-  const walk = (visit: (name: ByteRange) => void) => {
+  const walk = function* (visit: (name: ByteRange) => void) {
     for (const name of names) {
       range.set(Buffer.from(name), 0, name.length);
-      visit(range);
+      yield visit(range);
     }
   };
-  walk((name) => duplicates.add(name));
-  return duplicates.hasAny(walk);
+  finishSteps(walk((name) => duplicates.add(name)));
+  return finishSteps(duplicates.hasAny(walk));
 }
 
 function findCollision(): [string, string] {

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { List } from "../../../node/datatypes/list.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
 import { budget } from "../../support/random-budget.ts";
@@ -60,7 +61,9 @@ function apply(list: List, model: string[], [kind, at, text]: readonly [string, 
     const limit = 1 + (at % 3);
     const matching = model.flatMap((one, position) => (one === text ? [position] : []));
     const gone = isFromEnd ? matching.slice(-limit) : matching.slice(0, limit);
-    expect(list.removeEqual({ buf: bytes, start: 0, end: bytes.length }, limit, isFromEnd)).toBe(gone.length);
+    expect(finishSteps(list.removeEqual({ buf: bytes, start: 0, end: bytes.length }, limit, isFromEnd))).toBe(
+      gone.length,
+    );
     for (const position of gone.reverse()) model.splice(position, 1);
   } else if (kind === "range") {
     const from = at % (model.length + 1);

@@ -55,7 +55,7 @@ function merged(all: readonly Source[], make: (streams: readonly MemberStream[])
     const found: [string, number][] = [];
     while (merge.next()) {
       const { buf, start, end } = merge.element;
-      found.push([buf.toString("latin1", start, end), merge.score]);
+      if (merge.isInResult) found.push([buf.toString("latin1", start, end), merge.score]);
     }
     return found;
   });

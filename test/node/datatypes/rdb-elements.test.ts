@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../../node/datatypes/rdb-elements.ts";
 import { RdbReader, RefusedPayload } from "../../../node/datatypes/rdb-reader.ts";
 import { readRdbType } from "../../../node/datatypes/rdb-versions.ts";
@@ -20,7 +21,7 @@ function walkWithin(body: Buffer, version: number, filler: number): string[] {
   try {
     const encoding = COLLECTION_ENCODINGS[readRdbType(reader, version)];
     if (encoding === undefined) reader.string(element.name);
-    else encoding.walk(reader, element, note);
+    else finishSteps(encoding.walk(reader, element, note));
     note();
     return seen;
   } catch (thrown) {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { RdbReader } from "../../../node/datatypes/rdb-reader.ts";
 import { readRdbStream } from "../../../node/datatypes/rdb-stream-reader.ts";
 import { writeRdbStream } from "../../../node/datatypes/rdb-stream-writer.ts";
@@ -20,8 +21,8 @@ const STREAM: StreamContents = {
 };
 
 function writeAndRead(stream: StreamContents): StreamContents {
-  const buf = writeRdbStream(stream).bytes.written();
-  return readRdbStream(new RdbReader({ buf, start: 1, end: buf.length }, () => {}), 2);
+  const buf = finishSteps(writeRdbStream(stream)).bytes.written();
+  return finishSteps(readRdbStream(new RdbReader({ buf, start: 1, end: buf.length }, () => {}), 2));
 }
 
 test("the largest numbers come back as they were written", () => {

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { hash32 } from "../../../node/base/hash.ts";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { ScoredMembers } from "../../../node/datatypes/scored-members.ts";
 import { budget } from "../../support/random-budget.ts";
 
@@ -29,8 +30,8 @@ it("puts members in the order of (score, member) and of (hash, member)", () => {
       );
       const byHash = given.toSorted((a, b) => hashOf(a.name) - hashOf(b.name) || Buffer.compare(a.name, b.name));
       expect(members.count).toBe(all.length);
-      expect(read(members.orderByScore())).toEqual(byScore);
-      expect(read(members.orderByHash(HASH_KEY))).toEqual(byHash);
+      expect(read(finishSteps(members.orderByScore()))).toEqual(byScore);
+      expect(read(finishSteps(members.orderByHash(HASH_KEY)))).toEqual(byHash);
     }),
     { numRuns: budget(50) },
   );

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { LiveRecord } from "../../../node/datatypes/record.ts";
 import {
   type GroupContents,
@@ -35,7 +36,7 @@ function find({ tx }: StreamRunner, key: string): LiveRecord {
 }
 
 function write(runner: StreamRunner, contents: () => StreamContents): boolean {
-  return runner.tx.runToEnd((tx) => writeStreamContents(tx, find(runner, "new"), contents()));
+  return runner.tx.runToEnd((tx) => finishSteps(writeStreamContents(tx, find(runner, "new"), contents())));
 }
 
 it.each(seeds({ first: 1, count: 2 }))("a stream that is built of another's contents is the same, seed %i", (seed) => {

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { INLINE_STRING_MAX_BYTES } from "../../../node/datatypes/long-string.ts";
 import { copyValue, moveValue } from "../../../node/datatypes/move-value.ts";
 import { LiveRecord } from "../../../node/datatypes/record.ts";
@@ -92,7 +93,7 @@ test("values are moved with their trees and copied with trees of their own", () 
     tx.runToEnd(() => {
       record.findArgument(tx, keys, 0);
       other.findArgument(tx, keys, 1);
-      copyValue(tx, record, other);
+      finishSteps(copyValue(tx, record, other));
     });
     expect([tx.pages.size, read(tx, 0), read(tx, 1)]).toEqual([2 * pageCount, value, value]);
     tx.runToEnd(() => {

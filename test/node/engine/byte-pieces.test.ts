@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { BytePieces } from "../../../node/engine/byte-pieces.ts";
 import { ByteTree } from "../../../node/engine/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../../node/engine/tree-pages.ts";
@@ -27,7 +28,7 @@ test("pieces of a tree with two levels of inner pages are listed without its chu
     expect(tx.readCount).toBeLessThan(5);
     expect(tree.list({ ...range, maxCount: 150 })).toEqual(pieces.slice(0, 150));
     expect(pieces.filter(({ isHole }) => isHole)).toHaveLength(99);
-    tree.load(pieces);
+    finishSteps(tree.load(pieces));
     const bytes = pieces.map(
       ({ from, to, buf, start }) => buf?.subarray(start, start + to - from) ?? Buffer.alloc(to - from),
     );

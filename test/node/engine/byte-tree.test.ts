@@ -2,6 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { ByteTree } from "../../../node/engine/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../../node/engine/tree-pages.ts";
 import { EngineHarness } from "../../support/engine-harness.ts";
@@ -110,7 +111,7 @@ test("zeros that nobody wrote take no pages", () => {
   expect(stored.tx.pages.size).toBeLessThanOrEqual(4);
   const copy = new ByteTree();
   stored.run((tree) => {
-    tree.copyTo(copy);
+    finishSteps(tree.copyTo(copy));
     expect(readAll(copy, length - 3, length)).toEqual(Buffer.from("\0\0x"));
   });
   checkTree(stored.tx, copy);

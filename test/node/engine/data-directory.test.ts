@@ -103,8 +103,8 @@ test("a node that had data and lost database and log is refused", () => {
 test("a newer format, a damaged identity and data without one are refused", () => {
   const path = fresh();
   mkdirSync(path, { recursive: true });
-  writeFileSync(join(path, "identity.json"), JSON.stringify({ formatVersion: 2 }));
-  expect(() => DataDirectory.open({ path, cluster })).toThrow(/format version 2, this program knows 1/);
+  writeFileSync(join(path, "identity.json"), JSON.stringify({ formatVersion: 3 }));
+  expect(() => DataDirectory.open({ path, cluster })).toThrow(/format version 3, this program knows 2/);
   writeFileSync(join(path, "identity.json"), "{");
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataDirectoryDamaged"));
   rmSync(join(path, "identity.json"));

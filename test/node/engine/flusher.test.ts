@@ -44,6 +44,18 @@ test("a slot is flushed by age", async () => {
   expect(harness.engine.stats.flushes).toBe(1);
 });
 
+test.each([
+  ["five times as long", 1, 5 * AGE_TICKS],
+  ["no longer once a recovery would have much to replay", 70, AGE_TICKS],
+])("a busy node lets a slot wait %s", async (_, writeCount, ticks) => {
+  await open({ engine: { slotDirtyBytes: 1e8, dirtyLimitBytes: 1e8 } });
+  for (let i = 0; i < writeCount; i++) await write("a", 3e6);
+  await tick(ticks - 1);
+  expect(flushed()).toBe(0);
+  await tick(1);
+  expect(flushed()).toBe(writeCount);
+});
+
 test("a slot with many dirty bytes is flushed at once", async () => {
   await open();
   await write("a", 9_000);

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { KeyedTree } from "../../../node/engine/keyed-tree.ts";
 import { View } from "../../../node/engine/transaction.ts";
 import { TreeCursor } from "../../../node/engine/tree-cursor.ts";
@@ -224,7 +225,7 @@ test("a copy is another tree with the same elements", () => {
     for (let i = 0; i < 5000; i++) tree.put(Buffer.from(`k${i}`), 0, String(i).length + 1, Buffer.from("v"), 0, 1);
   });
   stored.run((tree) => {
-    tree.copyTo(copy);
+    finishSteps(tree.copyTo(copy));
     copy.delete(Buffer.from("k7"), 0, 2);
   });
   checkTree(stored.tx, copy);

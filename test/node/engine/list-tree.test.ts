@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { finishSteps } from "../../../node/base/steps.ts";
 import { ListTree } from "../../../node/engine/list-tree.ts";
 import { View } from "../../../node/engine/transaction.ts";
 import { TreeCursor } from "../../../node/engine/tree-cursor.ts";
@@ -104,7 +105,7 @@ function runStep(stored: Stored, model: string[], next: Step): void {
       const bytes = Buffer.from(next.text);
       const { limit, isFromEnd } = next;
       const removed = stored.run((tree) =>
-        tree.removeMatching({ buf: bytes, start: 0, end: bytes.length, limit, isFromEnd }),
+        finishSteps(tree.removeMatching({ buf: bytes, start: 0, end: bytes.length, limit, isFromEnd })),
       );
       expect(removed).toBe(removeMatching(model, next.text, { limit, isFromEnd }));
       break;

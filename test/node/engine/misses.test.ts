@@ -15,7 +15,7 @@ function record(): { misses: Misses; loads: unknown[]; ranges: LoadedRanges } {
     ranges: new LoadedRanges(),
     loadRange: async ({ fromHash }: ScanStart, limit: number) => void loads.push([fromHash, limit]),
   };
-  return { misses: new Misses(reads as unknown as ReadPath), loads, ranges: reads.ranges };
+  return { misses: new Misses(reads as unknown as ReadPath, false), loads, ranges: reads.ranges };
 }
 
 function missed(attempt: () => unknown): void {

@@ -31,7 +31,10 @@ test("a discarded tree's pages are void, whenever they were added, and no others
   const add = (tree: number, page: number) => {
     overlay.addPage(tree, page).state = OVERLAY_WRITTEN;
   };
-  const voids = () => overlay.list().flatMap(({ state, tree, page }) => (state === OVERLAY_VOID ? [[tree, page]] : []));
+  const voids = () =>
+    Array.from({ length: overlay.count }, (_, i) => overlay.at(i)).flatMap(({ state, tree, page }) =>
+      state === OVERLAY_VOID ? [[tree, page]] : [],
+    );
   for (let round = 0; round < 2; round++) {
     add(1, 1);
     add(2, 1);

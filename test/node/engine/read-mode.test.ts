@@ -20,3 +20,12 @@ test("fast reads stay synchronous, slow ones go to the pool, and come back only 
 test("three reads that took very long change nothing", () => {
   expect(after(after(FIRST_READ_MODE, 6, 100), 50_000, 3).isAsynchronous).toBe(false);
 });
+
+test("reads that only queue behind those of the pool come back, and those of a slow disk do not", () => {
+  const beside = (sampleUs: number) =>
+    Array.from({ length: 200 }).reduce<ReadMode>(
+      (mode) => nextReadMode(mode, sampleUs, true),
+      after(FIRST_READ_MODE, 1000, 10),
+    );
+  expect([beside(300), beside(1000)].map(({ isAsynchronous }) => isAsynchronous)).toEqual([false, true]);
+});

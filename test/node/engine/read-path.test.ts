@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { nextTurn } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { DirtyTracker } from "../../../node/engine/dirty-tracker.ts";
 import { engineOptions } from "../../../node/engine/engine-options.ts";
@@ -45,4 +46,19 @@ test("a scan that reads while a full disk's database is closed and opened anew g
   gate.resolve();
   expect([await scan, failures]).toEqual([2, []]);
   await harness.close();
+});
+
+test.each([
+  ["the page cache", 10, { alone: 0, together: 0 }],
+  ["a local SSD", 100, { alone: 0, together: 16 }],
+  ["a cloud disk", 1000, { alone: 20, together: 20 }],
+])("of twenty reads from %s, the pool takes those that gain by it", async (_, latencyUs, expected) => {
+  const harness = await EngineHarness.open();
+  const { reads } = readPathOver(harness);
+  harness.slowReads(latencyUs);
+  for (let i = 0; i < 50; i++) reads.readSync(Buffer.of(i));
+  const counts = { alone: 0, together: 0 };
+  for (let i = 0; i < 20; i++, await nextTurn()) if (reads.shouldMiss(false)) counts.alone++;
+  for (let i = 0; i < 20; i++) if (reads.shouldMiss(false)) counts.together++;
+  expect(counts).toEqual(expected);
 });

@@ -30,7 +30,7 @@ test("a node is back when its peers were dialled and what it held leads or is in
   Object.assign(peers[0] as object, { wasTried: true });
   expect(held.missing()).toMatch(/2 replicas.*slot 0, table 1, has no role/);
   Object.assign(replicas[0] as object, { role: "leader" });
-  expect(held.missing()).toMatch(/2 replicas.*being applied/);
+  expect(held.missing()).toMatch(/2 replicas.*replaying its log/);
   Object.assign(replicas[0] as object, { shard: { isServing: true } });
   Object.assign(replicas[1] as object, { role: "follower" });
   following.push({ replica: 11, isInSync: false });

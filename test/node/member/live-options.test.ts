@@ -44,6 +44,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     copyLogBytes: "4Gi",
     segmentBytes: "8Mi",
     diskWatermarkBytes: "1k",
+    dataCheckSeconds: "3600",
     maxClients: "5",
     idleSeconds: "60",
     slowlogMicros: "-1",
@@ -59,6 +60,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     "appendfsync always",
     "busy-reply-threshold 100",
     "copy-log-bytes 4294967296",
+    "data-check-seconds 3600",
     "disk-watermark-bytes 1000",
     "follower-log-bytes 1073741824",
     "loglevel warning",
@@ -73,6 +75,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
   expect(taken().toSorted()).toEqual([
     "busy-reply-threshold 5000",
     "copy-log-bytes 8589934592",
+    "data-check-seconds 604800",
     "disk-watermark-bytes 0",
     "follower-log-bytes 2147483648",
     "loglevel notice",

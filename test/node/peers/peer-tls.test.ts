@@ -68,7 +68,7 @@ async function start(
 ): Promise<Started> {
   const turnedAway: string[] = [];
   const warn: Logger["warn"] = (fields, message) => {
-    if (message === "a dialer was turned away") turnedAway.push(String(fields.reason));
+    if (message === "refused a peer connection") turnedAway.push(String(fields.reason));
   };
   const node = new PeerNode({ number, tls, logger: { ...silentLogger, warn }, ...over });
   await node.start();
@@ -103,9 +103,9 @@ describe("links over TLS", () => {
   it("are refused to a dialer of another authority, an expired one and one that shows nothing; both sides say why", async () => {
     const acceptor = await start(2, fixedTls(good));
     for (const [tls, why] of [
-      [fixedTls(stranger), /its certificate is of another authority/],
+      [fixedTls(stranger), /its certificate was issued by a CA that is not trusted/],
       [fixedTls(expired), /its certificate has expired/],
-      [fixedTls({ ca: authority.ca }), /it shows no certificate: it needs --inner-tls-dir/],
+      [fixedTls({ ca: authority.ca }), /it presents no certificate: it needs --inner-tls-dir/],
     ] as const) {
       const failure = await failureOf(tls, acceptor);
       expect(failure).toMatch(/^the peer refused the link: /);
@@ -116,11 +116,11 @@ describe("links over TLS", () => {
 
   it("are not made by a dialer that finds another authority, an expired certificate, or another name", async () => {
     const cases: readonly [Identity, RegExp][] = [
-      [stranger, /its certificate is of another authority than those that are trusted here/],
+      [stranger, /its certificate was issued by a CA that is not trusted here/],
       [expired, /its certificate has expired/],
       [
         await authority.identity("x", { names: ["c1-nodes-0.c1-nodes.ns.svc"] }),
-        /its certificate is not good for the name that was dialled: IP: 127\.0\.0\.1 is not in the cert's list/,
+        /its certificate is not valid for the host name that was used: IP: 127\.0\.0\.1 is not in the cert's list/,
       ],
     ];
     for (const [material, why] of cases) {
@@ -223,6 +223,6 @@ describe("the next authority", () => {
     }
     expect(first.node.pool.link(second.node.id)).toBe(link);
     const late = await start(2, new RenewedTls(await next(other.ca)));
-    expect(await failureOf(fixedTls(good), late)).toMatch(/of another authority/);
+    expect(await failureOf(fixedTls(good), late)).toMatch(/a CA that is not trusted/);
   });
 });

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Clock } from "../../../node/base/clock.ts";
-import { listLevelTables } from "../../../node/engine/level-tables.ts";
-import { LevelStore } from "../../../node/engine/leveldb-store.ts";
+import { listLevelTables } from "../../../node/base/level-files/level-tables.ts";
+import { LevelStore } from "../../../node/engine/leveldb/leveldb-store.ts";
 import { CrashCheck } from "../../../node/program/crash-check.ts";
 import { HastyClock } from "../../support/hasty-clock.ts";
 

@@ -152,7 +152,7 @@ test("a directory stands for its files of lost writes, each slot's in the order 
 
 test.each([
   ["/data", "/data: holds no file of lost writes; a node keeps them in <data directory>/lost-writes"],
-  ["/data/lost-writes", "/data/lost-writes: does not exist; a node makes <data directory>/lost-writes when"],
+  ["/data/lost-writes", "/data/lost-writes: does not exist; a node creates <data directory>/lost-writes when"],
   ["/data/README", "/data/README: it is no file of lost writes, or its last 16 bytes"],
 ])("%s, which has no lost writes, gets an error that says so", (path, text) => {
   const files = new MemoryFileSystem();

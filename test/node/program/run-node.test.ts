@@ -1,14 +1,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, truncateSync } from "node:fs";
+import { existsSync, globSync, truncateSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { readOptions } from "../../../node/base/options.ts";
 import { DataDirectory, identityOf } from "../../../node/engine/data-directory.ts";
-import { listLevelTables } from "../../../node/engine/level-tables.ts";
-import { LevelStore } from "../../../node/engine/leveldb-store.ts";
+import { RocksStore } from "../../../node/engine/rocksdb/rocksdb-store.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { CrashCheck } from "../../../node/program/crash-check.ts";
 import { runNode } from "../../../node/program/run-node.ts";
@@ -64,11 +63,11 @@ test("SIGTERM ends a process in order that waits for managers at its first start
 
 test("a node that does not come to its end is given up", async () => {
   const closing = Promise.withResolvers<void>();
-  const close = vi.spyOn(LevelStore.prototype, "close").mockReturnValue(closing.promise);
-  onTestFinished(() => {
-    close.mockRestore();
-    closing.resolve();
+  const closeNow = RocksStore.prototype.close;
+  const close = vi.spyOn(RocksStore.prototype, "close").mockImplementation(function (this: RocksStore) {
+    return closing.promise.then(() => closeNow.call(this));
   });
+  onTestFinished(() => close.mockRestore());
   const options = readOptions(nodeOptions, [
     { describe: (option) => option, values: { ...flags([]), logLevel: "silent" } },
   ]);
@@ -78,6 +77,8 @@ test("a node that does not come to its end is given up", async () => {
   stopping.abort();
   await expect(ended).rejects.toMatchObject({ code: "NotStopped" });
   await waitFor(() => close.mock.calls.length > 0, { what: "the database to be closed" });
+  closing.resolve();
+  await waitFor(() => !existsSync(join(directory, "data", "lock")), { what: "the data directory to be free" });
 });
 
 test("a disk that answers no more does not keep a node from its end", async () => {
@@ -110,9 +111,7 @@ test("a fatal refusal while it waits for managers ends it with that error", asyn
   await expect(runNode(options, { signal, programVersion: "0" })).rejects.toMatchObject({ code: "WrongCluster" });
 });
 
-test("a member whose database was cut short is replaced from another one, and joins anew", {
-  timeout: 120_000,
-}, async () => {
+test.each(["leveldb", "rocksdb"])("a member with a truncated SST file of %s is refilled", async (engine) => {
   const { manager } = await play.manager(await play.embedded());
   await waitForLeader([manager]);
   const client = play.client([manager]);
@@ -122,7 +121,14 @@ test("a member whose database was cut short is replaced from another one, and jo
   const start = async (name: string, key: string, followers = 0) => {
     const port = await freePort();
     const ports = { port: `${port}`, peerPort: `${await freePort()}`, httpPort: `${await freePort()}` };
-    const values = { ...flags([manager.url]), ...ports, name, dataDir: join(directory, name), logLevel: "silent" };
+    const values = {
+      ...flags([manager.url]),
+      ...ports,
+      name,
+      engine,
+      dataDir: join(directory, name),
+      logLevel: "silent",
+    };
     const stopping = new AbortController();
     const options = readOptions(nodeOptions, [{ describe: (option) => option, values }]);
     const ended = runNode(options, { signal: stopping.signal, programVersion: "0" });
@@ -154,8 +160,7 @@ test("a member whose database was cut short is replaced from another one, and jo
   await (await start("one", "c", 1)).stop();
   const path = join(directory, "one");
   const before = identityOf(path)?.node;
-  const [table] = listLevelTables(join(path, "database"));
-  truncateSync(table?.path ?? "", 5);
+  truncateSync(globSync(join(path, "database/*.{ldb,sst}"))[0] ?? "", 5);
   await writeFile(join(path, "lock"), "999999999 1\n");
   const again = await start("one", "d");
   expect(existsSync(join(path, `retired-${before}`))).toBe(true);

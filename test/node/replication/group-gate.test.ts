@@ -44,7 +44,7 @@ async function start(slotCount: number) {
 
 function transact(slots: number, argv: Argv) {
   const step = { command: shapeNamed(argv.text(0)).command, argv };
-  leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots, isTogether: true, wantsTogether: true });
+  leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots, isTogether: true });
 }
 
 beforeEach(async () => {

@@ -37,11 +37,13 @@ let topology: Topology;
 let answerer: PositionAnswerer;
 let channel: TestChannel;
 let promisedCount: number;
+let isSuspect: boolean;
 let machine: ReplicaMachine;
 let follower: ReplicationFollower;
 
 beforeEach(async () => {
   promisedCount = 0;
+  isSuspect = false;
   machine = await ReplicaMachine.withReplicas(1, OWN);
   replica = machine.replica(0);
   topology = ledBy(ASKER, 9);
@@ -62,6 +64,7 @@ beforeEach(async () => {
       onChange: () => () => {},
     },
     logger,
+    isSuspect: () => isSuspect,
     onPromised: () => promisedCount++,
   });
   channel = new TestChannel();
@@ -92,6 +95,13 @@ it("lists a slot only where it differs from what the asker has", async () => {
   expect(await ask(asked(5, { last: differs }), false)).toEqual({ slots: [listed] });
   expect(await ask(asked(3), false)).toEqual({ slots: [listed] });
   expect(replica.promised).toBeUndefined();
+});
+
+it("calls a replica suspect, but not to a peer whose protocol lacks the word", async () => {
+  isSuspect = true;
+  expect(await ask(asked(5), false)).toMatchObject({ slots: [{ kind: "suspect" }] });
+  Object.assign(channel, { version: 6 });
+  expect(await ask(asked(5), false)).toEqual({ slots: [] });
 });
 
 it("counts what the turn that is being made has", async () => {

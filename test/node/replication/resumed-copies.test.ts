@@ -1,7 +1,7 @@
 /** Copies that are interrupted, in virtual time. */
 
 import { expect, test } from "vitest";
-import { incomingGenerationRange } from "../../../node/engine/key-codec.ts";
+import { generationRange, incomingGenerationRange } from "../../../node/engine/key-codec.ts";
 import { LearnerCluster, MIB, TARGET } from "../../support/learner-cluster.ts";
 import { seeds } from "../../support/random-budget.ts";
 import type { Crash } from "../../support/replica-machine.ts";
@@ -88,8 +88,14 @@ test.each([false, true])("what a copy has left goes with the replica (after a re
   const cluster = await startCopy();
   if (isRestarted) await restart(cluster, TARGET, "kill");
   expect(await countIncoming(cluster)).toBe(1);
+  const { disk, plane } = cluster.machine(TARGET);
+  const readData = () => disk.store.iterate({ gte: generationRange(1).gte, lt: Buffer.of(0xff) }).next(10_000);
+  const leftCount = (await readData()).length;
+  expect(leftCount).toBeGreaterThan(200);
   cluster.removeReplica(0);
-  await cluster.passUntil(() => cluster.machine(TARGET).plane.engine.garbage.deletedCount >= 256);
+  await cluster.passUntil(() => plane.engine.garbage.deletedCount >= leftCount);
+  await cluster.pass(1000);
+  expect(await readData()).toEqual([]);
   expect(await countIncoming(cluster)).toBe(0);
 });
 

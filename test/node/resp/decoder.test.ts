@@ -112,7 +112,7 @@ describe("arrays", () => {
 
   it.each(["POST / HTTP/1.1\r\n", "Host: localhost\r\n", "hOST:\r\n"])("runs nothing behind %j of HTTP", (line) => {
     const { commands, error } = text(`PING\r\n${line}\r\nFLUSHALL\r\n`);
-    expect([commands, error]).toEqual([[["PING"]], expect.stringContaining("this is HTTP")]);
+    expect([commands, error]).toEqual([[["PING"]], expect.stringContaining("an HTTP request")]);
     expect(text("POSTS\r\nHOST\r\n").commands).toEqual([["POSTS"], ["HOST"]]);
   });
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { silentLogger as logger } from "../../../node/base/log.ts";
 import { DiskRoom } from "../../../node/shard/disk-room.ts";
 import { MemoryFileSystem } from "../../support/memory-file-system.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -6,7 +7,7 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 test("refuses below the watermark, and takes writes again above it", () => {
   const files = new MemoryFileSystem();
   const clock = new VirtualClock();
-  const room = new DiskRoom({ directory: "/", watermarkBytes: 1000, reserveLimitBytes: 0 }, { files, clock });
+  const room = new DiskRoom({ directory: "/", watermarkBytes: 1000, reserveLimitBytes: 0 }, { files, clock, logger });
   room.start();
   expect(room.refuse()).toBeUndefined();
   files.freeBytes = 999;
@@ -16,7 +17,7 @@ test("refuses below the watermark, and takes writes again above it", () => {
   files.freeBytes = 1000;
   clock.advance(1000);
   expect(room.hasRoom).toBe(true);
-  room.noteFull();
+  room.noteFailedWrite("ENOSPC");
   expect(room.refuse()).toMatch(/^OOM the disk is full/);
   clock.advance(1000);
   expect(room.refuse()).toBeUndefined();
@@ -37,7 +38,7 @@ test("the default watermark is 512 MiB or a twentieth of the disk", () => {
       files.room = () => ({ availableBytes, sizeBytes });
       const room = new DiskRoom(
         { directory: "/", watermarkBytes: undefined, reserveLimitBytes: 0 },
-        { files, clock: new VirtualClock() },
+        { files, clock: new VirtualClock(), logger },
       );
       room.start();
       expect(room.hasRoom).toBe(hasRoom);
@@ -56,7 +57,7 @@ describe("with a reserve", () => {
     files.freeBytes = freeBytes;
     const clock = new VirtualClock();
     const room = () =>
-      new DiskRoom({ directory: "/data", watermarkBytes: MIB, reserveLimitBytes: LIMIT }, { files, clock });
+      new DiskRoom({ directory: "/data", watermarkBytes: MIB, reserveLimitBytes: LIMIT }, { files, clock, logger });
     const first = room();
     first.prepareStart();
     first.start();
@@ -85,7 +86,7 @@ describe("with a reserve", () => {
     const { files, clock, room } = started(3 * MIB);
     clock.advance(1000);
     files.freeBytes = 0;
-    room.noteFull();
+    room.noteFailedWrite("ENOSPC");
     expect(heldBytes(files)).toBe(0);
     files.freeBytes = LIMIT;
     clock.advance(1000);
@@ -104,7 +105,7 @@ describe("with a reserve", () => {
     files.room = () => ({ availableBytes: files.freeBytes, sizeBytes: 40 * MIB });
     const strict = new DiskRoom(
       { directory: "/data", watermarkBytes: 100 * MIB, reserveLimitBytes: LIMIT },
-      { files, clock },
+      { files, clock, logger },
     );
     room.stop();
     strict.start();

@@ -18,7 +18,9 @@ async function resume(left: readonly SnapshotEntry[], signal?: AbortSignal) {
   const store = new MemoryStore();
   await store.open();
   const deps = { store, write: store.write.bind(store), signal };
-  await new IncomingCopy(GENERATION, false, deps).write(left);
+  const first = new IncomingCopy(GENERATION, false, deps);
+  await first.write(left);
+  await first.close();
   return { store, copy: new IncomingCopy(GENERATION, true, deps) };
 }
 
@@ -71,4 +73,15 @@ test("where one small entry in a hundred has changed, most are kept", async () =
 test("a copy that is cancelled does not go on deleting", async () => {
   const { copy } = await resume([pageOf(1, Buffer.alloc(1))], AbortSignal.abort());
   await expect(copy.finish()).rejects.toMatchObject({ name: "AbortError" });
+});
+
+test("a batch that fails after its call has returned fails the copy, and nothing follows it", async () => {
+  const { store } = await resume([]);
+  let writeCount = 0;
+  const write = () => Promise.reject(new Error(`write ${++writeCount} failed`));
+  const copy = new IncomingCopy(GENERATION, false, { store, write, signal: undefined });
+  await copy.write([pageOf(1, Buffer.alloc(1))]);
+  await expect(copy.write([pageOf(2, Buffer.alloc(1))])).rejects.toThrow("write 1 failed");
+  await expect(copy.finish()).rejects.toThrow("write 1 failed");
+  expect([await copy.close(), writeCount]).toEqual([false, 1]);
 });

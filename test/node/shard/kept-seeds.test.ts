@@ -61,11 +61,10 @@ test("a random command that begins again wants what was read for it", async () =
   }
 });
 
-test("commands that scan from several places in one transaction have all the pieces in the end", async () => {
+test("a transaction that scans uncached keys asks for slices instead of beginning again", async () => {
   const node = await startUncached();
   const scans = [0, 1, 2, 3].map((quarter) => ["SCAN", quarter * 2 ** 30, "COUNT", 300]);
-  const { outcome, count } = await countTries(node, ["RANDOMKEY"], ...scans, ["RANDOMKEY"], ["KEYS", "*"]);
-  expect([outcome, count < 24]).toEqual(["done", true]);
+  expect(await countTries(node, ...scans, ["KEYS", "*"])).toEqual({ outcome: "long", count: 1 });
 });
 
 test("a seed waits for its records and goes to a command of its kind, once", async () => {

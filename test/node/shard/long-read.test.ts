@@ -134,12 +134,12 @@ test("a run answers whatever the key holds when it begins", async () => {
   expect(await new TestRun(shard, ["SMEMBERS", "k"]).finish()).toBe("*1\r\n$1\r\na\r\n");
 });
 
-test("writes with a long reply and MGET are executed in one go", async () => {
+test("GETEX and GETDEL answer in one go, MGET and SPOP in steps", async () => {
   const { node, shard } = await start(32 * MIB);
   await node.run(0, "SET", "k", longText(MIB));
   await node.run(0, "SADD", "s", ...elements(COUNT, (i) => [i]));
-  for (const line of ["MGET k k", "GETEX k", "GETDEL k", "SPOP s 9999"])
-    expect(outcomeOf(shard, line.split(" "))).toBe("done");
+  const outcomes = ["MGET k k", "GETEX k", "GETDEL k", "SPOP s 9999"].map((line) => outcomeOf(shard, line.split(" ")));
+  expect(outcomes).toEqual(["long", "done", "done", "long"]);
 });
 
 test.each<[string, (node: TestDataPlane) => Promise<unknown>]>([

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { sha256 } from "../../../node/base/mac.ts";
 import { generationRange, incomingGenerationRange, KIND_PAGE } from "../../../node/engine/key-codec.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
@@ -70,7 +71,7 @@ test("the same log gives the same digest, whatever was flushed, cached or restar
   let follower = await follow();
   await copyLog(leader.replica(0), follower.replica(0), follower);
   const digest = await leader.replica(0).digest();
-  expect(digest).not.toBe("0".repeat(64));
+  expect(digest).not.toBe(sha256(""));
   expect(await follower.replica(0).digest()).toBe(digest);
   follower = await follow(await follower.die(3));
   expect(await follower.replica(0).digest()).toBe(digest);
@@ -275,5 +276,5 @@ test("an empty slot has an empty snapshot and the digest of nothing", async () =
   expect(source.position.index).toBe(0);
   expect(await source.next(1000)).toEqual([]);
   await source.close();
-  expect(await leader.replica(0).digest()).toBe("0".repeat(64));
+  expect(await leader.replica(0).digest()).toBe(sha256(""));
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import type { DataCommand } from "../../../node/commands/command.ts";
+import { type DataCommand, UNFINISHED } from "../../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
@@ -21,16 +21,47 @@ function lead(slots: number, disk = new TestDisk(), wallMs = WALL_MS) {
   return new TestDataPlane(disk, options, wallMs).lead(slots);
 }
 
-/** Runs the commands as an EXEC in a table of `slots` slots, and ends the turn. */
-async function exec(node: TestDataPlane, slots: number, commands: Parts[]) {
-  const batch = commands
+function batchOf(commands: Parts[]) {
+  return commands
     .map((parts) => Argv.of(...parts))
     .map((argv) => ({ argv, command: registry.resolve(argv) as DataCommand }));
+}
+
+/** As `exec`, in a lasting run. `between` runs before each command and before the commit. */
+async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLOTS, between = async () => {} }) {
+  const batch = batchOf(commands);
+  const { shard } = node.replica(0);
+  const reach = { slots, isTogether: true };
+  const held = node.plane.executors.scriptRuns.hold(shard, reach);
+  const replies = new ReplyWriter();
+  for (let index = 0; index < batch.length; ) {
+    await between();
+    try {
+      held.run.executeStep(batch, index, replies);
+      index++;
+    } catch (thrown) {
+      if (thrown !== UNFINISHED) throw thrown;
+      await held.run.loaded();
+    }
+  }
+  await between();
+  const reply = new ReplyWriter();
+  const outcome = held.commitIn(replies.buf.subarray(0, replies.length), () => shard.executeAll(batch, reply, reach));
+  expect(outcome).toBe("done");
+  held.release();
+  await node.endTurn();
+  return reply.buf.toString("latin1", 0, reply.length);
+}
+
+/** Runs the commands as an EXEC in a table of `slots` slots, and ends the turn. */
+async function exec(node: TestDataPlane, slots: number, commands: Parts[]): Promise<string> {
+  const batch = batchOf(commands);
   const { shard } = node.replica(0);
   const reply = new ReplyWriter();
   for (;;) {
-    const outcome = shard.executeAll(batch, reply, { slots, isTogether: true, wantsTogether: true });
+    const outcome = shard.executeAll(batch, reply, { slots, isTogether: true });
     if (outcome === "done") break;
+    if (outcome === "long") return execLasting(node, commands, { slots });
     expect([outcome, shard.refusal]).toEqual(["miss", undefined]);
     await shard.loaded();
   }
@@ -101,6 +132,64 @@ test.each(seeds({ first: 1, count: 1 }))(
   hangLimitMs(),
 );
 
+test.each(seeds({ first: 1, count: 2 }))(
+  "a lasting run has the replies and effects of a short one, while the cache evicts, flushes and serves readers (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    const options = { level: () => MAX_FEATURE_LEVEL, segmentBytes: 1_000_000, cacheBytes: 24 * 1024 };
+    const start = (disk: TestDisk) => new TestDataPlane(disk, options, WALL_MS).lead(SLOTS);
+    const short = await lead(SLOTS);
+    let node = await start(new TestDisk());
+    const readAll = KEYS.flatMap((key) => [
+      ["DUMP", key],
+      ["PEXPIRETIME", key],
+    ]);
+    const overTable: Parts[] = [["KEYS", "*"], ["SCAN", 0, "COUNT", 3], ["DBSIZE"], ["SWAPDB", 0, 1], ["FLUSHDB"]];
+    const pick = () => overTable[random.nextBelow(40)] ?? randomCommand(random);
+    let evictions = 0;
+    for (let round = 1; round <= 24; round++) {
+      const commands = Array.from({ length: 1 + random.nextBelow(16) }, pick);
+      const before = await Promise.all(KEYS.map((key) => short.run(slotOfName(key), "DUMP", key)));
+      const disturb = async () => {
+        if (random.nextBelow(4) === 0) await node.plane.engine.flusher.flushAll();
+        const at = random.nextBelow(KEYS.length);
+        const key = KEYS[at] as string;
+        expect(await node.run(slotOfName(key), "DUMP", key), "nobody sees it before the commit").toBe(before[at]);
+      };
+      expect(await execLasting(node, commands, { between: disturb }), `round ${round}`).toBe(
+        await exec(short, SLOTS, commands),
+      );
+      if (round % 8 !== 0) continue;
+      evictions += node.plane.engine.stats.evictions;
+      const wanted = await exec(short, SLOTS, [...readAll, ["DBSIZE"]]);
+      expect(await exec(node, SLOTS, [...readAll, ["DBSIZE"]]), `after round ${round}`).toBe(wanted);
+      node = await start(await node.die(seed + round));
+      expect(await exec(node, SLOTS, [...readAll, ["DBSIZE"]]), `replayed after round ${round}`).toBe(wanted);
+    }
+    expect(evictions).toBeGreaterThan(0);
+    expect(node.fatals).toEqual([]);
+  },
+  hangLimitMs(),
+);
+
+test("no expired key is collected under a lasting run that has written it, and all others are afterwards", async () => {
+  const node = await lead(1);
+  await exec(node, 1, [
+    ["SET", "rewritten", 1, "PX", 1],
+    ["SET", "left", 1, "PX", 1],
+  ]);
+  node.clock.advance(10);
+  await exec(node, 1, [["SET", "later", 1]]);
+  const { expirer } = node.plane.engine;
+  let commandCount = 0;
+  const between = async () => {
+    if (commandCount++ > 0) await expirer.runRound();
+  };
+  await execLasting(node, [["SET", "rewritten", 2]], { slots: 1, between });
+  await expirer.runRound();
+  expect(await exec(node, 1, [["DBSIZE"], ["GET", "rewritten"]])).toBe(":2\r\n$1\r\n2\r\n");
+});
+
 test("a log that ends within a transaction loses all of it", async () => {
   const keys = ["a", "b", "c"];
   expect(new Set(keys.map(slotOfName)).size).toBe(3);
@@ -145,7 +234,7 @@ test("a read on a former leader waits for its own records, not for those of its 
   const replica = (await lead(SLOTS)).replica(0);
   const argv = Argv.of("MGET", "a", "b");
   const step = { argv, command: registry.resolve(argv) as DataCommand };
-  replica.shard.executeAll([step], new ReplyWriter(), { slots: SLOTS, isTogether: false, wantsTogether: false });
+  replica.shard.executeAll([step], new ReplyWriter(), { slots: SLOTS, isTogether: false });
   replica.becomeFollower(replica.term);
   expect(replica.shard.loaded()).toBe(replica.shard.data.loaded());
 });

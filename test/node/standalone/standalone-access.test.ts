@@ -63,7 +63,9 @@ test.runIf(isRunnable)(
   "a new node without a password is for its own machine, until somebody says otherwise",
   async () => {
     await start({});
-    expect(await ask(elsewhere, "PING")).toMatch(/^-DENIED .*--password-file/);
+    expect(await ask(elsewhere, "PING")).toMatch(
+      /^-DENIED Redis is running in protected mode .* from the outside\.\s*$/,
+    );
     expect(await ask("127.0.0.1", "PING", "CONFIG SET protected-mode no")).toBe("+PONG\r\n+OK\r\n");
     expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
     await node?.stop();
@@ -107,6 +109,14 @@ test.runIf(isRunnable)(
     await writeFile(passwordFile, "second\r\nthird");
     await waitFor(async () => (await ask(elsewhere, "AUTH third")) === "+OK\r\n");
     expect(await ask("127.0.0.1", "AUTH first")).toMatch(/^-WRONGPASS/);
+    await node?.stop();
+    await writeFile(passwordFile, Buffer.from("\uFEFFfourth\r\n", "utf16le"));
+    await start({ passwordFile });
+    expect(await ask(elsewhere, "AUTH fourth")).toBe("+OK\r\n");
+    await node?.stop();
+    await writeFile(passwordFile, "\uFEFFfifth\r");
+    await start({ passwordFile });
+    expect(await ask(elsewhere, "AUTH fifth", "AUTH \uFEFFfifth")).toBe("+OK\r\n+OK\r\n");
     await node?.stop();
     await writeFile(passwordFile, "\n");
     await expect(start({ passwordFile })).rejects.toThrow("is empty");

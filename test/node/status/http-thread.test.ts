@@ -24,7 +24,7 @@ test("probes and the pulse are answered while the data's thread stands still", a
       console.log(JSON.stringify([await get("/healthz"), await get("/readyz"), JSON.parse(await get("/pulse"))]))`;
     return JSON.parse(execFileSync(process.execPath, ["-e", program], { encoding: "utf8", timeout: 30_000 }));
   };
-  expect(askBlocking()).toMatchObject(["ok\n", "waiting for a long turn to end\n", { node: null }]);
+  expect(askBlocking()).toMatchObject(["ok\n", "waiting for the blocked event loop\n", { node: null }]);
   thread.set("isReady", true);
   thread.set("isPeering", true);
   const replies = askBlocking();

@@ -69,7 +69,7 @@ test("where the supervisor was killed, the processes that still run are named, w
     supervisor: { pid: 2 ** 30, startTime: "1" },
     children: [{ name: "node-0", ...markOf(pid) }],
   });
-  await expect(apply(true)).rejects.toThrow(new RegExp(`node-0 \\(${pid}\\); end them with .pika down`));
+  await expect(apply(true)).rejects.toThrow(new RegExp(`node-0 \\(${pid}\\); stop them with .pika down`));
   child.kill("SIGKILL");
   await once(child, "exit");
   await expect(apply(true)).rejects.toMatchObject({ code: "NotRunning" });

@@ -1,13 +1,16 @@
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { addImport } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
+import { TestAuthority } from "../../support/certificates.ts";
+import { freePort } from "../../support/free-port.ts";
 import { makeFolder, startRedis } from "../../support/import-bench.ts";
 
 async function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}) {
-  const seen = { exitCode: 0, errors: "" };
+  const seen = { exitCode: 0, errors: "", failure: "" };
   const program = new Command("pika")
     .exitOverride()
     .configureOutput({ writeErr: (text) => Object.assign(seen, { errors: text }) });
@@ -21,8 +24,9 @@ async function run(args: readonly string[], environment: Readonly<Record<string,
   });
   await program
     .parseAsync(["import", "--state-file", join(makeFolder(), "state"), ...args], { from: "user" })
-    .catch(() => {
+    .catch((error: Error) => {
       seen.exitCode = -1;
+      seen.failure = error.message;
     });
   return seen;
 }
@@ -50,4 +54,20 @@ test("the exit code tells whether keys were left out", async () => {
 test("wrong usage does not repeat a password", async () => {
   const { errors } = await run(["a", "b", "--to=redis://user:secret@host"]);
   expect(errors).toContain("unknown option '--to=redis://…@host'");
+});
+
+test("a certificate is verified against the TLS server name, as behind a forwarded port", async () => {
+  const folder = makeFolder();
+  const pems = await (await TestAuthority.create("test")).identity("redis", { names: ["demo.default.svc"] });
+  for (const name of ["ca", "cert", "key"] as const) writeFileSync(join(folder, name), pems[name]);
+  const port = String(await freePort());
+  const tls = ["--tls-port", port, "--tls-cert-file", join(folder, "cert"), "--tls-key-file", join(folder, "key")];
+  const [source, target] = await Promise.all([startRedis(), startRedis(...tls, "--tls-auth-clients", "no")]);
+  await source.ask("SET", "k", "v");
+  const args = [source.url, `rediss://127.0.0.1:${port}`, "--target-ca-file", join(folder, "ca")];
+  const named = (name: string) => run([...args, "--target-tls-server-name", name]);
+  expect((await run(args)).failure).toMatch(/altnames.*; pass one of its names with --target-tls-server-name$/);
+  expect((await named("other.default.svc")).failure).toMatch(/altnames: DNS:demo.default.svc/);
+  expect((await named("demo:9221")).failure).toMatch(/must be a DNS name without a port/);
+  expect([(await named("demo.default.svc")).exitCode, await target.ask("GET", "k")]).toEqual([0, "v"]);
 });

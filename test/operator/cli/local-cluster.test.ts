@@ -9,6 +9,7 @@ import { settle, VirtualClock } from "../../support/virtual-clock.ts";
 
 const plan: LocalPlan = {
   cluster: "demo",
+  host: "127.0.0.1",
   nodes: [],
   leaving: [],
   onScaleIn: "Retain",
@@ -48,6 +49,7 @@ function setUp(manager: Partial<ManagerPort>, clock = new VirtualClock(), tables
     supervisor,
     clock,
     hashPassword: (password) => `hash of ${password}`,
+    askReadiness: () => expect.unreachable(),
     removeData: () => expect.unreachable(),
     specify: () => [{ name: "node-0", group: 1, args: [] }],
     manager: {
@@ -177,6 +179,20 @@ describe("LocalCluster", () => {
       },
     });
     await expect(run(clock, applied)).rejects.toThrow("not ready after 60 s: no manager answered");
+  });
+
+  test.each([
+    [2000, false],
+    [15_000, true],
+  ])("a manager that answers after %i ms is reported as failing: %s", async (startMs, isReported) => {
+    const clock = new VirtualClock();
+    const answersMs = clock.monotonicMs() + startMs;
+    const putCluster = async () => {
+      if (clock.monotonicMs() < answersMs) throw new OperatingError("ManagerUnavailable", "no manager answered");
+    };
+    const { applied, progress } = setUp({ putCluster }, clock);
+    await run(clock, applied);
+    expect(progress.includes("no manager answered")).toBe(isReported);
   });
 
   test("a refusal by the manager ends it at once", async () => {

@@ -39,8 +39,10 @@ test("tells how processes ended and what nodes set aside, and nothing of a healt
   mkdirSync(join(state.dataOf("node-1"), "retired-5f"), { recursive: true });
   state.writeRecord({ ...record, exits: [{ name: "node-1", how: "exit code 1", at: "2026-01-01T00:00:00.000Z" }] });
   expect(localNotes(state)).toEqual([
-    "node-1 ended at 2026-01-01T00:00:00.000Z and was started again (exit code 1)",
-    expect.stringContaining(`node-0 has writes that a new leader never had: \`pika lost-writes ${folder}/demo/node-0/`),
-    expect.stringContaining(`node-1 set data aside in ${folder}/demo/node-1/retired-5f`),
+    "node-1 exited at 2026-01-01T00:00:00.000Z and was restarted (exit code 1)",
+    expect.stringContaining(
+      `node-0 has writes that were lost in a failover: \`pika lost-writes ${folder}/demo/node-0/`,
+    ),
+    expect.stringContaining(`node-1 quarantined data in ${folder}/demo/node-1/retired-5f`),
   ]);
 });

@@ -83,7 +83,7 @@ describe("planLocalCluster", () => {
     [`${cluster("{nodes: {}}")}---\n${cluster("{nodes: {}}").replace("demo", "demo2")}`, "is a second PikaCluster"],
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: other}}"),
-      "names no PikaCluster of these files; they have demo",
+      "is not the PikaCluster in these files, which is demo",
     ],
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, consistency: Consistent}"),

@@ -8,7 +8,7 @@ import { findPortBase } from "../../support/local-cluster.ts";
 test("a port in use is named, with a base from which all are free", async () => {
   const base = await findPortBase(1);
   const node = { clientPort: base + 21, peerPort: base + 22, httpPort: base + 23 };
-  const plan = { managerPorts: [base], nodes: [], leaving: [node] } as unknown as LocalPlan;
+  const plan = { host: "127.0.0.1", managerPorts: [base], nodes: [], leaving: [node] } as unknown as LocalPlan;
   await refuseBusyPorts(plan, base);
   const other = createServer().listen(base + 22, "127.0.0.1");
   await once(other, "listening");

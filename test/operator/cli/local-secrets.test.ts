@@ -70,5 +70,5 @@ test("a bad certificate, a name that is a path and one name for two tables are r
     /spec\.tls\.secretRef: in the Secret cert tls\.crt is not PEM/,
   );
   expect(() => plan({}, table("t", "../x"))).toThrow(/spec\.connectionSecret: .*the name of a Secret/);
-  expect(() => plan({}, table("t", "x"), table("u", "x"))).toThrow("is that of another table");
+  expect(() => plan({}, table("t", "x"), table("u", "x"))).toThrow("is already used by another table");
 });

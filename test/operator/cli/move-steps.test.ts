@@ -100,7 +100,7 @@ test.each<[string, World, World, number, string]>([
   ["retire a", { moves: MOVING }, EMPTY, 3, ""],
   ["retire a --force", { moves: MOVING }, EMPTY, 0, "it holds replicas"],
   ["move t/0 --to b --wait", MARKED, MOVED, 3, ""],
-  ["move t/0 --to b --wait", MARKED, { moves: REST }, 3, "t/0 stays on a: its move was taken back"],
+  ["move t/0 --to b --wait", MARKED, { moves: REST }, 3, "t/0 stays on a: its move was rolled back"],
   ["move t/1 --to b --wait", {}, {}, 0, "table t has the slots 0 to 0"],
   ["move u/0 --to b --wait", {}, {}, 0, "there is no table u"],
 ])("case %#: pika %s ends when it should", async (...[line, first, then, seconds, error]) => {

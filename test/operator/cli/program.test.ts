@@ -98,11 +98,11 @@ describe("status of a cluster that is not local", () => {
 
   test("refuses https without an authority, http with one, and certificates for a local cluster", async () => {
     expect((await run([...URLS, ...SECRET])).failure).toBe(
-      "--manager https://a:9230 needs --inner-tls-dir or --ca-file where it is https://",
+      "--manager https://a:9230 needs --inner-tls-dir or --ca-file because it is https://",
     );
     expect((await run(["--manager", "http://a:9230", ...SECRET, "--ca-file", "/ca"])).failure).toBe(
       "--manager http://a:9230 must begin with https://",
     );
-    expect((await run(["--ca-file", "/ca"])).failure).toBe("--inner-tls-dir and --ca-file go together with --manager");
+    expect((await run(["--ca-file", "/ca"])).failure).toBe("--inner-tls-dir and --ca-file require --manager");
   });
 });

@@ -61,7 +61,7 @@ test("tells of moves, and of each obstacle once", async () => {
 test("shows no load of a retired node", async () => {
   const load = { opsPerSecond: 5, connectedClients: 1, memoryBytes: 9, diskBytes: 9, tables: [] };
   const lines = await print({}, { state: "retired", isRelieved: true, load }, {});
-  expect(lines.find(([name]) => name === "n")?.join(" ")).toMatch(/ retired \d+ \d+ - - -$/);
+  expect(lines.find(([name]) => name === "n")?.join(" ")).toMatch(/ retired \d+ \d+ - - - -$/);
 });
 
 test("tells of a table that fills its node, and not of a spread one", async () => {
@@ -70,4 +70,27 @@ test("tells of a table that fills its node, and not of a spread one", async () =
     (await print({}, { load }, { id: 1, bytes: 7e9, ...table } as never)).join("\n");
   expect(await text({ isTogether: true })).toMatch(/risk: t: n leads all slots, and has used 90 % .*leaders: Spread/);
   expect(await text({})).not.toContain("leads all slots");
+});
+
+test("shows machines and colocated replicas only where nodes report a machine", async () => {
+  const colocations = [{ reason: "SharedMachine", table: "t", slots: 3, text: "table t: shared" }];
+  const lines = await print({ spread: { machines: 1, zones: 1, colocations } }, { machine: "m", machineZone: "a" }, {});
+  expect(lines.flat()).toEqual(expect.arrayContaining(["MACHINE", "m (a)", "risk: table t: shared (3 slots)"]));
+  expect((await print({}, {}, {})).flat()).not.toContain("MACHINE");
+});
+
+test("shows each node's engine and blocker, and recommends RocksDB only at level 3 to those who have not chosen", async () => {
+  const text = async (featureLevel: number, storage?: object): Promise<string> => {
+    const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 9, diskBytes: 9, tables: [], storage };
+    return (await print({ featureLevel }, { load }, {})).join("\n");
+  };
+  expect(await text(3, { engine: "LevelDB" })).toMatch(
+    /,ready,.*,LevelDB\n.*recommendation: .*nodes\.storage\.engine/s,
+  );
+  expect(await text(2)).toContain(",LevelDB\n");
+  expect(await text(2, { engine: "LevelDB" })).not.toContain("recommendation");
+  expect(await text(3, { engine: "RocksDB" })).not.toContain("recommendation");
+  expect(await text(3, { engine: "LevelDB", requested: "LevelDB" })).not.toContain("recommendation");
+  const blocked = await text(3, { engine: "LevelDB", requested: "RocksDB", blocker: "No room." });
+  expect(blocked).toContain("warning: n: No room. The node tries again when it restarts");
 });

@@ -55,7 +55,7 @@ describe("Supervisor", () => {
   test.each([
     [1, null, "exit node-0 exit code 1"],
     [null, "SIGBUS", "exit node-0 SIGBUS: the disk gave a read error"],
-    [null, "SIGKILL", "exit node-0 SIGKILL: somebody killed it, often the kernel since memory ran out"],
+    [null, "SIGKILL", "exit node-0 SIGKILL: it was killed, often by the kernel because memory ran out"],
     [null, "SIGUSR2", "exit node-0 SIGUSR2"],
   ])("says how a process ended: %s %s", async (code, signal, said) => {
     const { supervisor, newest, log } = setUp();

@@ -3,12 +3,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import type { ManagerPort } from "../../../operator/cli/local-cluster.ts";
+import { localNotes } from "../../../operator/cli/local-notes.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { StateDirectory } from "../../../operator/cli/state-directory.ts";
 import type { ChildProcess } from "../../../operator/cli/supervisor.ts";
 import { runUp } from "../../../operator/cli/up.ts";
+import { findTable } from "../../../operator/manager/core/cluster-state.ts";
+import { putTable } from "../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../operator/manager/core/feature-level.ts";
+import { planState } from "../../../operator/manager/core/plan.ts";
+import { clusterWith, planContext, withTable } from "../../support/cluster-states.ts";
 import { findPortBase } from "../../support/local-cluster.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -30,7 +37,7 @@ interface Launched {
 }
 
 /** `pika up` with processes that do nothing but end when they are told to. */
-async function start() {
+async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
   const launched: Launched[] = [];
   const lines: string[] = [];
   const stopping = new AbortController();
@@ -44,9 +51,10 @@ async function start() {
     tables: async () => [],
     putTable: async () => undefined,
     status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 0 } }) as never,
+    ...answers,
   };
   const file = join(dataDir, "m.yaml");
-  writeFileSync(file, MANIFEST);
+  writeFileSync(file, manifest);
   let reload = () => {};
   const ended = runUp(
     { files: [file], dataDir, portBase: await findPortBase(1), etcd: [] },
@@ -102,6 +110,50 @@ test("how a process ended is kept for `pika status`", async () => {
   await waitFor(() => state.readRecord()?.exits?.length === 1);
   const [exit] = state.readRecord()?.exits ?? [];
   expect(exit).toMatchObject({ name: "node-0", how: expect.stringMatching(/^SIGBUS: the disk gave a read error/) });
+  stopping.abort();
+  await ended;
+});
+
+test("over data of feature level 1 it serves, says what waits, and applies that when the level has risen", async () => {
+  let stored = planState(withTable(clusterWith([""]), "old", { slots: 4, replicas: 1 }), planContext());
+  const table = (name: string) =>
+    `\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, metadata: {name: ${name}}, ` +
+    "spec: {clusterRef: {name: demo}, slots: 4, leaders: Together, clientRouting: Redirect}}";
+  const { lines, stopping, ended, state } = await start(MANIFEST + table("old") + table("new"), {
+    tables: async () => [...stored.tables.values()].map((record) => ({ ...record, name: record.table.name })),
+    putTable: async (name, request) => {
+      const input = { name, request: { ...request, adopt: stored.clusterId }, nowMs: 0, hashSeed: "0".repeat(16) };
+      const result = putTable(stored, input);
+      if (!result.ok) throw new OperatingError(result.fault.code, result.fault.message);
+      stored = result.state;
+    },
+    status: async () => {
+      const { featureLevel } = stored.settings;
+      return {
+        isReady: true,
+        featureLevel,
+        notes: [],
+        nodes: {},
+        slots: {},
+        tables: { total: stored.tables.size },
+      } as never;
+    },
+  });
+  const specs = () => ["old", "new"].map((name) => findTable(stored, name)?.spec);
+  expect(specs().map((spec) => spec && [spec.clientRouting, spec.leaders])).toEqual([
+    ["Redirect", undefined],
+    undefined,
+  ]);
+  const notes = [
+    "table old: spec.leaders waits for feature level 2; all other fields are applied",
+    "table new: spec.leaders waits for feature level 2; the table is created then",
+  ];
+  expect(localNotes(state).slice(0, 2)).toEqual(notes);
+  for (const note of notes) expect(lines.join("")).toContain(note);
+  expect(lines.join("")).not.toContain("table new: 4 slots");
+  stored = withLevel(stored, 2);
+  await waitFor(() => specs().every((spec) => spec?.leaders === "Together") && state.readRecord()?.phase === "ready");
+  expect(localNotes(state)).toEqual([]);
   stopping.abort();
   await ended;
 });

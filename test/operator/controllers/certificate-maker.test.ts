@@ -257,7 +257,7 @@ describe("a hand", () => {
     edit("demo-ca", { "ca.crt": theirs["ca.crt"], "ca.key": theirs["ca.key"] });
     expect(elsewhere.objects.size).toBeGreaterThan(0);
     expect(await once()).toMatchObject({
-      result: { reason: "CertificatesInvalid", message: expect.stringMatching(/not the one of the certificates/) },
+      result: { reason: "CertificatesInvalid", message: expect.stringMatching(/did not issue the certificates/) },
     });
   });
 

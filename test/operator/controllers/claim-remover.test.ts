@@ -52,7 +52,7 @@ test("a volume goes by its UID and version, after the server said that its pod i
     deleted: [
       ["persistentvolumeclaims", { namespace: "team", name: "data-demo-nodes-2" }, { uid: "u", resourceVersion: "5" }],
     ],
-    told: ["the volume data-demo-nodes-2 went with its node, as spec.nodes.storage.onScaleIn says"],
+    told: ["deleted the volume data-demo-nodes-2 of a removed node, because spec.nodes.storage.onScaleIn is Delete"],
   });
 });
 

@@ -20,6 +20,7 @@ test.each([
   const caches = {
     pods: empty,
     claims: empty,
+    tables: empty,
     secrets: { read: async () => undefined },
     children: new Map([[SECRETS.plural, empty]]),
   };

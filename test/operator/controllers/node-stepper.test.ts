@@ -57,9 +57,9 @@ test("each step goes to one node id, at the epoch that the one before left, and 
     ["retire", "id of demo-nodes-2", { expectedEpoch: 9, isForced: false }],
   ]);
   expect(told).toEqual([
-    "Draining: demo-nodes-4 has to go: it gets no new replicas, and holds 3",
-    "Undrained: demo-nodes-3 stays: it takes replicas again",
-    "Retired: demo-nodes-2 left the cluster for good",
+    "Draining: demo-nodes-4 is being removed: it gets no new replicas, and holds 3",
+    "Undrained: demo-nodes-3 is no longer being removed and takes replicas again",
+    "Retired: demo-nodes-2 has left the cluster permanently",
   ]);
 });
 

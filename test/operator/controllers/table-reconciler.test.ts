@@ -100,7 +100,7 @@ describe("a table that a manager refuses", () => {
     world.refusal = FULL;
     await step();
     expect(told).toEqual(["put orders after 1 statuses"]);
-    expect(said()).toEqual(["Reconciling Applying: the manager is being told what is wanted"]);
+    expect(said()).toEqual(["Reconciling Applying: sending the spec to the managers"]);
     await step();
     const full = `EtcdUnavailable: ${FULL.message}`;
     expect(said()).toEqual([`Reconciling ${full}`]);
@@ -114,7 +114,7 @@ describe("a table that a manager refuses", () => {
     expect(events).toEqual(["EtcdUnavailable"]);
     world.refusal = undefined;
     await step();
-    expect(said()).toEqual(["Stalled Applying: the manager is being told what is wanted"]);
+    expect(said()).toEqual(["Stalled Applying: sending the spec to the managers"]);
   });
 
   test("says the manager's code", async () => {
@@ -134,7 +134,7 @@ describe("a table that a manager refuses", () => {
     await step();
     expect(told.at(-1)).toBe("put orders after 3 statuses");
     expect(now()?.status?.observedGeneration).toBe(2);
-    expect(said()).toEqual(["Reconciling Applying: the manager is being told what is wanted"]);
+    expect(said()).toEqual(["Reconciling Applying: sending the spec to the managers"]);
     await step();
     expect(said()).toEqual([`Reconciling GenerationTooOld: ${OLD.message}`]);
   });

@@ -83,13 +83,13 @@ test("a hand edit heals, what others add stays", async () => {
 
 describe("an object that isn't ours is left alone", () => {
   test.each([
-    ["made by somebody else", {}, /was made by somebody else/],
+    ["made by somebody else", {}, /was created by somebody else/],
     [
       "controlled by an earlier owner of that name",
       { ownerReferences: [{ ...owner, uid: "old", controller: true }] },
-      /is of an earlier PikaCluster c \(.*\), and goes when Kubernetes deletes it/,
+      /belongs to an earlier PikaCluster c \(.*\); waiting for Kubernetes to delete it/,
     ],
-    ["owned, not controlled", { ownerReferences: [owner] }, /was made by somebody else/],
+    ["owned, not controlled", { ownerReferences: [owner] }, /was created by somebody else/],
   ])("%s", async (_, metadata, message) => {
     const live = api.put(PATH, { metadata: { namespace: "ns", name: "a", ...metadata } });
     const unseen = await writer.apply(intent({ k: "1" }), call());

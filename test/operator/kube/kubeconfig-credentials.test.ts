@@ -48,7 +48,9 @@ test("a client certificate and its key", async () => {
 
 test("a context that is not there is refused, the known ones are named", () => {
   const file = write({ token: "one" });
-  expect(() => new KubeconfigCredentials({ file, context: "other" })).toThrow(/no context "other".*known are first/);
+  expect(() => new KubeconfigCredentials({ file, context: "other" })).toThrow(
+    /no context "other".*its contexts are first/,
+  );
 });
 
 test("the proxy that the file names, else that of the environment; one that cannot be used is refused", async () => {

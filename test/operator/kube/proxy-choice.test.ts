@@ -38,6 +38,6 @@ test("what does not speak HTTP is refused, with where it was said", () => {
   expect(() => choose("https://api.test", {}, "socks5://proxy.test")).toThrow(
     "proxy-url of the kubeconfig: socks5:// proxies are not supported; use http:// or https://",
   );
-  expect(() => choose("https://api.test", {}, "::")).toThrow(/proxy-url of the kubeconfig: this is no URL/);
+  expect(() => choose("https://api.test", {}, "::")).toThrow(/proxy-url of the kubeconfig: a value that is not a URL/);
   expect(() => choose("https://api.test", { HTTPS_PROXY: "socks5://p" })).toThrow(/HTTPS_PROXY: socks5/);
 });

@@ -289,7 +289,7 @@ test("a list of a server that lags is refused, and nothing is taken for deleted"
   server.openWatch?.give(new ApiError("too old", { status: 410, reason: "Expired" }));
   await advance(2000);
   expect(names()).toEqual(["a"]);
-  expect(reflector.lastError).toMatch(/older than 101/);
+  expect(reflector.lastError).toMatch(/older than the cache, which is at 101/);
   for (const [key, one] of truth) server.objects.set(key, one);
   server.version = 110;
   await advance(60_000);

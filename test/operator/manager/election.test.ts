@@ -197,7 +197,7 @@ test("a manager whose store is not there waits, and says that it is not ready", 
   try {
     const { manager } = await play.manager(play.etcd("http://127.0.0.1:1"));
     const reason =
-      /etcd at http:\/\/127\.0\.0\.1:1 does not answer: .*ECONNREFUSED 127\.0\.0\.1:1; see that it runs there/;
+      /etcd at http:\/\/127\.0\.0\.1:1 does not answer: .*ECONNREFUSED 127\.0\.0\.1:1; check that it is running/;
     const unready = await waitFor(async () => {
       const ready = await fetch(`${manager.url}/readyz`);
       const text = await ready.text();

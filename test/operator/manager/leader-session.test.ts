@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { HeartbeatRequest, ReplicaPosition, StatusReply } from "../../../node/meta/manager-api.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import {
   answerNodes,
   answerRestartSafety,
@@ -231,7 +232,7 @@ test("a node that comes back with less than it had is told of, where nobody else
   const held = positionsOf(session, nodeIdOf(0));
   const restart = async (start: string, replicas: readonly ReplicaPosition[]) => {
     await session.register(registerRequest(0, { startId: start.repeat(32), replicas: [...replicas] }));
-    return statusOf(session).notes.filter((note) => note.includes("less than it had"));
+    return statusOf(session).notes.filter((note) => note.includes("with missing data"));
   };
   expect(await restart("6", held)).toEqual([]);
   const older = held.map(([id, term]): ReplicaPosition => [id, term, 0, 2]);
@@ -311,7 +312,11 @@ test("the feature level rises once all know a higher one and were healthy for te
   const settings = JSON.parse(String((await store.get(keys.settings))?.value));
   expect(settings).toMatchObject({ version: 2, featureLevel: 2 });
   session.close();
-  const value = Buffer.from(JSON.stringify({ ...settings, version: 3, featureLevel: 3 }));
+  const value = Buffer.from(
+    JSON.stringify({ ...settings, version: MAX_FEATURE_LEVEL + 1, featureLevel: MAX_FEATURE_LEVEL + 1 }),
+  );
   await store.commit({ compares: [], writes: [{ kind: "put", key: keys.settings, value }] });
-  await expect(elect()).rejects.toThrow(/settings, version: the cluster is at a feature level above 2/);
+  await expect(elect()).rejects.toThrow(
+    `settings, version: the cluster is at a feature level above ${MAX_FEATURE_LEVEL}`,
+  );
 });

@@ -1,5 +1,7 @@
 import { describe, expect, test } from "vitest";
+import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
+import { explainObstacle } from "../../../operator/manager/core/failover.ts";
 import { STEADY_MS } from "../../../operator/manager/core/leader-spread.ts";
 import { ScriptedNodes } from "../../support/scripted-nodes.ts";
 
@@ -10,7 +12,35 @@ const notesOf = (play: ScriptedNodes) => play.session.leadership.notes(play.stat
 const grant = (play: ScriptedNodes, epoch = play.state.epoch) =>
   play.session.leadership.grant(play.state, { ...play.node(0), epoch });
 
+/** Node 0 takes writes that reach no follower. */
+async function writeAlone(play: ScriptedNodes, durationMs: number): Promise<void> {
+  for (let ms = 0; ms < durationMs; ms += 100) {
+    play.node(0).index++;
+    await play.pass(100);
+  }
+}
+
 describe("a failover", () => {
+  test.each<[string, object, (play: ScriptedNodes) => Promise<void>]>([
+    ["lacks nothing", {}, (play) => play.pass(20_000)],
+    ["lacks only the last moments", {}, (play) => writeAlone(play, 800)],
+    ["lacks only writes that were never acknowledged", { minInSyncReplicas: 1 }, (play) => writeAlone(play, 3000)],
+  ])("promotes a follower that was cut off and %s, as fast as any other", async (_, table, meanwhile) => {
+    const play = await ScriptedNodes.start(3, table);
+    play.cut(0, 1);
+    await meanwhile(play);
+    play.node(0).pulse = "gone";
+    await play.pass(800);
+    expect(play.leads[0]).toBe(0);
+  });
+
+  test.each([2, 9])("replaces a leader that is cut off and takes writes for all %i s of detection", async (seconds) => {
+    const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Automatic", detectionSeconds: seconds } });
+    for (const other of [1, 2]) play.cut(0, other);
+    await writeAlone(play, 1000 * seconds + 300);
+    expect(play.leads[0]).toBe(0);
+  });
+
   test("of a killed node waits for the grants, and the node gets none until it knows what it lost", async () => {
     const play = await ScriptedNodes.start(3);
     const { epoch } = play.state;
@@ -86,6 +116,16 @@ describe("a failover", () => {
     expect([play.leads[0], play.state.settings.leases?.formerGranters]).toEqual([0, undefined]);
   });
 
+  test("says why it waits for a node that died before it confirmed the first lease rules", async () => {
+    const play = await ScriptedNodes.start(3);
+    play.node(0).pulse = "gone";
+    const { settings } = play.state;
+    const leases = { ...(settings.leases as LeaseRules), formerGranters: [], sinceEpoch: play.state.epoch + 1 };
+    const state = { ...play.state, settings: { ...settings, leases } };
+    const obstacle = explainObstacle(state, { node: play.node(0).nodeId }, play.session.leadership.viewOf(state));
+    expect(obstacle).toContain("demo-nodes-0 went down before it confirmed feature level 2");
+  });
+
   test("chooses the follower that has most", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     play.node(2).index++;
@@ -126,13 +166,17 @@ describe("a person decides", () => {
   const lagging = (play: ScriptedNodes) =>
     [1, 2].map((n) => Object.assign(play.node(n), { followerState: REPLICA_CATCHING_UP }));
   const secondDead = (play: ScriptedNodes) => Object.assign(play.node(1), { pulse: "gone" });
-  const longCut = (play: ScriptedNodes) => {
+  const cutFor = (durationMs: number) => (play: ScriptedNodes) => {
     play.cut(0, 1);
-    return play.pass(20_000);
+    return writeAlone(play, durationMs);
   };
+  const farBehind = (play: ScriptedNodes) => writeAlone(play, 2000);
   test.each([
     ["followers lag", 3, {}, lagging, "last writes"],
-    ["a follower lost its leader long before", 3, {}, longCut, "last writes"],
+    ["a follower lost its leader long before", 3, {}, cutFor(20_000), "last writes"],
+    ["a follower lacks 5.5 s of writes", 3, {}, cutFor(5500), "last writes"],
+    ["the only other node lacks 1.5 s of writes", 2, {}, cutFor(1500), "last writes"],
+    ["followers hear their leader but lack 2 s of writes", 3, {}, farBehind, "last writes"],
     ["two of three nodes are dead", 3, { replicas: 3 }, secondDead, "too few nodes"],
     ["the one follower with a write may be dead", 5, { replicas: 5, minInSyncReplicas: 1 }, secondDead, "last writes"],
   ] as const)("when %s", async (...[, count, table, arrange, reason]) => {
@@ -262,6 +306,16 @@ describe("two faults at once", () => {
     await play.elect();
     await play.pass(10_000);
     expect(play.leads).toEqual([8, 8]);
+  });
+
+  test("a follower that was cut off does not take over because a new manager has waited long", async () => {
+    const play = await ScriptedNodes.start(3);
+    play.cut(0, 1);
+    await writeAlone(play, 2000);
+    play.node(0).pulse = "gone";
+    await play.elect();
+    await play.pass(60_000);
+    expect(notesOf(play)).toContain("last writes");
   });
 
   test("a successor that loses the manager before it hears of its slot is replaced", async () => {

@@ -366,6 +366,30 @@ describe("replicas that are added", () => {
   });
 });
 
+test.each([2, 3])(
+  "a node of a table of %d replicas that returns with an empty disk needs no command",
+  async (replicas) => {
+    const play = await ScriptedNodes.start(3, { replicas });
+    play.keysPerSlot = 10;
+    await play.pass(500);
+    const advice = new Set<string>();
+    play.check = () => {
+      for (const { text } of summaryOf(play)?.obstacles ?? []) advice.add(text);
+    };
+    play.node(2).pulse = "gone";
+    await play.pass(8000);
+    await play.join("demo-nodes-2");
+    // DNS still gives the old pod's address.
+    for (const other of [0, 1]) play.cut(3, other);
+    await play.pass(8000);
+    for (const number of [0, 1, 3]) play.node(number).cutFrom.clear();
+    await play.pass(15_000);
+    expect(play.holds[3]).toBeGreaterThan(0);
+    expect(summaryOf(play)?.obstacles).toEqual([]);
+    expect([...advice].filter((text) => text.includes("retire"))).toEqual([]);
+  },
+);
+
 describe("leaders: Together", () => {
   test("is made true, and taken back", async () => {
     const play = await ScriptedNodes.start(4);

@@ -11,11 +11,11 @@ test("a node with damaged data is told of for an hour, with what became of it la
   const notes = (nowMs: number) => setbacks.notes(emptyState(CLUSTER), nowMs);
   setbacks.noteDamage(node, { damage: "7.ldb: EIO", refusal: "it holds the last copy of 3 slots", nowMs: 0 });
   expect(notes(1)).toEqual([
-    "n-0 has damaged data (7.ldb: EIO) and is not replaced: it holds the last copy of 3 slots; see to its disk",
+    "n-0 has damaged data (7.ldb: EIO) and is not replaced: it holds the last copy of 3 slots; check its disk",
   ]);
   setbacks.noteDamage(node, { damage: "7.ldb: EIO", nowMs: 10 });
   expect(notes(11)).toEqual([
-    "n-0 has damaged data (7.ldb: EIO) and is filled anew from the other nodes; see to its disk",
+    "n-0 has damaged data (7.ldb: EIO) and is resyncing from the other nodes; check its disk",
   ]);
   expect(notes(HOUR_MS + 10)).toEqual([]);
 });

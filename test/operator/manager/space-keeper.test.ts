@@ -45,7 +45,7 @@ test("a store that is full of history is given room, and nobody need know", asyn
 test("one that is full of what it keeps says so until it has had room for a minute; it is tried once a minute", async () => {
   [isFull, isHistory] = [true, false];
   await clock.advanceAsync(5 * MINUTE_MS);
-  expect(keeper.fault).toMatch(/used up by what it keeps \(3 MiB\): raise spec.etcd.managed.storage.size/);
+  expect(keeper.fault).toMatch(/used up by live data \(3 MiB\): raise spec.etcd.managed.storage.size/);
   expect(madeRoom.length).toBeGreaterThanOrEqual(4);
   expect(madeRoom.length).toBeLessThanOrEqual(5);
   isFull = false;

@@ -99,6 +99,34 @@ describe("the objects of a cluster", () => {
     expect(lifecycle({ terminationGracePeriodSeconds: 3 })).toEqual([]);
   });
 
+  test("from 0.3.0 on, nodes and managers listen on IPv6 too, unless the user names an address", () => {
+    const hostsOf = (spec: object) =>
+      render(childrenOf(blueprintOf(spec, { version: "0.3.0" }))).match(/- --host\n +- .*/g) ?? [];
+    expect(hostsOf({}).map((lines) => lines.slice(-2))).toEqual(['""', '""']);
+    expect(hostsOf({ nodes: { podTemplate: { env: [{ name: "PIKA_HOST", value: "::" }] } } })).toHaveLength(1);
+  });
+
+  test("user and groups can be left to the platform, without a restart", () => {
+    const idsOf = (over: Partial<ClusterBlueprint>) =>
+      render(childrenOf(blueprintOf({}, over))).match(/(runAsUser|runAsGroup|fsGroup): \d+/g) ?? [];
+    expect(idsOf({})).toHaveLength(9);
+    expect(idsOf({ omitsUserIds: true })).toEqual([]);
+    expect(hashesOf(blueprintOf({}, { omitsUserIds: true }))).toEqual(hashesOf(blueprintOf({})));
+  });
+
+  test("every port of a Service declares its protocol, so that a mesh does not guess it from the name", () => {
+    const ports = childrenOf(blueprintOf({}))
+      .filter(({ resource }) => resource.kind === "Service")
+      .flatMap(({ object }) => (object.spec as { ports: Record<string, unknown>[] }).ports)
+      .map(({ name, port, appProtocol }) => `${name} ${port} ${appProtocol}`);
+    expect(ports).toEqual([
+      "redis 6379 tcp",
+      ...["client 2379 https", "peer 2380 https", "http 2381 http"],
+      ...["http 9230 https", "metrics 9231 http"],
+      ...["redis 6379 tcp", "peer 9222 tls", "http 9223 http"],
+    ]);
+  });
+
   test("pods are renewed for their inputs alone", () => {
     const hashes = hashesOf(blueprintOf({}));
     expect(hashesOf(blueprintOf({ suspend: true, nodes: { replicas: 7 } }, { clusterDomain: "other" }))).toEqual(

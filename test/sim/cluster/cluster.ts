@@ -22,6 +22,9 @@ export interface Shape {
 }
 
 export const DETECTION_MS = 1000;
+const DOWN_WINDOW_MS = 2000;
+const CUT_OFF_WINDOW_MS = 4000;
+const UNWATCHED_WINDOW_MS = 6000;
 const CONVERGE_MS = 60_000;
 const COMMAND_EVERY_MS = 50;
 const MAX_OPEN_COMMANDS = 12;
@@ -233,25 +236,20 @@ export class Cluster {
   }
 
   /** See "What a failover can lose" in docs/operations/failover.md. */
-  #judgeLoss({ token = "", slot, executed }: Command, lastValue: string): void {
+  #judgeLoss(write: Command, lastValue: string): void {
+    const { token = "", slot, executed } = write;
     const { machine, replica, epoch, atMs } = present(executed, "the execution of an acknowledged write");
     const { minInSyncReplicas } = this.shape;
     const forgotten = this.forgotten.filter((one) => one.atMs >= atMs);
     const hasFailedOver = Object.values(this.invariants.newest?.leases?.bars ?? {}).some((bar) => bar.epoch > epoch);
-    const isAllowed =
-      forgotten.length > minInSyncReplicas || this.#acceptedLossMs > atMs || (minInSyncReplicas === 0 && hasFailedOver);
+    const isExcused = forgotten.length > minInSyncReplicas || this.#acceptedLossMs > atMs;
     const text = `${token} of slot ${slot}, executed by ${machine.host} at ${atMs.toFixed(2)}`;
     this.world.count("writes lost");
-    const keepers = this.machines.filter(({ data }) =>
+    if (!isExcused && (minInSyncReplicas > 0 || !hasFailedOver)) this.world.fail(`lost write: ${text}`);
+    else if (!isExcused) this.#judgeWindow(write, text);
+    const isSetAside = this.machines.some(({ data }) =>
       [...data.disk.files.files].some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token)),
     );
-    const isSetAside = keepers.length > 0;
-    // A disk that was not synced has forgotten the write, and the other node that had it was down, too.
-    const isDoubleFault =
-      this.shape.fsync !== "always" &&
-      keepers.some((keeper) => keeper.endedMs >= atMs && forgotten.some((one) => one.machine !== keeper));
-    if (!isAllowed && isDoubleFault) this.world.count("writes set aside after a power cut beside a dead node");
-    else if (!isAllowed) this.world.fail(`lost write: ${text}`);
     if (lastValue.includes(token)) return;
     // A replica that was removed has passed the write on, to a disk that may have forgotten it later.
     const isPassedOn = !this.slots[slot]?.replicas.some(({ id }) => id === replica);
@@ -260,5 +258,23 @@ export class Cluster {
     const isOutOfLog = machine.droppedLogMs >= atMs || (machine.trimmedLogMs >= atMs && forgotten.length > 0);
     if (isOutOfLog && machine.hasCountedLoss) this.world.count("writes lost and only counted");
     else this.world.fail(`not set aside: ${text}`);
+  }
+
+  /** An automatic failover loses only the last writes of the old leader. The limits are those of the manual. */
+  #judgeWindow({ slot, executed }: Command, text: string): void {
+    const { machine, term, atMs } = present(executed, "the execution of an acknowledged write");
+    const lastMs = Math.max(
+      ...this.clients.commands
+        .filter((one) => one.slot === slot && one.executed?.term === term && hasSucceeded(one))
+        .map((one) => one.executed?.atMs ?? atMs),
+    );
+    const promotion = this.invariants.promotions.find((one) => one.slot === slot && one.term > term);
+    const replacedMs = promotion?.atMs ?? this.world.nowMs;
+    const wasDown = machine.suddenEndsMs.some((ms) => ms >= lastMs && ms < replacedMs);
+    const wasWatched = this.managers.hasWatched(machine.id, { fromMs: atMs, untilMs: lastMs, decidedMs: replacedMs });
+    const watchedMs = wasDown ? DOWN_WINDOW_MS : DETECTION_MS + CUT_OFF_WINDOW_MS;
+    const limitMs = wasWatched ? watchedMs : DETECTION_MS + UNWATCHED_WINDOW_MS;
+    if (lastMs - atMs > limitMs)
+      this.world.fail(`lost write: ${text}, ${Math.round(lastMs - atMs)} ms before its leader's last one`);
   }
 }

@@ -18,6 +18,8 @@ import type { SimulatedWorld } from "./world.ts";
 export class Invariants {
   /** The newest topology that any node has. */
   newest: Topology | undefined;
+  /** When slots got a leader on another node. */
+  readonly promotions: { readonly slot: number; readonly term: number; readonly atMs: number }[] = [];
   readonly #world: SimulatedWorld;
   readonly #history = new History();
   readonly #leaders = new Map<number, { readonly term: number; readonly node: NodeProcess }>();
@@ -65,6 +67,9 @@ export class Invariants {
       all.map(({ term, leader, replicas, successor, move }, slot) => {
         const left = this.newest?.assignments.get(table)?.[slot]?.move?.from;
         if (left !== undefined && !replicas.some(({ id }) => id === left)) this.#world.count("moves");
+        const before = this.newest?.assignments.get(table)?.[slot];
+        if (before && before.replicas[before.leader]?.id !== replicas[leader]?.id)
+          this.promotions.push({ slot, term, atMs: this.#world.nowMs });
         const marked = this.newest?.assignments.get(table)?.[slot]?.successor;
         if (marked !== undefined && marked === replicas[leader]?.id) this.#world.count("hand-overs");
         return `${term}:${replicas.map(({ id, node, isLearner }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}${nameOf(node)}${isLearner ? "?" : ""}`)}`;

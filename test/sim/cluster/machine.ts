@@ -45,8 +45,9 @@ export class Machine {
   droppedLogMs = Number.NEGATIVE_INFINITY;
   /** When its log last let go of a segment, which is usual once every follower has its entries. */
   trimmedLogMs = Number.NEGATIVE_INFINITY;
-  /** When its process last ended. */
-  endedMs = Number.NEGATIVE_INFINITY;
+  /** When its processes ended while most peers still reached them. */
+  readonly suddenEndsMs: number[] = [];
+  bootCount = 0;
   #hadCountedLoss = false;
 
   constructor(around: Surroundings, host: string) {
@@ -74,7 +75,10 @@ export class Machine {
     const { network, world } = this.around;
     world.note(`${this.host} ends`, { crash });
     this.#hadCountedLoss = this.hasCountedLoss;
-    this.endedMs = world.nowMs;
+    const { session } = this.around.managers;
+    if (session?.state && !session.leadership.viewOf(session.state).absences.has(this.id))
+      this.suddenEndsMs.push(world.nowMs);
+    if (crash !== "kill") this.bootCount++;
     if (this.node) this.node.process.isAlive = false;
     this.node = undefined;
     if (crash !== "kill") network.dark.add(this.host);
@@ -168,6 +172,7 @@ export class NodeProcess {
       {
         identity,
         fsync: around.shape.fsync,
+        bootId: String(machine.bootCount),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => (topology()?.assignments.get(table)?.[slot]?.replicas.length ?? 0) > 1,
         level: () => topology()?.featureLevel ?? 1,
@@ -196,6 +201,7 @@ export class NodeProcess {
         random: Math.random,
         source: agent,
         host: plane.replicas,
+        syncMark: plane.syncMark,
         manager: this.#leadership,
         calls,
         onLostWrites,

@@ -16,6 +16,7 @@ import { Process, type SimulatedWorld } from "./world.ts";
 export const MANAGER_HOSTS = ["m0", "m1"];
 const SCHEME = "http://";
 const PULSE_TIMEOUT_MS = 400;
+const HEARTBEAT_GAP_MS = 1200;
 const NO_ANSWER = new OperatingError("HttpFailed", "no answer");
 
 interface Request {
@@ -37,6 +38,8 @@ export class Managers {
   lateShare = 0;
   /** Hosts whose requests and replies are dropped, while their pulse can be taken. */
   readonly unheard = new Set<string>();
+  /** The heartbeats that have reached a leading manager. */
+  readonly #heartbeats: { readonly nodeId: string; readonly atMs: number; readonly session: LeaderSession }[] = [];
   readonly #world: SimulatedWorld;
   readonly #network: Network;
   readonly #pulseOf: (node: TopologyNode) => Pulse;
@@ -79,6 +82,18 @@ export class Managers {
       },
     });
     this.running.set(host, manager);
+  }
+
+  /** Whether the manager that led at `decidedMs` had the node's heartbeats without a gap from `fromMs` to `untilMs`. */
+  hasWatched(
+    nodeId: string,
+    { fromMs, untilMs, decidedMs }: Record<"fromMs" | "untilMs" | "decidedMs", number>,
+  ): boolean {
+    const decider = this.#heartbeats.findLast(({ atMs }) => atMs <= decidedMs)?.session;
+    const heard = this.#heartbeats.filter((one) => one.nodeId === nodeId && one.session === decider);
+    for (let ms = fromMs; ms <= untilMs; ms += 100)
+      if (!heard.some(({ atMs }) => atMs <= ms && atMs > ms - HEARTBEAT_GAP_MS)) return false;
+    return true;
   }
 
   /** A call of a person or of the operator. It is not made while no manager leads. */
@@ -131,7 +146,12 @@ export class Managers {
   }
 
   async #answer({ host, manager }: { host: string; manager: SimulatedManager }, request: Request): Promise<ApiReply> {
-    if (manager.isLeading) return await runRoute(present(manager.session, "a leader's session"), request);
+    if (manager.isLeading) {
+      const session = present(manager.session, "a leader's session");
+      if (request.path === "/v1/nodes/heartbeat")
+        this.#heartbeats.push({ nodeId: JSON.parse(request.body ?? "").nodeId, atMs: this.#world.nowMs, session });
+      return await runRoute(session, request);
+    }
     const to = manager.leaderUrl?.slice(SCHEME.length) ?? host;
     const noLeader = fault("NoLeader", "no manager leads");
     if (to === host || request.isPassedOn) return noLeader;

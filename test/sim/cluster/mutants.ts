@@ -57,6 +57,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       ],
     ],
     foundBy: /^two (leaders|entries)/,
+    story: "restartAfterHandOver",
   },
   "count-only-followers-grants": {
     file: "node/replication/grant-asker.ts",

@@ -1,9 +1,11 @@
 /** `make sim` and `make sim-mutants` (docs/TESTING.md). */
 
+import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { runJob } from "./jobs.ts";
 import { MUTANTS } from "./mutants.ts";
 
+const SEEDS_FILE = new URL("mutant-seeds.json", import.meta.url);
 const PROGRESS_EVERY = 250;
 const first = readCount("FIRST", 1);
 const count = readCount("SEEDS", 1000);
@@ -59,20 +61,44 @@ async function simulate(): Promise<boolean> {
   return sum.failed === 0;
 }
 
-/** A seed that fails without the mutant, too, has not found it. */
-async function find(name: string): Promise<boolean> {
+/** The first of these seeds that finds the mutant. A seed that also fails without the mutant has not found it. */
+async function search(name: string, range: { first: number; count: number }): Promise<number | undefined> {
   const story = MUTANTS[name]?.story;
-  for await (const { seed, failure } of runJob({ first, count, mutant: name, story })) {
+  for await (const { seed, failure } of runJob({ ...range, mutant: name, story })) {
     if (!MUTANTS[name]?.foundBy.test(failure ?? "")) continue;
     const [control] = await Array.fromAsync(runJob({ first: seed, count: 1, story }));
     if (control?.failure !== undefined) continue;
     say(`found ${name}: ${failure} (${replayOf(seed, name)})`);
-    return true;
+    return seed;
   }
-  say(`NOT FOUND in ${count} seeds: ${name}`);
-  return false;
+  return undefined;
 }
 
-if (process.argv[2] === "mutants") {
-  for (const name of mutant ? [mutant] : Object.keys(MUTANTS)) if (!(await find(name))) process.exitCode = 1;
-} else if (!(await simulate())) process.exitCode = 1;
+/**
+ * Tries the seed that found each mutant last time, and searches if that seed no longer finds it: a change of the product or of the
+ * simulation changes what a seed does. New seeds are saved for the next run, except under CI=true.
+ */
+async function findMutants(): Promise<boolean> {
+  const seeds: Record<string, number> = JSON.parse(readFileSync(SEEDS_FILE, "utf8"));
+  const waiting = mutant ? [mutant] : Object.keys(MUTANTS);
+  let isEachFound = true;
+  const work = async () => {
+    for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
+      const known = seeds[name];
+      if (known !== undefined && (await search(name, { first: known, count: 1 })) !== undefined) continue;
+      const seed = await search(name, { first, count });
+      if (seed === undefined) {
+        say(`NOT FOUND in ${count} seeds: ${name}`);
+        isEachFound = false;
+      } else if (process.env.CI !== "true") {
+        seeds[name] = seed;
+        const kept = Object.fromEntries(Object.keys(MUTANTS).map((one) => [one, seeds[one]]));
+        writeFileSync(SEEDS_FILE, `${JSON.stringify(kept, undefined, 2)}\n`);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: readCount("JOBS", availableParallelism()) }, work));
+  return isEachFound;
+}
+
+if (!(await (process.argv[2] === "mutants" ? findMutants() : simulate()))) process.exitCode = 1;

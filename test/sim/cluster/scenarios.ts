@@ -3,6 +3,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { every } from "../../../node/base/clock.ts";
 import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
+import { LOSS_WINDOW_MS } from "../../../operator/manager/core/loss-window.ts";
 import { stageOf } from "../../../operator/manager/core/move-marks.ts";
 import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
 import { hasSucceeded } from "./clients.ts";
@@ -131,6 +132,66 @@ async function hiddenLeader(cluster: Cluster): Promise<void> {
   await inflict(cluster, cluster.world.pick(["firewall", "partition"]), { durationMs: 4000 });
   await cluster.world.pass(3500);
   await cluster.finish();
+}
+
+/** A leader is cut off from its only follower, and dies later. The follower may take over only if it lacks next to nothing. */
+async function cutThenDeath(cluster: Cluster): Promise<void> {
+  const { world, clients, network } = cluster;
+  await world.pass(EXCUSED_MS);
+  const slot = present(cluster.slots[0], "a slot");
+  const leader = present(cluster.leaderOf(slot), "a leader");
+  const follower = present(cluster.machineOf(slot.replicas[1 - slot.leader]?.node), "a follower");
+  const [cutMs, isIdle] = [world.pick([200, 1500, 3000, 5500, 12_000]), world.pick([false, false, true])];
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await world.pass(100);
+  cluster.repairAfter(UNTIL_THE_END_MS, network.cut(leader.host, follower.host));
+  cluster.repairAfter(UNTIL_THE_END_MS, network.cut(follower.host, leader.host));
+  for (let ms = 0; ms < cutMs; ms += 100) {
+    if (!isIdle && leader.node) clients.send(leader.node, 0, true);
+    await world.pass(100);
+  }
+  await inflict(cluster, world.pick(["kill", "kill", "powerCut", "isolate"]), { machine: leader });
+  await world.pass(REPLACED_MS + 1000);
+  const isReplaced = cluster.leaderOf(cluster.slots[0]) !== leader;
+  const { session } = cluster.managers;
+  const notes = session?.state ? session.leadership.notes(session.state).join() : "";
+  if (!isReplaced && (isIdle || cutMs < LOSS_WINDOW_MS)) world.fail("late: a follower that lacks little does not lead");
+  if (!isReplaced && !notes.includes("--accept-data-loss")) world.fail("silent: nobody is told that a slot waits");
+  world.count(isReplaced ? "followers promoted after a cut" : "slots that waited for their leader");
+  await cluster.finish();
+}
+
+/** Of three replicas, two have a write. One of these dies, and the other loses power and returns, perhaps twice. */
+async function powerCutBesideDeath(cluster: Cluster): Promise<void> {
+  const { world, clients, network } = cluster;
+  await world.pass(EXCUSED_MS);
+  const slot = present(cluster.slots[0], "a slot");
+  const leader = present(cluster.leaderOf(slot), "a leader");
+  const followers = cluster.machines.filter((one) => one !== leader && replicaOn(slot, one.id));
+  const [holder, lagging] = followers as [Machine, Machine];
+  const heal = network.cut(leader.host, lagging.host);
+  for (let count = 0; count < 5; count++) {
+    clients.send(present(leader.node, "its process"), 0, true);
+    await world.pass(10);
+  }
+  const [dead, dark] = world.pick([[leader, holder] as const, [holder, leader] as const]);
+  await inflict(cluster, "resetLinks", { machine: leader });
+  await inflict(cluster, "kill", { machine: dead });
+  await inflict(cluster, "powerCut", { machine: dark, durationMs: 20 });
+  heal();
+  await world.pass(world.pick([100, 1000]));
+  if (world.pick([true, false]))
+    await inflict(cluster, world.pick(["kill", "stop"]), { machine: dark, durationMs: 20 });
+  await world.pass(8000);
+  const { session } = cluster.managers;
+  const notes = session?.state ? session.leadership.notes(session.state).join() : "";
+  const read = clients.send(present(lagging.node, "its process"), 0, false);
+  await world.pass(500);
+  if (cluster.shape.fsync === "always" && !hasSucceeded(read)) world.fail("late: a synced log was not trusted");
+  const isSilent = !hasSucceeded(read) && !notes.includes("--accept-data-loss");
+  if (!hasSucceeded(read)) world.count("slots that waited after a power cut");
+  await cluster.finish();
+  if (isSilent) world.fail("silent: nobody is told that a slot waits");
 }
 
 async function deathDuringCopy(cluster: Cluster): Promise<void> {
@@ -285,6 +346,19 @@ async function finishTransactions(cluster: Cluster, clients: Transactions): Prom
   if (lost && shape.minInSyncReplicas > 0 && shape.fsync === "always") world.fail(`lost write: ${lost}`);
 }
 
+/** A leader dies during a hand-over, and restarts without managers. Its stored topology does not show that it was replaced. */
+async function restartAfterHandOver(cluster: Cluster): Promise<void> {
+  const { world } = cluster;
+  const machine = present(cluster.leaderOf(cluster.slots[0]), "a leader");
+  await inflict(cluster, "handOver", { machine, durationMs: 4000 });
+  await world.pass(2000, () => cluster.leaderOf(cluster.slots[0]) !== machine);
+  await inflict(cluster, "kill", { machine, durationMs: world.pick([20, 100, 300]) });
+  await world.pass(world.random.nextBelow(20));
+  await inflict(cluster, "killManagers", { durationMs: 4000 });
+  await world.pass(4000);
+  await cluster.finish();
+}
+
 const STORIES = [
   storm,
   plannedChanges,
@@ -301,7 +375,20 @@ const STORIES = [
 
 /** These take longer, and run only where they are named. */
 const TRANSACTION_STORIES = [transactions, deathAmidSnapshots, deathAmidSpreading];
-const OTHER_STORIES = [managersAwayForHours, autoscaler, ...TRANSACTION_STORIES];
+const OTHER_STORIES = [
+  managersAwayForHours,
+  autoscaler,
+  cutThenDeath,
+  powerCutBesideDeath,
+  restartAfterHandOver,
+  ...TRANSACTION_STORIES,
+];
+
+/** What a story needs of its cluster. The seed chooses the rest. */
+const NEEDED_SHAPES = new Map<unknown, (nodes: number) => Partial<Shape>>([
+  [cutThenDeath, () => ({ replicas: 2, minInSyncReplicas: 0 })],
+  [powerCutBesideDeath, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
+]);
 
 /** @param story without it the seed chooses. */
 export function chooseScenario(
@@ -327,6 +414,7 @@ export function chooseScenario(
       leaders: TRANSACTION_STORIES.includes(play) ? "Together" : world.pick(["Spread", "Spread", "Together"] as const),
       slots: world.pick([2, 4]),
       fsync: world.pick(["always", "no"] as const),
+      ...NEEDED_SHAPES.get(play)?.(nodes),
     },
   };
 }

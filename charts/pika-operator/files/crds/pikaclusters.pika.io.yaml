@@ -5,7 +5,7 @@ metadata:
   name: pikaclusters.pika.io
   labels:
     app.kubernetes.io/part-of: pika
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   group: pika.io
   scope: Namespaced
@@ -32,15 +32,15 @@ spec:
         - name: Ready
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].status
-          description: Whether all is as it should be.
+          description: Status of the Ready condition.
         - name: Status
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
-          description: Why.
+          description: Reason of the Ready condition.
         - name: Nodes
           type: string
           jsonPath: .status.nodes.summary
-          description: Ready nodes of the desired.
+          description: Ready nodes and desired nodes.
         - name: Tables
           type: integer
           jsonPath: .status.tables.total
@@ -48,7 +48,7 @@ spec:
         - name: Slots
           type: string
           jsonPath: .status.slots.summary
-          description: Slots with a leader of all.
+          description: Slots with a leader and all slots.
         - name: Version
           type: string
           jsonPath: .status.version
@@ -60,7 +60,7 @@ spec:
         - name: Migrating
           type: integer
           jsonPath: .status.slots.migrating
-          description: Slots.
+          description: Slots that are moving.
           priority: 1
         - name: Leader
           type: string
@@ -70,17 +70,17 @@ spec:
         - name: Epoch
           type: integer
           jsonPath: .status.epoch
-          description: Of the assignment.
+          description: Version of the slot assignment.
           priority: 1
         - name: Bytes
-          type: integer
-          jsonPath: .status.storageBytes
-          description: Bytes stored.
+          type: string
+          jsonPath: .status.storageSize
+          description: Disk use.
           priority: 1
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
-          description: Why, in words.
+          description: Message of the Ready condition.
           priority: 1
       schema:
         openAPIV3Schema:
@@ -97,43 +97,64 @@ spec:
               type: object
             spec:
               type: object
-              description: What the cluster should be.
+              description: Desired state of the cluster.
               required:
                 - nodes
               x-kubernetes-validations:
                 - rule: "quantity(has(self.nodes.storage) && has(self.nodes.storage.size) ? self.nodes.storage.size : '10Gi').compareTo(quantity(has(oldSelf.nodes.storage) && has(oldSelf.nodes.storage.size) ? oldSelf.nodes.storage.size : '10Gi')) >= 0"
-                  message: "spec.nodes.storage.size can only grow: volumes cannot shrink; give the present size or a greater one"
-                - rule: "(has(self.nodes.storage) && has(self.nodes.storage.storageClassName) ? '=' + self.nodes.storage.storageClassName : '') == (has(oldSelf.nodes.storage) && has(oldSelf.nodes.storage.storageClassName) ? '=' + oldSelf.nodes.storage.storageClassName : '')"
-                  message: "spec.nodes.storage.storageClassName cannot be changed, set or removed later, since volumes keep their class: put it back as it was, or make a new cluster and copy"
+                  message: "spec.nodes.storage.size can only grow, because volumes cannot shrink: set the current size or a larger one"
                 - rule: (has(self.nodes.zones) && size(self.nodes.zones) > 0) == (has(oldSelf.nodes.zones) && size(oldSelf.nodes.zones) > 0)
-                  message: "spec.nodes.zones cannot go from none to some or back, since the nodes' names depend on it: put it back as it was, or make a new cluster and copy"
+                  message: "spec.nodes.zones cannot go from none to some or back, since the nodes' names depend on it: restore the previous value, or create a new cluster and copy the data with pika import"
                 - rule: (has(self.etcd) && has(self.etcd.external)) == (has(oldSelf.etcd) && has(oldSelf.etcd.external))
-                  message: "spec.etcd cannot change between managed and external, since the metadata is there: put it back as it was, or make a new cluster and copy"
+                  message: "spec.etcd cannot change between managed and external, since the metadata is there: restore the previous value, or create a new cluster and copy the data with pika import"
                 - rule: "(has(self.etcd) && has(self.etcd.external) && has(self.etcd.external.prefix) ? self.etcd.external.prefix : '') == (has(oldSelf.etcd) && has(oldSelf.etcd.external) && has(oldSelf.etcd.external.prefix) ? oldSelf.etcd.external.prefix : '')"
-                  message: "spec.etcd.external.prefix cannot be changed, since the metadata is under it: put it back as it was, or make a new cluster and copy"
+                  message: "spec.etcd.external.prefix cannot be changed, since the metadata is under it: restore the previous value, or create a new cluster and copy the data with pika import"
                 - rule: "(has(self.etcd) && has(self.etcd.managed) && has(self.etcd.managed.replicas) ? self.etcd.managed.replicas : 3) == (has(oldSelf.etcd) && has(oldSelf.etcd.managed) && has(oldSelf.etcd.managed.replicas) ? oldSelf.etcd.managed.replicas : 3)"
-                  message: "spec.etcd.managed.replicas is fixed when the cluster is created: put it back as it was, or make a new cluster and copy"
+                  message: "spec.etcd.managed.replicas is fixed when the cluster is created: restore the previous value, or create a new cluster and copy the data with pika import"
                 - rule: "quantity(has(self.etcd) && has(self.etcd.managed) && has(self.etcd.managed.storage) && has(self.etcd.managed.storage.size) ? self.etcd.managed.storage.size : '2Gi').compareTo(quantity(has(oldSelf.etcd) && has(oldSelf.etcd.managed) && has(oldSelf.etcd.managed.storage) && has(oldSelf.etcd.managed.storage.size) ? oldSelf.etcd.managed.storage.size : '2Gi')) >= 0"
-                  message: "spec.etcd.managed.storage.size can only grow: volumes cannot shrink; give the present size or a greater one"
-                - rule: "(has(self.etcd) && has(self.etcd.managed) && has(self.etcd.managed.storage) && has(self.etcd.managed.storage.storageClassName) ? '=' + self.etcd.managed.storage.storageClassName : '') == (has(oldSelf.etcd) && has(oldSelf.etcd.managed) && has(oldSelf.etcd.managed.storage) && has(oldSelf.etcd.managed.storage.storageClassName) ? '=' + oldSelf.etcd.managed.storage.storageClassName : '')"
-                  message: "spec.etcd.managed.storage.storageClassName cannot be changed, set or removed later, since volumes keep their class: put it back as it was, or make a new cluster and copy"
+                  message: "spec.etcd.managed.storage.size can only grow, because volumes cannot shrink: set the current size or a larger one"
               properties:
                 version:
                   type: string
-                  description: "Version of Pika, at most the operator's; empty: the one that the cluster was created with. Set it to upgrade."
+                  description: Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator. If empty, a new cluster gets the operator's version and keeps it.
                   maxLength: 64
                   pattern: ^(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)?$
                   default: ""
                 image:
                   type: string
-                  description: "Image; empty: the one that the operator had for that version when the cluster came to it."
+                  description: Image of nodes and managers. If empty, the cluster uses status.images.pika, which the operator chooses when the version changes.
                   maxLength: 512
                   default: ""
                 featureLevel:
                   type: string
-                  description: "Feature level to hold; empty: raised by itself ten minutes after every process runs the version. It never goes down."
+                  description: Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down.
                   maxLength: 16
                   default: ""
+                inheritedMetadata:
+                  type: object
+                  description: Labels and annotations for every object of the cluster, including pods and volume claims. A change restarts no pod. Keys that the operator sets itself are ignored.
+                  properties:
+                    labels:
+                      type: object
+                      description: Labels for every object of the cluster.
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                          message: each key must be a name of at most 63 letters, digits, '-', '_' and '.', with an optional DNS prefix, such as example.com/team
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                    annotations:
+                      type: object
+                      description: Annotations for every object of the cluster.
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                          message: each key must be a name of at most 63 letters, digits, '-', '_' and '.', with an optional DNS prefix, such as example.com/team
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
                 nodes:
                   type: object
                   description: The storage nodes.
@@ -146,7 +167,7 @@ spec:
                       default: 3
                     zones:
                       type: array
-                      description: "Zones over which nodes are spread, one StatefulSet each; none: one StatefulSet for all. A zone that is added gets its share of the nodes; those of a zone that is removed are replaced in the others."
+                      description: Zones to spread the nodes over, with one StatefulSet each. Without zones there is one StatefulSet. An added zone gets its share of the nodes. The nodes of a removed zone are replaced in the other zones.
                       maxItems: 16
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
@@ -158,7 +179,7 @@ spec:
                         properties:
                           name:
                             type: string
-                            description: Value of the label topology.kubernetes.io/zone of its Kubernetes nodes.
+                            description: Value of the label topology.kubernetes.io/zone on the zone's Kubernetes nodes.
                             minLength: 1
                             maxLength: 63
                     storage:
@@ -167,35 +188,41 @@ spec:
                       properties:
                         size:
                           type: string
-                          description: Size of each node's volume; it can only grow.
+                          description: Size of each node's volume. It can only grow.
                           maxLength: 20
                           pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                           default: 10Gi
                         storageClassName:
                           type: string
-                          description: StorageClass of the volumes; absent, the default one of the Kubernetes cluster.
+                          description: StorageClass of the volumes. Defaults to the default StorageClass of Kubernetes.
                           maxLength: 253
+                        engine:
+                          type: string
+                          description: Storage engine of the nodes. Nodes with the other engine restart and convert their data, one at a time. RocksDB waits for feature level 3. If unset, each node keeps its engine, and new nodes get RocksDB from level 3 on. Needs version 0.3.0.
+                          enum:
+                            - RocksDB
+                            - LevelDB
                         onScaleIn:
                           type: string
-                          description: What becomes of the volume of a node that was removed, once it holds nothing any more.
+                          description: Whether to keep or delete the volume of a removed node after its replicas have moved away.
                           enum:
                             - Retain
                             - Delete
                           default: Retain
                     podTemplate:
                       type: object
-                      description: What to add to the pods of this role.
+                      description: Settings for the pods of this role.
                       properties:
                         labels:
                           type: object
-                          description: Labels added to the pods; those of the operator win.
+                          description: Labels for the pods. They cannot override the operator's own labels.
                           maxProperties: 64
                           additionalProperties:
                             type: string
                             maxLength: 4096
                         annotations:
                           type: object
-                          description: Annotations added to the pods; those of the operator win.
+                          description: Annotations for the pods. They cannot override the operator's own annotations.
                           maxProperties: 64
                           additionalProperties:
                             type: string
@@ -213,7 +240,7 @@ spec:
                             maxLength: 4096
                         tolerations:
                           type: array
-                          description: Taints of Kubernetes nodes that are tolerated.
+                          description: Tolerations of the pods.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
@@ -221,11 +248,11 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                         affinity:
                           type: object
-                          description: Affinity; absent, pods of a role avoid each other's nodes.
+                          description: Affinity of the pods. By default, pods of the same role prefer different Kubernetes nodes.
                           x-kubernetes-preserve-unknown-fields: true
                         topologySpreadConstraints:
                           type: array
-                          description: How pods spread over domains.
+                          description: Topology spread constraints of the pods.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
@@ -249,7 +276,7 @@ spec:
                             properties:
                               name:
                                 type: string
-                                description: Name, in the same namespace.
+                                description: Name of the object, in the same namespace.
                                 minLength: 1
                                 maxLength: 253
                         imagePullPolicy:
@@ -261,15 +288,15 @@ spec:
                             - Never
                         securityContext:
                           type: object
-                          description: Pod security context, laid over the operator's restricted one.
+                          description: Pod security context. Each field replaces the same field of the operator's default.
                           x-kubernetes-preserve-unknown-fields: true
                         serviceAccountName:
                           type: string
-                          description: ServiceAccount; absent, the operator makes one.
+                          description: ServiceAccount of the pods. By default the operator creates one.
                           maxLength: 253
                         terminationGracePeriodSeconds:
                           type: integer
-                          description: Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.
+                          description: Seconds that a pod has to shut down before it is killed. A node needs up to 20 to hand over its slots, plus time to close its database.
                           minimum: 0
                           maximum: 86400
                         env:
@@ -325,16 +352,16 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                     config:
                       type: object
-                      description: Options of the nodes by name, such as cacheBytes; live ones take effect without a restart.
+                      description: Node options by name, such as cacheBytes. Live options take effect without a restart. Others restart the nodes one at a time.
                       maxProperties: 64
                       additionalProperties:
                         x-kubernetes-int-or-string: true
                 manager:
                   type: object
-                  description: The managers, which place slots and watch nodes.
+                  description: The managers, which assign slots to nodes and run failovers.
                   properties:
                     replicas:
-                      description: Number of managers; one leads, the others stand by.
+                      description: Number of managers. One is the leader, and the others are standbys.
                       default: 3
                       type: integer
                       enum:
@@ -344,18 +371,18 @@ spec:
                         - 7
                     podTemplate:
                       type: object
-                      description: What to add to the pods of this role.
+                      description: Settings for the pods of this role.
                       properties:
                         labels:
                           type: object
-                          description: Labels added to the pods; those of the operator win.
+                          description: Labels for the pods. They cannot override the operator's own labels.
                           maxProperties: 64
                           additionalProperties:
                             type: string
                             maxLength: 4096
                         annotations:
                           type: object
-                          description: Annotations added to the pods; those of the operator win.
+                          description: Annotations for the pods. They cannot override the operator's own annotations.
                           maxProperties: 64
                           additionalProperties:
                             type: string
@@ -373,7 +400,7 @@ spec:
                             maxLength: 4096
                         tolerations:
                           type: array
-                          description: Taints of Kubernetes nodes that are tolerated.
+                          description: Tolerations of the pods.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
@@ -381,11 +408,11 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                         affinity:
                           type: object
-                          description: Affinity; absent, pods of a role avoid each other's nodes.
+                          description: Affinity of the pods. By default, pods of the same role prefer different Kubernetes nodes.
                           x-kubernetes-preserve-unknown-fields: true
                         topologySpreadConstraints:
                           type: array
-                          description: How pods spread over domains.
+                          description: Topology spread constraints of the pods.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
@@ -409,7 +436,7 @@ spec:
                             properties:
                               name:
                                 type: string
-                                description: Name, in the same namespace.
+                                description: Name of the object, in the same namespace.
                                 minLength: 1
                                 maxLength: 253
                         imagePullPolicy:
@@ -421,15 +448,15 @@ spec:
                             - Never
                         securityContext:
                           type: object
-                          description: Pod security context, laid over the operator's restricted one.
+                          description: Pod security context. Each field replaces the same field of the operator's default.
                           x-kubernetes-preserve-unknown-fields: true
                         serviceAccountName:
                           type: string
-                          description: ServiceAccount; absent, the operator makes one.
+                          description: ServiceAccount of the pods. By default the operator creates one.
                           maxLength: 253
                         terminationGracePeriodSeconds:
                           type: integer
-                          description: Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.
+                          description: Seconds that a pod has to shut down before it is killed. A node needs up to 20 to hand over its slots, plus time to close its database.
                           minimum: 0
                           maximum: 86400
                         env:
@@ -485,14 +512,14 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                 etcd:
                   type: object
-                  description: Where the metadata is; absent, an etcd of three members that the operator runs.
+                  description: Where the cluster stores its metadata. Defaults to a managed etcd with three members.
                   x-kubernetes-validations:
                     - rule: "!(has(self.managed) && has(self.external))"
                       message: "at most one of managed and external may be set: remove one"
                   properties:
                     managed:
                       type: object
-                      description: An etcd that the operator runs.
+                      description: An etcd cluster that the operator runs.
                       properties:
                         replicas:
                           description: Number of members, fixed when the cluster is created.
@@ -514,27 +541,27 @@ spec:
                               default: 2Gi
                             storageClassName:
                               type: string
-                              description: StorageClass of the volumes; absent, the default one of the Kubernetes cluster.
+                              description: StorageClass of the volumes. Defaults to the default StorageClass of Kubernetes.
                               maxLength: 253
                         image:
                           type: string
-                          description: "Image of etcd; empty: the operator's choice when the cluster came to its version."
+                          description: Image of etcd. If empty, the cluster uses status.images.etcd, which the operator chooses when the version changes.
                           maxLength: 512
                           default: ""
                         podTemplate:
                           type: object
-                          description: What to add to the pods of this role.
+                          description: Settings for the pods of this role.
                           properties:
                             labels:
                               type: object
-                              description: Labels added to the pods; those of the operator win.
+                              description: Labels for the pods. They cannot override the operator's own labels.
                               maxProperties: 64
                               additionalProperties:
                                 type: string
                                 maxLength: 4096
                             annotations:
                               type: object
-                              description: Annotations added to the pods; those of the operator win.
+                              description: Annotations for the pods. They cannot override the operator's own annotations.
                               maxProperties: 64
                               additionalProperties:
                                 type: string
@@ -552,7 +579,7 @@ spec:
                                 maxLength: 4096
                             tolerations:
                               type: array
-                              description: Taints of Kubernetes nodes that are tolerated.
+                              description: Tolerations of the pods.
                               maxItems: 64
                               x-kubernetes-list-type: atomic
                               items:
@@ -560,11 +587,11 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             affinity:
                               type: object
-                              description: Affinity; absent, pods of a role avoid each other's nodes.
+                              description: Affinity of the pods. By default, pods of the same role prefer different Kubernetes nodes.
                               x-kubernetes-preserve-unknown-fields: true
                             topologySpreadConstraints:
                               type: array
-                              description: How pods spread over domains.
+                              description: Topology spread constraints of the pods.
                               maxItems: 64
                               x-kubernetes-list-type: atomic
                               items:
@@ -588,7 +615,7 @@ spec:
                                 properties:
                                   name:
                                     type: string
-                                    description: Name, in the same namespace.
+                                    description: Name of the object, in the same namespace.
                                     minLength: 1
                                     maxLength: 253
                             imagePullPolicy:
@@ -600,15 +627,15 @@ spec:
                                 - Never
                             securityContext:
                               type: object
-                              description: Pod security context, laid over the operator's restricted one.
+                              description: Pod security context. Each field replaces the same field of the operator's default.
                               x-kubernetes-preserve-unknown-fields: true
                             serviceAccountName:
                               type: string
-                              description: ServiceAccount; absent, the operator makes one.
+                              description: ServiceAccount of the pods. By default the operator creates one.
                               maxLength: 253
                             terminationGracePeriodSeconds:
                               type: integer
-                              description: Seconds between the request to stop and the kill. A node needs up to 20 to hand over, then time to close.
+                              description: Seconds that a pod has to shut down before it is killed. A node needs up to 20 to hand over its slots, plus time to close its database.
                               minimum: 0
                               maximum: 86400
                             env:
@@ -664,7 +691,7 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                     external:
                       type: object
-                      description: An etcd that somebody else runs.
+                      description: An existing etcd cluster that the operator does not manage.
                       required:
                         - endpoints
                       properties:
@@ -680,7 +707,7 @@ spec:
                             maxLength: 512
                         prefix:
                           type: string
-                          description: "Prefix of all keys, such as /pika/team/demo; empty: /pika/<namespace>/<name>."
+                          description: Prefix of all keys, such as /pika/team/demo. Defaults to /pika/<namespace>/<name>. It cannot be changed.
                           maxLength: 256
                           pattern: ^(\/[A-Za-z0-9_./-]+)?$
                           default: ""
@@ -692,7 +719,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name, in the same namespace.
+                              description: Name of the object, in the same namespace.
                               minLength: 1
                               maxLength: 253
                         authSecretRef:
@@ -703,12 +730,12 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name, in the same namespace.
+                              description: Name of the object, in the same namespace.
                               minLength: 1
                               maxLength: 253
                 auth:
                   type: object
-                  description: The administrator; absent, the operator makes a password.
+                  description: Credentials of the administrator. By default the operator generates a password in the Secret <cluster>-admin.
                   properties:
                     adminSecretRef:
                       type: object
@@ -738,7 +765,7 @@ spec:
                   properties:
                     mode:
                       type: string
-                      description: Whether clients may or must use TLS; it changes without a restart. Links within the cluster always do.
+                      description: Whether clients may or must use TLS. A change needs no restart. Connections within the cluster always use TLS.
                       enum:
                         - Disabled
                         - Preferred
@@ -746,18 +773,18 @@ spec:
                       default: Disabled
                     secretRef:
                       type: object
-                      description: Secret with tls.crt, tls.key and, for connection Secrets, ca.crt. To add or remove it restarts the nodes one at a time.
+                      description: Secret with tls.crt and tls.key. An optional ca.crt is copied to connection Secrets. Adding or removing this field restarts the nodes one at a time.
                       required:
                         - name
                       properties:
                         name:
                           type: string
-                          description: Name, in the same namespace.
+                          description: Name of the object, in the same namespace.
                           minLength: 1
                           maxLength: 253
                     certManager:
                       type: object
-                      description: Have cert-manager issue the certificate.
+                      description: Not supported yet. Create a cert-manager Certificate yourself and name its Secret in secretRef.
                       required:
                         - issuerRef
                       properties:
@@ -810,7 +837,7 @@ spec:
                         - Local
                     announce:
                       type: object
-                      description: How nodes announce themselves to clients outside.
+                      description: Not supported yet. How nodes announce their addresses to clients outside Kubernetes.
                       x-kubernetes-preserve-unknown-fields: true
                 placement:
                   type: object
@@ -818,37 +845,37 @@ spec:
                   properties:
                     rebalance:
                       type: string
-                      description: Whether replicas move by themselves to even out the nodes, or wait for `pika rebalance`. Drains and a table's placement move them in both modes.
+                      description: Whether replicas move automatically to balance the nodes, or only after `pika rebalance`. Drains and a table's placement move replicas in both modes.
                       enum:
                         - Automatic
                         - Manual
                       default: Automatic
                     maxConcurrentMoves:
                       type: integer
-                      description: Slots that are copied at once. One of less than 64 MiB counts as a fraction.
+                      description: Maximum number of slots that are copied at the same time. A slot under 64 MiB counts as a fraction of one.
                       minimum: 1
                       maximum: 64
                       default: 2
                     bandwidthMiBps:
                       type: integer
-                      description: Limit of all moves together, in MiB a second.
+                      description: Bandwidth limit for all moves together, in MiB per second.
                       minimum: 1
                       maximum: 10000
                       default: 50
                 failover:
                   type: object
-                  description: What happens when a leader is lost. Needs feature level 2.
+                  description: What happens when a leader fails. Needs feature level 2.
                   properties:
                     mode:
                       type: string
-                      description: Whether followers take over by themselves from a node that is lost, or wait for `pika failover`. A node that stops hands over in both modes.
+                      description: Whether followers take over from a failed node automatically, or only after `pika failover`. A node that shuts down hands over its slots in both modes.
                       enum:
                         - Automatic
                         - Manual
                       default: Automatic
                     detectionSeconds:
                       type: integer
-                      description: Seconds without a sign of life after which a node that hangs or is cut off counts as lost. A process that has died is noticed at once.
+                      description: Seconds of silence after which a hung or unreachable node counts as failed. A crashed process is detected at once.
                       minimum: 1
                       maximum: 300
                       default: 2
@@ -858,11 +885,11 @@ spec:
                   properties:
                     paused:
                       type: boolean
-                      description: Whether rolling updates stand still.
+                      description: Pauses rolling updates.
                       default: false
                     allowInterruption:
                       type: boolean
-                      description: Whether an update may interrupt slots that have one replica, or no follower to spare for minInSyncReplicas.
+                      description: Whether a rolling update may interrupt slots that have only one replica, or no spare follower for minInSyncReplicas.
                       default: true
                 networkPolicy:
                   type: object
@@ -870,11 +897,11 @@ spec:
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether NetworkPolicies are made.
+                      description: Whether the operator creates NetworkPolicies.
                       default: true
                     clients:
                       type: array
-                      description: "Peers, as in a NetworkPolicy, that may connect as clients; absent: everybody, empty: nobody."
+                      description: NetworkPolicy peers that may connect to the client port. If unset, everybody may connect. An empty list allows nobody.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
@@ -886,15 +913,15 @@ spec:
                   properties:
                     serviceMonitor:
                       type: boolean
-                      description: Make a ServiceMonitor.
+                      description: Not supported yet. Use the chart value monitoring.podMonitor.
                       default: false
                     prometheusRule:
                       type: boolean
-                      description: Make a PrometheusRule.
+                      description: Not supported yet. Use the chart value monitoring.prometheusRule.
                       default: false
                     dashboard:
                       type: boolean
-                      description: Make a ConfigMap with a Grafana dashboard.
+                      description: Not supported yet. Use the chart value monitoring.dashboard.
                       default: false
                 progressDeadlineSeconds:
                   type: integer
@@ -904,47 +931,47 @@ spec:
                   default: 600
                 suspend:
                   type: boolean
-                  description: Run no pods; the data stay.
+                  description: Stops all pods and keeps the volumes.
                   default: false
                 deletionPolicy:
                   type: string
-                  description: What becomes of the volumes when the PikaCluster is deleted.
+                  description: Whether to keep or delete the volumes when the PikaCluster is deleted.
                   enum:
                     - Retain
                     - Delete
                   default: Retain
             status:
               type: object
-              description: What the operator saw last.
+              description: The state that the operator last observed.
               properties:
                 observedGeneration:
                   type: integer
-                  description: Generation of the spec that this status is about.
+                  description: Generation of the spec that this status reflects.
                   minimum: 0
                   maximum: 9007199254740991
                 version:
                   type: string
-                  description: Version of Pika that the cluster runs or is going to.
+                  description: Version of Pika that the cluster runs or is being updated to.
                   maxLength: 64
                 images:
                   type: object
-                  description: What that version was resolved to, for what the spec names no image of; it stays until the version changes.
+                  description: The images that are used if the spec names none. They change only with the version.
                   properties:
                     pika:
                       type: string
-                      description: Of nodes and managers.
+                      description: Image of nodes and managers.
                       maxLength: 512
                     etcd:
                       type: string
-                      description: Of a managed etcd.
+                      description: Image of the managed etcd.
                       maxLength: 512
                 featureLevel:
                   type: string
-                  description: Feature level of the cluster. It never goes down; from 2 on, version 0.1.0 cannot run the cluster.
+                  description: Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, and level 3 needs 0.3.0.
                   maxLength: 16
                 clusterID:
                   type: string
-                  description: Identity of the cluster, also on its volumes and in etcd.
+                  description: ID of the cluster. It is also stored on the volumes and in etcd.
                   maxLength: 64
                 selector:
                   type: string
@@ -952,11 +979,11 @@ spec:
                   maxLength: 1024
                 managerLeader:
                   type: string
-                  description: The manager that leads.
+                  description: Name of the manager leader.
                   maxLength: 253
                 epoch:
                   type: integer
-                  description: Version of the assignment of slots. While replicas move it is renewed with move.percent.
+                  description: Version of the slot assignment. While replicas move, it is updated together with move.percent.
                   minimum: 0
                   maximum: 9007199254740991
                 nodes:
@@ -965,31 +992,45 @@ spec:
                   properties:
                     desired:
                       type: integer
-                      description: Nodes that the spec asks for.
+                      description: Desired number of nodes.
                       minimum: 0
                       maximum: 9007199254740991
                     current:
                       type: integer
-                      description: Nodes that are members, ready or not.
+                      description: Number of member nodes, ready or not.
                       minimum: 0
                       maximum: 9007199254740991
                     ready:
                       type: integer
-                      description: Nodes that are ready.
+                      description: Number of ready nodes.
                       minimum: 0
                       maximum: 9007199254740991
                     updated:
                       type: integer
-                      description: Nodes that run the wanted revision.
+                      description: Number of nodes that run the desired revision.
                       minimum: 0
                       maximum: 9007199254740991
                     summary:
                       type: string
-                      description: Ready nodes of the desired ones, such as 3/3.
+                      description: Ready nodes and desired nodes, such as 3/3.
                       maxLength: 32
+                    engines:
+                      type: object
+                      description: Node counts for each storage engine. A node that has stored nothing yet may have no engine.
+                      properties:
+                        rocksDB:
+                          type: integer
+                          description: Number of nodes that use RocksDB.
+                          minimum: 0
+                          maximum: 9007199254740991
+                        levelDB:
+                          type: integer
+                          description: Number of nodes that use LevelDB.
+                          minimum: 0
+                          maximum: 9007199254740991
                     zones:
                       type: array
-                      description: The same, zone by zone.
+                      description: Node counts for each zone.
                       maxItems: 16
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
@@ -1005,12 +1046,12 @@ spec:
                             maxLength: 63
                           nodes:
                             type: integer
-                            description: Nodes that are members there.
+                            description: Number of member nodes in the zone.
                             minimum: 0
                             maximum: 9007199254740991
                           ready:
                             type: integer
-                            description: Of them, those that are ready.
+                            description: Number of ready nodes in the zone.
                             minimum: 0
                             maximum: 9007199254740991
                 tables:
@@ -1019,12 +1060,12 @@ spec:
                   properties:
                     total:
                       type: integer
-                      description: Tables that there are.
+                      description: Number of tables.
                       minimum: 0
                       maximum: 9007199254740991
                     ready:
                       type: integer
-                      description: Tables that are ready.
+                      description: Number of ready tables.
                       minimum: 0
                       maximum: 9007199254740991
                 slots:
@@ -1033,48 +1074,78 @@ spec:
                   properties:
                     total:
                       type: integer
-                      description: Slots that there are.
+                      description: Number of slots.
                       minimum: 0
                       maximum: 9007199254740991
                     withLeader:
                       type: integer
-                      description: Slots that have a leader which takes writes.
+                      description: Number of slots with a leader that accepts writes.
                       minimum: 0
                       maximum: 9007199254740991
                     underReplicated:
                       type: integer
-                      description: Slots with fewer replicas in sync than wanted.
+                      description: Number of slots with fewer replicas in sync than desired.
                       minimum: 0
                       maximum: 9007199254740991
                     migrating:
                       type: integer
-                      description: Slots that are moving. From one count above 0 to another it changes only with the rest of the status.
+                      description: Number of slots that are moving. While it stays above 0, it is updated only when other status fields change.
                       minimum: 0
                       maximum: 9007199254740991
                     summary:
                       type: string
-                      description: Slots with a leader of all, such as 64/64.
+                      description: Slots with a leader and all slots, such as 64/64.
                       maxLength: 32
                 move:
                   type: object
-                  description: Progress of the replicas that move; absent while none do.
+                  description: Progress of replica moves. Absent while no replica moves.
                   properties:
                     percent:
                       type: integer
-                      description: In steps of five.
+                      description: Percentage done, in steps of five.
                       minimum: 0
                       maximum: 100
                 storageBytes:
                   type: integer
                   format: int64
-                  description: Bytes stored, to two digits.
+                  description: Bytes stored, rounded to two significant digits.
                   minimum: 0
                   maximum: 9007199254740991
+                storageSize:
+                  type: string
+                  description: storageBytes for people, such as 1.2GB.
+                  maxLength: 16
                 usageTime:
                   type: string
                   format: date-time
-                  description: "When the figures of what is stored were last changed: another number of keys within half a minute, bytes alone after five minutes."
+                  description: When the stored sizes or the number of keys last changed. They are updated at most every 20 seconds.
                   pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                volumes:
+                  type: object
+                  description: Whether the StorageClasses can still be changed.
+                  properties:
+                    nodes:
+                      type: object
+                      description: The volumes of the nodes.
+                      properties:
+                        wasBound:
+                          type: boolean
+                          description: Whether a claim was ever bound. While this is false, storageClassName can be changed.
+                        storageClassName:
+                          type: string
+                          description: The StorageClass in use; absent for the default one.
+                          maxLength: 253
+                    etcd:
+                      type: object
+                      description: The volumes of a managed etcd.
+                      properties:
+                        wasBound:
+                          type: boolean
+                          description: Whether a claim was ever bound. While this is false, storageClassName can be changed.
+                        storageClassName:
+                          type: string
+                          description: The StorageClass in use; absent for the default one.
+                          maxLength: 253
                 tls:
                   type: object
                   description: The cluster's certificates.
@@ -1082,15 +1153,15 @@ spec:
                     notAfter:
                       type: string
                       format: date-time
-                      description: When the first of the inner ones ends.
+                      description: When the first internal TLS certificate expires.
                       pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                     clients:
                       type: object
-                      description: TLS for clients, where the nodes have a certificate for it.
+                      description: Client TLS. Present if the nodes have a certificate for clients.
                       properties:
                         mode:
                           type: string
-                          description: The mode that all nodes have.
+                          description: The mode that all nodes have applied.
                           enum:
                             - Disabled
                             - Preferred
@@ -1098,22 +1169,22 @@ spec:
                         notAfter:
                           type: string
                           format: date-time
-                          description: When the certificate ends.
+                          description: When the certificate expires.
                           pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                         host:
                           type: string
-                          description: A name of the Service that the certificate is good for.
+                          description: A name of the Service that the certificate covers.
                           maxLength: 253
                 conditions:
                   type: array
-                  description: The state, aspect by aspect.
+                  description: Conditions of the resource.
                   maxItems: 32
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One aspect of the state.
+                    description: A condition of the resource.
                     required:
                       - type
                       - status
@@ -1123,37 +1194,41 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What it is about, such as Ready.
+                        description: Type of the condition, such as Ready.
                         minLength: 1
                         maxLength: 64
                       status:
                         type: string
-                        description: Whether it holds.
+                        description: Whether the condition holds.
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason, in CamelCase.
                         minLength: 1
                         maxLength: 128
                       message:
                         type: string
-                        description: "Why, for people: what is wrong, where, and what to do."
+                        description: "Human-readable message: what is wrong, where, and what to do."
                         maxLength: 4096
                       observedGeneration:
                         type: integer
-                        description: Generation of the spec that it was computed from.
+                        description: Generation of the spec that the condition reflects.
                         minimum: 0
                         maximum: 9007199254740991
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status last changed, or, of Reconciling, the generation that it is about.
+                        description: When the status last changed. For Reconciling, a new generation also counts as a change.
                         pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-              message: "metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035): names of children are made from it"
+              message: metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035), because the names of child objects are derived from it
+            - rule: "(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') == (has(oldSelf.spec.nodes.storage) && has(oldSelf.spec.nodes.storage.storageClassName) ? '=' + oldSelf.spec.nodes.storage.storageClassName : '') || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.nodes) && ((has(oldSelf.status.volumes.nodes.wasBound) && !oldSelf.status.volumes.nodes.wasBound) || (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') == (has(oldSelf.status.volumes.nodes.storageClassName) ? '=' + oldSelf.status.volumes.nodes.storageClassName : '')))"
+              message: "spec.nodes.storage.storageClassName cannot be changed, set or removed unless status.volumes.nodes.wasBound is false, since volumes keep their class: restore the previous value, or create a new cluster and copy the data with pika import"
+            - rule: "(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '') == (has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.storageClassName) ? '=' + oldSelf.spec.etcd.managed.storage.storageClassName : '') || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.etcd) && ((has(oldSelf.status.volumes.etcd.wasBound) && !oldSelf.status.volumes.etcd.wasBound) || (has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '') == (has(oldSelf.status.volumes.etcd.storageClassName) ? '=' + oldSelf.status.volumes.etcd.storageClassName : '')))"
+              message: "spec.etcd.managed.storage.storageClassName cannot be changed, set or removed unless status.volumes.etcd.wasBound is false, since volumes keep their class: restore the previous value, or create a new cluster and copy the data with pika import"
             - rule: "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || (has(self.status.featureLevel) && self.status.featureLevel != '1') || oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || !self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))"
-              message: "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: put it back until status.featureLevel is 2"
+              message: "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: keep the zone until status.featureLevel is 2"

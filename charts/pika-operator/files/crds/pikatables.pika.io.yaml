@@ -5,7 +5,8 @@ metadata:
   name: pikatables.pika.io
   labels:
     app.kubernetes.io/part-of: pika
-    app.kubernetes.io/version: 0.2.0
+    servicebinding.io/provisioned-service: "true"
+    app.kubernetes.io/version: 0.3.0
 spec:
   group: pika.io
   scope: Namespaced
@@ -28,7 +29,7 @@ spec:
         - name: Ready
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].status
-          description: Whether all is as it should be.
+          description: Status of the Ready condition.
         - name: Cluster
           type: string
           jsonPath: .spec.clusterRef.name
@@ -36,7 +37,7 @@ spec:
         - name: Slots
           type: string
           jsonPath: .status.slots.summary
-          description: Slots with a leader of all.
+          description: Slots with a leader and all slots.
         - name: Replicas
           type: integer
           jsonPath: .status.replicas
@@ -44,15 +45,15 @@ spec:
         - name: Consistency
           type: string
           jsonPath: .spec.consistency
-          description: How writes are confirmed.
+          description: When writes are acknowledged.
         - name: Keys
           type: integer
           jsonPath: .status.keys
           description: Keys, rounded.
         - name: Size
-          type: integer
-          jsonPath: .status.bytes
-          description: Bytes, rounded.
+          type: string
+          jsonPath: .status.size
+          description: Keys and values, rounded.
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -60,11 +61,11 @@ spec:
         - name: Status
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
-          description: Why.
+          description: Reason of the Ready condition.
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
-          description: Why, in words.
+          description: Message of the Ready condition.
           priority: 1
       selectableFields:
         - jsonPath: .spec.clusterRef.name
@@ -83,42 +84,42 @@ spec:
               type: object
             spec:
               type: object
-              description: What the table should be.
+              description: Desired state of the table.
               required:
                 - clusterRef
               x-kubernetes-validations:
                 - rule: self.clusterRef.name == oldSelf.clusterRef.name
-                  message: "spec.clusterRef cannot be changed: this PikaTable is a table of another cluster. For a table of the same name in each cluster, give this object another metadata.name, and the table's name as spec.tableName, such as tableName: default"
+                  message: "spec.clusterRef cannot be changed: this PikaTable belongs to another cluster. For a table of the same name in each cluster, give this object another metadata.name and put the table's name in spec.tableName, such as tableName: default"
                 - rule: "(has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)"
-                  message: "spec.slots cannot be changed: make a new table and copy"
+                  message: "spec.slots cannot be changed: create a new table and copy the data with pika import"
                 - rule: "(has(self.consistency) ? self.consistency : 'Asynchronous') == (has(oldSelf.consistency) ? oldSelf.consistency : 'Asynchronous')"
-                  message: "spec.consistency cannot be changed: make a new table and copy"
+                  message: "spec.consistency cannot be changed: create a new table and copy the data with pika import"
                 - rule: "(has(self.distribution) ? self.distribution : 'Hash') == (has(oldSelf.distribution) ? oldSelf.distribution : 'Hash')"
-                  message: "spec.distribution cannot be changed: make a new table and copy"
+                  message: "spec.distribution cannot be changed: create a new table and copy the data with pika import"
                 - rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))"
                   message: spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator
                 - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : 2)"
-                  message: spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which is 2 where it is absent
+                  message: spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2
               properties:
                 clusterRef:
                   type: object
-                  description: The PikaCluster that it is in.
+                  description: The PikaCluster that holds the table. It cannot be changed.
                   required:
                     - name
                   properties:
                     name:
                       type: string
-                      description: Name, in the same namespace.
+                      description: Name of the object, in the same namespace.
                       minLength: 1
                       maxLength: 253
                 tableName:
-                  description: "Name in the cluster, which clients use in AUTH; empty: metadata.name."
+                  description: Name of the table in the cluster, which clients send as the user name in AUTH. Defaults to metadata.name.
                   default: ""
                   type: string
                   maxLength: 40
                 slots:
                   type: integer
-                  description: Number of slots, a power of two. A table of one slot behaves as one Redis.
+                  description: Number of slots, a power of two. It cannot be changed. A table with one slot behaves like a single Redis server.
                   enum:
                     - 1
                     - 2
@@ -140,17 +141,17 @@ spec:
                   default: 64
                 replicas:
                   type: integer
-                  description: "Replicas of each slot, the leader included; absent: two, or one where there is one node."
+                  description: Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node.
                   minimum: 1
                   maximum: 7
                 minInSyncReplicas:
                   type: integer
-                  description: "Followers that must have a write before it is answered; with fewer in sync, writes are refused. Below replicas; absent: 0. Needs feature level 2."
+                  description: Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2.
                   minimum: 0
                   maximum: 6
                 consistency:
                   type: string
-                  description: Whether a write is answered before or after a majority of replicas has it.
+                  description: Whether a write is acknowledged before or after a majority of replicas has it. Consistent is not supported yet.
                   enum:
                     - Asynchronous
                     - Consistent
@@ -163,7 +164,7 @@ spec:
                   default: Hash
                 passwordSecretRef:
                   type: object
-                  description: "Password of the table; absent: none is needed."
+                  description: Password of the table. If unset, anybody who can connect can use the table.
                   required:
                     - name
                     - key
@@ -180,43 +181,43 @@ spec:
                       maxLength: 253
                 connectionSecret:
                   type: string
-                  description: "Name of a Secret that the operator keeps for applications, with host, port, username, password, uri and ca.crt; absent or empty: none."
+                  description: Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.
                   maxLength: 253
                   pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
                 clientRouting:
                   type: string
-                  description: Whether a node forwards what another one leads, or redirects the client as Redis Cluster does.
+                  description: Whether a node forwards a command to the slot's leader, or redirects the client as Redis Cluster does.
                   enum:
                     - Forward
                     - Redirect
                   default: Forward
                 quota:
                   type: object
-                  description: Limits of the table.
+                  description: Not supported yet. Limits of the table.
                   properties:
                     maxBytes:
                       type: string
-                      description: Bytes of keys and values.
+                      description: Maximum size of keys and values.
                       maxLength: 20
                       pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                     maxOpsPerSecond:
                       type: integer
-                      description: Commands a second.
+                      description: Maximum number of commands per second.
                       minimum: 1
                       maximum: 9007199254740991
                 leaders:
                   type: string
-                  description: "Spread: the slots lead on all nodes. Together: all are on the same nodes and have one leader. It can be changed; absent: Spread. Together needs feature level 2."
+                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed.
                   enum:
                     - Spread
                     - Together
                 placement:
                   type: object
-                  description: "Where its slots may be: on nodes that both lists allow. Replicas move when it changes. Absent: anywhere. Needs feature level 2."
+                  description: Restricts the table to nodes that both lists allow. Replicas move when this changes. Needs feature level 2.
                   properties:
                     zones:
                       type: array
-                      description: "Zones that may hold it; empty: all."
+                      description: Zones that may hold the table. If empty, all zones may.
                       maxItems: 16
                       x-kubernetes-list-type: atomic
                       items:
@@ -224,7 +225,7 @@ spec:
                         maxLength: 63
                     nodes:
                       type: array
-                      description: "Nodes that may hold it, by the names of their pods; empty: all."
+                      description: Nodes that may hold the table, by pod name. If empty, all nodes may.
                       maxItems: 256
                       x-kubernetes-list-type: atomic
                       items:
@@ -232,23 +233,23 @@ spec:
                         maxLength: 63
                 deletionPolicy:
                   type: string
-                  description: What becomes of the data when the PikaTable is deleted.
+                  description: Whether to keep or delete the data when the PikaTable is deleted.
                   enum:
                     - Retain
                     - Delete
                   default: Retain
             status:
               type: object
-              description: What the operator saw last.
+              description: The state that the operator last observed.
               properties:
                 observedGeneration:
                   type: integer
-                  description: Generation of the spec that this status is about.
+                  description: Generation of the spec that this status reflects.
                   minimum: 0
                   maximum: 9007199254740991
                 replicas:
                   type: integer
-                  description: Replicas of each slot, when the spec leaves them out.
+                  description: Number of replicas of each slot, including when the spec leaves it to the default.
                   minimum: 0
                   maximum: 9007199254740991
                 slots:
@@ -257,52 +258,56 @@ spec:
                   properties:
                     total:
                       type: integer
-                      description: Slots that there are.
+                      description: Number of slots.
                       minimum: 0
                       maximum: 9007199254740991
                     withLeader:
                       type: integer
-                      description: Slots that have a leader which takes writes.
+                      description: Number of slots with a leader that accepts writes.
                       minimum: 0
                       maximum: 9007199254740991
                     underReplicated:
                       type: integer
-                      description: Slots with fewer replicas in sync than wanted.
+                      description: Number of slots with fewer replicas in sync than desired.
                       minimum: 0
                       maximum: 9007199254740991
                     migrating:
                       type: integer
-                      description: Slots that are moving. From one count above 0 to another it changes only with the rest of the status.
+                      description: Number of slots that are moving. While it stays above 0, it is updated only when other status fields change.
                       minimum: 0
                       maximum: 9007199254740991
                     summary:
                       type: string
-                      description: Slots with a leader of all, such as 64/64.
+                      description: Slots with a leader and all slots, such as 64/64.
                       maxLength: 32
                 keys:
                   type: integer
                   format: int64
-                  description: Keys, to two digits.
+                  description: Number of keys, rounded to two significant digits.
                   minimum: 0
                   maximum: 9007199254740991
                 bytes:
                   type: integer
                   format: int64
-                  description: Bytes stored, to two digits.
+                  description: Bytes stored, rounded to two significant digits.
                   minimum: 0
                   maximum: 9007199254740991
+                size:
+                  type: string
+                  description: bytes for people, such as 1.2GB.
+                  maxLength: 16
                 usageTime:
                   type: string
                   format: date-time
-                  description: "When the figures of what is stored were last changed: another number of keys within half a minute, bytes alone after five minutes."
+                  description: When the stored sizes or the number of keys last changed. They are updated at most every 20 seconds.
                   pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 address:
                   type: string
-                  description: Where clients connect to.
+                  description: The address that clients connect to.
                   maxLength: 512
                 binding:
                   type: object
-                  description: The connection Secret once it is there, where the Service Binding specification looks for it.
+                  description: The connection Secret, once it exists. Service Binding controllers read this field.
                   properties:
                     name:
                       type: string
@@ -310,14 +315,14 @@ spec:
                       maxLength: 253
                 conditions:
                   type: array
-                  description: The state, aspect by aspect.
+                  description: Conditions of the resource.
                   maxItems: 32
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One aspect of the state.
+                    description: A condition of the resource.
                     required:
                       - type
                       - status
@@ -327,39 +332,39 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What it is about, such as Ready.
+                        description: Type of the condition, such as Ready.
                         minLength: 1
                         maxLength: 64
                       status:
                         type: string
-                        description: Whether it holds.
+                        description: Whether the condition holds.
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason, in CamelCase.
                         minLength: 1
                         maxLength: 128
                       message:
                         type: string
-                        description: "Why, for people: what is wrong, where, and what to do."
+                        description: "Human-readable message: what is wrong, where, and what to do."
                         maxLength: 4096
                       observedGeneration:
                         type: integer
-                        description: Generation of the spec that it was computed from.
+                        description: Generation of the spec that the condition reflects.
                         minimum: 0
                         maximum: 9007199254740991
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status last changed, or, of Reconciling, the generation that it is about.
+                        description: When the status last changed. For Reconciling, a new generation also counts as a change.
                         pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-              message: "metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035): names of children are made from it"
+              message: metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035), because the names of child objects are derived from it
             - rule: "(has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name) == (has(oldSelf.spec.tableName) && oldSelf.spec.tableName != '' ? oldSelf.spec.tableName : oldSelf.metadata.name)"
-              message: "spec.tableName cannot be changed: make a new table and copy"
+              message: "spec.tableName cannot be changed: create a new table and copy the data with pika import"
             - rule: self.metadata.name != 'admin' || (has(self.spec.tableName) && self.spec.tableName != '')
               message: "a table may not be called 'admin', which is the administrator: set another name or spec.tableName"

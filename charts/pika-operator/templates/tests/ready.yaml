@@ -1,4 +1,4 @@
-# `helm test`: the operator answers through its Service, has read all that it watches, and one of its pods acts.
+# `helm test`: the operator answers through its Service, its caches are filled, and one replica is active.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -33,7 +33,7 @@ spec:
       args:
         - |
           const address = "http://{{ include "pika-operator.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:9240";
-          // A connection for each request: behind the Service are all pods, and only one acts.
+          // One connection per request, because the Service selects all replicas and only one is active.
           const ask = (path) => new Promise((resolve, reject) => {
             const request = require("node:http").get(address + path, {agent: false, timeout: 5000}, async (answer) => {
               try {
@@ -54,10 +54,10 @@ spec:
               try {
                 await ask("/readyz");
                 if (/^leader_election_master_status\{[^}]*\} 1$/m.test(await ask("/metrics"))) {
-                  console.log("the operator is ready and acts");
+                  console.log("the operator is ready and active");
                   return;
                 }
-                reason = "nobody holds the Lease";
+                reason = "no replica holds the Lease";
               } catch (error) {
                 reason = error.message;
               }

@@ -51,14 +51,31 @@ fn trade(pool: &Pool, half: i64) -> Outcome {
     Ok(())
 }
 
+/// Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+fn write_through_kill(pool: &Pool) -> Outcome {
+    println!("half done");
+    std::io::stdin().read_line(&mut String::new())?;
+    let written = pool.get()?.rpush::<_, _, i64>("rs:log", "in-flight");
+    match &written {
+        Ok(_) => println!("write ok"),
+        Err(error) => println!("write failed: {error}"),
+    }
+    std::io::stdin().read_line(&mut String::new())?;
+    let mut redis = pool.get()?;
+    if written.is_err() {
+        assert_eq!(redis.rpush::<_, _, i64>("rs:log", "in-flight")?, 1);
+    }
+    assert_eq!(redis.llen::<_, i64>("rs:log")?, 1);
+    Ok(())
+}
+
 fn main() -> Outcome {
     let pool = Pool::builder().max_size(3).build(Client::open(std::env::var("REDIS_URL")?)?)?;
     let () = pool.get()?.mset(&[("rs:alice", 100), ("rs:bob", 0), ("rs:stock", 5)])?;
     let () = pool.get()?.xgroup_create_mkstream("rs:orders", "packers", "$")?;
     trade(&pool, 1)?;
 
-    println!("half done");
-    std::io::stdin().read_line(&mut String::new())?;
+    write_through_kill(&pool)?;
 
     trade(&pool, 2)?;
     let mut redis = pool.get()?;

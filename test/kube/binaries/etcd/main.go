@@ -1,4 +1,4 @@
-// etcd as its own module builds it; here, so that it shares compiled packages with Kubernetes.
+// The etcd server, built from its Go module because conda-forge and Debian do not have version 3.6.
 package main
 
 import (

@@ -111,6 +111,19 @@ describe("scripts in a cluster", () => {
     ]);
   });
 
+  it("may ask about subscribers and slots, of their own table alone", async () => {
+    await start();
+    const [ask, stranger] = [await connect(1), await connect(1, "spread")];
+    await (await connect(2))("subscribe", "news");
+    await waitFor(async () => (await ask("publish", "news", "")) === 1, { what: "the subscription" });
+    const script = "return {redis.call('pubsub', 'numsub', 'news'), redis.call('pubsub', 'channels')}";
+    expect(await ask("eval", script, "0")).toEqual([["news", 1], ["news"]]);
+    expect(await stranger("eval", script, "0")).toEqual([["news", 0], []]);
+    const listing = `redis.call('set', '{b}1', 1) local slot = redis.call('cluster', 'keyslot', '{b}')
+      return {redis.call('cluster', 'getkeysinslot', slot, 9), redis.call('cluster', 'countkeysinslot', slot)}`;
+    expect(await ask("eval", listing, "0")).toEqual([["{b}1"], 1]);
+  });
+
   it("pass CLIENT PAUSE WRITE if they say no-writes", async () => {
     await start();
     const [ask, other] = [await connect(1), await connect(1)];

@@ -129,7 +129,7 @@ describe("users that are tables", () => {
       "This user has no permissions to run the 'config|set' command",
     );
     expect(await ask(admin, "ACL DRYRUN orders GET a")).toBe("OK");
-    expect(await ask(admin, "ACL SETUSER orders on")).toMatchObject({ error: /users are not made or changed here/ });
+    expect(await ask(admin, "ACL SETUSER orders on")).toMatchObject({ error: /users cannot be created or changed/ });
   });
 
   it("ACL LOG shows the administrator all refused logins, a table's client those for its table", async () => {

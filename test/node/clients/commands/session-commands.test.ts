@@ -36,7 +36,7 @@ it("CLUSTER tells the truth: contiguous ranges that cover all Redis slots", asyn
     [0, 4095, 8192, 12287],
     [4096, 8191, 12288, 16383],
   ]);
-  await expect(call("CLUSTER", "MEET", "a", "1")).rejects.toThrow(/manifests/);
+  await expect(call("CLUSTER", "MEET", "a", "1")).rejects.toThrow(/edit its manifest/);
   await call("SET", "foo", 1);
   expect(await call("CLUSTER", "COUNTKEYSINSLOT", 12182)).toBe(1);
   const executor = harness.executors.find(tableId(1), 2);
@@ -138,7 +138,7 @@ it("what is asked out of habit is answered, what cannot be is refused with a rea
   const [seconds, micros] = (await call("TIME")) as [string, string];
   expect(Number(seconds)).toBeGreaterThan(1.7e9);
   expect(Number(micros)).toBeLessThan(1e6);
-  await expect(call("REPLICAOF", "a", 1)).rejects.toThrow(/replicas/);
+  await expect(call("REPLICAOF", "a", 1)).rejects.toThrow(/not allowed in cluster mode/);
   await expect(call("CLIENT", "SETNAME", "a b")).rejects.toThrow(/cannot contain spaces/);
   expect(await call("CLIENT", "HELP")).toEqual(expect.arrayContaining(["HELP"]));
 });
@@ -185,11 +185,11 @@ it.each(
     "|",
   ),
 )("CLUSTER %s is refused: manifests and the manager do this", async (line) => {
-  await expect(call("CLUSTER", ...line.split(" "))).rejects.toThrow(/manifests/);
+  await expect(call("CLUSTER", ...line.split(" "))).rejects.toThrow(/edit its manifest/);
 });
 
-it("SLAVEOF is refused with a reason, and SHUTDOWN closes the connection without a reply", async () => {
-  await expect(call("SLAVEOF", "NO", "ONE")).rejects.toThrow(/spec\.replicas/);
+it("SLAVEOF is refused, and SHUTDOWN closes the connection without a reply", async () => {
+  await expect(call("SLAVEOF", "NO", "ONE")).rejects.toThrow(/not allowed in cluster mode/);
   await expect(call("SHUTDOWN", "NOSAVE")).rejects.toThrow(/closed/i);
 });
 

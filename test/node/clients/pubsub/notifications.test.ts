@@ -69,7 +69,9 @@ describe("the setting", () => {
     expect(await run((client) => expectSetting(client, "gxE"))).toEqual([]);
     for (const text of ['{"tables":[{"tab', '{"tables":[{"table":1,"classes":1e9,"version":1}]}']) {
       writeFileSync(join(dataDirectory, "notifications.json"), text);
-      expect(await run((client) => expectSetting(client, ""))).toEqual(["a file of settings is ignored"]);
+      expect(await run((client) => expectSetting(client, ""))).toEqual([
+        "ignoring an unreadable notification settings file",
+      ]);
     }
   });
 });

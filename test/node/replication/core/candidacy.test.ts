@@ -150,3 +150,23 @@ it("where replies wait for one follower, it leads without one replica at most, a
   ];
   expect(cases.map((others) => decide(others, { minInSync: 1 }).kind)).toEqual(["lead", "wait", "wait", "lead"]);
 });
+
+describe("with minInSync 1 after a power cut", () => {
+  const silent = other(undefined, { node: B, isAwaited: false });
+  const suspect = (index: number) => other(standing(4, index, { kind: "suspect" }));
+  it.each<[string, OtherReplica[], Partial<CandidateView>, object]>([
+    ["a suspect replica counts as unheard", [suspect(10), silent], {}, { kind: "wait" }],
+    ["so does a suspect candidate", [other(standing(4, 10)), silent], { isSuspect: true }, { kind: "wait" }],
+    [
+      "nobody is left to wait for once all have answered",
+      [suspect(9), suspect(10)],
+      { isSuspect: true },
+      { kind: "lead" },
+    ],
+    ["a suspect log that is longer is fetched", [suspect(11), suspect(9)], {}, { kind: "fetch", node: A }],
+    ["a suspect replica's promise counts", [suspect(10), suspect(10)], { needsAll: true }, { kind: "lead" }],
+    ["an accepted loss ends the wait", [suspect(10), silent], { minInSync: 0 }, { kind: "lead" }],
+  ])("%s", (_what, others, view, expected) => {
+    expect(decide(others, { minInSync: 1, ...view })).toEqual(expected);
+  });
+});

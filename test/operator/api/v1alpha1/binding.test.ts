@@ -26,4 +26,20 @@ test("there is no empty ca.crt, which clients would fail to read", () => {
   const entries = bindingEntries({ ...PLACE, table: "default", password: "", tls: { ca: "" } });
   expect(entries).toMatchObject({ ssl: "true", uri: "rediss://demo.team.svc:6379" });
   expect(Object.keys(entries)).not.toContain("ca.crt");
+  expect(Object.keys(entries)).not.toContain("certificates");
+});
+
+test("url names the table, because Spring Cloud Bindings reads neither uri nor username", () => {
+  const { url } = bindingEntries({ ...PLACE, table: "orders", password: "p@ss" });
+  expect(url).toBe("redis://orders:p%40ss@demo.team.svc:6379");
+});
+
+test("the CA is also under the specification's well-known key", () => {
+  const entries = bindingEntries({ ...PLACE, table: "orders", password: "p", tls: { ca: "PEM" } });
+  expect(entries).toMatchObject({ "ca.crt": "PEM", certificates: "PEM" });
+});
+
+test("an IPv6 address is bracketed in the URI and bare in host", () => {
+  const entries = bindingEntries({ ...PLACE, host: "::1", table: "default", password: "" });
+  expect(entries).toMatchObject({ host: "::1", uri: "redis://[::1]:6379" });
 });

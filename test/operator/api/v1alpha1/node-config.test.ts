@@ -33,7 +33,7 @@ test("what nodes of 0.1.0 do not have says with which version it came", () => {
 
 test.each([
   [{ cacheBytes: "256Mi", maxClients: 500 }, undefined],
-  [{ cashBytes: 1 }, "cashBytes is not an option; known are cacheBytes, "],
+  [{ cashBytes: 1 }, "cashBytes is not an option; valid options are cacheBytes, "],
   [{ maxClients: 0 }, "maxClients is 0; allowed is a whole number from 1 to 1000000"],
   [{ fsync: "maybe" }, 'fsync is "maybe"; allowed are always, everysec, no'],
   [{ port: 5 }, "port is set by what starts the nodes; leave it out"],

@@ -19,7 +19,7 @@ test("what is left out, or said as it is anyway, is no fault", () => {
 test.each([
   [{ tls: { certManager: { issuerRef: { name: "i" } } } }, "tls.certManager"],
   [{ featureLevel: "0.1" }, "featureLevel"],
-  [{ featureLevel: "3" }, "featureLevel"],
+  [{ featureLevel: "4" }, "featureLevel"],
   [{ service: { announce: {} } }, "service.announce"],
   [{ featureLevel: "1", placement: { rebalance: "Manual" } }, "placement"],
   [{ featureLevel: "1", placement: { maxConcurrentMoves: 3 } }, "placement"],

@@ -118,7 +118,10 @@ test("a stopped import goes on behind its last whole page", async () => {
     return command;
   });
   const first = await importBetween(source.url, url, { stateFile, signal: stopping.signal });
-  expect(first).toEqual({ result: "stopped", text: expect.stringContaining("not finished: the same command goes on") });
+  expect(first).toEqual({
+    result: "stopped",
+    text: expect.stringContaining("not finished: run the same command again"),
+  });
   const state = readFileSync(stateFile, "utf8");
   expect((await importBetween(source.url, target.url, { stateFile })).result).toContain("belongs to another import");
 

@@ -82,7 +82,7 @@ test("TLS and passwords, which are never shown", async () => {
     /NOAUTH/,
     /refuses the password: WRONGPASS/,
     /certificate/,
-    /is no URL of the form/,
+    /is not a URL of the form/,
     /a user and no password/,
     /unknown command/,
   ];

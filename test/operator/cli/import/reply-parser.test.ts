@@ -44,7 +44,7 @@ test("a reply beyond its limit is dropped, and the next one is read", () => {
 
 test("what is no RESP is refused by name", () => {
   for (const text of ["HTTP/1.1", "$x\r\n", "*1\r\n".repeat(100), "+".repeat(70_000)]) {
-    expect(() => parse(text, 1000)).toThrow("not in the protocol of Redis");
+    expect(() => parse(text, 1000)).toThrow("not in the Redis protocol");
   }
   const unit = fc.constantFrom("*", "$", ":", "-", "1", "2", "99999999999", "\r\n", "\n", "x");
   fc.assert(

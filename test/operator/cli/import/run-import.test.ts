@@ -202,3 +202,23 @@ test("into a Redis Cluster, and out of all its masters", async () => {
   const expected = await readAll(redis);
   expect([await readAll(one, other), await readAll(table)]).toEqual([expected, expected]);
 });
+
+test("pending entries that a stream no longer has are named, also by the run that resumes the import", async () => {
+  const [redis, table] = await Promise.all([startRedis("--rename-command", "DUMP", ""), startTable()]);
+  const lines = ["XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >", "XDEL s 1"];
+  await redis.send(lines.map((line) => line.split(" ")));
+  const stop = new AbortController();
+  const target = await startProxy(table, (command) => {
+    if (command[0] === "RENAMENX" && command[2] === "s") stop.abort(new Error("stopped"));
+    return command;
+  });
+  const stateFile = `${makeFolder()}/state.json`;
+  expect((await importBetween(redis.url, target, { stateFile, signal: stop.signal })).result).toBe("stopped");
+  await waitFor(async () => (await table.ask("EXISTS", "s")) === 1);
+  expect(await importBetween(redis.url, target, { stateFile })).toEqual({
+    result: false,
+    text: expect.stringContaining(
+      'not copied: part of "s": 1 of the 2 pending entries of group "g", which were deleted',
+    ),
+  });
+});

@@ -43,7 +43,7 @@ describe("live options", () => {
     const told = look(observe(edited, { manager: leads(3) }));
     expect(told.plan.desired?.spec.nodeConfig).toEqual({ maxClients: "5", fsync: "always" });
     expect(told.plan.blueprint?.nodeFlags).toEqual({});
-    expect(told.condition("Updating")).toMatch(/^True ApplyingOptions: the managers are being told/);
+    expect(told.condition("Updating")).toMatch(/^True ApplyingOptions: sending the new node options/);
     const waiting = look(observe({}, { manager: leads(3, behind(["demo-nodes-1"], [])) }));
     expect(waiting.plan.desired).toBeUndefined();
     expect(waiting.condition("Updating")).toMatch(/^True ApplyingOptions: .*demo-nodes-1/);
@@ -66,7 +66,7 @@ describe("live options", () => {
     const { condition } = look(
       observe({ update: { paused: true } }, { pods, manager: leads(3, behind(["demo-nodes-1"], [])) }),
     );
-    expect(condition("Reconciling")).toMatch(/^True Applying: demo-nodes-1 has not taken over/);
+    expect(condition("Reconciling")).toMatch(/^True Applying: demo-nodes-1 has not applied/);
   });
 });
 
@@ -150,18 +150,22 @@ test("an empty zone that was taken away is not told: the status has room for as 
 
 describe("CredentialsApplied", () => {
   test.each<[string, Partial<ClusterObservation>, string | undefined]>([
-    ["every node has them", { manager: leads(3) }, "True Applied: every node takes the passwords"],
+    ["every node has them", { manager: leads(3) }, "True Applied: every node uses the current passwords"],
     [
       "another one is told",
       { manager: leads(3), adminSecret: base64("other") },
-      "False Applying: the managers are being told",
+      "False Applying: sending the new administrator password",
     ],
     [
       "nodes lack them",
       { manager: leads(3, behind([], ["a", "b", "c", "d", "e", "f", "g"])) },
-      "False Applying: not all passwords are taken over yet by a, b, c, d, e and 2 more",
+      "False Applying: the passwords are not applied yet on a, b, c, d, e and 2 more",
     ],
-    ["the Secret has too many lines", { secretIds: ["1", "2", "3"] }, "False SecretMalformed: the Secret between"],
+    [
+      "the Secret has too many lines",
+      { secretIds: ["1", "2", "3"] },
+      "False SecretMalformed: the cluster secret has 3 lines",
+    ],
     ["nobody can say", {}, "Unknown WaitingForManagers"],
   ])("%s", (_, over, expected) => {
     expect(look(observe({}, over)).condition("CredentialsApplied")).toContain(expected);
@@ -177,7 +181,7 @@ describe("CredentialsApplied", () => {
     expect(told([now, now], now).condition("CredentialsApplied")).toMatch(/^True/);
     expect(told([now, undefined], now).condition("CredentialsApplied")).toMatch(/^True/);
     expect(told([["b", "a"], now], ["a"]).condition("CredentialsApplied")).toBe(
-      "False Applying: the secret between processes is not yet that of now in the leading manager, demo-nodes-0",
+      "False Applying: the current cluster secret is not in use yet on the leading manager, demo-nodes-0",
     );
   });
 
@@ -278,7 +282,7 @@ describe("storageBytes", () => {
 
   test("is the sum of all nodes to two digits, with its time", () => {
     const { status } = look(observe({}, { manager: manager([1234, 1111]) }));
-    expect(status).toMatchObject({ storageBytes: 2300, usageTime: "2026-01-02T03:05:00Z" });
+    expect(status).toMatchObject({ storageBytes: 2300, storageSize: "2.3kB", usageTime: "2026-01-02T03:05:00Z" });
   });
 
   test("is told first when all nodes have come, and then whoever is missing", () => {
@@ -291,8 +295,8 @@ describe("storageBytes", () => {
     expect(look(observe({}, { ...known, manager: waiting })).status.storageBytes).toBe(2000);
   });
 
-  test("stays for five minutes, and while a node or all managers say nothing", () => {
-    const known = { storageBytes: 100, usageTime: "2026-01-02T03:01:00Z" };
+  test("stays for twenty seconds, and while a node or all managers say nothing", () => {
+    const known = { storageBytes: 100, usageTime: "2026-01-02T03:04:45Z" };
     expect(look(observe({}, { ...over(known), manager: manager([5000]) })).status).toMatchObject(known);
     const old = { ...known, usageTime: "2026-01-01T00:00:00Z" };
     expect(look(observe({}, { ...over(old), manager: manager([5000, null]) })).status).toMatchObject(old);
@@ -367,9 +371,12 @@ describe("failover", () => {
     expect(lookAgain(at({ featureLevel: 1, slots }), at({ slots })).news.join()).toMatch(
       /^FeatureLevelRaised: .*no way back/,
     );
+    expect(lookAgain(at({ featureLevel: 2, slots }), at({ featureLevel: 3, slots })).news.join()).toMatch(
+      /^FeatureLevelRaised: at feature level 3 .*no way back to a version before 0.3.0/,
+    );
     const back = at({}, { version: "0.1.0" });
     const live = { ...back.live, status: { ...back.live.status, version: "0.2.0", featureLevel: "2" } };
-    expect(look({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*never goes down/);
+    expect(look({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*cannot be lowered/);
   });
 
   test("says why slots take no writes", () => {
@@ -433,4 +440,11 @@ describe("moves", () => {
     expect(stalled(nowMs - 1000)).toBeUndefined();
     expect(stalled(NOW_MS)).toMatch(/^True/);
   });
+});
+
+test("a node that the managers have lost is not counted as ready, though Kubernetes still shows its pod as ready", () => {
+  const members = [0, 1, 2].map((index) => memberReply(`demo-nodes-${index}`, { isAlive: index !== 1 }));
+  const pods = readyPods("node", 3);
+  expect(look(observe({}, { pods, manager: leads(3, { members }) })).status.nodes?.summary).toBe("2/3");
+  expect(look(observe({}, { pods })).status.nodes?.summary).toBe("3/3");
 });

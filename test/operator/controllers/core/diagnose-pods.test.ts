@@ -107,7 +107,7 @@ test("that Kubernetes makes no pods is told while the cluster is stalled, too, a
   const refusals = new Map([["demo-nodes", "exceeded quota: team"]]);
   expect(diagnosePods({ ...scene, refusals, sets: [set("OnDelete")] }, "node")).toEqual({
     reason: "PodsRefused",
-    message: "StatefulSet demo-nodes cannot make its pods: exceeded quota: team",
+    message: "StatefulSet demo-nodes cannot create its pods: exceeded quota: team",
   });
 });
 

@@ -69,7 +69,7 @@ function plan(states: string, over: Partial<ClusterObservation> = {}) {
 
 describe("members of the cluster's etcd", () => {
   test.each([
-    ["l++", "Wait", "EtcdMemberLost", /demo-etcd-0 lost its volume .*the volume is empty/],
+    ["l++", "Wait", "EtcdMemberLost", /demo-etcd-0 lost its volume, .*the volume is empty/],
     ["+L+", "Wait", "EtcdMemberLost", /demo-etcd-1/],
     ["l+l++", "Wait", "EtcdMemberLost", /demo-etcd-0/],
     ["x++", "Wait", "EtcdUnavailable", /2 of 3 etcd members are ready/],
@@ -80,7 +80,7 @@ describe("members of the cluster's etcd", () => {
       "EtcdQuorumLost",
       /2 of 3 .*\(demo-etcd-0, demo-etcd-1\).* keep data-demo-etcd-2, data-demo-nodes-\*/,
     ],
-    ["g++", "Wait", "EtcdMemberLost", /demo-etcd-0 lost its volume .*the log of its container member/],
+    ["g++", "Wait", "EtcdMemberLost", /demo-etcd-0 lost its volume, .*the log of its container member/],
     ["g+l", "Fail", "EtcdQuorumLost", /demo-etcd-0, demo-etcd-2/],
     ["k+g", "Fail", "EtcdQuorumLost", /demo-etcd-0, demo-etcd-2/],
     ["sfr", "Wait", "EtcdUnavailable", /0 of 3/],

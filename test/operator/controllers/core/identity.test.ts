@@ -42,17 +42,12 @@ const kept = (count: number) => [
 ];
 
 test.each<[string, object, readonly Claim[], RegExp]>([
-  ["fewer members of etcd", etcd(1), kept(3), /data-demo-etcd-0 is of an etcd of 3 members, .* is 1: .* with 3$/],
-  ["more", {}, kept(1), /data-demo-etcd-0 is of an etcd of 1 members, .* is 3: .* with 1$/],
-  ["zones", zones("a"), kept(3), /data-demo-nodes-0 is of no zone, spec.nodes.zones is not empty: .* with none$/],
-  ["no zones", {}, [inZone("a")], /data-demo-nodes-of-a-0 is of zone "a", spec.nodes.zones is empty: .* its zones$/],
-  ["another class of nodes", ofClass("fast"), kept(3), /data-demo-nodes-0 is of StorageClass "slow", .* is "fast": /],
-  [
-    "another class of etcd",
-    etcd(3, { storageClassName: "fast" }),
-    kept(3),
-    /data-demo-etcd-0 is of StorageClass "slow"/,
-  ],
+  ["fewer members of etcd", etcd(1), kept(3), /data-demo-etcd-0 belongs to an etcd of 3 members, .* is 1: .* with 3$/],
+  ["more", {}, kept(1), /data-demo-etcd-0 belongs to an etcd of 1 members, .* is 3: .* with 1$/],
+  ["zones", zones("a"), kept(3), /data-demo-nodes-0 has no zone, but spec.nodes.zones is not empty: .* with none$/],
+  ["no zones", {}, [inZone("a")], /data-demo-nodes-of-a-0 has zone "a", but spec.nodes.zones is empty: .* its zones$/],
+  ["another class of nodes", ofClass("fast"), kept(3), /data-demo-nodes-0 has StorageClass "slow", .* is "fast": /],
+  ["another class of etcd", etcd(3, { storageClassName: "fast" }), kept(3), /data-demo-etcd-0 has StorageClass "slow"/],
 ])("a cluster that is made again with %s is told so, and gets no identity", (_, spec, claims, message) => {
   expect(identifyAgain(spec, claims)).toEqual({
     clusterId: undefined,

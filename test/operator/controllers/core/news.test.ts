@@ -59,7 +59,7 @@ describe("progress", () => {
 describe("of a cluster", () => {
   test("its creation is told with its identity, once", () => {
     expect(told(newsOfCluster(undefined, status(...starts("Creating"))))).toEqual([
-      "Normal Created: it is the cluster c1",
+      "Normal Created: created the cluster c1",
     ]);
     expect(newsOfCluster(status(...starts("Creating")), status(...starts("Creating")))).toEqual([]);
   });
@@ -74,10 +74,10 @@ describe("of a cluster", () => {
     const further = { ...rolling, message: "two left" };
     expect(newsOfCluster(status(...waits("Updating"), rolling), status(...waits("Updating"), further))).toEqual([]);
     const done = newsOfCluster(status(...waits("Updating"), rolling), status(ready()));
-    expect(told(done)).toEqual(["Normal Updated: all pods run what the spec says", "Normal Ready: Ready, in words"]);
+    expect(told(done)).toEqual(["Normal Updated: all pods match the spec", "Normal Ready: Ready, in words"]);
     const applying = is("Updating", "True", "ApplyingOptions");
     expect(told(newsOfCluster(status(ready(), applying), status(ready())))).toEqual([
-      "Normal OptionsApplied: all nodes have the present options",
+      "Normal OptionsApplied: all nodes use the current options",
     ]);
   });
 
@@ -87,7 +87,7 @@ describe("of a cluster", () => {
     expect(newsOfCluster(nodes(0), nodes(3))).toEqual([]);
     const credentials = (word: "True" | "False") => status(ready(), is("CredentialsApplied", word, "Any"));
     expect(told(newsOfCluster(credentials("False"), credentials("True")))).toEqual([
-      "Normal CredentialsApplied: all nodes take the present passwords",
+      "Normal CredentialsApplied: all nodes use the current passwords",
     ]);
     expect(newsOfCluster(status(ready()), credentials("True"))).toEqual([]);
     const lost = newsOfCluster(status(ready()), status(ready(), is("DataAtRisk", "True", "SlotsLost")));

@@ -22,7 +22,7 @@ test("what is no PEM, torn, of another kind or encrypted is named", async () => 
   expect(findPemFault("rubbish", "certificate")).toBe('has no certificate in PEM ("-----BEGIN CERTIFICATE-----")');
   expect(findPemFault(key, "certificate")).toMatch(/^has no certificate/);
   expect(findPemFault(cert, "private key")).toBe('has no private key in PEM ("-----BEGIN PRIVATE KEY-----")');
-  const torn = "has a certificate that is torn or no PEM";
+  const torn = "has a certificate that is truncated or not PEM";
   const lines = cert.trim().split("\n");
   expect(findPemFault([...lines.slice(0, 3), ...lines.slice(4)].join("\n"), "certificate")).toBe(torn);
   expect(findPemFault(cert.replace(/\n.{10}/, "\n**********"), "certificate")).toBe(torn);

@@ -95,7 +95,7 @@ describe("the authority", () => {
   test("without its key issues nothing that can wait; the next one issues what cannot", () => {
     const authority = known({ current: { ...A1, hasKey: false }, next: A2 });
     const bundle = { bundle: [A1, A2], bundleSinceMs: NOW_MS };
-    expect(stepsOf({ authority })).toEqual(ROLES.map((name) => [name, undefined, "its authorities are others"]));
+    expect(stepsOf({ authority })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));
     const old = { ...bundle, certificate: certificateOf(70) };
     expect(stepsOf({ authority, roles: nodeIs(old, bundle) })).toEqual([]);
     const gone = { ...bundle, certificate: undefined };
@@ -167,10 +167,10 @@ describe("the authority", () => {
     [
       "expired",
       { authority: known({ current: authorityOf("a1", 3651) }), roles: all({ certificate: certificateOf(95) }) },
-      "ended at 2029-12-31",
+      "expired at 2029-12-31",
     ],
-    ["of the future", { authority: known({ current: authorityOf("a1", -1) }) }, "valid from 2030-01-02"],
-    ["not the one in use", { authority: known({ current: A2 }) }, "not the one of the certificates"],
+    ["of the future", { authority: known({ current: authorityOf("a1", -1) }) }, "not valid before 2030-01-02"],
+    ["not the one in use", { authority: known({ current: A2 }) }, "did not issue the certificates"],
   ])("%s is refused and not replaced", (_, observation, message) => {
     expect(plan(observation)).toMatchObject({
       authority: undefined,
@@ -189,17 +189,13 @@ describe("the authority", () => {
 
 describe("a certificate is issued again", () => {
   test.each<[string, Partial<KnownCertificate>, string | undefined]>([
-    ["two thirds over", { certificate: certificateOf(60) }, "two thirds of its time were over"],
+    ["two thirds over", { certificate: certificateOf(60) }, "two thirds of its lifetime had passed"],
     ["just before", { certificate: certificateOf(59.9) }, undefined],
     ["expired", { certificate: certificateOf(91) }, "it was expired or not valid yet"],
     ["of the future", { certificate: certificateOf(-1) }, "it was expired or not valid yet"],
     ["malformed", { certificate: undefined }, "it could not be read"],
-    [
-      "of another authority",
-      { certificate: { ...certificateOf(1), issuer: undefined } },
-      "it was of another authority",
-    ],
-    ["other names", { certificate: certificateOf(1, "a1", "others") }, "its names are others"],
+    ["of another authority", { certificate: { ...certificateOf(1), issuer: undefined } }, "another CA had issued it"],
+    ["other names", { certificate: certificateOf(1, "a1", "others") }, "its names changed"],
   ])("%s", (_, over, why) => {
     expect(stepsOf({ roles: nodeIs(over) })).toEqual(why === undefined ? [] : [["node", "current", why]]);
   });

@@ -69,7 +69,7 @@ const leaving = (ordinal: number) => `demo-nodes-${ordinal} holds nothing and le
 describe("fewer nodes, step by step", () => {
   test("the manager is told of the number first", () => {
     const told = scene({ replicas: 3, members: five(), over: { manager: { ...leads(5, { members: five() }) } } });
-    expect(planOf(told)).toEqual({ nodes: 5, steps: [], progress: "the manager is told that demo-nodes-4 has to go" });
+    expect(planOf(told)).toEqual({ nodes: 5, steps: [], progress: "telling the managers to remove demo-nodes-4" });
   });
 
   test("all that have to go are drained at once", () => {
@@ -99,7 +99,7 @@ describe("fewer nodes, step by step", () => {
           over: { pods: readyPods("node", pods) },
         }),
       );
-    const waiting = { nodes: 3, steps: [], progress: "demo-nodes-3 is on its way out" };
+    const waiting = { nodes: 3, steps: [], progress: "demo-nodes-3 is being removed" };
     expect(out({}, 3)).toEqual(waiting);
     expect(out({ isAlive: false }, 5)).toEqual(waiting);
     expect(out({ isAlive: false }, 4)).toEqual({ ...waiting, steps: ["retire demo-nodes-4"] });
@@ -191,7 +191,7 @@ describe("fewer nodes, step by step", () => {
       nodes: 5,
       steps: [],
       leaving,
-      progress: "the volume of demo-nodes-4 is marked as going with it",
+      progress: "the volume of demo-nodes-4 is being marked for deletion",
     });
     expect(going(claims("another"))).toMatchObject({ nodes: 5, leaving });
     const progress = `${pod} holds nothing and leaves its StatefulSet`;
@@ -226,7 +226,7 @@ describe("nothing is drained or retired", () => {
 
   test("while no manager leads", () => {
     const over = { manager: { kind: "Away", message: "" } };
-    const blocked = "no manager says what it holds";
+    const blocked = "no manager can report its replicas";
     expect(planOf(scene({ replicas: 3, size: 5, members: [], over }))).toEqual({ nodes: 5, steps: [], blocked });
     expect(planOf(scene({ replicas: 5, size: 5, members: [], over }))).toEqual({ nodes: 5, steps: [] });
   });

@@ -135,7 +135,7 @@ test("a suspended cluster's table is as it should be, however long and whatever 
       type: "Ready",
       status: "True",
       reason: "Suspended",
-      message: "its PikaCluster is suspended; the data stay",
+      message: "its PikaCluster is suspended; the data is kept",
     },
   ]);
   expect(plan(waiting).desired).toBeUndefined();
@@ -336,4 +336,19 @@ test.each([
   const cluster = observe({ nodes: {}, auth: { adminSecretRef: { name: "root", key: "k" } } }).live;
   const observation = observeTable({ connectionSecret, passwordSecretRef: { name, key: "k" } }, { cluster });
   expect(findBindingFault(observation)?.reason).toBe(reason);
+});
+
+test("a table is not ready while a node that leads its slots has a full disk; other tables are", () => {
+  const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+  const known = { id: 1, name: "orders", ...plan(observeTable()).desired, replicas: 2, slots, isReady: true };
+  const reasonsWithLeaderOf = (table: number) => {
+    const load = { tables: [[table, 0, 0]], disk: { state: "Full" } } as unknown as NodeReply["load"];
+    const nodes = [memberReply("n", { leads: 64, load })];
+    const tables = [known as TableReply];
+    const now = observeTable({}, { manager: { kind: "Leads", clusterId: CLUSTER_ID, tables, nodes } });
+    const { conditions = [] } = tableStatusOf(now, plan(now));
+    return conditions.filter(({ type }) => type === "Ready" || type === "Available").map(({ reason }) => reason);
+  };
+  expect(reasonsWithLeaderOf(1)).toEqual(["DiskFull", "DiskFull"]);
+  expect(reasonsWithLeaderOf(2)).toEqual(["Ready", "AllSlotsLed"]);
 });

@@ -24,13 +24,11 @@ test("a node that needed more than its limit says which, and what to change", ()
   expect(lastEnd([pod(ended(137, "OOMKilled"), { limit: "200Mi" })], NOW_MS)).toEqual({
     reason: "OOMKilled",
     message:
-      "demo-nodes-1 was ended at 2026-01-01T00:00:00Z since it needed more memory than its limit of 200Mi (OOMKilled): " +
+      "demo-nodes-1 was killed at 2026-01-01T00:00:00Z because it exceeded its memory limit of 200Mi (OOMKilled): " +
       "raise spec.nodes.podTemplate.resources.limits.memory, or lower spec.nodes.config.cacheBytes",
     atMs: Date.parse(AT),
   });
-  expect(lastEnd([pod(ended(137, "OOMKilled"))], NOW_MS)?.message).toContain(
-    "the memory of its Kubernetes node ran out",
-  );
+  expect(lastEnd([pod(ended(137, "OOMKilled"))], NOW_MS)?.message).toContain("its Kubernetes node ran out of memory");
 });
 
 test.each([

@@ -2,6 +2,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
+import { present } from "../../../../node/base/assert.ts";
+import { MAX_FEATURE_LEVEL, releaseOfLevel } from "../../../../node/meta/protocol-version.ts";
 import type { StatefulSet } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
 import { type ClusterPlan, planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
@@ -98,6 +100,26 @@ test("a newer operator renews no pod of a cluster that 0.1.0 made, and gives non
   expect(planned.map((set) => outlineOf(set as StatefulSet))).toEqual(sets.map(outlineOf));
 });
 
+describe("a version that is too old for the feature level", () => {
+  const faultAt = (level: number, version: string) => {
+    const cluster = clusterOf({ version }, { version: "99.0.0", featureLevel: `${level}` });
+    return findVersionFault(cluster, { ...settings, programVersion: "99.0.0" });
+  };
+  const levels = Array.from({ length: MAX_FEATURE_LEVEL }, (_, i) => i + 1);
+
+  test.each(levels)("is refused at level %i, and the level's own release and later ones are not", (level) => {
+    for (const other of levels) {
+      const version = present(releaseOfLevel(other), `the release of level ${other}`);
+      if (other >= level) expect(faultAt(level, version)).toBeUndefined();
+      else expect(faultAt(level, version)).toContain(`${version} cannot run a cluster at feature level ${level}`);
+    }
+  });
+
+  test("is any version up to the operator's, at a level that the operator does not know", () => {
+    expect(faultAt(MAX_FEATURE_LEVEL + 1, "98.0.0")).toContain("cannot be lowered");
+  });
+});
+
 describe("a version that is newer than the operator", () => {
   test("is refused with what to do, and one that runs already is not", () => {
     expect(findVersionFault(clusterOf({ version: "0.2.0" }, { version: "0.1.0" }), settings)).toMatch(
@@ -154,4 +176,16 @@ test.each([
   expect(isRefused(newer, older)).toBe(true);
   expect(isRefused(older, newer)).toBe(false);
   expect(isRefused(newer, newer)).toBe(false);
+});
+
+test.each([
+  ["0.2.0", "2", false],
+  ["0.2.0", "3", true],
+  ["0.1.0", "2", true],
+  ["0.1.0", "1", false],
+  ["0.2.0", "4", true],
+])("going back to %s at feature level %s is refused: %s", (version, featureLevel, isRefused) => {
+  const cluster = clusterOf({ version }, { version: "0.3.0", featureLevel });
+  const fault = findVersionFault(cluster, { ...settings, programVersion: "0.3.0" });
+  expect(fault?.includes(`cannot run a cluster at feature level ${featureLevel}`) ?? false).toBe(isRefused);
 });

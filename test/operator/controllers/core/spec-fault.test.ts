@@ -3,7 +3,7 @@ import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { strangeSpec } from "../../../../operator/controllers/core/spec-fault.ts";
 
 test.each<[string, object, RegExp]>([
-  ["a field", { later: 1 }, /^spec: .*"later"; the CRD is of a newer operator: upgrade/],
+  ["a field", { later: 1 }, /^spec: .*"later"; the CRD comes from a newer operator: upgrade/],
   ["a field within another", { clusterRef: { name: "demo", zone: "a" } }, /^spec\.clusterRef: .*"zone"; /],
   ["a value", { clientRouting: "Auto" }, /^spec\.clientRouting: .*"Forward"\|"Redirect"; /],
 ])("%s that is not known is named with its place and the remedy", (_, over, message) => {

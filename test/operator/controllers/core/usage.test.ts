@@ -1,7 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { NodeReply, TableReply } from "../../../../node/meta/manager-api.ts";
-import { diskBytesOf, settleUsage, tableUsageOf, type Usage } from "../../../../operator/controllers/core/usage.ts";
+import {
+  diskBytesOf,
+  settleUsage,
+  sizeText,
+  tableUsageOf,
+  type Usage,
+} from "../../../../operator/controllers/core/usage.ts";
 import { NOW_MS } from "../../../support/cluster-observations.ts";
 
 /** To two digits, as a status tells it the first time. */
@@ -57,13 +63,13 @@ test.each<[string, ReturnType<typeof at> | undefined, number | undefined, number
   else expect(next?.time).toBe(told === undefined ? undefined : "2026-01-02T03:05:00Z");
 });
 
-test("bytes alone are told after five minutes, and with the keys before", () => {
+test("bytes are reported as soon as keys are", () => {
   const told = (minutesAgo: number, keys: number) => {
     const before = { ...at(120, minutesAgo), values: { keys: 120, bytes: 5000 } };
     return settleUsage(before, { keys, bytes: 9000 }, NOW_MS)?.values;
   };
-  expect(told(4.9, 120)).toEqual({ keys: 120, bytes: 5000 });
-  expect(told(5, 120)).toEqual({ keys: 120, bytes: 9000 });
+  expect(told(0.3, 120)).toEqual({ keys: 120, bytes: 5000 });
+  expect(told(0.34, 120)).toEqual({ keys: 120, bytes: 9000 });
   expect(told(0.5, 200)).toEqual({ keys: 200, bytes: 9000 });
 });
 
@@ -109,4 +115,8 @@ test("a table's are known when every leader has told its own", () => {
   expect(tableUsageOf(table(8), [node({ load: null })])).toBeUndefined();
   expect(tableUsageOf(table(8), [node({ load: null, leads: 0 })])).toEqual({ keys: 3, bytes: 4 });
   expect(tableUsageOf(undefined, [node({})])).toBeUndefined();
+});
+
+test("a size is one short word", () => {
+  expect([0, 940, 12_000, 1_200_000_000, 3e12].map(sizeText)).toEqual(["0B", "940B", "12kB", "1.2GB", "3TB"]);
 });

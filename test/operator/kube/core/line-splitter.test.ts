@@ -25,5 +25,5 @@ test("a line without end is refused", () => {
   const splitter = new LineSplitter();
   const chunk = Buffer.alloc(MAX_LINE_BYTES / 4, 97);
   for (let i = 0; i < 4; i++) splitter.push(chunk);
-  expect(() => splitter.push(chunk)).toThrow(/above/);
+  expect(() => splitter.push(chunk)).toThrow(/larger than/);
 });

@@ -55,7 +55,7 @@ test("a failover is told with what its successors lack, for an hour", async () =
 
 test("writes that a node sets aside slot by slot are one incident, and the same for the next manager", async () => {
   const play = await ScriptedNodes.start(3);
-  const plane = { lostEntryCount: 0, room: {}, replicas: { all: () => [] } };
+  const plane = { lostEntryCount: 0, room: { health: {} }, replicas: { all: () => [] } };
   const sources = { clock: play.clock, plane: () => plane, server: () => undefined, diskBytes: () => 0 };
   const reporter = new NodeReporter(sources as unknown as ReportSources);
   const report = async (...counts: number[]) => {
@@ -75,7 +75,7 @@ test("writes that a node sets aside slot by slot are one incident, and the same 
     return present(statusOf(play).incidents, "incidents").map(({ text }) => text);
   };
   const told = await report(0, 0, 0, 2, 5, 5, 5, 5);
-  expect(told).toEqual([expect.stringMatching(/demo-nodes-0 has set aside 5 log entries.*pika lost-writes/)]);
+  expect(told).toEqual([expect.stringMatching(/demo-nodes-0 has found 5 lost log entries.*pika lost-writes/)]);
   await play.elect();
   expect(await report(5)).toEqual(told);
 });

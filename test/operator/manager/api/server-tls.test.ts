@@ -78,7 +78,7 @@ describe("the managers' API over TLS", () => {
     const stranger = { ...(await other.issue("stranger")), ca: authority.ca + other.ca };
     const late = await authority.identity("late", { fromDays: -9, untilDays: -1 });
     for (const [tls, why] of [
-      [stranger, "its certificate is of another authority"],
+      [stranger, "its certificate was issued by a CA that is not trusted"],
       [late, "its certificate has expired"],
     ] as const) {
       const refused = await probe(tls);
@@ -95,12 +95,12 @@ describe("the managers' API over TLS", () => {
     const strangers = await other.identity("stranger");
     await expect(play.client([leader], { tls: strangers }).status()).rejects.toMatchObject({
       code: "ManagerUnavailable",
-      message: expect.stringContaining("its certificate is of another authority than those that are trusted here"),
+      message: expect.stringContaining("its certificate was issued by a CA that is not trusted here"),
     });
     const store = () => new MemoryMetadataStore(new MemoryMetadata(clock));
     for (const [leaf, fault] of [
       [{ fromDays: -9, untilDays: -1 }, "its certificate has expired"],
-      [{ names: ["c1-manager-0.c1-manager.ns.svc"] }, "its certificate is not good for the name that was dialled"],
+      [{ names: ["c1-manager-0.c1-manager.ns.svc"] }, "its certificate is not valid for the host name that was used"],
     ] as const) {
       const tls = fixedTls(await authority.identity("odd", leaf));
       const { manager } = await play.manager(store(), { tls });
@@ -115,7 +115,7 @@ describe("the managers' API over TLS", () => {
     const { manager: plain } = await play.manager(await play.embedded());
     const asTls = { url: plain.url.replace("http", "https") };
     await expect(play.client([asTls], { tls: operator }).status()).rejects.toThrow("it does not speak TLS");
-    await expect(play.client([plain], { tls: operator }).status()).rejects.toThrow("call it by https://");
+    await expect(play.client([plain], { tls: operator }).status()).rejects.toThrow("use https://");
     expect(await answerTo(Buffer.from("GET /v1/status HTTP/1.1\r\nHost: x\r\n\r\n"))).not.toContain("HTTP/1.1");
     await waitFor(() => told.some((reason) => reason.includes("does not speak TLS")), { what: "the manager's word" });
   });

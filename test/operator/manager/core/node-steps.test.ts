@@ -87,7 +87,7 @@ describe("draining", () => {
     const record = findTable(waiting, "u");
     if (!record) throw new Error("the table is there");
     expect(placementObstacle(waiting, record, 0)).toBe(
-      "waits for nodes: none of 2 has registered; 2 are draining and take nothing",
+      "waits for nodes: none of 2 has registered; 2 are draining and get no replicas",
     );
   });
 });
@@ -106,7 +106,12 @@ describe("retiring", () => {
   });
 
   test.each([
-    ["another epoch", () => retire(drained, "demo-nodes-2", { expectedEpoch: 99 }), "EpochChanged", "look again"],
+    [
+      "another epoch",
+      () => retire(drained, "demo-nodes-2", { expectedEpoch: 99 }),
+      "EpochChanged",
+      "read the state again",
+    ],
     ["alive", () => retire(drained, "demo-nodes-2", { mayBeAlive: alive }), "NodeAlive", "stop it first"],
     [
       "alive, forced",

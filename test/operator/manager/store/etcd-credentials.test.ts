@@ -49,13 +49,13 @@ describe("readEtcdCredentials", () => {
   });
 
   test.each([
-    [{ etcdCertFile: "c" }, "--etcd-key-file is missing: it goes together with --etcd-cert-file"],
+    [{ etcdCertFile: "c" }, "--etcd-key-file is missing: it is required with --etcd-cert-file"],
     [{ etcdKeyFile: "k" }, "--etcd-cert-file is missing"],
     [{ etcdUser: "pika" }, "--etcd-password-file is missing"],
     [{ etcdPasswordFile: "p" }, "--etcd-user is missing"],
-    [{ etcd: ["localhost:2379"] }, "--etcd localhost:2379: allowed is http://host:port or https://host:port"],
-    [{ etcd: ["http://a:1", "etcd"] }, "--etcd etcd: allowed is http://host:port"],
-    [{ etcd: ["http://a:1/v3"] }, "--etcd http://a:1/v3: allowed is http://host:port"],
+    [{ etcd: ["localhost:2379"] }, "--etcd localhost:2379: must be http://host:port or https://host:port"],
+    [{ etcd: ["http://a:1", "etcd"] }, "--etcd etcd: must be http://host:port"],
+    [{ etcd: ["http://a:1/v3"] }, "--etcd http://a:1/v3: must be http://host:port"],
     [{ etcd: ["http://a:1"], etcdCaFile: "ca" }, "--etcd http://a:1: must begin with https://"],
     [{ etcd: ["https://a:1", "http://b:1"] }, "--etcd http://b:1: must begin with https://"],
     [{ etcdCaFile: "/nowhere/ca.crt" }, "cannot read a credential for etcd: ENOENT"],

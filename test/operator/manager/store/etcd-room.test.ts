@@ -46,7 +46,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
   test("by history takes writes again, with one member away too", async () => {
     expect(await members.isFull()).toBe(false);
     const refusal = await fill(() => "/same");
-    expect(refusal).toMatchObject({ code: "StoreUnavailable", message: expect.stringMatching(/no room left/) });
+    expect(refusal).toMatchObject({ code: "StoreUnavailable", message: expect.stringMatching(/out of space/) });
     expect(await members.isFull()).toBe(true);
     await ground.kill("m-2");
     expect(await members.makeRoom()).toBeLessThan(QUOTA_BYTES / 2);

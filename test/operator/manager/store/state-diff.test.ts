@@ -141,7 +141,7 @@ describe("transactions between two states", () => {
       createdRevision: 1,
       modifiedRevision: 1,
     });
-    expect(() => decodeState(keys, [entry(keys.settings, '{"schema":"settings","version":3}')])).toThrow(
+    expect(() => decodeState(keys, [entry(keys.settings, '{"schema":"settings","version":99}')])).toThrow(
       /\/p\/settings, version/,
     );
     expect(() => decodeState(keys, [])).toThrow(/\/p\/settings is missing/);

@@ -93,6 +93,7 @@ spec:
       port: 6379
       targetPort: 6379
       protocol: TCP
+      appProtocol: tcp
 ---
 kind: Service
 metadata:
@@ -116,14 +117,17 @@ spec:
       port: 2379
       targetPort: 2379
       protocol: TCP
+      appProtocol: https
     - name: peer
       port: 2380
       targetPort: 2380
       protocol: TCP
+      appProtocol: https
     - name: http
       port: 2381
       targetPort: 2381
       protocol: TCP
+      appProtocol: http
 ---
 kind: Service
 metadata:
@@ -147,10 +151,12 @@ spec:
       port: 9230
       targetPort: 9230
       protocol: TCP
+      appProtocol: https
     - name: metrics
       port: 9231
       targetPort: 9231
       protocol: TCP
+      appProtocol: http
 ---
 kind: Service
 metadata:
@@ -175,14 +181,17 @@ spec:
       port: 6379
       targetPort: 6379
       protocol: TCP
+      appProtocol: tcp
     - name: peer
       port: 9222
       targetPort: 9222
       protocol: TCP
+      appProtocol: tls
     - name: http
       port: 9223
       targetPort: 9223
       protocol: TCP
+      appProtocol: http
 ---
 kind: NetworkPolicy
 metadata:

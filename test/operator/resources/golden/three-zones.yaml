@@ -83,6 +83,7 @@ spec:
       port: 6379
       targetPort: 6379
       protocol: TCP
+      appProtocol: tcp
   externalTrafficPolicy: Local
 ---
 kind: Service
@@ -107,10 +108,12 @@ spec:
       port: 9230
       targetPort: 9230
       protocol: TCP
+      appProtocol: https
     - name: metrics
       port: 9231
       targetPort: 9231
       protocol: TCP
+      appProtocol: http
 ---
 kind: Service
 metadata:
@@ -135,14 +138,17 @@ spec:
       port: 6379
       targetPort: 6379
       protocol: TCP
+      appProtocol: tcp
     - name: peer
       port: 9222
       targetPort: 9222
       protocol: TCP
+      appProtocol: tls
     - name: http
       port: 9223
       targetPort: 9223
       protocol: TCP
+      appProtocol: http
 ---
 kind: NetworkPolicy
 metadata:

@@ -1,0 +1,94 @@
+/**
+ * The SST files ("tables") that a LevelDB 1.20 database consists of, as its manifest names them.
+ *
+ * A manifest is a log (record-log.ts) of edits. An edit is a row of fields, each a tag and its values. Two of them add and
+ * remove files:
+ *
+ *   7 (added), level, number, bytes, smallest key, largest key     07 02 a3 01 …
+ *   6 (removed), level, number                                     06 02 a3 01
+ */
+
+import { readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { ByteReader } from "../byte-reader.ts";
+import { messageOf } from "../errors.ts";
+import type { DamagedFile } from "./checksum.ts";
+import { readPayloads } from "./record-log.ts";
+
+export interface LevelTable {
+  readonly number: number;
+  readonly path: string;
+  readonly sizeBytes: number;
+}
+
+const [COMPARATOR, LOG_NUMBER, NEXT_FILE, LAST_SEQUENCE, COMPACT_POINTER, REMOVED, ADDED, , PREVIOUS_LOG] = [
+  1, 2, 3, 4, 5, 6, 7, 8, 9,
+];
+
+/** The tables in the order of their numbers; none where there is no manifest that can be read: LevelDB says why then. */
+export function listLevelTables(location: string): readonly LevelTable[] {
+  const sizes = new Map<number, number>();
+  try {
+    const current = readFileSync(join(location, "CURRENT"), "latin1").trim();
+    for (const edit of readPayloads(readFileSync(join(location, current)))) applyEdit(edit, sizes);
+  } catch {
+    return [];
+  }
+  return [...sizes]
+    .sort(([left], [right]) => left - right)
+    .map(([number, sizeBytes]) => ({ number, path: tablePath(location, number), sizeBytes }));
+}
+
+/** A table that is gone or shorter than it was, which costs a look at each and no reading. */
+export function findShortTable(tables: readonly LevelTable[]): DamagedFile | undefined {
+  for (const { path, sizeBytes } of tables) {
+    try {
+      const found = statSync(path).size;
+      if (found < sizeBytes) return { path, reason: `it has ${found} of its ${sizeBytes} bytes` };
+    } catch (error) {
+      return { path, reason: messageOf(error) };
+    }
+  }
+  return undefined;
+}
+
+/** Files of a database that another version of LevelDB made may end in .sst. */
+function tablePath(location: string, number: number): string {
+  return join(location, `${String(number).padStart(6, "0")}.ldb`);
+}
+
+function applyEdit(edit: Buffer, sizes: Map<number, number>): void {
+  const input = new ByteReader((problem) => new RangeError(`the manifest has ${problem}`), edit);
+  while (input.remaining > 0) {
+    const tag = input.varint();
+    switch (tag) {
+      case COMPARATOR:
+        input.bytes();
+        break;
+      case LOG_NUMBER:
+      case NEXT_FILE:
+      case LAST_SEQUENCE:
+      case PREVIOUS_LOG:
+        input.varint();
+        break;
+      case COMPACT_POINTER:
+        input.varint();
+        input.bytes();
+        break;
+      case REMOVED:
+        input.varint();
+        sizes.delete(input.varint());
+        break;
+      case ADDED: {
+        input.varint();
+        const table = input.varint();
+        sizes.set(table, input.varint());
+        input.bytes();
+        input.bytes();
+        break;
+      }
+      default:
+        throw input.fault(`an unknown field ${tag}`);
+    }
+  }
+}

@@ -1,0 +1,20 @@
+/** A buffer that is filled again and again. Making a view of its first bytes costs more than copying a short key, so views are kept. */
+
+const MAX_KEPT_BYTES = 512;
+
+export class ScratchBuffer {
+  readonly whole: Buffer;
+  readonly #views = new Array<Buffer | undefined>(MAX_KEPT_BYTES).fill(undefined);
+
+  constructor(sizeBytes: number) {
+    this.whole = Buffer.allocUnsafeSlow(sizeBytes);
+  }
+
+  /** Its first bytes. For more than it has, this is a new buffer. */
+  first(sizeBytes: number): Buffer {
+    if (sizeBytes > this.whole.length) return Buffer.allocUnsafe(sizeBytes);
+    if (sizeBytes >= MAX_KEPT_BYTES) return this.whole.subarray(0, sizeBytes);
+    this.#views[sizeBytes] ??= this.whole.subarray(0, sizeBytes);
+    return this.#views[sizeBytes];
+  }
+}

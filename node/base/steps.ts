@@ -1,0 +1,86 @@
+/**
+ * Work that can be paused: a generator that yields whenever it has done about a tenth of a millisecond of work. The caller
+ * decides whether to go on at once or in a later event-loop iteration. Where the pauses fall never changes the result.
+ *
+ *   while (set.next()) {
+ *     …
+ *     if (isPauseDue(sizeBytes)) yield;
+ *   }
+ */
+
+export type Steps<Result = void> = Generator<void, Result, void>;
+
+/** An element costs about as much as copying this many bytes does. */
+const ELEMENT_BYTES = 256;
+/** Work between two pauses: 64 small elements, or 16 KiB. */
+export const PAUSE_BYTES = 16 * 1024;
+/** Comparisons between two pauses of a sort. Also the length of the runs that are sorted in one go. */
+const SORT_BATCH = 512;
+
+let spentBytes = 0;
+
+/** Counts the work on one element of this size, and says whether it is time to yield. */
+export function isPauseDue(sizeBytes = 0): boolean {
+  spentBytes += ELEMENT_BYTES + sizeBytes;
+  if (spentBytes < PAUSE_BYTES) return false;
+  spentBytes = 0;
+  return true;
+}
+
+/** Does all the work now. */
+export function finishSteps<Result>(steps: Steps<Result>): Result {
+  for (;;) {
+    const next = steps.next();
+    if (next.done) return next.value;
+  }
+}
+
+/** The numbers from 0 to `count - 1`, sorted by `compare`, which must be a total order. A merge sort. */
+export function* sortIndexes(count: number, compare: (one: number, other: number) => number): Steps<Uint32Array> {
+  let source = new Uint32Array(count);
+  for (let i = 0; i < count; i++) source[i] = i;
+  if (count <= SORT_BATCH) return source.sort(compare);
+  for (let from = 0; from < count; from += SORT_BATCH) {
+    source.subarray(from, from + SORT_BATCH).sort(compare);
+    yield;
+  }
+  let target = new Uint32Array(count);
+  for (let width = SORT_BATCH; width < count; width *= 2) {
+    for (let from = 0; from < count; from += 2 * width) {
+      const merge = new Merge(source.subarray(from, from + 2 * width), width, compare);
+      for (let at = from; at < Math.min(count, from + 2 * width); at += SORT_BATCH) {
+        merge.fill(target.subarray(at, at + SORT_BATCH));
+        yield;
+      }
+    }
+    [source, target] = [target, source];
+  }
+  return source;
+}
+
+/** Merges the sorted runs `runs[0, middle)` and `runs[middle, …)`. */
+class Merge {
+  readonly #runs: Uint32Array;
+  readonly #middle: number;
+  readonly #compare: (one: number, other: number) => number;
+  #left = 0;
+  #right: number;
+
+  constructor(runs: Uint32Array, middle: number, compare: (one: number, other: number) => number) {
+    this.#runs = runs;
+    this.#middle = Math.min(middle, runs.length);
+    this.#right = this.#middle;
+    this.#compare = compare;
+  }
+
+  /** Fills `out` with the next numbers. */
+  fill(out: Uint32Array): void {
+    const runs = this.#runs;
+    for (let i = 0; i < out.length; i++) {
+      const isLeft =
+        this.#right === runs.length ||
+        (this.#left < this.#middle && this.#compare(runs[this.#left] as number, runs[this.#right] as number) <= 0);
+      out[i] = runs[isLeft ? this.#left++ : this.#right++] as number;
+    }
+  }
+}

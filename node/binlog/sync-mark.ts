@@ -1,0 +1,110 @@
+/**
+ * The file `sync-mark`, from which a starting node learns whether its log may have lost unsynced entries.
+ *
+ *   mark = state, padded with spaces to 127 bytes, "\n"
+ *   state = "synced"              every acknowledged entry is on disk: a clean stop, or `fsync: always`
+ *         | "unsynced " boot id   entries may be only in the page cache of that boot
+ *         | "suspect"             entries may be lost, and the replicas have not caught up since
+ *
+ * Example: `unsynced 0e9c2f4e-6b1d-4c57-9a55-0c1f6f1f7a42/2049`.
+ * The mark is overwritten in place, so a full disk can take it. An unreadable mark means "suspect". Without a file nothing is
+ * suspected: the directory is new, or an earlier release wrote it.
+ * Invariant: the mark stops saying "synced" before the first entry is acknowledged without a sync.
+ */
+
+import { join } from "node:path";
+import { codeOf, messageOf } from "../base/errors.ts";
+import type { Logger } from "../base/log.ts";
+import type { FileSystem, LogFile } from "./file-system.ts";
+
+const NAME = "sync-mark";
+const SIZE_BYTES = 128;
+
+export interface SyncMarkOptions {
+  readonly directory: string;
+  /** See node/base/boot-id.ts. */
+  readonly bootId: string;
+}
+
+export class SyncMark {
+  readonly #directory: string;
+  readonly #unsynced: string;
+  readonly #files: FileSystem;
+  readonly #logger: Logger;
+  /** What the file says. Undefined if there is none. */
+  #stored: string | undefined;
+  #isSuspect: boolean;
+  #isSynced = false;
+
+  /** Reads the mark. Nothing is written before `setSynced`. */
+  constructor(options: SyncMarkOptions, deps: { readonly files: FileSystem; readonly logger: Logger }) {
+    this.#directory = options.directory;
+    this.#unsynced = `unsynced ${options.bootId}`;
+    this.#files = deps.files;
+    this.#logger = deps.logger;
+    this.#stored = this.#read();
+    this.#isSuspect = ![undefined, "synced", this.#unsynced].includes(this.#stored);
+  }
+
+  /** Whether the log may lack entries that this node has acknowledged. */
+  get isSuspect(): boolean {
+    return this.#isSuspect;
+  }
+
+  /** @param isSynced every acknowledged entry is on disk, and that stays so until the next call. */
+  setSynced(isSynced: boolean): void {
+    this.#isSynced = isSynced;
+    this.#store();
+  }
+
+  /** The replicas have fetched whatever the log had lost. */
+  clearSuspicion(): void {
+    this.#isSuspect = false;
+    this.#store();
+  }
+
+  #read(): string | undefined {
+    let file: LogFile | undefined;
+    try {
+      file = this.#files.open(join(this.#directory, NAME), "read");
+      const bytes = Buffer.alloc(SIZE_BYTES);
+      return bytes.toString("latin1", 0, file.read(bytes, 0)).trim();
+    } catch (error) {
+      return codeOf(error) === "ENOENT" ? undefined : "";
+    } finally {
+      file?.close();
+    }
+  }
+
+  #store(): void {
+    const trusted = this.#isSynced ? "synced" : this.#unsynced;
+    const state = this.#isSuspect ? "suspect" : trusted;
+    if (state === this.#stored) return;
+    const path = join(this.#directory, NAME);
+    const isNew = this.#stored === undefined;
+    let file: LogFile | undefined;
+    try {
+      file = this.#files.open(path, isNew ? "create" : "write");
+      this.#stored = "";
+      this.#write(file, state);
+      if (isNew) this.#files.syncDirectory(this.#directory);
+      this.#stored = state;
+    } catch (error) {
+      this.#logger.warn({ path, reason: messageOf(error) }, "could not record whether the log is synced");
+    } finally {
+      file?.close();
+    }
+  }
+
+  #write(file: LogFile, state: string): void {
+    try {
+      file.write(Buffer.from(`${state.padEnd(SIZE_BYTES - 1)}\n`, "latin1"), { start: 0, end: SIZE_BYTES }, 0);
+    } catch (error) {
+      // A copy-on-write file system needs room even to overwrite. An empty mark is safe, and an outdated one is not.
+      file.truncate(0);
+      throw error;
+    } finally {
+      file.syncNow();
+    }
+  }
+}

@@ -1,0 +1,52 @@
+/**
+ * Starts disk reads for keys that commands are about to want, so that they overlap. Otherwise a pipeline, an MGET or an EXEC
+ * would wait for the disk once for each key. It only fills the cache: commands run as they would without it.
+ */
+
+import type { Argv } from "../base/argv.ts";
+import type { DataCommand } from "../commands/command.ts";
+import { findKeyPositions } from "../commands/key-positions.ts";
+import { slotOfKey } from "../commands/key-slots.ts";
+import type { TableId } from "../meta/ids.ts";
+import type { Executors } from "../shard/executor.ts";
+import type { SlotCall } from "./slot-call.ts";
+
+/** Keys that are read ahead at one time. They must stay in the cache until their commands run. */
+export const READ_AHEAD_KEYS = 64;
+
+interface Step {
+  readonly command: DataCommand;
+  readonly argv: Argv;
+}
+
+export class ReadAhead {
+  readonly #executors: Pick<Executors, "find">;
+
+  constructor(executors: Pick<Executors, "find">) {
+    this.#executors = executors;
+  }
+
+  /** The call has missed one of its keys. */
+  noteMiss(call: SlotCall): void {
+    if (call.kind !== "command" || !call.shape.hasOneKey) this.startFor(call);
+  }
+
+  startFor(call: SlotCall): void {
+    if (call.kind === "command") {
+      this.start(call.table, { command: call.shape.command, argv: call.argv }, READ_AHEAD_KEYS);
+    } else if (call.kind === "batch") {
+      let leftCount = READ_AHEAD_KEYS;
+      for (const step of call.steps) if (leftCount > 0) leftCount -= this.start(call.table, step, leftCount);
+    }
+  }
+
+  /** Starts up to `limit` reads for the command's keys that this node leads, and returns their number. */
+  start(table: { readonly id: TableId; readonly slots: number }, { command, argv }: Step, limit: number): number {
+    let count = 0;
+    for (const position of findKeyPositions(command.keys, argv) ?? []) {
+      const slot = slotOfKey(argv, position, table.slots);
+      if (slot >= 0 && this.#executors.find(table.id, slot)?.readAhead(argv, position) && ++count === limit) break;
+    }
+    return count;
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Executes a script or an EXEC in slices of a few milliseconds while its call holds the table. Other tables and replication
+ * run between the slices. Each command is executed once, in the hold's lasting run, and nothing is committed here.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { UNFINISHED } from "../../commands/command.ts";
+import { LONG } from "../../commands/reply-part.ts";
+import { ReplyWriter } from "../../resp/reply.ts";
+import type { Attendance, PreparedScript, ScriptNeed } from "../../scripts/attendance.ts";
+import type { ScriptRunner } from "../../scripts/script-runner.ts";
+import type { BatchStep } from "../../shard/executor.ts";
+import type { CallOrigin } from "../call-origin.ts";
+import type { SlotCall } from "../slot-call.ts";
+import { LongScript, type Slices } from "./long-script.ts";
+import type { Hold, TableHolds } from "./table-holds.ts";
+
+const SLICE_MS = 5;
+/** When each unfinished script of a call first began, by its step. The time limit goes on when the call begins again. */
+const firstStarts = new WeakMap<SlotCall, Map<number, number>>();
+
+export interface SlicedCallDeps {
+  readonly clock: Clock;
+  readonly runner: ScriptRunner;
+  readonly holds: TableHolds;
+  readonly limitMs: () => number;
+  readonly attendance: Attendance;
+  readonly origin: CallOrigin | undefined;
+  readonly outputLimitBytes: number;
+  /** Throws where the call cannot go on. */
+  readonly check: () => void;
+  /** The script has run long enough to be shown as running. */
+  readonly onLong: (script: PreparedScript, sinceMs: number) => void;
+  readonly onScriptEnd: () => void;
+}
+
+export class SlicedCall implements Slices {
+  endMs = 0;
+  readonly #hold: Hold;
+  readonly #deps: SlicedCallDeps;
+  readonly #steps: readonly BatchStep[];
+  readonly #reply = new ReplyWriter();
+
+  constructor(hold: Hold, deps: SlicedCallDeps) {
+    const { call } = hold;
+    this.#hold = hold;
+    this.#deps = deps;
+    if (call.kind === "command") this.#steps = [{ command: call.shape.command, argv: call.argv }];
+    else this.#steps = call.kind === "batch" ? call.steps : [];
+    this.#reply.protocol = call.protocol;
+    this.#reply.outputLimitBytes = deps.outputLimitBytes;
+  }
+
+  /** Gives the replies of all commands, or what a script needs from other nodes before the call begins again. */
+  async run(): Promise<Buffer | ScriptNeed> {
+    const { clock } = this.#deps;
+    const reply = this.#reply;
+    reply.begin();
+    for (let index = 0; index < this.#steps.length; ) {
+      if (clock.monotonicMs() >= this.endMs) await this.pause();
+      const outcome = this.#execute(index);
+      if (outcome === UNFINISHED) await this.pause();
+      else if (outcome === undefined) index++;
+      else if ("ready" in outcome || outcome.long === undefined) return outcome;
+      else await this.#runScript(outcome.long, index++);
+    }
+    return reply.buf.subarray(0, reply.length);
+  }
+
+  async pause(): Promise<void> {
+    const { clock, holds, check } = this.#deps;
+    await this.#hold.table.run.loaded();
+    await holds.nextSlice();
+    check();
+    this.endMs = clock.monotonicMs() + SLICE_MS;
+  }
+
+  /** A script only gets ready here, and interrupts its command to be run by `#runScript`. */
+  #execute(index: number): ScriptNeed | typeof UNFINISHED | undefined {
+    const { runner, attendance } = this.#deps;
+    runner.attendance = attendance;
+    try {
+      this.#hold.table.run.executeStep(this.#steps, index, this.#reply);
+      return undefined;
+    } catch (thrown) {
+      if (thrown === UNFINISHED) return UNFINISHED;
+      if (thrown !== LONG) throw thrown;
+      return runner.takeNeed();
+    } finally {
+      runner.attendance = undefined;
+    }
+  }
+
+  async #runScript(script: PreparedScript, index: number): Promise<void> {
+    const hold = this.#hold;
+    const { clock, onLong, onScriptEnd } = this.#deps;
+    const starts = firstStarts.getOrInsertComputed(hold.call, () => new Map());
+    const sinceMs = starts.getOrInsert(index, clock.monotonicMs());
+    hold.script = new LongScript(script, {
+      ...this.#deps,
+      slices: this,
+      sinceMs,
+      onLong: () => onLong(script, sinceMs),
+    });
+    await hold.script.run(hold.table.run, index, this.#reply);
+    hold.script = undefined;
+    starts.delete(index);
+    onScriptEnd();
+  }
+}

@@ -1,0 +1,283 @@
+/**
+ * The Store over LevelDB (base/level-database.ts).
+ * Invariants: every error that leaves this file is an OperatingError; `close` waits for what is under way;
+ * after `close` the same object can be opened again, which recovers from a full disk: after an ENOSPC every write gets that error
+ * until then. LevelDB 1.20 itself may take one again, behind a torn record of its log, and lose it at the next opening.
+ */
+
+import { assert } from "../../base/assert.ts";
+import type { OperatingError } from "../../base/errors.ts";
+import { createLevelDatabase, type LevelDatabase } from "../../base/level-database.ts";
+import { type CheckStep, type DiskStore, notOpenError, refuseDamagedLog, storeError } from "../disk-store.ts";
+import { LEVEL_TABLE_BYTES, openTablesWithin } from "../engine-options.ts";
+import type { StoreBatch, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "../store.ts";
+import { type IteratorEvents, LevelIterator } from "./level-iterator.ts";
+import { TableCheck } from "./table-check.ts";
+
+export interface LevelStoreOptions extends IteratorEvents {
+  /** Directory of the database; made when it is not there. */
+  readonly location: string;
+  /**
+   * Bytes of a memtable; up to two are held in memory. 16 MiB holds two of the largest flush batches, and a fourth
+   * of the compactions of LevelDB's default 4 MiB.
+   */
+  readonly writeBufferBytes: number;
+  /** Bytes of LevelDB's own cache of blocks. Small: the record cache is in front of it, the page cache behind. */
+  readonly blockCacheBytes: number;
+  /**
+   * Tables that stay open, LevelDB's option of this name, as `openTablesWithin` says. They need fewer descriptors: LevelDB
+   * 1.20 maps the first thousand and closes their files, keeps a fifth of the process's limit open, and opens others anew for
+   * each read.
+   */
+  readonly maxOpenFiles?: number;
+}
+
+type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
+
+/**
+ * The memory for indexes of open tables where nobody says how many may be open, in write buffers, which are smaller where
+ * memory is short: 96 MiB, enough for 3 GB on disk, with the default of 16 MiB.
+ */
+const INDEX_BUFFERS = 6;
+/** What an iterator reads in one go on the library's thread; the library's 16 KiB are four pages. */
+const HIGH_WATER_BYTES = 256 * 1024;
+/** Entries that a pin reads from a key on, since the next keys that are asked for often lie behind it. */
+const PIN_READ_ENTRIES = 8;
+
+/**
+ * The library's batch by the methods that its public ones end in. The public ones close a batch for good when it is
+ * written, and its memory, which V8 does not know of, is freed by some later garbage collection: at full load 136 MiB
+ * of written batches were waiting for one (measured). Through these a batch is cleared and used again.
+ */
+interface NativeBatch {
+  _put(key: Buffer, value: Buffer): void;
+  _del(key: Buffer): void;
+  _clear(): void;
+  _write(options: { readonly sync: boolean }): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Cleared batches that are kept; each has the room of the largest that it ever held. */
+const MAX_SPARE_BATCHES = 2;
+/** A batch that held more (one huge value) is not kept: slots are flushed by jobs of a few MiB at most. */
+const MAX_SPARE_BYTES = 8 * 1024 * 1024;
+
+/**
+ * While a snapshot is open, LevelDB 1.20 keeps several versions of a key, may cut a table between them, and may then move the
+ * newer one to a deeper level: reads find the older one. An iterator needs its snapshot only to be made, since it holds on to
+ * the tables of that moment. So the snapshot is closed at once, and this keeps the library from counting the iterator as its user.
+ */
+const UNCOUNTED: PropertyDescriptorMap = { ref: { value() {} }, unref: { value() {} } };
+
+class LevelBatchWriter implements StoreBatch {
+  sizeBytes = 0;
+  operationCount = 0;
+  /** The database that it was made by: closed or opened anew it takes the batch no more. */
+  readonly db: LevelDatabase;
+  #native: NativeBatch | undefined;
+  readonly #giveBack: (native: NativeBatch, sizeBytes: number) => void;
+
+  constructor(db: LevelDatabase, native: NativeBatch, giveBack: (native: NativeBatch, sizeBytes: number) => void) {
+    this.db = db;
+    this.#native = native;
+    this.#giveBack = giveBack;
+  }
+
+  put(key: Buffer, value: Buffer): void {
+    this.#open()._put(key, value);
+    this.sizeBytes += key.length + value.length;
+    this.operationCount++;
+  }
+
+  delete(key: Buffer): void {
+    this.#open()._del(key);
+    this.sizeBytes += key.length;
+    this.operationCount++;
+  }
+
+  discard(): void {
+    this.#giveBack(this.#take(), this.sizeBytes);
+  }
+
+  async write(options: { readonly sync: boolean }): Promise<void> {
+    const native = this.#take();
+    try {
+      if (this.operationCount > 0) await native._write(options);
+    } finally {
+      this.#giveBack(native, this.sizeBytes);
+    }
+  }
+
+  #open(): NativeBatch {
+    assert(this.#native !== undefined, "a batch is written or discarded once, at its end");
+    return this.#native;
+  }
+
+  #take(): NativeBatch {
+    const native = this.#open();
+    this.#native = undefined;
+    return native;
+  }
+}
+
+class LevelStoreSnapshot implements StoreSnapshot {
+  readonly handle: LevelSnapshotHandle;
+
+  constructor(handle: LevelSnapshotHandle) {
+    this.handle = handle;
+  }
+
+  async close(): Promise<void> {
+    await this.handle.close();
+  }
+}
+
+export class LevelStore implements DiskStore {
+  readonly #check: TableCheck;
+  readonly #options: LevelStoreOptions;
+  #db: LevelDatabase | undefined;
+  /** Of the open database. */
+  #spareBatches: NativeBatch[] = [];
+  /** Why the open database takes no writes any more. */
+  #refusal: OperatingError | undefined;
+  /** One write at a time: the next must know whether this one was refused. */
+  #writing: Promise<unknown> = Promise.resolve();
+
+  constructor(options: LevelStoreOptions) {
+    this.#options = options;
+    this.#check = new TableCheck(options.location);
+  }
+
+  async open(): Promise<void> {
+    assert(this.#db === undefined, "a store is opened once before it is closed");
+    await refuseDamagedLog(this.#options.location);
+    const db = createLevelDatabase(this.#options.location, {
+      writeBufferSize: this.#options.writeBufferBytes,
+      cacheSize: this.#options.blockCacheBytes,
+      maxFileSize: LEVEL_TABLE_BYTES,
+      maxOpenFiles: this.#options.maxOpenFiles ?? openTablesWithin(INDEX_BUFFERS * this.#options.writeBufferBytes),
+    });
+    await this.#convert("opening it", () => db.open());
+    this.#refusal = undefined;
+    this.#db = db;
+  }
+
+  async close(): Promise<void> {
+    const db = this.#db;
+    this.#db = undefined;
+    this.#spareBatches = [];
+    await this.#writing;
+    if (db) await this.#convert("closing it", () => db.close());
+  }
+
+  getSync(key: Buffer): Buffer | undefined {
+    try {
+      return this.#opened().getSync(key);
+    } catch (thrown) {
+      throw storeError(thrown, "reading", this.#options.location);
+    }
+  }
+
+  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
+    // The library only reads the list; its type asks for a mutable one.
+    return this.#convert("reading", () => this.#opened().getMany<Buffer, Buffer>(keys as Buffer[], {}));
+  }
+
+  newBatch(): StoreBatch {
+    const db = this.#opened();
+    const native = this.#spareBatches.pop() ?? (db.batch() as unknown as NativeBatch);
+    return new LevelBatchWriter(db, native, (used, sizeBytes) => {
+      used._clear();
+      const isKept = this.#db === db && sizeBytes <= MAX_SPARE_BYTES && this.#spareBatches.length < MAX_SPARE_BATCHES;
+      if (isKept) this.#spareBatches.push(used);
+      else void used.close();
+    });
+  }
+
+  async write(batch: StoreBatch, options: { readonly sync: boolean }): Promise<void> {
+    assert(batch instanceof LevelBatchWriter, "a batch is written by the store that made it");
+    // The native write does not look whether the database is open.
+    if (batch.db !== this.#db) throw notOpenError(this.#options.location);
+    const written = this.#writing.then(() => this.#convert("writing", () => this.#writeNext(batch, options)));
+    this.#writing = written.catch((error: OperatingError) => {
+      if (error.code === "StoreFull") this.#refusal = error;
+    });
+    await written;
+  }
+
+  async #writeNext(batch: LevelBatchWriter, options: { readonly sync: boolean }): Promise<void> {
+    if (this.#refusal === undefined) return await batch.write(options);
+    batch.discard();
+    throw this.#refusal;
+  }
+
+  snapshot(): StoreSnapshot {
+    return new LevelStoreSnapshot(this.#opened().snapshot());
+  }
+
+  pin(snapshot?: StoreSnapshot): StorePin {
+    const own = snapshot instanceof LevelStoreSnapshot ? undefined : this.#opened().snapshot();
+    const iterator = this.#opened().iterator({
+      highWaterMarkBytes: HIGH_WATER_BYTES,
+      snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
+    });
+    void own?.close();
+    const read = async (keys: readonly Buffer[]) => {
+      // The library seeks on this thread. This brings most of the blocks that it needs into the page cache before.
+      await this.getMany(keys);
+      const found = new Map<Buffer, Buffer | undefined>();
+      let near: readonly (readonly [Buffer, Buffer])[] = [];
+      for (const key of keys.toSorted(Buffer.compare)) {
+        if ((near.at(-1)?.[0].compare(key) ?? -1) < 0) {
+          iterator.seek(key);
+          near = await iterator.nextv(PIN_READ_ENTRIES);
+        }
+        found.set(key, near.find(([other]) => other.equals(key))?.[1]);
+      }
+      return keys.map((key) => found.get(key));
+    };
+    return { getMany: (keys) => this.#convert("reading", () => read(keys)), close: () => iterator.close() };
+  }
+
+  iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {
+    const own = snapshot instanceof LevelStoreSnapshot ? undefined : this.#opened().snapshot();
+    const iterator = this.#opened().iterator({
+      gte: range.gte,
+      lt: range.lt,
+      highWaterMarkBytes: HIGH_WATER_BYTES,
+      snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
+    });
+    void own?.close();
+    const slices = new LevelIterator(iterator, range.limit ?? Number.POSITIVE_INFINITY, this.#options);
+    return {
+      next: (count, maxBytes) => this.#convert("reading a range", () => slices.next(count, maxBytes)),
+      close: () => slices.close(),
+    };
+  }
+
+  async compact({ gte, lt }: StoreRange): Promise<void> {
+    if (this.#refusal === undefined) await this.#convert("compacting", () => this.#opened().compactRange(gte, lt));
+  }
+
+  /** The bytes that the range takes in SST files. */
+  approximateSize({ gte, lt }: StoreRange): Promise<number> {
+    return this.#convert("measuring a range", () => this.#opened().approximateSize(gte, lt));
+  }
+
+  check(from: string | undefined): Promise<CheckStep> {
+    return this.#check.step(from);
+  }
+
+  #opened(): LevelDatabase {
+    if (this.#db) return this.#db;
+    throw notOpenError(this.#options.location);
+  }
+
+  async #convert<T>(doing: string, run: () => Promise<T>): Promise<T> {
+    try {
+      return await run();
+    } catch (thrown) {
+      throw storeError(thrown, doing, this.#options.location);
+    }
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * RocksDB as the native addon of @harperfast/rocksdb-js offers it. This is the only file that loads the addon.
+ * The package's JavaScript layer is not used, because it limits keys to 4 KiB (docs/decisions/0036-rocksdb.md).
+ * The types below describe version 2.15. Run the Store contract suite and the damage tests after changing that version.
+ */
+
+import { createRequire } from "node:module";
+import { messageOf, OperatingError } from "../../base/errors.ts";
+
+/** The addon reads `start` and `end` of a buffer, if it has them, so a part of it needs no object of its own. */
+export type BufferPart = Buffer & { start: number; end: number };
+
+type Resolve<T = void> = (value: T) => void;
+type Reject = (error: Error) => void;
+
+export interface NativeReader {
+  /** The result has an i32 length for each key, −1 if it is absent, and then the values. The keys are copied at once. */
+  readonly getMany: (...args: [keys: Buffer, ends: Int32Array, count: number, Resolve<Buffer>, Reject]) => void;
+}
+
+export interface NativeOptions {
+  readonly name: "default";
+  readonly mode: "pessimistic";
+  readonly compression: "lz4";
+  readonly writeBufferSize: number;
+  readonly maxWriteBufferNumber: number;
+  readonly maxWriteBufferSizeToMaintain: number;
+  readonly maxOpenFiles: number;
+  /** With 0, filters are neither written nor loaded. */
+  readonly bloomFilterBitsPerKey: number;
+  readonly parallelismThreads: number;
+  readonly maxLogFileSize: number;
+}
+
+/** One thread's handle. Handles of the same path share the database, and the last one to close closes it. */
+export interface NativeDatabase extends NativeReader {
+  open(path: string, options: NativeOptions): void;
+  close(): void;
+  /** Deletes the files. */
+  destroy(): void;
+  getSync(key: Buffer, flags: number): Buffer | undefined;
+  getDBIntProperty(name: string): number | undefined;
+  getDBProperty(name: string): string | undefined;
+  estimateCount(gte: Buffer, lt: Buffer): { readonly count: number };
+  syncWal(resolve: Resolve, reject: Reject): void;
+  readonly compact: (...args: [Resolve, Reject, gte?: Buffer, lte?: Buffer, rewritesLastLevel?: boolean]) => void;
+  /** Iterators take their bounds from the key buffer. They put each entry into these buffers, and its two lengths into the state. */
+  setDefaultKeyBuffer(buffer: Buffer): void;
+  setDefaultValueBuffer(buffer: Buffer): void;
+  setIteratorState(state: Buffer): void;
+}
+
+/** An atomic batch. Unless `disableSnapshot` is set, it is also a snapshot from its first read on. */
+export interface NativeTransaction extends NativeReader {
+  getSync(key: Buffer, flags: number): Buffer | undefined;
+  putSync(key: Uint8Array | BufferPart, value: Uint8Array | BufferPart): void;
+  removeSync(key: Uint8Array | BufferPart): void;
+  commit(resolve: Resolve, reject: Reject): void;
+  abort(): void;
+}
+
+export interface NativeIterator {
+  /** ITERATOR_RESULT_FAST if the entry is in the shared buffers, the entry if it is too large for them, or another number at the end. */
+  next(): number | { readonly key: Buffer; readonly value: Buffer };
+  return(): void;
+}
+
+export interface Binding {
+  readonly Database: new () => NativeDatabase;
+  readonly Transaction: new (database: NativeDatabase, options: { disableSnapshot: boolean }) => NativeTransaction;
+  readonly Iterator: new (
+    ...args: [source: NativeReader, flags: number, gteEnd: number, ltStart: number, ltEnd: number]
+  ) => NativeIterator;
+  /** For the whole process. */
+  config(settings: { blockCacheSize: number; commitThreads: number }): void;
+  readonly constants: Readonly<
+    Record<
+      | "ALWAYS_CREATE_NEW_BUFFER_FLAG"
+      | "ITERATOR_INCLUDE_VALUES_FLAG"
+      | "ITERATOR_CONTEXT_IS_TRANSACTION_FLAG"
+      | "ITERATOR_RESULT_FAST",
+      number
+    >
+  >;
+}
+
+const PLATFORM = `${process.platform}-${process.arch}`;
+const PACKAGES = (process.platform === "linux" ? ["-glibc", "-musl"] : [""]).map(
+  (libc) => `@harperfast/rocksdb-js-${PLATFORM}${libc}`,
+);
+
+let loaded: Binding | undefined;
+
+/** @throws OperatingError `EngineUnavailable` if this platform has no binary, or it was not installed. */
+export function loadBinding(): Binding {
+  const reasons: string[] = [];
+  for (const name of PACKAGES) {
+    try {
+      loaded ??= createRequire(import.meta.url)(name) as Binding;
+      return loaded;
+    } catch (error) {
+      reasons.push(messageOf(error).split("\n")[0] ?? "");
+    }
+  }
+  throw new OperatingError(
+    "EngineUnavailable",
+    `RocksDB cannot be loaded on ${PLATFORM} (${reasons[0]}): it needs Linux with glibc 2.34 or musl, or macOS, ` +
+      "on x64 or arm64, and an installation without --omit=optional and --ignore-scripts",
+  );
+}
+
+export function readProperty(database: NativeDatabase, name: string): number {
+  return database.getDBIntProperty(`rocksdb.${name}`) ?? 0;
+}
+
+/** Reads the keys with one MultiGet on the thread pool. The values share one buffer. */
+export function readMany(source: NativeReader, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
+  if (keys.length === 0) return Promise.resolve([]);
+  const ends = new Int32Array(keys.length);
+  let end = 0;
+  for (let i = 0; i < keys.length; i++) {
+    end += (keys[i] as Buffer).length;
+    ends[i] = end;
+  }
+  return new Promise((resolve, reject) => {
+    const split = (packed: Buffer) => resolve(splitValues(packed, ends.length));
+    source.getMany(Buffer.concat(keys, end), ends, ends.length, split, reject);
+  });
+}
+
+function splitValues(packed: Buffer, count: number): (Buffer | undefined)[] {
+  const values: (Buffer | undefined)[] = [];
+  for (let i = 0, at = 4 * count; i < count; i++) {
+    const length = packed.readInt32LE(4 * i);
+    values.push(length < 0 ? undefined : packed.subarray(at, at + length));
+    at += Math.max(0, length);
+  }
+  return values;
+}

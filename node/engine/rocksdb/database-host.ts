@@ -1,0 +1,213 @@
+/**
+ * The part of RocksStore that runs on the store's own thread: all that blocks in the addon. That is opening and closing,
+ * building batches, and iterating. Its public methods are the calls that the thread takes, in the order in which they were sent.
+ * Buffers arrive as Uint8Arrays. Errors leave as the addon threw them.
+ */
+
+import { present } from "../../base/assert.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { CheckStep } from "../disk-store.ts";
+import { bufferOf, type Chunks, freeChunks } from "../packed-batch.ts";
+import type { WriteOptions } from "../store.ts";
+import {
+  loadBinding,
+  type NativeDatabase,
+  type NativeIterator,
+  type NativeTransaction,
+  readMany,
+  readProperty,
+} from "./binding.ts";
+import { Compactor } from "./compactor.ts";
+import { forceClose } from "./forced-close.ts";
+import { RangeReader } from "./range-reader.ts";
+import { stage } from "./staging.ts";
+import { chooseOpenFiles, type IndexNeed, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
+
+/** A step of a check keeps batches and iterators waiting, so it is short. */
+const CHECK_BYTES = 512 * 1024;
+/** A transaction keeps several tables of its keys. With about 100 KB they fit the CPU's cache, and a key costs a third less. */
+const SPLIT_CHUNKS = 4;
+const NO_BOUND = Buffer.alloc(0);
+const ANY_KEY = Buffer.alloc(1);
+
+export interface SentRange {
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+}
+
+interface Open {
+  readonly location: string;
+  readonly database: NativeDatabase;
+  readonly ranges: RangeReader;
+  readonly compactor: Compactor;
+}
+
+export class DatabaseHost {
+  #open: Open | undefined;
+  /** Bytes of index for each byte of SST file. */
+  #indexShare = 0;
+  /** By the ids that the store gives them. A snapshot ends when nothing uses it any more. */
+  readonly #snapshots = new Map<number, { readonly transaction: NativeTransaction; userCount: number }>();
+  readonly #iterators = new Map<number, { readonly native: NativeIterator; readonly snapshot: number | undefined }>();
+
+  open(location: string, tuning: RocksTuning): OpenFiles {
+    loadBinding().config({ blockCacheSize: tuning.blockCacheBytes, commitThreads: 1 });
+    // Files are opened when they are first read, so there is time to measure them.
+    const all = chooseOpenFiles(tuning, { indexBytes: 0, fileBytes: 0 });
+    this.#openWith(location, tuning, all);
+    this.#measureIndexes(tuning);
+    const fitting = chooseOpenFiles(tuning, this.indexNeed());
+    if (fitting.maxOpenFiles < all.maxOpenFiles || !fitting.hasFilters) {
+      this.close();
+      this.#openWith(location, tuning, fitting);
+    }
+    return fitting;
+  }
+
+  close(): void {
+    const { database, compactor, location } = this.#opened;
+    this.#open = undefined;
+    compactor.stop();
+    for (const id of this.#iterators.keys()) this.closeIterator(id);
+    for (const { transaction } of this.#snapshots.values()) transaction.abort();
+    this.#snapshots.clear();
+    try {
+      database.close();
+    } catch {
+      forceClose(database, location);
+    }
+  }
+
+  /** After a failure, the transaction is left to `close`: it cannot be rolled back, and no other write follows. */
+  async write(chunks: Chunks, { sync, mayBeSplit }: WriteOptions): Promise<void> {
+    const { database } = this.#opened;
+    const partChunks = mayBeSplit ? SPLIT_CHUNKS : chunks.length;
+    let committed: Promise<void> | undefined;
+    // The addon's thread commits one part while the next one is staged.
+    for (let at = 0; at < chunks.length; at += partChunks) {
+      const transaction = new (loadBinding().Transaction)(database, { disableSnapshot: true });
+      for (const chunk of chunks.slice(at, at + partChunks)) {
+        stage(chunk, transaction);
+        freeChunks([chunk]);
+      }
+      if (committed !== undefined) await committed;
+      committed = new Promise<void>((resolve, reject) => transaction.commit(resolve, reject));
+    }
+    await committed;
+    if (!sync) return;
+    await new Promise<void>((resolve, reject) => database.syncWal(resolve, reject)).catch((error: unknown) => {
+      // The batch is visible and may not be durable. Even if the disk was only full, the store must not go on.
+      throw new Error(`fsync of the write-ahead log failed: ${messageOf(error).replace(/no space left/i, "no room")}`);
+    });
+  }
+
+  openSnapshot(id: number): void {
+    const transaction = new (loadBinding().Transaction)(this.#opened.database, { disableSnapshot: false });
+    this.#snapshots.set(id, { transaction, userCount: 1 });
+    transaction.getSync(ANY_KEY, loadBinding().constants.ALWAYS_CREATE_NEW_BUFFER_FLAG);
+  }
+
+  holdSnapshot(id: number): void {
+    present(this.#snapshots.get(id), "an open snapshot").userCount++;
+  }
+
+  releaseSnapshot(id: number): void {
+    const snapshot = this.#snapshots.get(id);
+    if (snapshot === undefined || --snapshot.userCount > 0) return;
+    this.#snapshots.delete(id);
+    snapshot.transaction.abort();
+  }
+
+  async readSnapshot(id: number, keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return await readMany(present(this.#snapshots.get(id), "an open snapshot").transaction, keys.map(bufferOf));
+  }
+
+  openIterator(id: number, { gte, lt }: SentRange, snapshot: number | undefined): void {
+    const source = snapshot === undefined ? undefined : present(this.#snapshots.get(snapshot), "an open snapshot");
+    const native = this.#opened.ranges.open({ gte: bufferOf(gte), lt: bufferOf(lt) }, source?.transaction);
+    if (source !== undefined) source.userCount++;
+    this.#iterators.set(id, { native, snapshot });
+  }
+
+  readIterator(id: number, count: number, maxBytes: number): { chunks: Chunks; isEnd: boolean } {
+    return this.#opened.ranges.read(present(this.#iterators.get(id), "an open iterator").native, count, maxBytes);
+  }
+
+  closeIterator(id: number): void {
+    const iterator = this.#iterators.get(id);
+    this.#iterators.delete(id);
+    iterator?.native.return();
+    if (iterator?.snapshot !== undefined) this.releaseSnapshot(iterator.snapshot);
+  }
+
+  compact({ gte, lt }: SentRange): Promise<void> {
+    return this.#opened.compactor.compact({ gte: bufferOf(gte), lt: bufferOf(lt) });
+  }
+
+  /** The addon estimates only keys, so this assumes that all have the same size. */
+  approximateSize({ gte, lt }: SentRange): number {
+    const { database } = this.#opened;
+    const { count } = database.estimateCount(bufferOf(gte), bufferOf(lt));
+    return this.#fileBytes() * Math.min(1, count / Math.max(1, readProperty(database, "estimate-num-keys")));
+  }
+
+  /** RocksDB verifies each block and each blob that it reads, so a walk over all entries is a check. The position is a key in hex. */
+  check(from: string | undefined): CheckStep {
+    const { database, ranges } = this.#opened;
+    const iterator = ranges.open({ gte: Buffer.from(from ?? "", "hex"), lt: NO_BOUND });
+    let [count, sizeBytes] = [0, 0];
+    let next: string | undefined;
+    try {
+      ranges.visit(iterator, (key, value) => {
+        count++;
+        sizeBytes += key.length + value.length;
+        if (sizeBytes >= CHECK_BYTES) next = `${key.toString("hex")}00`;
+        return next === undefined;
+      });
+    } finally {
+      iterator.return();
+    }
+    // Compression makes the first too large, and deletes the second.
+    const shares = [
+      sizeBytes / Math.max(1, this.#fileBytes()),
+      count / Math.max(1, readProperty(database, "estimate-num-keys")),
+    ];
+    return { next, sizeBytes, share: Math.min(1, ...shares) };
+  }
+
+  indexNeed(): IndexNeed {
+    const { database } = this.#opened;
+    const fileBytes = readProperty(database, "live-sst-files-size");
+    const indexBytes = Math.max(readProperty(database, "estimate-table-readers-mem"), this.#indexShare * fileBytes);
+    return { indexBytes, fileBytes };
+  }
+
+  blobBytes(): number {
+    return readProperty(this.#opened.database, "live-blob-file-size");
+  }
+
+  get #opened(): Open {
+    return present(this.#open, "an open database");
+  }
+
+  #openWith(location: string, tuning: RocksTuning, files: OpenFiles): void {
+    const database = new (loadBinding().Database)();
+    database.open(location, nativeOptions(tuning, files));
+    const [ranges, compactor] = [new RangeReader(database), new Compactor(database)];
+    this.#open = { location, database, ranges, compactor };
+  }
+
+  /** Reads the properties of every SST file, unless the files are so few that their indexes fit in any case. */
+  #measureIndexes(tuning: RocksTuning): void {
+    const { database } = this.#opened;
+    const fileBytes = readProperty(database, "live-sst-files-size");
+    if (fileBytes <= tuning.indexBytes / 2) return;
+    const properties = database.getDBProperty("rocksdb.aggregated-table-properties") ?? "";
+    const sizes = [...properties.matchAll(/(?:index|filter) block size[^=]*=(\d+)/g)].map(([, size]) => Number(size));
+    this.#indexShare = sizes.reduce((sum, size) => sum + size, 0) / fileBytes;
+  }
+
+  #fileBytes(): number {
+    return readProperty(this.#opened.database, "live-sst-files-size") + this.blobBytes();
+  }
+}

@@ -1,0 +1,61 @@
+/** Iterators over RocksDB. They read the disk on the calling thread, so only the store's own thread uses them. */
+
+import { ScratchBuffer } from "../../base/scratch-buffer.ts";
+import { type Chunks, PackedBatch } from "../packed-batch.ts";
+import type { StoreRange } from "../store.ts";
+import { loadBinding, type NativeDatabase, type NativeIterator, type NativeTransaction } from "./binding.ts";
+
+/** Room for the two bounds of a range. A key is a user's key of up to 65,535 bytes, with a prefix. */
+const KEY_BYTES = 2 * 66 * 1024;
+const VALUE_BYTES = 64 * 1024;
+
+export class RangeReader {
+  readonly #database: NativeDatabase;
+  readonly #key = new ScratchBuffer(KEY_BYTES);
+  readonly #value = new ScratchBuffer(VALUE_BYTES);
+  readonly #lengths = new Uint32Array(new ArrayBuffer(8));
+
+  constructor(database: NativeDatabase) {
+    this.#database = database;
+    database.setDefaultKeyBuffer(this.#key.whole);
+    database.setDefaultValueBuffer(this.#value.whole);
+    database.setIteratorState(Buffer.from(this.#lengths.buffer));
+  }
+
+  /** An empty bound is no bound. */
+  open({ gte, lt }: StoreRange, snapshot?: NativeTransaction): NativeIterator {
+    const { Iterator, constants } = loadBinding();
+    const flags =
+      constants.ITERATOR_INCLUDE_VALUES_FLAG | (snapshot ? constants.ITERATOR_CONTEXT_IS_TRANSACTION_FLAG : 0);
+    this.#key.whole.set(gte);
+    this.#key.whole.set(lt, gte.length);
+    return new Iterator(snapshot ?? this.#database, flags, gte.length, gte.length, gte.length + lt.length);
+  }
+
+  /** See StoreIterator. @throws the addon's error if a block is damaged. */
+  read(iterator: NativeIterator, count: number, maxBytes: number): { chunks: Chunks; isEnd: boolean } {
+    const entries = new PackedBatch();
+    let valueBytes = 0;
+    const isEnd = this.visit(iterator, (key, value) => {
+      entries.put(key, value);
+      valueBytes += value.length;
+      return entries.operationCount < count && valueBytes < maxBytes;
+    });
+    return { chunks: entries.take(), isEnd };
+  }
+
+  /** Visits entries until the visitor returns false. They are valid during the visit only. Returns whether the range has ended. */
+  visit(iterator: NativeIterator, visitor: (key: Buffer, value: Buffer) => boolean): boolean {
+    const isShared = loadBinding().constants.ITERATOR_RESULT_FAST;
+    const lengths = this.#lengths;
+    for (;;) {
+      const found = iterator.next();
+      if (typeof found === "number" && found !== isShared) return true;
+      const wantsMore =
+        typeof found === "number"
+          ? visitor(this.#key.first(lengths[0] as number), this.#value.first(lengths[1] as number))
+          : visitor(found.key, found.value);
+      if (!wantsMore) return false;
+    }
+  }
+}

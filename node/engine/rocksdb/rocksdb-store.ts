@@ -1,0 +1,267 @@
+/**
+ * The Store over RocksDB. Point reads use this thread's own handle. Everything that would block it runs on a second thread
+ * (database-host.ts), which takes calls in order. A snapshot or an iterator therefore sees no batch that is written after it was made.
+ *
+ * Invariants
+ * 1. Every error that leaves this file is an OperatingError.
+ * 2. Batches are written one at a time. After one has failed, every write fails until the store is opened again.
+ * 3. `close` waits for the reads and writes in flight, and ends all snapshots and iterators.
+ */
+
+import { assert } from "../../base/assert.ts";
+import type { OperatingError } from "../../base/errors.ts";
+import { type CheckStep, type DiskStore, notOpenError, refuseDamagedLog, storeError } from "../disk-store.ts";
+import { bufferOf, type Chunks, freeChunks, PackedBatch, unpack } from "../packed-batch.ts";
+import type {
+  StoreBatch,
+  StoreEntry,
+  StoreIterator,
+  StorePin,
+  StoreRange,
+  StoreSnapshot,
+  WriteOptions,
+} from "../store.ts";
+import { loadBinding, type NativeDatabase, readMany } from "./binding.ts";
+import type { SentRange } from "./database-host.ts";
+import { StoreThread } from "./store-thread.ts";
+import { chooseOpenFiles, isWorthReopening, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
+
+export interface RocksStoreOptions {
+  /** The database's directory. It is created if it is missing. */
+  readonly location: string;
+  readonly tuning: RocksTuning;
+  /** Is told of the entries that an iterator has read. */
+  readonly onIterated?: (count: number, sizeBytes: number) => void;
+}
+
+/** The memory of the open SST files. */
+export interface IndexUse {
+  /** What their indexes and filters would take if all files were open. */
+  readonly neededBytes: number;
+  /** Whether too many files may be open for that memory. The store keeps fewer open after it was closed and opened again. */
+  readonly needsReopening: boolean;
+}
+
+/** The time from one `open` to the next `close`. */
+interface Opening {
+  readonly thread: StoreThread;
+  readonly database: NativeDatabase;
+  readonly files: OpenFiles;
+  readonly reads: Set<Promise<unknown>>;
+  refusal?: OperatingError;
+}
+
+class RocksBatch extends PackedBatch {
+  readonly opening: Opening;
+
+  constructor(opening: Opening) {
+    super();
+    this.opening = opening;
+  }
+}
+
+interface RocksSnapshot extends StoreSnapshot {
+  readonly id: number;
+  readonly opening: Opening;
+}
+
+export class RocksStore implements DiskStore {
+  readonly #options: RocksStoreOptions;
+  readonly #newBufferFlag = loadBinding().constants.ALWAYS_CREATE_NEW_BUFFER_FLAG;
+  #opening: Opening | undefined;
+  #writing: Promise<unknown> = Promise.resolve();
+  #lastId = 0;
+
+  /** @throws OperatingError `EngineUnavailable`. */
+  constructor(options: RocksStoreOptions) {
+    this.#options = options;
+  }
+
+  async open(): Promise<void> {
+    assert(this.#opening === undefined, "a store is opened once before it is closed");
+    const { location, tuning } = this.#options;
+    const thread = new StoreThread();
+    try {
+      await refuseDamagedLog(location);
+      const files = await thread.call("open", [location, tuning]);
+      const database = new (loadBinding().Database)();
+      database.open(location, nativeOptions(tuning, files));
+      this.#opening = { thread, database, files, reads: new Set() };
+    } catch (thrown) {
+      await thread.stop();
+      throw storeError(thrown, "opening it", location);
+    }
+  }
+
+  async close(): Promise<void> {
+    const opening = this.#opening;
+    if (opening === undefined) return;
+    this.#opening = undefined;
+    await Promise.allSettled([this.#writing, ...opening.reads]);
+    opening.database.close();
+    await this.#convert("closing it", opening.thread.call("close", [])).finally(() => opening.thread.stop());
+  }
+
+  getSync(key: Buffer): Buffer | undefined {
+    try {
+      return this.#opened().database.getSync(key, this.#newBufferFlag);
+    } catch (thrown) {
+      throw storeError(thrown, "reading", this.#options.location);
+    }
+  }
+
+  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
+    return this.#read(this.#opening, "reading", ({ database }) => readMany(database, keys));
+  }
+
+  newBatch(): StoreBatch {
+    return new RocksBatch(this.#opened());
+  }
+
+  async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
+    assert(batch instanceof RocksBatch, "a batch is written by the store that made it");
+    const opening = this.#opened(batch.opening);
+    const chunks = batch.take();
+    const written = this.#writing.then(() => this.#writeNext(opening, chunks, options));
+    this.#writing = written.catch((error: OperatingError) => {
+      opening.refusal = error;
+    });
+    await written;
+  }
+
+  snapshot(): StoreSnapshot {
+    const opening = this.#opened();
+    const id = ++this.#lastId;
+    // If this fails, so does each use of the snapshot.
+    opening.thread.call("openSnapshot", [id]).catch(() => undefined);
+    const snapshot: RocksSnapshot = { id, opening, close: this.#closer(opening, "releaseSnapshot", id) };
+    return snapshot;
+  }
+
+  pin(snapshot?: StoreSnapshot): StorePin {
+    const { id, opening } = (snapshot ?? this.snapshot()) as RocksSnapshot;
+    if (snapshot !== undefined)
+      this.#opened(opening)
+        .thread.call("holdSnapshot", [id])
+        .catch(() => undefined);
+    const read = async (keys: readonly Buffer[]) => {
+      const values = await opening.thread.call("readSnapshot", [id, keys.map(copyOf)]);
+      return values.map((value) => value && bufferOf(value));
+    };
+    return {
+      getMany: (keys) => this.#read(opening, "reading", () => read(keys)),
+      close: this.#closer(opening, "releaseSnapshot", id),
+    };
+  }
+
+  iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {
+    const source = snapshot as RocksSnapshot | undefined;
+    const opening = this.#opened(source?.opening);
+    const id = ++this.#lastId;
+    const opened = opening.thread.call("openIterator", [id, toSent(range), source?.id]);
+    opened.catch(() => undefined);
+    let leftCount = range.limit ?? Number.POSITIVE_INFINITY;
+    const read = async (count: number, maxBytes: number): Promise<readonly StoreEntry[]> => {
+      if (count === 0) return [];
+      const [, { chunks, isEnd }] = await Promise.all([
+        opened,
+        opening.thread.call("readIterator", [id, count, maxBytes]),
+      ]);
+      const entries = this.#entriesOf(chunks);
+      leftCount = isEnd ? 0 : leftCount - entries.length;
+      return entries;
+    };
+    return {
+      next: (count, maxBytes = Number.POSITIVE_INFINITY) =>
+        this.#read(opening, "reading a range", () => read(Math.min(count, leftCount), maxBytes)),
+      close: this.#closer(opening, "closeIterator", id),
+    };
+  }
+
+  async compact(range: StoreRange): Promise<void> {
+    const { thread, refusal } = this.#opened();
+    if (refusal === undefined) await this.#convert("compacting", thread.call("compact", [toSent(range)]));
+  }
+
+  approximateSize(range: StoreRange): Promise<number> {
+    return this.#read(this.#opening, "measuring a range", ({ thread }) =>
+      thread.call("approximateSize", [toSent(range)]),
+    );
+  }
+
+  check(from: string | undefined): Promise<CheckStep> {
+    return this.#read(this.#opening, "checking it", ({ thread }) => thread.call("check", [from]));
+  }
+
+  indexUse(): Promise<IndexUse> {
+    return this.#read(this.#opening, "measuring its indexes", async ({ thread, files }) => {
+      const need = await thread.call("indexNeed", []);
+      const needsReopening = isWorthReopening(files, chooseOpenFiles(this.#options.tuning, need));
+      return { neededBytes: need.indexBytes, needsReopening };
+    });
+  }
+
+  /** The most that one compaction of blob files writes before it deletes anything: it rewrites a quarter of them. */
+  async blobCompactionBytes(): Promise<number> {
+    return (await this.#read(this.#opening, "measuring its files", ({ thread }) => thread.call("blobBytes", []))) / 4;
+  }
+
+  /** @param of what was made in an earlier opening is of no use in a later one. */
+  #opened(of = this.#opening): Opening {
+    if (of === undefined || of !== this.#opening) throw notOpenError(this.#options.location);
+    return of;
+  }
+
+  async #writeNext({ thread, refusal }: Opening, chunks: Chunks, options: WriteOptions): Promise<void> {
+    if (refusal !== undefined) {
+      freeChunks(chunks);
+      throw refusal;
+    }
+    if (chunks.length > 0) await this.#convert("writing", thread.call("write", [chunks, options], chunks));
+  }
+
+  async #read<T>(of: Opening | undefined, doing: string, read: (opening: Opening) => Promise<T>): Promise<T> {
+    const opening = this.#opened(of);
+    const reading = read(opening);
+    opening.reads.add(reading);
+    try {
+      return await reading;
+    } catch (thrown) {
+      throw storeError(thrown, doing, this.#options.location);
+    } finally {
+      opening.reads.delete(reading);
+    }
+  }
+
+  /** A `close` that acts once and waits for nothing: later calls reach the thread after it. */
+  #closer(opening: Opening, method: "releaseSnapshot" | "closeIterator", id: number): () => Promise<void> {
+    let isClosed = false;
+    return async () => {
+      if (!isClosed && opening === this.#opening) opening.thread.call(method, [id]).catch(() => undefined);
+      isClosed = true;
+    };
+  }
+
+  #entriesOf(chunks: Chunks): StoreEntry[] {
+    const entries: StoreEntry[] = [];
+    unpack(chunks, { put: (key, value) => void entries.push({ key, value }), delete: () => {} });
+    const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
+    this.#options.onIterated?.(chunks.length, sizeBytes);
+    return entries;
+  }
+
+  #convert<T>(doing: string, work: Promise<T>): Promise<T> {
+    return work.catch((thrown: unknown) => {
+      throw storeError(thrown, doing, this.#options.location);
+    });
+  }
+}
+
+/** Sending a Buffer to another thread would copy the whole pool that it lies in. */
+function copyOf(key: Buffer): Uint8Array {
+  return new Uint8Array(key);
+}
+
+function toSent({ gte, lt }: StoreRange): SentRange {
+  return { gte: copyOf(gte), lt: copyOf(lt) };
+}

@@ -1,0 +1,43 @@
+/**
+ * Puts the entries of a packed batch into a transaction. The addon looks up the properties `start` and `end` of each argument
+ * by name, which is a sixth of what a key costs. That is quickest for an array that has neither those nor a prototype, so
+ * short keys and values are copied into such arrays.
+ */
+
+import { copyRange } from "../../base/bytes.ts";
+import { bufferOf, forEachEntry } from "../packed-batch.ts";
+import type { BufferPart, NativeTransaction } from "./binding.ts";
+
+const SHORT_BYTES = 1024;
+
+class Argument {
+  readonly #bytes = Buffer.allocUnsafeSlow(SHORT_BYTES);
+  /** By their length. */
+  readonly #bare = new Array<Uint8Array | undefined>(SHORT_BYTES).fill(undefined);
+
+  /** Valid until the next call. */
+  of(chunk: BufferPart, start: number, end: number): Uint8Array {
+    const length = end - start;
+    if (length === 0 || length >= SHORT_BYTES) {
+      chunk.start = start;
+      chunk.end = end;
+      return chunk;
+    }
+    copyRange(chunk, start, end, this.#bytes, 0);
+    this.#bare[length] ??= Object.setPrototypeOf(this.#bytes.subarray(0, length), null) as Uint8Array;
+    return this.#bare[length];
+  }
+}
+
+const KEY = new Argument();
+const VALUE = new Argument();
+
+export function stage(chunk: Uint8Array, transaction: NativeTransaction): void {
+  const keys: BufferPart = Object.assign(bufferOf(chunk), { start: 0, end: 0 });
+  const values: BufferPart = Object.assign(bufferOf(chunk), { start: 0, end: 0 });
+  forEachEntry(keys, (keyStart, keyEnd, valueEnd) => {
+    const key = KEY.of(keys, keyStart, keyEnd);
+    if (valueEnd === undefined) transaction.removeSync(key);
+    else transaction.putSync(key, VALUE.of(values, keyEnd, valueEnd));
+  });
+}

@@ -1,0 +1,62 @@
+/** The thread on which a RocksStore's DatabaseHost runs. It keeps the process alive only while a call is in flight. */
+
+import { extname } from "node:path";
+import { Worker } from "node:worker_threads";
+import type { Chunks } from "../packed-batch.ts";
+import type { DatabaseHost } from "./database-host.ts";
+import type { Answer, Call } from "./rocksdb-worker.ts";
+
+/** Sources end in .ts, and what is built in .js. */
+const PROGRAM = new URL(`./rocksdb-worker${extname(import.meta.filename)}`, import.meta.url);
+const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1 };
+
+export class StoreThread {
+  readonly #worker: Worker;
+  readonly #calls = new Map<number, PromiseWithResolvers<unknown>>();
+  #lastId = 0;
+  #end: Error | undefined;
+
+  constructor() {
+    // With its own streams, the thread does not make Node open the standard ones, which the log writes to by itself.
+    const options = { name: "pika-store", resourceLimits: HEAP_LIMITS, execArgv: [], stdout: true, stderr: true };
+    this.#worker = new Worker(PROGRAM, options);
+    this.#worker.on("message", (answer: Answer) => this.#settle(answer));
+    this.#worker.on("error", (error: Error) => this.#fail(error));
+    this.#worker.on("exit", () => this.#fail(new Error("its thread has ended")));
+  }
+
+  /** @param moved chunks among the arguments. They belong to the other thread afterwards. */
+  call<Method extends keyof DatabaseHost>(
+    method: Method,
+    args: Parameters<DatabaseHost[Method]>,
+    moved: Chunks = [],
+  ): Promise<Awaited<ReturnType<DatabaseHost[Method]>>> {
+    if (this.#end !== undefined) return Promise.reject(this.#end);
+    const call = Promise.withResolvers<unknown>();
+    if (this.#calls.size === 0) this.#worker.ref();
+    this.#calls.set(++this.#lastId, call);
+    this.#worker.postMessage(
+      [this.#lastId, method, args] satisfies Call,
+      moved.map(({ buffer }) => buffer),
+    );
+    return call.promise as Promise<Awaited<ReturnType<DatabaseHost[Method]>>>;
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.terminate();
+  }
+
+  #settle([id, result, error]: Answer): void {
+    const call = this.#calls.get(id);
+    this.#calls.delete(id);
+    if (this.#calls.size === 0) this.#worker.unref();
+    if (error === undefined) call?.resolve(result);
+    else call?.reject(new Error(error));
+  }
+
+  #fail(error: Error): void {
+    this.#end ??= error;
+    for (const { reject } of this.#calls.values()) reject(this.#end);
+    this.#calls.clear();
+  }
+}

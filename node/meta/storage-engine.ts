@@ -1,0 +1,13 @@
+/** The storage engines, by the names that resources, reports and the status use. */
+
+export const STORAGE_ENGINES = ["RocksDB", "LevelDB"] as const;
+export type StorageEngine = (typeof STORAGE_ENGINES)[number];
+
+/** What a node says about its database. */
+export interface StorageReport {
+  readonly engine: StorageEngine;
+  /** Why the node does not use the engine that it was asked for, or RocksDB for a new database. It includes the remedy. */
+  readonly blocker?: string | undefined;
+  /** The first damage that the node has found since its start. */
+  readonly damage?: string | undefined;
+}

@@ -1,0 +1,68 @@
+/**
+ * Tells a busy peer from one that is dead, stopped or cut off. A peer whose main thread is blocked sends nothing on its links,
+ * but its HTTP thread still answers `GET /pulse` with the duration of the stall.
+ *
+ * The answer is not authenticated, so it only postpones a timeout, and never by more than the manager postpones a failover.
+ */
+
+import type { Clock } from "../base/clock.ts";
+import { decodeJson } from "../base/decode.ts";
+import type { HttpClient } from "../base/http-client.ts";
+import type { NodeId } from "../meta/ids.ts";
+import { pulseSchema } from "../meta/leadership-api.ts";
+import type { TopologyNode } from "../meta/topology.ts";
+
+/** A longer stall counts as a hang, as it does for the manager and for `/healthz`. */
+const MAX_STALL_MS = 30_000;
+/** Below the interval at which a silent link asks again. */
+const PROBE_TIMEOUT_MS = 900;
+/** How long an answer stays true: until the next probe has been answered, with room for one that fails. */
+const BUSY_FOR_MS = 3000;
+
+/** Resolves to the duration of the node's current stall in ms, or to 0 if the node does not answer. Never rejects. */
+export type StallProbe = (node: TopologyNode) => Promise<number>;
+
+export function createStallProbe(http: HttpClient): StallProbe {
+  return async ({ id, host, httpPort }) => {
+    const url = `http://${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${httpPort}/pulse`;
+    const reply = await http.send({ method: "GET", url, timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
+    const pulse = decodeJson(pulseSchema, reply?.body.toString("utf8") ?? "");
+    return pulse.ok && pulse.value.node === id ? pulse.value.busyMs : 0;
+  };
+}
+
+export interface BusyPeersDeps {
+  readonly clock: Clock;
+  readonly probe: StallProbe;
+  readonly findNode: (node: NodeId) => TopologyNode | undefined;
+}
+
+export class BusyPeers {
+  readonly #deps: BusyPeersDeps;
+  /** Both links of a peer share one probe. */
+  readonly #probes = new Map<NodeId, Promise<number>>();
+  readonly #busyUntilMs = new Map<NodeId, number>();
+
+  constructor(deps: BusyPeersDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether a stall explains why the peer has been silent for `silentMs`. Short stalls do not excuse a broken link. */
+  readonly explainsSilence = async (node: NodeId, silentMs: number): Promise<boolean> => {
+    const stallMs = await this.#probe(node);
+    const isBusy = 2 * stallMs >= silentMs && stallMs < MAX_STALL_MS;
+    if (isBusy) this.#busyUntilMs.set(node, this.#deps.clock.monotonicMs() + BUSY_FOR_MS);
+    return isBusy;
+  };
+
+  /** Whether a stall has explained the peer's silence within the last few seconds. */
+  readonly isBusy = (node: NodeId): boolean => this.#deps.clock.monotonicMs() < (this.#busyUntilMs.get(node) ?? 0);
+
+  #probe(id: NodeId): Promise<number> {
+    const node = this.#deps.findNode(id);
+    if (node === undefined) return Promise.resolve(0);
+    const probe = this.#probes.get(id) ?? this.#deps.probe(node).finally(() => this.#probes.delete(id));
+    this.#probes.set(id, probe);
+    return probe;
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * The hash by which replicas are compared: a SHA-256 of every live key's database, name, type, expiry and value.
+ * It does not depend on the engine, generations, key spaces, tree ids or pages. Keys that have expired by the slot's time are
+ * left out, because each replica removes them when it likes.
+ * Nodes of different releases compare this hash, so a change to it needs a feature level.
+ */
+
+import { ByteReader } from "../../base/byte-reader.ts";
+import { recordKeyHash, recordKeyOffset } from "../../engine/key-codec.ts";
+import {
+  isRecordExpired,
+  isRecordTree,
+  recordExpireAtMs,
+  recordPayloadStart,
+  recordType,
+} from "../../engine/record-format.ts";
+import type { StoreEntry } from "../../engine/store.ts";
+import { DATABASE_COUNT } from "../../meta/databases.ts";
+import { HashWriter, STEP_BYTES, type Throttle } from "./hash-writer.ts";
+import type { StoredSlot } from "./stored-slot.ts";
+import { damaged } from "./stored-tree.ts";
+import { hashInline, hashTrees } from "./value-hash.ts";
+
+/** Records that are read together. */
+const READ_RECORDS = 256;
+
+export interface SlotHash {
+  /** Hex. */
+  readonly hash: string;
+  /** Live keys of the clients' databases. */
+  readonly keyCount: number;
+}
+
+/**
+ * Reads the whole slot, and closes it.
+ * @throws OperatingError StoreCorrupt, the store's other errors, and what the throttle throws.
+ */
+export async function hashSlot(slot: StoredSlot, throttle: Throttle): Promise<SlotHash> {
+  const out = new HashWriter(throttle);
+  let keyCount = 0;
+  try {
+    for (const [database, records] of slot.databases.entries()) {
+      const read = (): Promise<readonly StoreEntry[]> => records.next(READ_RECORDS, STEP_BYTES);
+      for (let entries = await read(); entries.length > 0; entries = await read()) {
+        for (const entry of entries) {
+          const pause = throttle.pause();
+          if (pause !== undefined) await pause;
+          if (isExpired(entry.value, slot.nowMs)) continue;
+          if (database < DATABASE_COUNT) keyCount++;
+          out.number(database);
+          const hashing = hashRecord(out, slot, entry);
+          if (hashing !== undefined) await hashing;
+        }
+      }
+    }
+    return { hash: out.finish(), keyCount };
+  } finally {
+    await slot.close();
+  }
+}
+
+function isExpired(value: Buffer, nowMs: number): boolean {
+  if (value.length < recordPayloadStart(value, 0)) throw damaged("a record that ends in its header");
+  return isRecordExpired(value, 0, nowMs);
+}
+
+function hashRecord(out: HashWriter, slot: StoredSlot, { key, value }: StoreEntry): Promise<void> | undefined {
+  const type = recordType(value, 0);
+  const payload = new ByteReader(damaged, value);
+  payload.skip(recordPayloadStart(value, 0));
+  // No command finds a record that is stored under another hash.
+  out.number(recordKeyHash(key) >>> 0);
+  out.field(key.subarray(recordKeyOffset(key)));
+  out.number(type);
+  out.number(recordExpireAtMs(value, 0));
+  if (isRecordTree(value, 0)) return hashTrees(out, { slot, type, payload });
+  hashInline(out, { slot, type, payload });
+  return undefined;
+}

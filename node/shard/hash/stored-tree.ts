@@ -1,0 +1,134 @@
+/**
+ * Reads a tree of a StoredSlot from left to right, with a few pages of each level in memory.
+ * Refuses with StoreCorrupt a page that is missing or malformed, and a tree whose count differs from its descriptor's.
+ */
+
+import { ByteReader } from "../../base/byte-reader.ts";
+import { readU32, readU48 } from "../../base/bytes.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { childCount, childPage, childSize } from "../../engine/inner-page.ts";
+import { elementAt } from "../../engine/leaf-page.ts";
+import {
+  BYTES,
+  HEADER_BYTES,
+  HOLE,
+  heapEnd,
+  INNER_FLAG,
+  KEYED,
+  slotCount,
+  slotsStart,
+  type TreeKind,
+} from "../../engine/page.ts";
+import { type PageNumber, type TreeId, View } from "../../engine/transaction.ts";
+import { DESCRIPTOR_BYTES } from "../../engine/tree-pages.ts";
+import { STEP_BYTES, type Throttle } from "./hash-writer.ts";
+import type { StoredSlot } from "./stored-slot.ts";
+
+/** Pages that are read together. */
+const READ_PAGES = 32;
+const ZEROS = Buffer.alloc(STEP_BYTES);
+export const NO_BYTES = ZEROS.subarray(0, 0);
+
+/** The key is empty in a list and in a string, whose elements are its chunks. */
+export type Element = readonly [key: Buffer, value: Buffer];
+
+export function damaged(problem: string): OperatingError {
+  return new OperatingError("StoreCorrupt", `the stored data has ${problem}`);
+}
+
+export class StoredTree {
+  /** Elements, or the bytes of a string. */
+  readonly count: number;
+  readonly #slot: StoredSlot;
+  readonly #kind: TreeKind;
+  readonly #id: TreeId;
+  readonly #height: number;
+  readonly #root: PageNumber;
+  #unreadCount: number;
+
+  /** Takes the tree's descriptor from `payload`. */
+  constructor(slot: StoredSlot, kind: TreeKind, payload: ByteReader) {
+    const descriptor = payload.raw(DESCRIPTOR_BYTES);
+    if (descriptor[7] !== kind) throw damaged("a tree of the wrong kind");
+    this.#slot = slot;
+    this.#kind = kind;
+    this.#id = readU48(descriptor, 0);
+    this.#height = descriptor[6] as number;
+    this.#root = readU32(descriptor, 8);
+    this.count = readU48(descriptor, 18);
+    this.#unreadCount = this.count;
+  }
+
+  /** Calls `visit` for each element in order, and waits for the promise that it may return. */
+  async forEach(throttle: Throttle, visit: (element: Element) => Promise<void> | undefined): Promise<void> {
+    for await (const elements of this.#leavesBelow([this.#root], this.#height)) {
+      for (const element of elements) {
+        const visiting = visit(element);
+        if (visiting !== undefined) await visiting;
+      }
+      await throttle.pause();
+    }
+    if (this.#unreadCount > 0) throw damaged(`fewer elements in tree ${this.#id} than its record says`);
+  }
+
+  async *#leavesBelow(numbers: readonly PageNumber[], height: number): AsyncGenerator<readonly Element[]> {
+    const values = await this.#slot.readPages(this.#id, numbers);
+    for (const [at, number] of numbers.entries()) {
+      const page = this.#check(values[at], number, height);
+      if (height > 0) yield* this.#leavesOfChildren(page, height - 1);
+      else yield this.#elementsOf(page);
+    }
+  }
+
+  async *#leavesOfChildren(page: View, height: number): AsyncGenerator<readonly Element[]> {
+    const isHole = (child: number): boolean => this.#kind === BYTES && childPage(page, child) === HOLE;
+    for (let child = 0; child < slotCount(page); ) {
+      if (isHole(child)) {
+        yield* this.#zeros(childCount(page, child++));
+        continue;
+      }
+      const numbers: PageNumber[] = [];
+      for (let sizeBytes = 0; child < slotCount(page) && !isHole(child); child++) {
+        if (numbers.length === READ_PAGES || sizeBytes >= STEP_BYTES) break;
+        numbers.push(childPage(page, child));
+        sizeBytes += childSize(page, child);
+      }
+      yield* this.#leavesBelow(numbers, height);
+    }
+  }
+
+  *#zeros(sizeBytes: number): Generator<readonly Element[]> {
+    this.#noteRead(sizeBytes);
+    for (let left = sizeBytes; left > 0; left -= ZEROS.length) yield [[NO_BYTES, ZEROS.subarray(0, left)]];
+  }
+
+  #check(value: Buffer | undefined, number: PageNumber, height: number): View {
+    if (value === undefined) throw damaged(`no page ${number} of tree ${this.#id}`);
+    const page = Object.assign(new View(), { buf: value, start: 0, end: value.length });
+    const isOfKind = value.length >= HEADER_BYTES && value[0] === (height > 0 ? this.#kind | INNER_FLAG : this.#kind);
+    if (isOfKind && heapEnd(page) >= HEADER_BYTES && heapEnd(page) <= slotsStart(page)) return page;
+    throw damaged(`a malformed page ${number} in tree ${this.#id}`);
+  }
+
+  #elementsOf(page: View): readonly Element[] {
+    if (this.#kind === BYTES) {
+      this.#noteRead(heapEnd(page) - HEADER_BYTES);
+      return [[NO_BYTES, page.buf.subarray(HEADER_BYTES, heapEnd(page))]];
+    }
+    this.#noteRead(slotCount(page));
+    const reader = new ByteReader(damaged);
+    const elements: Element[] = [];
+    for (let index = 0; index < slotCount(page); index++) {
+      reader.reset(page.buf, elementAt(page, index), heapEnd(page));
+      const keyBytes = this.#kind === KEYED ? reader.varint() : 0;
+      const valueBytes = reader.varint();
+      elements.push([keyBytes === 0 ? NO_BYTES : reader.raw(keyBytes), reader.raw(valueBytes)]);
+    }
+    return elements;
+  }
+
+  #noteRead(count: number): void {
+    this.#unreadCount -= count;
+    if (this.#unreadCount < 0) throw damaged(`more elements in tree ${this.#id} than its record says`);
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Hashes a stream (docs/formats/keys.md, "Streams") without the numbers of its nodes, groups and consumers, which depend on
+ * its history. Groups and consumers count by their rank in name order instead.
+ * Memory: a few numbers for each group, and for each consumer of one group.
+ */
+
+import { createHash } from "node:crypto";
+import { ByteReader } from "../../base/byte-reader.ts";
+import { KEYED } from "../../engine/page.ts";
+import { STREAM_HEADER_BYTES } from "../../engine/record-format.ts";
+import type { HashWriter } from "./hash-writer.ts";
+import type { StoredSlot } from "./stored-slot.ts";
+import { damaged, type Element, StoredTree } from "./stored-tree.ts";
+
+/** Where the header has the last id, the largest deleted id and the count of added entries. */
+const FACTS_START = 16;
+const FACTS_END = 56;
+const GROUP_NAMES = 0;
+const CONSUMER_BY_NAME = 1;
+const PENDING_BY_ID = 3;
+
+export async function hashStream(out: HashWriter, slot: StoredSlot, payload: ByteReader): Promise<void> {
+  out.raw(payload.raw(STREAM_HEADER_BYTES).subarray(FACTS_START, FACTS_END));
+  const entries = new StoredTree(slot, KEYED, payload);
+  const reader = new ByteReader(damaged);
+  out.number(entries.count);
+  await entries.forEach(out.throttle, ([id, value]) => {
+    reader.reset(value, 0, value.length);
+    reader.varint();
+    out.field(id);
+    return out.longField(restOf(reader));
+  });
+  const groups = new GroupSum();
+  if (payload.remaining > 0) {
+    await new StoredTree(slot, KEYED, payload).forEach(out.throttle, (element) => void groups.add(element));
+  }
+  out.raw(groups.sum);
+}
+
+function restOf(reader: ByteReader): Buffer {
+  return reader.raw(reader.remaining);
+}
+
+/** The exclusive or of the hashes of a groups' tree's elements, because their order depends on the numbers. */
+class GroupSum {
+  readonly sum = Buffer.alloc(32);
+  readonly #groupRanks = new Map<number, number>();
+  readonly #consumerRanks = new Map<number, number>();
+  #group = GROUP_NAMES;
+
+  add(element: Element): void {
+    const [key, value] = element.map((bytes) => new ByteReader(damaged, bytes)) as [ByteReader, ByteReader];
+    const group = key.varint();
+    if (group !== this.#group) this.#consumerRanks.clear();
+    this.#group = group;
+    let place = "group";
+    if (group === GROUP_NAMES) this.#groupRanks.set(value.varint(), this.#groupRanks.size);
+    else place = `${this.#groupRanks.get(group)} ${this.#readConsumer(key, value)}`;
+    const name = restOf(key);
+    const hash = createHash("sha256").update(`${place} ${name.length} `).update(name).update(restOf(value)).digest();
+    for (const [at, byte] of hash.entries()) this.sum[at] = (this.sum[at] as number) ^ byte;
+  }
+
+  /** The element's kind and its consumer's rank. */
+  #readConsumer(key: ByteReader, value: ByteReader): string {
+    const kind = key.u8();
+    const consumer = (kind === CONSUMER_BY_NAME || kind === PENDING_BY_ID ? value : key).varint();
+    if (kind === CONSUMER_BY_NAME) this.#consumerRanks.set(consumer, this.#consumerRanks.size);
+    return `${kind} ${this.#consumerRanks.get(consumer)}`;
+  }
+}

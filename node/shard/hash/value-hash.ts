@@ -1,0 +1,85 @@
+/**
+ * Hashes the payload of a record (docs/formats/keys.md, "Record value"). An inline value is hashed as the elements that its
+ * trees would have, so both forms of the same value give the same hash.
+ */
+
+import type { ByteReader } from "../../base/byte-reader.ts";
+import { type HashKey, hash32 } from "../../base/hash.ts";
+import { BYTES, KEYED, LIST } from "../../engine/page.ts";
+import {
+  RECORD_HASH,
+  RECORD_LIST,
+  RECORD_SET,
+  RECORD_STREAM,
+  RECORD_STRING,
+  RECORD_ZSET,
+} from "../../engine/record-format.ts";
+import type { HashWriter } from "./hash-writer.ts";
+import type { StoredSlot } from "./stored-slot.ts";
+import { damaged, type Element, NO_BYTES, StoredTree } from "./stored-tree.ts";
+import { hashStream } from "./stream-hash.ts";
+
+const SCORE_BYTES = 8;
+
+export interface StoredValue {
+  readonly slot: StoredSlot;
+  readonly type: number;
+  readonly payload: ByteReader;
+}
+
+export function hashInline(out: HashWriter, value: StoredValue): void {
+  const { type, payload } = value;
+  if (type === RECORD_STRING) {
+    out.field(payload.raw(payload.remaining));
+    return;
+  }
+  for (const elements of readAsTrees(value)) {
+    out.number(elements.length);
+    for (const element of elements) for (const bytes of element) out.field(bytes);
+  }
+  payload.finish();
+}
+
+export async function hashTrees(out: HashWriter, { slot, type, payload }: StoredValue): Promise<void> {
+  if (type === RECORD_STREAM) return await hashStream(out, slot, payload);
+  const kind = type === RECORD_STRING ? BYTES : type === RECORD_LIST ? LIST : KEYED;
+  do {
+    const tree = new StoredTree(slot, kind, payload);
+    out.number(tree.count);
+    await tree.forEach(out.throttle, ([key, value]) => {
+      if (kind === BYTES) return void out.raw(value);
+      return out.longField(key)?.then(() => out.longField(value)) ?? out.longField(value);
+    });
+  } while (payload.remaining > 0);
+}
+
+/** The elements of each tree that the collection would have, in the tree's order. */
+function readAsTrees({ slot: { hashKey }, type, payload }: StoredValue): Element[][] {
+  const readAll = (read: () => Element): Element[] => Array.from({ length: payload.count(1) }, read);
+  const byHash = (elements: Element[]): Element[] =>
+    elements.map(([name, value]): Element => [withHash(hashKey, name), value]).sort(([a], [b]) => a.compare(b));
+  switch (type) {
+    case RECORD_LIST:
+      return [readAll(() => [NO_BYTES, payload.bytes()])];
+    case RECORD_HASH:
+      return [byHash(readAll(() => [payload.bytes(), payload.bytes()]))];
+    case RECORD_SET:
+      return [readAll(() => [withHash(hashKey, payload.bytes()), NO_BYTES])];
+    case RECORD_ZSET: {
+      const scored = readAll(() => [payload.raw(SCORE_BYTES), payload.bytes()]);
+      return [
+        byHash(scored.map(([score, member]) => [member, score])),
+        scored.map((pair) => [Buffer.concat(pair), NO_BYTES]),
+      ];
+    }
+    default:
+      throw damaged(`an inline record of type ${type}`);
+  }
+}
+
+function withHash(hashKey: HashKey, name: Buffer): Buffer {
+  const key = Buffer.allocUnsafe(4 + name.length);
+  key.writeUInt32BE(hash32(hashKey, name, 0, name.length) >>> 0);
+  name.copy(key, 4);
+  return key;
+}

@@ -1,0 +1,95 @@
+/**
+ * Copies a node's database into one of the other engine, while the node does not use it.
+ * Invariant: the source is not changed, and stays the directory's database until the copy is complete and durable.
+ */
+
+import { readdir, stat, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { OperatingError } from "../base/errors.ts";
+import type { DataDirectory } from "../engine/data-directory.ts";
+import type { DiskStore } from "../engine/disk-store.ts";
+import type { StoreEntry, StoreRange } from "../engine/store.ts";
+import type { StorageEngine } from "../meta/storage-engine.ts";
+
+const MIB = 1024 * 1024;
+/** Every key begins with a generation, which is far below 2^56. */
+export const ALL_KEYS: StoreRange = { gte: Buffer.of(0), lt: Buffer.of(0xff) };
+const SLICE_ENTRIES = 8192;
+const SLICE_BYTES = 2 * MIB;
+/** The engines compress differently, and the copy has a write-ahead log. */
+const ROOM_FACTOR = 1.25;
+const ROOM_MARGIN_BYTES = 128 * MIB;
+
+export interface ConversionDeps {
+  readonly directory: DataDirectory;
+  readonly createStore: (engine: StorageEngine, location: string) => DiskStore;
+  readonly signal?: AbortSignal | undefined;
+  /** @param share how much is done, from 0 to 1. */
+  readonly onProgress?: (share: number) => void;
+}
+
+/** Why the disk has no room for a copy of the database, with the remedy. Undefined if it has. */
+export async function refuseForRoom({ databasePath }: DataDirectory): Promise<string | undefined> {
+  const neededBytes = ROOM_FACTOR * (await sizeOfFiles(databasePath)) + ROOM_MARGIN_BYTES;
+  const { bavail, bsize } = await statfs(databasePath);
+  if (bavail * bsize >= neededBytes) return undefined;
+  const [needed, free] = [Math.ceil(neededBytes / MIB), Math.floor((bavail * bsize) / MIB)];
+  return `the conversion needs ${needed} MiB of free disk space, and ${free} MiB are free: enlarge the volume, then restart the node`;
+}
+
+/** @throws what the stores throw, and OperatingError `Stopping`. The directory then has its former database. */
+export async function convertDatabase(engine: StorageEngine, deps: ConversionDeps): Promise<void> {
+  const { directory, createStore } = deps;
+  const source = createStore(directory.identity.engine, directory.databasePath);
+  const target = createStore(engine, directory.nextDatabasePath);
+  try {
+    await source.open();
+    await target.open();
+    // LevelDB does not verify what it reads, and the copy would give damaged data a valid checksum.
+    if (directory.identity.engine === "LevelDB") await checkAll(source, deps);
+    await copyAll(source, target, deps);
+    await target.close();
+    await source.close();
+  } catch (error) {
+    await Promise.allSettled([source.close(), target.close()]);
+    directory.dropNextDatabase();
+    throw error;
+  }
+  await directory.switchDatabase(engine);
+}
+
+async function checkAll(source: DiskStore, deps: ConversionDeps): Promise<void> {
+  for (let step = await source.check(undefined); step.next !== undefined; step = await source.check(step.next)) {
+    refuseIfStopped(deps);
+  }
+}
+
+/** Reads the next slice while the last one is written. */
+async function copyAll(source: DiskStore, target: DiskStore, deps: ConversionDeps): Promise<void> {
+  const iterator = source.iterate(ALL_KEYS);
+  const totalBytes = Math.max(1, await source.approximateSize(ALL_KEYS));
+  for (let entries = await iterator.next(SLICE_ENTRIES, SLICE_BYTES); entries.length > 0; ) {
+    refuseIfStopped(deps);
+    const batch = target.newBatch();
+    for (const { key, value } of entries) batch.put(key, value);
+    const copied = source.approximateSize({ gte: ALL_KEYS.gte, lt: (entries.at(-1) as StoreEntry).key });
+    let copiedBytes: number;
+    [entries, copiedBytes] = await Promise.all([
+      iterator.next(SLICE_ENTRIES, SLICE_BYTES),
+      copied,
+      target.write(batch, { sync: true, mayBeSplit: true }),
+    ]);
+    deps.onProgress?.(Math.min(1, copiedBytes / totalBytes));
+  }
+  await iterator.close();
+}
+
+function refuseIfStopped({ signal }: ConversionDeps): void {
+  if (signal?.aborted) throw new OperatingError("Stopping", "the node was stopped while it converted its database");
+}
+
+async function sizeOfFiles(folder: string): Promise<number> {
+  let sizeBytes = 0;
+  for (const name of await readdir(folder)) sizeBytes += (await stat(join(folder, name))).size;
+  return sizeBytes;
+}

@@ -1,0 +1,44 @@
+/**
+ * What a running node does about damage in its database or binlog. If other replicas can replace all that it holds, it stops in
+ * order, which hands its slots over; program/run-node.ts then has it refilled. Otherwise it keeps serving what can be read.
+ */
+
+import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import type { Logger } from "../base/log.ts";
+import { isStoreDamage } from "../engine/store.ts";
+
+/** The code of the error that a node stops with in order to be refilled. */
+export const DAMAGE_FOUND = "DamageFound";
+
+export interface DamageWatchDeps {
+  readonly log: Pick<Logger, "error">;
+  /** Whether every slot of this node has another replica, and the managers have not refused to replace the node. */
+  readonly canBeReplaced: () => boolean;
+  readonly stop: (reason: OperatingError) => void;
+}
+
+export function isDamage(error: unknown): boolean {
+  return isStoreDamage(error) || codeOf(error) === "BinlogCorrupt";
+}
+
+export class DamageWatch {
+  /** The first damage that was found since the start. */
+  damage: string | undefined;
+  readonly #deps: DamageWatchDeps;
+
+  constructor(deps: DamageWatchDeps) {
+    this.#deps = deps;
+  }
+
+  readonly report = (error: unknown): void => {
+    if (this.damage !== undefined) return;
+    const { log, canBeReplaced, stop } = this.#deps;
+    this.damage = messageOf(error);
+    if (canBeReplaced()) {
+      log.error({ error }, "found damaged data: this node hands over its slots, and will be refilled from the others");
+      stop(new OperatingError(DAMAGE_FOUND, this.damage, { cause: error }));
+    } else {
+      log.error({ error }, "found damaged data that no other replica can replace: commands that need them fail");
+    }
+  };
+}

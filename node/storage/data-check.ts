@@ -1,0 +1,145 @@
+/**
+ * The background check: reads the binlog and the database once in each period, so that damage is found while other replicas
+ * are still whole. It spreads a pass over the period, and never reads faster than a fixed rate.
+ *
+ * `data-check.json` in the data directory lets a pass continue after a restart. If it is lost, a new pass begins.
+ *
+ *   {"engine": "RocksDB", "startedMs": 1798400000000, "finishedMs": 1797800000000, "position": "00…"}
+ */
+
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type Clock, delay } from "../base/clock.ts";
+import { codeOf } from "../base/errors.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
+import type { Segment } from "../binlog/log-index.ts";
+import { checkSegment } from "../binlog/segment-check.ts";
+import type { DiskStore } from "../engine/disk-store.ts";
+import { isStoreDamage } from "../engine/store.ts";
+import type { StorageEngine } from "../meta/storage-engine.ts";
+
+const DATA_CHECK_FILE = "data-check.json";
+/** 32 MiB a second, which is 19 TB a week. */
+const MAX_BYTES_PER_MS = (32 * 1024 * 1024) / 1000;
+/** A pass aims to end after this share of the period, because the database may grow meanwhile. */
+const PACE = 0.5;
+/** A longer pause would read only a few blocks at each wake-up, and leave a small database half checked for days. */
+const MAX_PAUSE_MS = 1000;
+const SAVE_EVERY_MS = 60_000;
+
+export interface DataCheckDeps {
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly log: Pick<Logger, "info" | "warn">;
+  readonly store: Pick<DiskStore, "check">;
+  readonly engine: () => StorageEngine;
+  readonly segments: () => readonly Segment[];
+  readonly onDamage: (error: unknown) => void;
+}
+
+interface Progress {
+  /** A position means something to one engine only. */
+  readonly engine?: StorageEngine;
+  /** When the last pass began and when the last complete one ended, in ms since 1970. */
+  readonly startedMs: number;
+  readonly finishedMs: number;
+  /** Present during a pass over the database. */
+  readonly position?: string | undefined;
+}
+
+export class DataCheck implements Service {
+  /** 0 switches the check off. A change applies within a second. */
+  periodMs: number;
+  checkedBytes = 0;
+  readonly #deps: DataCheckDeps;
+  readonly #stopping = new AbortController();
+  #progress: Progress = { startedMs: 0, finishedMs: 0 };
+  #savedMs = 0;
+  #running: Promise<void> = Promise.resolve();
+
+  constructor(periodMs: number, deps: DataCheckDeps) {
+    this.periodMs = periodMs;
+    this.#deps = deps;
+  }
+
+  /** When the last complete pass without damage ended, in ms since 1970; 0 if none has. */
+  get finishedMs(): number {
+    return this.#progress.finishedMs;
+  }
+
+  async start(): Promise<void> {
+    this.#progress = await this.#load();
+    this.#running = this.#run();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+    if (this.#progress.position !== undefined) await this.#save();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, log, onDamage } = this.#deps;
+    while (!this.#stopping.signal.aborted) {
+      try {
+        await this.#pause(MAX_PAUSE_MS);
+        // The clock may have been set back.
+        const isDue = Math.abs(clock.wallMs() - this.#progress.startedMs) >= this.periodMs;
+        if (this.periodMs > 0 && (isDue || this.#progress.position !== undefined)) await this.#pass();
+      } catch (error) {
+        if (isStoreDamage(error) || codeOf(error) === "BinlogCorrupt" || codeOf(error) === "EIO")
+          return onDamage(error);
+        // A database that is being reopened fails too.
+        if (!this.#stopping.signal.aborted) log.warn({ error }, "the data check was interrupted, and will continue");
+      }
+    }
+  }
+
+  async #pass(): Promise<void> {
+    const { clock, log, store, segments, engine } = this.#deps;
+    const startedMs = this.#progress.position === undefined ? clock.wallMs() : this.#progress.startedMs;
+    if (this.#progress.position === undefined) {
+      for (const segment of [...segments()]) await checkSegment(segment, (sizeBytes) => this.#throttle(sizeBytes, 0));
+    }
+    do {
+      const { next, sizeBytes, share } = await store.check(this.#progress.position);
+      const finishedMs = next === undefined ? clock.wallMs() : this.#progress.finishedMs;
+      this.#progress = { engine: engine(), startedMs, finishedMs, position: next };
+      if (next === undefined || clock.monotonicMs() - this.#savedMs >= SAVE_EVERY_MS) await this.#save();
+      await this.#throttle(sizeBytes, next === undefined ? 0 : share);
+    } while (this.#progress.position !== undefined && this.periodMs > 0);
+    const durationMs = this.#progress.finishedMs - startedMs;
+    if (durationMs > MAX_PAUSE_MS) log.info({ durationMs }, "the data check found no damage");
+  }
+
+  async #throttle(sizeBytes: number, share: number): Promise<void> {
+    this.checkedBytes += sizeBytes;
+    await this.#pause(Math.max(sizeBytes / MAX_BYTES_PER_MS, Math.min(MAX_PAUSE_MS, PACE * share * this.periodMs)));
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    return delay(this.#deps.clock, delayMs, this.#stopping.signal);
+  }
+
+  async #load(): Promise<Progress> {
+    try {
+      const { engine, startedMs, finishedMs, position } = JSON.parse(await readFile(this.#path, "utf8")) as Progress;
+      const isValid = Number.isFinite(startedMs) && Number.isFinite(finishedMs) && /^[0-9a-f]*$/.test(position ?? "");
+      if (isValid && engine === this.#deps.engine()) return { engine, startedMs, finishedMs, position };
+    } catch {
+      // It is missing, or a crash has cut it short.
+    }
+    return this.#progress;
+  }
+
+  /** On a full disk, the progress is only not remembered. */
+  async #save(): Promise<void> {
+    this.#savedMs = this.#deps.clock.monotonicMs();
+    await writeFile(this.#path, `${JSON.stringify(this.#progress)}\n`).catch(() => undefined);
+  }
+
+  get #path(): string {
+    return join(this.#deps.directory, DATA_CHECK_FILE);
+  }
+}

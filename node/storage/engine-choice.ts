@@ -1,0 +1,127 @@
+/** Which engine a node's database is to have, and the conversion to it. */
+
+import { codeOf, messageOf } from "../base/errors.ts";
+import type { Logger } from "../base/log.ts";
+import { loadBinding } from "../engine/rocksdb/binding.ts";
+import { isStoreDamage } from "../engine/store.ts";
+import type { StorageEngine } from "../meta/storage-engine.ts";
+import type { NodeOptions } from "../options/node-options.ts";
+import { type ConversionDeps, convertDatabase, refuseForRoom } from "./conversion.ts";
+
+/** From this feature level on, no node of the cluster can go back to a release that lacks RocksDB. */
+const ROCKSDB_LEVEL = 3;
+const NAMED: Readonly<Record<NodeOptions["engine"], StorageEngine | undefined>> = {
+  auto: undefined,
+  rocksdb: "RocksDB",
+  leveldb: "LevelDB",
+};
+
+export interface EngineChoiceDeps extends Omit<ConversionDeps, "onProgress"> {
+  readonly log: Logger;
+  /** The cluster's feature level, as far as the node knows it. */
+  readonly level: () => number;
+  /** @throws OperatingError `EngineUnavailable`. */
+  readonly loadRocksDb?: () => unknown;
+}
+
+export class EngineChoice {
+  /** See StorageReport. */
+  blocker: string | undefined;
+  /** What the node waits for, while it converts. */
+  progress: string | undefined;
+  readonly #named: StorageEngine | undefined;
+  readonly #deps: EngineChoiceDeps;
+
+  constructor(option: NodeOptions["engine"], deps: EngineChoiceDeps) {
+    this.#named = NAMED[option];
+    this.#deps = deps;
+  }
+
+  /** Whether an empty LevelDB database may yet become RocksDB. */
+  get mayChange(): boolean {
+    return this.#named !== "LevelDB" && this.#deps.directory.identity.engine === "LevelDB";
+  }
+
+  /**
+   * Gives a new directory its engine, or converts the database to the engine that was asked for. If that is not possible,
+   * the database stays as it is, and `blocker` says why.
+   * @throws OperatingError `EngineUnavailable` if RocksDB was asked for by name, and `Stopping`.
+   */
+  async atStart(): Promise<void> {
+    const { directory } = this.#deps;
+    if (this.#named === "RocksDB") this.#loadRocksDb();
+    if (!directory.hasDatabase) return directory.setEngine(this.#chooseForNew());
+    if (this.#named === undefined || this.#named === directory.identity.engine) return;
+    const refusal = this.#named === "RocksDB" && !this.#hasLevel ? undefined : await refuseForRoom(directory);
+    if (refusal !== undefined) this.#block(refusal);
+    else if (this.#named === "LevelDB" || this.#hasLevel) await this.#convert(this.#named);
+    else this.#blockForLevel();
+  }
+
+  /** Replaces the empty LevelDB database if the cluster has reached the level since the start. */
+  async beforeFirstWrite(): Promise<void> {
+    const { directory, log } = this.#deps;
+    this.blocker = undefined;
+    if (this.#chooseForNew() !== directory.identity.engine) await convertDatabase("RocksDB", this.#deps);
+    else if (this.#named === "RocksDB" && !this.#hasLevel) this.#blockForLevel();
+    log.info({ engine: directory.identity.engine }, "created the database");
+  }
+
+  get #hasLevel(): boolean {
+    return this.#deps.level() >= ROCKSDB_LEVEL;
+  }
+
+  #loadRocksDb(): void {
+    (this.#deps.loadRocksDb ?? loadBinding)();
+  }
+
+  #chooseForNew(): StorageEngine {
+    if (this.#named === "LevelDB") return "LevelDB";
+    try {
+      // Also below the level, so that the first write need not wait for it.
+      this.#loadRocksDb();
+    } catch (error) {
+      if (this.#hasLevel) this.#block(messageOf(error));
+      return "LevelDB";
+    }
+    return this.#hasLevel ? "RocksDB" : "LevelDB";
+  }
+
+  async #convert(engine: StorageEngine): Promise<void> {
+    const { directory, log } = this.#deps;
+    const from = directory.identity.engine;
+    let loggedPercent = 0;
+    const onProgress = (share: number): void => {
+      const percent = Math.floor(100 * share);
+      this.progress = `its database to be converted to ${engine}: ${percent} % done`;
+      if (percent < loggedPercent + 10) return;
+      loggedPercent = percent;
+      log.info({ engine, percent }, "converting the database");
+    };
+    log.info({ from, engine }, "converting the database");
+    onProgress(0);
+    try {
+      await convertDatabase(engine, { ...this.#deps, onProgress });
+      log.info({ from, engine }, "converted the database");
+    } catch (error) {
+      if (codeOf(error) !== "StoreFull" && !isStoreDamage(error)) throw error;
+      const remedy =
+        codeOf(error) === "StoreFull"
+          ? "the disk filled up: enlarge the volume, then restart the node"
+          : messageOf(error);
+      this.#block(`the conversion failed, because ${remedy}`);
+    } finally {
+      this.progress = undefined;
+    }
+  }
+
+  #blockForLevel(): void {
+    this.#block(`RocksDB needs feature level ${ROCKSDB_LEVEL}: restart the node once the cluster has reached it`);
+  }
+
+  #block(blocker: string): void {
+    this.blocker = blocker;
+    const wanted = this.#named ?? "RocksDB";
+    this.#deps.log.warn({ blocker }, `this node does not use ${wanted}`);
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * A node's database, and what looks after its files: the choice of the engine, the background check, memory and disk space.
+ *
+ *   await storage.prepare()                        converts the database, if that was asked for
+ *   const plane = new DataPlane(…, storage.store)  opens it
+ *   for (const part of storage.keepers(plane)) await part.start()
+ */
+
+import { statfsSync } from "node:fs";
+import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
+import type { DataPlane } from "../data-plane.ts";
+import type { DataDirectory } from "../engine/data-directory.ts";
+import type { DiskStore } from "../engine/disk-store.ts";
+import { openTablesWithin } from "../engine/engine-options.ts";
+import { HeldFiles } from "../engine/leveldb/held-files.ts";
+import { LevelStore } from "../engine/leveldb/leveldb-store.ts";
+import { RocksStore } from "../engine/rocksdb/rocksdb-store.ts";
+import { fitWriteBuffer } from "../engine/rocksdb/tuning.ts";
+import type { BufferSweeper } from "../limits/buffer-sweeper.ts";
+import { createDiskReclaimer } from "../limits/disk-reclaimer.ts";
+import { DiskUse } from "../limits/disk-use.ts";
+import type { NodeLimits } from "../limits/node-limits.ts";
+import { DATABASE_FILES } from "../limits/open-files.ts";
+import type { StorageEngine, StorageReport } from "../meta/storage-engine.ts";
+import type { NodeOptions } from "../options/node-options.ts";
+import { DamageWatch, type DamageWatchDeps } from "./damage-watch.ts";
+import { DataCheck } from "./data-check.ts";
+import { EngineChoice } from "./engine-choice.ts";
+import { IndexMemory, type IndexMemoryOptions, indexLimitBytes } from "./index-memory.ts";
+import { NodeStore } from "./node-store.ts";
+
+const MEASURE_BLOBS_MS = 5000;
+
+export interface NodeStorageOptions extends Pick<NodeOptions, "engine" | "dataCheckSeconds"> {
+  readonly limits: NodeLimits;
+  readonly isMember: boolean;
+}
+
+export interface NodeStorageDeps extends Omit<DamageWatchDeps, "log"> {
+  readonly directory: DataDirectory;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly sweeper: Pick<BufferSweeper, "noteEntries" | "noteAbandoned">;
+  readonly level: () => number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export class NodeStorage {
+  readonly damage: DamageWatch;
+  readonly check: DataCheck;
+  readonly #options: NodeStorageOptions;
+  readonly #deps: NodeStorageDeps;
+  readonly #choice: EngineChoice;
+  #store: NodeStore | undefined;
+  #plane: DataPlane | undefined;
+  #disk: DiskUse | undefined;
+  #indexes: IndexMemory | undefined;
+
+  constructor(options: NodeStorageOptions, deps: NodeStorageDeps) {
+    const { directory, clock, log } = deps;
+    this.#options = options;
+    this.#deps = deps;
+    this.#choice = new EngineChoice(options.engine, { ...deps, createStore: this.#createStore });
+    this.damage = new DamageWatch(deps);
+    this.check = new DataCheck(1000 * options.dataCheckSeconds, {
+      directory: directory.path,
+      clock,
+      log,
+      store: { check: (from) => this.store.check(from) },
+      engine: () => directory.identity.engine,
+      segments: () => this.#plane?.log.index.segments ?? [],
+      onDamage: this.damage.report,
+    });
+  }
+
+  /** What `prepare` waits for. */
+  get progress(): string {
+    return this.#choice.progress ?? "its database";
+  }
+
+  /** To be used after `prepare`. */
+  get store(): NodeStore {
+    const { directory } = this.#deps;
+    const mayChange = this.#options.isMember && this.#choice.mayChange;
+    this.#store ??= new NodeStore({
+      location: directory.databasePath,
+      create: () => this.#createStore(directory.identity.engine, directory.databasePath),
+      beforeFirstWrite: mayChange ? () => this.#choice.beforeFirstWrite() : undefined,
+      onDamage: this.damage.report,
+    });
+    return this.#store;
+  }
+
+  /** Undefined until the engine is chosen. */
+  get report(): StorageReport | undefined {
+    const { engine } = this.#deps.directory.identity;
+    return this.#store?.disk && { engine, blocker: this.#choice.blocker, damage: this.damage.damage };
+  }
+
+  /** The size of the data directory at the last measurement. */
+  get diskBytes(): number {
+    return this.#disk?.sizeBytes ?? 0;
+  }
+
+  /** What RocksDB's indexes and filters need to keep all SST files open. */
+  get indexBytes(): number {
+    return this.#indexes?.neededBytes ?? 0;
+  }
+
+  prepare(): Promise<void> {
+    return this.#choice.atStart();
+  }
+
+  /** The services that run beside a started data plane, in the order of their start. */
+  keepers(plane: DataPlane): readonly Service[] {
+    const { directory, clock, log } = this.#deps;
+    const { store } = this;
+    const { memory, openFiles } = this.#options.limits;
+    this.#plane = plane;
+    this.#disk = new DiskUse(directory.path, clock, { openTables: openTablesWithin(memory.indexBytes), log });
+    this.#indexes = new IndexMemory(this.#indexMemory, {
+      clock,
+      log,
+      indexUse: () => (store.disk instanceof RocksStore ? store.disk.indexUse() : undefined),
+      limitCache: (sizeBytes) => plane.engine.limitCache(sizeBytes),
+      limitReads: (count) => plane.engine.limitReads(count),
+      reopen: () => plane.engine.flusher.reopenStore(),
+    });
+    const held = new HeldFiles(
+      {
+        directory: directory.databasePath,
+        tableDescriptors: openFiles.database - DATABASE_FILES,
+        isNeeded: () => store.disk instanceof LevelStore,
+      },
+      clock,
+    );
+    const reclaimer = createDiskReclaimer(plane, { store, clock, log });
+    return [this.#disk, reclaimer, held, this.#indexes, this.#keepRoomForBlobs(plane), this.check];
+  }
+
+  /** A compaction that fills the disk fails, and is tried again and again. So clients must leave it its room. */
+  #keepRoomForBlobs({ room }: DataPlane): Service {
+    let timer: RepeatingTimer | undefined;
+    const measure = async (): Promise<void> => {
+      const { disk } = this.store;
+      if (!(disk instanceof RocksStore)) return;
+      room.compactionBytes = await disk.blobCompactionBytes().catch(() => room.compactionBytes);
+    };
+    return {
+      start: async () => {
+        timer = every(this.#deps.clock, MEASURE_BLOBS_MS, measure);
+      },
+      stop: async () => await timer?.stop(),
+    };
+  }
+
+  get #indexMemory(): IndexMemoryOptions {
+    const { rocks, cacheBytes, bufferBytes } = this.#options.limits.memory;
+    return { ownBytes: rocks.indexBytes, cacheBytes, bufferBytes };
+  }
+
+  readonly #createStore = (engine: StorageEngine, location: string): DiskStore => {
+    const { memory, openFiles } = this.#options.limits;
+    const { writeBufferBytes, blockCacheBytes } = memory;
+    const { noteEntries: onIterated, noteAbandoned: onAbandoned } = this.#deps.sweeper;
+    if (engine === "LevelDB") {
+      const maxOpenFiles = openTablesWithin(memory.indexBytes);
+      return new LevelStore({ location, writeBufferBytes, blockCacheBytes, maxOpenFiles, onIterated, onAbandoned });
+    }
+    const { blocks, bsize } = statfsSync(this.#deps.directory.path);
+    const tuning = {
+      writeBufferBytes: fitWriteBuffer(memory.rocks.writeBufferBytes, blocks * bsize),
+      blockCacheBytes,
+      indexBytes: indexLimitBytes(this.#indexMemory),
+      descriptors: openFiles.database - DATABASE_FILES,
+    };
+    return new RocksStore({ location, tuning, onIterated });
+  };
+}

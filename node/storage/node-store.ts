@@ -1,0 +1,167 @@
+/**
+ * The Store that a node works with: the one that its data directory has. It adds two things to that store.
+ *
+ * - It reports every damage that any reader meets, so that none of them has to.
+ * - It can put off the choice of the engine until the first write. A new cluster's nodes create their directories before the
+ *   cluster has its feature level, and RocksDB needs level 3. Until that write, an empty LevelDB database stands in the
+ *   directory, which earlier releases can open.
+ */
+
+import { type CheckStep, type DiskStore, storeError } from "../engine/disk-store.ts";
+import { MemoryStore } from "../engine/memory-store.ts";
+import { PackedBatch, unpack } from "../engine/packed-batch.ts";
+import {
+  isStoreDamage,
+  type StoreBatch,
+  type StoreIterator,
+  type StorePin,
+  type StoreRange,
+  type StoreSnapshot,
+  type WriteOptions,
+} from "../engine/store.ts";
+import { ALL_KEYS } from "./conversion.ts";
+
+export interface NodeStoreDeps {
+  readonly location: string;
+  /** The store of the directory's engine, not open yet. */
+  readonly create: () => DiskStore;
+  /** If the database is empty when it is opened, this runs before its first write, while it is closed. It may replace it. */
+  readonly beforeFirstWrite: (() => Promise<void>) | undefined;
+  readonly onDamage: (error: unknown) => void;
+}
+
+/** Made before the engine was chosen. */
+class EarlyBatch extends PackedBatch {}
+
+export class NodeStore implements DiskStore {
+  readonly #deps: NodeStoreDeps;
+  #disk: DiskStore | undefined;
+  /** Answers reads until the engine is chosen. */
+  #empty: MemoryStore | undefined;
+  readonly #emptySnapshots = new WeakMap<StoreSnapshot, MemoryStore>();
+  #choosing: Promise<void> | undefined;
+  #isChosen: boolean;
+
+  constructor(deps: NodeStoreDeps) {
+    this.#deps = deps;
+    this.#isChosen = deps.beforeFirstWrite === undefined;
+  }
+
+  /** The engine's own store. Undefined until the engine is chosen. */
+  get disk(): DiskStore | undefined {
+    return this.#isChosen ? this.#disk : undefined;
+  }
+
+  async open(): Promise<void> {
+    this.#disk ??= this.#deps.create();
+    await this.#disk.open();
+    this.#isChosen ||= await hasKeys(this.#disk);
+    if (this.#isChosen) return;
+    await this.#disk.close();
+    this.#disk = undefined;
+    this.#empty = new MemoryStore();
+    await this.#empty.open();
+  }
+
+  async close(): Promise<void> {
+    await this.#choosing?.catch(() => undefined);
+    await this.#empty?.close();
+    this.#empty = undefined;
+    await this.#disk?.close();
+  }
+
+  getSync(key: Buffer): Buffer | undefined {
+    try {
+      return this.#current.getSync(key);
+    } catch (error) {
+      return this.#rethrow(error);
+    }
+  }
+
+  getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
+    return this.#current.getMany(keys).catch(this.#rethrow);
+  }
+
+  newBatch(): StoreBatch {
+    return this.#empty === undefined ? this.#current.newBatch() : new EarlyBatch();
+  }
+
+  async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
+    if (!(batch instanceof EarlyBatch)) return await this.#current.write(batch, options).catch(this.#rethrow);
+    if (batch.operationCount === 0) return;
+    if (this.#empty !== undefined) this.#choosing ??= this.#choose();
+    await this.#choosing;
+    const own = this.#current.newBatch();
+    unpack(batch.take(), own);
+    await this.write(own, options);
+  }
+
+  snapshot(): StoreSnapshot {
+    const snapshot = this.#current.snapshot();
+    if (this.#empty !== undefined) this.#emptySnapshots.set(snapshot, this.#empty);
+    return snapshot;
+  }
+
+  pin(snapshot?: StoreSnapshot): StorePin {
+    const pin = this.#ownerOf(snapshot).pin(snapshot);
+    return { getMany: (keys) => pin.getMany(keys).catch(this.#rethrow), close: () => pin.close() };
+  }
+
+  iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {
+    const iterator = this.#ownerOf(snapshot).iterate(range, snapshot);
+    return {
+      next: (count, maxBytes) => iterator.next(count, maxBytes).catch(this.#rethrow),
+      close: () => iterator.close(),
+    };
+  }
+
+  compact(range: StoreRange): Promise<void> {
+    return this.#current.compact(range).catch(this.#rethrow);
+  }
+
+  async approximateSize(range: StoreRange): Promise<number> {
+    return (await this.disk?.approximateSize(range)) ?? 0;
+  }
+
+  async check(from: string | undefined): Promise<CheckStep> {
+    return (await this.disk?.check(from).catch(this.#rethrow)) ?? { next: undefined, sizeBytes: 0, share: 0 };
+  }
+
+  get #current(): DiskStore | MemoryStore {
+    return this.#empty ?? this.#disk ?? CLOSED;
+  }
+
+  #ownerOf(snapshot: StoreSnapshot | undefined): DiskStore | MemoryStore {
+    return (snapshot && this.#emptySnapshots.get(snapshot)) ?? this.#current;
+  }
+
+  async #choose(): Promise<void> {
+    try {
+      await this.#deps.beforeFirstWrite?.();
+      const disk = this.#deps.create();
+      await disk.open();
+      [this.#disk, this.#empty, this.#isChosen] = [disk, undefined, true];
+    } catch (error) {
+      throw storeError(error, "creating it", this.#deps.location);
+    } finally {
+      this.#choosing = undefined;
+    }
+  }
+
+  readonly #rethrow = (error: unknown): never => {
+    if (isStoreDamage(error)) this.#deps.onDamage(error);
+    throw error;
+  };
+}
+
+/** Refuses every call, as a closed store does. */
+const CLOSED = new MemoryStore();
+
+async function hasKeys(store: DiskStore): Promise<boolean> {
+  const iterator = store.iterate(ALL_KEYS);
+  try {
+    return (await iterator.next(1)).length > 0;
+  } finally {
+    await iterator.close();
+  }
+}

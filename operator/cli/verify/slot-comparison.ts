@@ -1,0 +1,109 @@
+/**
+ * One attempt to hash all replicas of a slot at the same log index, while writes go on:
+ * 1. The followers pause their replay. None of them is ahead of the leader then.
+ * 2. The leader takes a snapshot, and names its position.
+ * 3. Each follower replays up to that position, takes a snapshot and resumes.
+ * A replica that fails at any step drops out, and the others go on.
+ */
+
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { randomHex } from "../../../node/base/mac.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import type { Replica } from "../../../node/meta/topology.ts";
+import type { VerifyPosition, VerifyState, VerifyStep } from "../../../node/meta/verify-api.ts";
+import type { ReplicaFinding } from "./slot-verdict.ts";
+
+export interface StepSender {
+  verifyStep(node: NodeId, step: VerifyStep): Promise<VerifyState>;
+}
+
+export interface ComparedSlot {
+  readonly table: TableId;
+  readonly slot: number;
+  readonly leader: Replica;
+  readonly followers: readonly Replica[];
+}
+
+export interface SlotAttempt {
+  readonly index: number | null;
+  readonly findings: ReadonlyMap<NodeId, ReplicaFinding>;
+  /** Whether another attempt may compare more. */
+  readonly isInterrupted: boolean;
+  /** Nodes from which a step got no result. */
+  readonly silent: readonly NodeId[];
+}
+
+/** @throws the signal's reason, once the nodes were told to cancel. */
+export async function compareSlot(sender: StepSender, target: ComparedSlot, signal: AbortSignal): Promise<SlotAttempt> {
+  const leader = new RemoteJob(sender, target, target.leader);
+  const followers = target.followers.map((replica) => new RemoteJob(sender, target, replica));
+  const jobs = [leader, ...followers];
+  try {
+    // A node that does not answer is found before any follower is paused.
+    await Promise.all(jobs.map((job) => job.send("open")));
+    if (!leader.isEnded) await Promise.all(followers.map((job) => job.send("pause")));
+    do await leader.send("hash");
+    while (leader.state.state === "seeking" && !signal.aborted);
+    const at = "position" in leader.state ? leader.state.position : undefined;
+    if (at !== undefined) await Promise.all(jobs.map((job) => job.finish(at, signal)));
+    signal.throwIfAborted();
+    return {
+      index: at?.index ?? null,
+      findings: new Map(jobs.map((job) => [job.node, toFinding(job.state)])),
+      isInterrupted: jobs.some(({ state }) => state.state === "failed" && state.cause === "interrupted"),
+      silent: jobs.filter(({ isSilent }) => isSilent).map(({ node }) => node),
+    };
+  } finally {
+    await Promise.all(jobs.map((job) => job.cancel()));
+  }
+}
+
+function toFinding(state: VerifyState): ReplicaFinding {
+  if (state.state === "done") return { result: "hashed", keyCount: state.keyCount, hash: state.hash };
+  if (state.state !== "failed") return { result: "notCompared", reason: "the leader named no log index" };
+  return { result: state.cause === "damaged" ? "damaged" : "notCompared", reason: state.reason };
+}
+
+/** A job on a node (node/member/verify/verify-job.ts). */
+class RemoteJob {
+  readonly node: NodeId;
+  state: VerifyState = { state: "open" };
+  isSilent = false;
+  readonly #sender: StepSender;
+  readonly #names: Omit<VerifyStep, "action">;
+
+  constructor(sender: StepSender, { table, slot }: ComparedSlot, replica: Replica) {
+    this.node = replica.node;
+    this.#sender = sender;
+    this.#names = { job: randomHex(16), table, slot, replica: replica.id };
+  }
+
+  get isEnded(): boolean {
+    return this.state.state === "done" || this.state.state === "failed";
+  }
+
+  async send(action: VerifyStep["action"], at?: VerifyPosition): Promise<void> {
+    if (this.isEnded) return;
+    try {
+      this.state = await this.#sender.verifyStep(this.node, { ...this.#names, action, at });
+    } catch (error) {
+      if (codeOf(error) === undefined) throw error;
+      // One lost step must not waste a long read.
+      const isRepeated = action === "wait" && !this.isSilent;
+      this.isSilent = true;
+      if (!isRepeated) this.state = { state: "failed", cause: "interrupted", reason: messageOf(error) };
+      return;
+    }
+    this.isSilent = false;
+  }
+
+  async finish(at: VerifyPosition, signal: AbortSignal): Promise<void> {
+    if (this.state.state === "paused") await this.send("hash", at);
+    while (!this.isEnded && !signal.aborted) await this.send("wait");
+  }
+
+  /** A node that is not reached cancels the job by itself. */
+  async cancel(): Promise<void> {
+    if (!this.isEnded) await this.#sender.verifyStep(this.node, { ...this.#names, action: "close" }).catch(() => {});
+  }
+}

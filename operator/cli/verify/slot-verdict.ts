@@ -1,0 +1,41 @@
+/** What `pika verify` found for one slot, and which replicas are to blame. */
+
+export type ReplicaFinding =
+  | { readonly result: "hashed"; readonly keyCount: number; readonly hash: string }
+  | { readonly result: "damaged" | "notCompared"; readonly reason: string };
+
+export type ReplicaResult = ReplicaFinding & { readonly node: string; readonly isLeader: boolean };
+
+export interface SlotVerdict {
+  readonly slot: number;
+  /** `read`: the table has one replica, and it was read without an error. */
+  readonly result: "equal" | "read" | "different" | "damaged" | "notCompared";
+  /** The log index of all hashes; null where there is none. */
+  readonly index: number | null;
+  readonly replicas: readonly ReplicaResult[];
+  /** Nodes whose hash differs from the one that more than half of the hashed replicas have. */
+  readonly minority: readonly string[];
+  /** Replicas that the table asks for, and that no node has. */
+  readonly missingCount: number;
+}
+
+export function judgeSlot(
+  found: Pick<SlotVerdict, "slot" | "index" | "replicas">,
+  wantedReplicaCount: number,
+): SlotVerdict {
+  const { replicas } = found;
+  const hashed = replicas.filter((replica) => replica.result === "hashed");
+  const groups = [...Map.groupBy(hashed, ({ hash }) => hash).values()];
+  const majority = groups.find(({ length }) => 2 * length > hashed.length) ?? hashed;
+  const minority = hashed.filter((replica) => !majority.includes(replica)).map(({ node }) => node);
+  const missingCount = Math.max(0, wantedReplicaCount - replicas.length);
+  let result: SlotVerdict["result"] = replicas.length === 1 ? "read" : "equal";
+  if (groups.length > 1) result = "different";
+  else if (replicas.some((replica) => replica.result === "damaged")) result = "damaged";
+  else if (hashed.length < replicas.length || missingCount > 0) result = "notCompared";
+  return { ...found, result, minority, missingCount };
+}
+
+export function isSound({ result }: SlotVerdict): boolean {
+  return result === "equal" || result === "read";
+}

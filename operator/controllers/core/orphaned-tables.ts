@@ -1,0 +1,37 @@
+/** Tables that still serve although no PikaTable declares them, as after a prune with `deletionPolicy: Retain`. Pure. */
+
+import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { Condition } from "../../kube/core/status-change.ts";
+import type { ClusterObservation } from "./cluster-observation.ts";
+import { makeCondition } from "./conditions.ts";
+
+export const TABLES_ORPHANED = "TablesOrphaned";
+const MAX_LISTED = 8;
+
+/** Present only while true, with one line for each table. It stays as it is while managers or PikaTables cannot be read. */
+export function judgeOrphans({ live, orphanedTables }: ClusterObservation): Condition[] {
+  if (orphanedTables === undefined)
+    return live.status?.conditions?.filter(({ type }) => type === TABLES_ORPHANED) ?? [];
+  if (orphanedTables.length === 0) return [];
+  // The newest first, so that old leftovers do not hide a table that was just pruned.
+  const listed = orphanedTables.toSorted((a, b) => b.id - a.id);
+  const lines = listed.slice(0, MAX_LISTED).map(describe);
+  const rest = listed.slice(MAX_LISTED).map(({ name }) => name);
+  if (rest.length > 0) lines.push(`${rest.length} more tables have no PikaTable: ${rest.join(", ")}`);
+  return [makeCondition(TABLES_ORPHANED, true, { reason: "PikaTableMissing", message: lines.join("\n") })];
+}
+
+function describe({ name, spec }: TableReply): string {
+  const hasPassword = spec.passwordHashes.length > 0;
+  const fields = [
+    `tableName: ${name}`,
+    `slots: ${spec.slots}`,
+    ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
+    ...(spec.leaders === "Together" ? ["leaders: Together"] : []),
+  ];
+  return (
+    `table ${name} has no PikaTable and still serves ${hasPassword ? "with its old password" : "without a password"}. ` +
+    `To adopt it, create a PikaTable with {${fields.join(", ")}}${hasPassword ? " and a passwordSecretRef" : ""}. ` +
+    "To delete it, also set deletionPolicy: Delete, wait until that PikaTable is Ready, and delete it"
+  );
+}

@@ -1,0 +1,103 @@
+/**
+ * The failure domains of nodes: machine and zone. Pure.
+ * Replicas of a slot avoid sharing a machine first, and a zone second. A node that reports no machine counts as a machine of its own.
+ */
+
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { NodeReply } from "../../../node/meta/manager-api.ts";
+import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { ClusterState } from "./cluster-state.ts";
+
+export interface Location {
+  readonly id: NodeId;
+  readonly machine?: string | undefined;
+  /** The node's own zone, or else that of its machine; "" if neither is known. */
+  readonly zone: string;
+}
+
+/** One pair of replicas on a machine costs more than any number of pairs in a zone, since a slot has far fewer replicas than this. */
+export const SHARED_MACHINE_COST = 1024;
+
+export function locate(state: ClusterState, { id, zone }: TopologyNode): Location {
+  const { machine, machineZone = "" } = describeMachine(state, state.nodes.get(id)?.machine);
+  return { id, machine, zone: zone || machineZone };
+}
+
+export function describeMachine(
+  state: ClusterState,
+  machine: string | undefined,
+): Pick<NodeReply, "machine" | "machineZone"> {
+  if (machine === undefined) return {};
+  const zones = state.settings.desired?.spec.machineZones ?? {};
+  return Object.hasOwn(zones, machine) ? { machine, machineZone: zones[machine] } : { machine };
+}
+
+/** How bad `candidate` is for a replica of a slot whose other replicas are at `others`. Lower is better. */
+export function colocationCost(candidate: Location, others: readonly Location[]): number {
+  let cost = 0;
+  for (const { machine, zone } of others) {
+    if (machine !== undefined && machine === candidate.machine) cost += SHARED_MACHINE_COST;
+    if (zone === candidate.zone) cost++;
+  }
+  return cost;
+}
+
+/** Reorders nodes so that the first ones use as many machines, and then zones, as possible. Ties keep their order. */
+export function interleave(nodes: readonly Location[]): Location[] {
+  const machineRanks = rankWithin(nodes, ({ id, machine }) => machine ?? id);
+  const zoneRanks = rankWithin(nodes.toSorted(byRank(machineRanks)), ({ zone }) => zone);
+  return nodes.toSorted(byRank(zoneRanks)).sort(byRank(machineRanks));
+}
+
+/** For each node, how many earlier ones have the same key. */
+function rankWithin(nodes: readonly Location[], keyOf: (node: Location) => string): Map<Location, number> {
+  const groups = [...Map.groupBy(nodes, keyOf).values()];
+  return new Map(groups.flatMap((group) => group.map((node, rank) => [node, rank] as const)));
+}
+
+function byRank(ranks: ReadonlyMap<Location, number>): (a: Location, b: Location) => number {
+  return (a, b) => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0);
+}
+
+/**
+ * Sorts nodes into domains, within which every node has the same `colocationCost` for any slot that it does not hold: the nodes of
+ * one shared machine, or all nodes of a zone that have a machine to themselves.
+ */
+export class Domains {
+  /** By node number. */
+  readonly ofNode: Int32Array;
+  /** By domain. */
+  readonly #zones: number[] = [];
+  /** By domain; −1 where no machine is shared. */
+  readonly #machines: number[] = [];
+
+  constructor(nodes: readonly Location[]) {
+    const byMachine = Map.groupBy(nodes, ({ machine }) => machine);
+    const shared = [...byMachine].filter(([machine, its]) => machine !== undefined && its.length > 1);
+    const machines = new Map(shared.map(([machine], number) => [machine, number]));
+    const zones = [...new Set(nodes.map(({ zone }) => zone))];
+    const domains = new Map<string, number>();
+    this.ofNode = Int32Array.from(nodes, (node) => {
+      const [zone, machine] = [zones.indexOf(node.zone), machines.get(node.machine) ?? -1];
+      const domain = domains.get(`${zone}/${machine}`) ?? domains.size;
+      domains.set(`${zone}/${machine}`, domain);
+      this.#zones[domain] = zone;
+      this.#machines[domain] = machine;
+      return domain;
+    });
+  }
+
+  /** One domain for each zone that the nodes are in. */
+  onePerZone(nodes: readonly number[]): number[] {
+    const domains = nodes.map((node) => this.ofNode[node] as number);
+    return [...new Map(domains.map((domain) => [this.#zones[domain], domain])).values()];
+  }
+
+  /** What a replica on `node` adds to the `colocationCost` of another node in `domain`. */
+  costOf(domain: number, node: number): number {
+    const other = this.ofNode[node] as number;
+    const machine = this.#machines[domain];
+    const isSameMachine = machine !== -1 && machine === this.#machines[other];
+    return (isSameMachine ? SHARED_MACHINE_COST : 0) + (this.#zones[domain] === this.#zones[other] ? 1 : 0);
+  }
+}

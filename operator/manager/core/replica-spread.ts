@@ -1,0 +1,86 @@
+/** Reports the tables whose replicas share a machine or a zone, with the cause. Pure. */
+
+import type { NodeId } from "../../../node/meta/ids.ts";
+import { type Colocation, MACHINES_LEVEL, type ReplicaSpread } from "../../../node/meta/machines-api.ts";
+import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import { type ClusterState, type TableRecord, usableNodes } from "./cluster-state.ts";
+import { type Location, locate } from "./locations.ts";
+import { listNames } from "./plan-moves.ts";
+import { isAllowed } from "./table-nodes.ts";
+
+const MAX_COLOCATIONS = 20;
+const BY_SEVERITY = ["TooFewMachines", "WaitingForFeatureLevel", "SharedMachine", "SharedZone"];
+const PENDING = "the managers move them apart once pods have stopped restarting, unless a move is blocked";
+
+/** Undefined if no active node reports a machine, as under `pika up`. */
+export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
+  const active = usableNodes(state).map((node) => locate(state, node));
+  if (active.every(({ machine }) => machine === undefined)) return undefined;
+  const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
+  const locations = new Map(members.map(({ node }) => [node.id, locate(state, node)]));
+  const colocations = [...state.tables.values()]
+    .flatMap((record) => findColocation(state, record, locations) ?? [])
+    .sort((a, b) => BY_SEVERITY.indexOf(a.reason) - BY_SEVERITY.indexOf(b.reason) || a.table.localeCompare(b.table));
+  const [majorityMachine] = [...Map.groupBy(locations.values(), ({ machine }) => machine)]
+    .filter(([, nodes]) => 2 * nodes.length > locations.size && nodes.length < locations.size)
+    .map(([machine]) => machine);
+  return {
+    ...(majorityMachine !== undefined && { majorityMachine }),
+    machines: countMachines(active),
+    zones: countZones(active),
+    colocations: colocations.slice(0, MAX_COLOCATIONS),
+  };
+}
+
+function findColocation(
+  state: ClusterState,
+  record: TableRecord,
+  locations: ReadonlyMap<NodeId, Location>,
+): Colocation | undefined {
+  const { id, name: table, replicas } = record.table;
+  const { sharedMachines, onOneMachine, inOneZone } = survey(state.assignments.get(id) ?? [], locations);
+  if (onOneMachine + inOneZone === 0) return undefined;
+  const allowed = [...locations.values()].filter((node) => isAllowed(record, state.nodes.get(node.id)?.node));
+  const isWaiting = state.settings.featureLevel < MACHINES_LEVEL;
+  const next = isWaiting ? `the managers move them apart from feature level ${MACHINES_LEVEL} on` : PENDING;
+  const report = (reason: string, slots: number, text: string) => ({
+    reason,
+    table,
+    slots,
+    text: `table ${table}: ${text}`,
+  });
+  if (onOneMachine === 0) {
+    if (countZones(allowed) < 2) return undefined;
+    const text = `all replicas of a slot are in one zone; ${next}`;
+    return report(isWaiting ? "WaitingForFeatureLevel" : "SharedZone", inOneZone, text);
+  }
+  const shared = `replicas of a slot share a machine (${listNames([...sharedMachines].sort())})`;
+  const count = countMachines(allowed);
+  if (count >= replicas) {
+    return report(isWaiting ? "WaitingForFeatureLevel" : "SharedMachine", onOneMachine, `${shared}; ${next}`);
+  }
+  const remedy = `run nodes on more machines${record.spec.placement ? ", or widen the table's placement" : ""}`;
+  const cause = `the table has ${replicas} replicas and its nodes run on ${count} ${count === 1 ? "machine" : "machines"}`;
+  return report("TooFewMachines", onOneMachine, `${shared}, because ${cause}: ${remedy}`);
+}
+
+/** Counts slots. The target of a running move does not count, because it protects nothing yet. */
+function survey(slots: readonly SlotAssignment[], locations: ReadonlyMap<NodeId, Location>) {
+  const found = { sharedMachines: new Set<string>(), onOneMachine: 0, inOneZone: 0 };
+  for (const { replicas, move } of slots) {
+    const its = replicas.flatMap(({ id, node }) => (id === move?.to ? [] : (locations.get(node) ?? [])));
+    const repeated = its.filter((one, i) => one.machine && its.findIndex(({ machine }) => machine === one.machine) < i);
+    for (const { machine = "" } of repeated) found.sharedMachines.add(machine);
+    if (repeated.length > 0) found.onOneMachine++;
+    if (its.length > 1 && its.every(({ zone }) => zone !== "" && zone === its[0]?.zone)) found.inOneZone++;
+  }
+  return found;
+}
+
+function countMachines(nodes: readonly Location[]): number {
+  return new Set(nodes.map(({ id, machine }) => machine ?? id)).size;
+}
+
+function countZones(nodes: readonly Location[]): number {
+  return new Set(nodes.map(({ zone }) => zone).filter((zone) => zone !== "")).size;
+}

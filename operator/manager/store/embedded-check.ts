@@ -1,0 +1,48 @@
+/** Verifies the checksums of the embedded metadata store's files, which LevelDB itself does not. */
+
+import { type Clock, every, type RepeatingTimer } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { DamagedFile } from "../../../node/base/level-files/checksum.ts";
+import { listLevelTables } from "../../../node/base/level-files/level-tables.ts";
+import { findDamagedLog } from "../../../node/base/level-files/record-log.ts";
+import { readTable } from "../../../node/base/level-files/table-blocks.ts";
+import type { Logger } from "../../../node/base/log.ts";
+
+/** The metadata are a few megabytes. */
+const CHECK_EVERY_MS = 3600 * 1000;
+const PART_BYTES = 256 * 1024;
+
+/** To be called before the store is opened. @throws OperatingError `StoreCorrupt`. */
+export async function refuseDamagedMetadata(directory: string): Promise<void> {
+  const damaged = (await findDamagedLog(directory)) ?? (await findDamagedTable(directory));
+  if (damaged !== undefined) throw damageError(directory, damaged);
+}
+
+/** Logs an error at each check that finds damage. A running manager is not affected, because it has all metadata in memory. */
+export function watchMetadataFiles(directory: string, clock: Clock, logger: Pick<Logger, "error">): RepeatingTimer {
+  return every(clock, CHECK_EVERY_MS, async () => {
+    const damaged = await findDamagedTable(directory);
+    if (damaged === undefined) return;
+    logger.error(
+      { error: damageError(directory, damaged) },
+      "this manager will not start again on its damaged metadata",
+    );
+  });
+}
+
+async function findDamagedTable(directory: string): Promise<DamagedFile | undefined> {
+  const part = Buffer.allocUnsafeSlow(PART_BYTES);
+  for (const table of listLevelTables(directory)) {
+    const damaged = await readTable(table, part, async () => {});
+    if (damaged !== undefined) return damaged;
+  }
+  return undefined;
+}
+
+function damageError(directory: string, { path, reason }: DamagedFile): OperatingError {
+  return new OperatingError(
+    "StoreCorrupt",
+    `the metadata in ${directory} are damaged (${path}: ${reason}): restore them from a backup, as docs/operations/restore.md describes`,
+    { data: { directory, path } },
+  );
+}

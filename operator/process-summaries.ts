@@ -1,0 +1,8 @@
+/** What `pika --help` and the CLI reference say about each command that runs as a process of a cluster. */
+
+export const PROCESS_SUMMARIES = {
+  manager: "run one manager of a cluster",
+  node: "run one node of a cluster, or a standalone node if no managers are given",
+  "etcd-member": "init container of a managed etcd pod: configure the member, and replace it if its volume was lost",
+  operator: "run the Kubernetes operator, which reconciles PikaClusters and PikaTables",
+} as const;

@@ -1,0 +1,30 @@
+/** What the objects of a cluster inherit: `spec.inheritedMetadata` without the keys that are reserved. Pure. */
+
+import type { Metadata } from "../kube/core/inherited-keys.ts";
+import { labelsOf, RESTARTED_AT } from "./child-names.ts";
+import type { ClusterBlueprint } from "./cluster-blueprint.ts";
+
+const RESERVED_PREFIX = "pika.io/";
+
+/** The operator's own labels, and those that the StatefulSet controller puts on pods. */
+const RESERVED_LABELS: readonly string[] = [
+  ...Object.keys(labelsOf("", "node")),
+  "controller-revision-hash",
+  "statefulset.kubernetes.io/pod-name",
+  "apps.kubernetes.io/pod-index",
+];
+
+/** The first would restart pods. The caches drop the second, so it would be written at every reconcile. */
+const RESERVED_ANNOTATIONS: readonly string[] = [RESTARTED_AT, "kubectl.kubernetes.io/last-applied-configuration"];
+
+export function inheritedOf({ inheritedMetadata }: Pick<ClusterBlueprint["spec"], "inheritedMetadata">): Metadata {
+  return {
+    labels: without(inheritedMetadata?.labels, RESERVED_LABELS),
+    annotations: without(inheritedMetadata?.annotations, RESERVED_ANNOTATIONS),
+  };
+}
+
+function without(entries: Metadata["labels"], reserved: readonly string[]): Metadata["labels"] {
+  const isFree = (key: string): boolean => !key.startsWith(RESERVED_PREFIX) && !reserved.includes(key);
+  return Object.fromEntries(Object.entries(entries ?? {}).filter(([key]) => isFree(key)));
+}

@@ -1,0 +1,208 @@
+// The load of the benchmark "beyond-memory", for any Redis server on loopback. It is written in Go so that it leaves most of
+// the CPU to the server. It prints its result as JSON.
+package main
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"flag"
+	"log"
+	"math"
+	"math/rand/v2"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+)
+
+var (
+	port    = flag.String("port", "6379", "the server's port")
+	name    = flag.String("load", "get", "which load to send")
+	keys    = flag.Int64("keys", 1_000_000, "strings in the data set")
+	seconds = flag.Float64("seconds", 10, "how long to send; a fill ends when it has written every key")
+	size    = flag.Int("bytes", 500, "of each string")
+	inOrder = flag.Bool("in-order", false, "fill in the order of the keys")
+	filled  atomic.Int64
+)
+
+const hashes, fields, sortedSets, members = 300_000, 10, 10_000, 200
+
+type client struct {
+	out    []byte
+	in     *bufio.Reader
+	random *rand.ChaCha8
+	draw   *rand.Rand
+	result
+}
+
+type result struct {
+	Commands, Errors, Misses int64
+	Seconds, P99Ms, MaxMs    float64
+	waitsMs                  []float64
+}
+
+type load struct {
+	connections, pipeline int
+	// Appends one command, or returns false at the end of the load.
+	add func(c *client) bool
+}
+
+var loads = map[string]load{
+	"fill": {16, 16, func(c *client) bool {
+		i := filled.Add(1) - 1
+		return i < *keys && c.set(i)
+	}},
+	"fill-hashes": {16, 4, func(c *client) bool {
+		i := filled.Add(1) - 1
+		args := [][]byte{keyOf("hash:", i)}
+		for field := range int64(fields) {
+			args = append(args, number(field), c.value(100))
+		}
+		return i < hashes && c.command("HSET", args...)
+	}},
+	"fill-sorted-sets": {16, 1, func(c *client) bool {
+		i := filled.Add(1) - 1
+		args := [][]byte{keyOf("zset:", i)}
+		for range members {
+			args = append(args, c.score(), keyOf("user:", c.uniform()))
+		}
+		return i < sortedSets && c.command("ZADD", args...)
+	}},
+	"get":          {50, 1, func(c *client) bool { return c.get(c.uniform()) }},
+	"get-pipeline": {16, 16, func(c *client) bool { return c.get(c.uniform()) }},
+	"get-zipf":     {50, 1, func(c *client) bool { return c.get(c.zipf(*keys)) }},
+	"set":          {16, 16, func(c *client) bool { return c.set(c.uniform()) }},
+	"mixed-zipf": {50, 1, func(c *client) bool {
+		if c.writes() {
+			return c.set(c.zipf(*keys))
+		}
+		return c.get(c.zipf(*keys))
+	}},
+	"hashes": {50, 1, func(c *client) bool {
+		key := keyOf("hash:", c.draw.Int64N(hashes))
+		if c.writes() {
+			return c.command("HSET", key, number(c.draw.Int64N(fields)), c.value(100))
+		}
+		return c.command("HGETALL", key)
+	}},
+	"sorted-sets": {50, 1, func(c *client) bool {
+		key, score := keyOf("zset:", c.draw.Int64N(sortedSets)), c.score()
+		if c.writes() {
+			return c.command("ZADD", key, score, keyOf("user:", c.uniform()))
+		}
+		return c.command("ZRANGEBYSCORE", key, score, []byte("+inf"), []byte("LIMIT"), number(0), number(10))
+	}},
+}
+
+// Neighbouring numbers give keys that are far apart in any order, unless the fill is in order.
+func keyOf(prefix string, i int64) []byte {
+	step := uint64(0x9e3779b97f4a7c15)
+	if *inOrder {
+		step = math.MaxUint64 / uint64(max(*keys, hashes))
+	}
+	return hex.AppendEncode([]byte(prefix), binary.BigEndian.AppendUint64(nil, uint64(i)*step))
+}
+
+func number(n int64) []byte        { return strconv.AppendInt(nil, n, 10) }
+func (c *client) writes() bool     { return c.draw.Uint32()&1 == 0 }
+func (c *client) score() []byte    { return number(c.draw.Int64N(1e9)) }
+func (c *client) uniform() int64   { return c.draw.Int64N(*keys) }
+func (c *client) get(i int64) bool { return c.command("GET", keyOf("user:", i)) }
+func (c *client) set(i int64) bool { return c.command("SET", keyOf("user:", i), c.value(*size)) }
+
+// The factor is a prime. It keeps hot keys from being neighbours in the fill.
+func (c *client) zipf(of int64) int64 {
+	return int64(math.Exp(c.draw.Float64()*math.Log(float64(of)))) * 2654435761 % of
+}
+
+// Random bytes twice, so that a value compresses to about half.
+func (c *client) value(length int) []byte {
+	half := make([]byte, length/2, length)
+	c.random.Read(half)
+	return append(half, half...)
+}
+
+func (c *client) command(name string, args ...[]byte) bool {
+	c.line('*', 1+len(args))
+	for _, arg := range append([][]byte{[]byte(name)}, args...) {
+		c.line('$', len(arg))
+		c.out = append(append(c.out, arg...), '\r', '\n')
+	}
+	return true
+}
+
+func (c *client) line(kind byte, n int) {
+	c.out = append(strconv.AppendInt(append(c.out, kind), int64(n), 10), '\r', '\n')
+}
+
+func (c *client) skipReplies(count int) {
+	for ; count > 0; count-- {
+		line := must(c.in.ReadSlice('\n'))
+		length, _ := strconv.Atoi(string(line[1 : len(line)-2]))
+		switch line[0] {
+		case '-':
+			c.Errors++
+		case '*':
+			count += max(0, length)
+		case '$':
+			if length < 0 {
+				c.Misses++
+			} else {
+				must(c.in.Discard(length + 2))
+			}
+		}
+	}
+}
+
+func run(what load, until time.Time) result {
+	socket := must(net.Dial("tcp", "127.0.0.1:"+*port))
+	var seed [32]byte
+	binary.BigEndian.PutUint64(seed[:], rand.Uint64())
+	random := rand.NewChaCha8(seed)
+	c := &client{in: bufio.NewReaderSize(socket, 1<<16), random: random, draw: rand.New(random)}
+	for count := what.pipeline; count == what.pipeline && time.Now().Before(until); {
+		c.out = c.out[:0]
+		for count = 0; count < what.pipeline && what.add(c); {
+			count++
+		}
+		sent := time.Now()
+		must(socket.Write(c.out))
+		c.skipReplies(count)
+		c.waitsMs = append(c.waitsMs, float64(time.Since(sent))/1e6)
+		c.Commands += int64(count)
+	}
+	return c.result
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}
+
+func main() {
+	flag.Parse()
+	what, isKnown := loads[*name]
+	if !isKnown {
+		log.Fatalf("there is no load %s", *name)
+	}
+	start, results := time.Now(), make(chan result)
+	for range what.connections {
+		go func() { results <- run(what, start.Add(time.Duration(*seconds*1e9))) }()
+	}
+	var all result
+	for range what.connections {
+		one := <-results
+		all.Commands, all.Errors, all.Misses = all.Commands+one.Commands, all.Errors+one.Errors, all.Misses+one.Misses
+		all.waitsMs = append(all.waitsMs, one.waitsMs...)
+	}
+	all.Seconds = time.Since(start).Seconds()
+	slices.Sort(all.waitsMs)
+	all.P99Ms, all.MaxMs = all.waitsMs[len(all.waitsMs)*99/100], slices.Max(all.waitsMs)
+	json.NewEncoder(os.Stdout).Encode(all)
+}

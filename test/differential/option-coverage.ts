@@ -1,0 +1,36 @@
+/** Which commands and options of redis-server the rounds never send. Redis itself says which there are, by COMMAND DOCS. */
+
+import { dataCommands } from "../../node/commands/registry.ts";
+import type { ReplySocket } from "../support/redis-server.ts";
+import { type Decoded, decodeReplies } from "../support/reply-decoder.ts";
+import { Round, type Step } from "./round.ts";
+
+/** Each is `command` or `command option`, in lower case. Only commands over data count, and only those that Redis has. */
+export async function findUnsent(redis: ReplySocket, seedCount: number): Promise<string[]> {
+  const names = dataCommands.filter(({ program }) => program === undefined).map(({ name }) => name);
+  const docs = fieldsOf(decodeReplies(Buffer.concat(await redis.pipeline([["command", "docs", ...names]])))[0]);
+  const unsent = new Set(
+    [...docs].flatMap(([name, doc]) => [name, ...tokensOf(doc).map((token) => `${name} ${token.toLowerCase()}`)]),
+  );
+  const note = ({ command, inner }: Step): void => {
+    const words = command.slice(0, 40).map((word) => word.toLowerCase());
+    const name = docs.has(words[0] ?? "") ? words[0] : `${words[0]}|${words[1]}`;
+    unsent.delete(`${name}`);
+    for (const word of words.slice(1)) unsent.delete(`${name} ${word}`);
+    inner?.forEach(note);
+  };
+  for (let seed = 1; seed <= seedCount; seed++) for (const { steps } of new Round(seed).batches()) steps.forEach(note);
+  return [...unsent];
+}
+
+function tokensOf(doc: Decoded | undefined): string[] {
+  const fields = fieldsOf(doc);
+  const token = fields.get("token");
+  const inner = ((fields.get("arguments") ?? []) as Decoded[]).flatMap(tokensOf);
+  return typeof token === "string" && token !== '""' ? [token, ...inner] : inner;
+}
+
+function fieldsOf(flat: Decoded | undefined): Map<string, Decoded> {
+  const items = flat as Decoded[];
+  return new Map(items.flatMap((item, i) => (i % 2 === 0 ? [[item as string, items[i + 1] as Decoded]] : [])));
+}

@@ -1,0 +1,85 @@
+/** `pika verify` on a local cluster: equal under load, a replica that was changed on disk, and the repair that it advises. */
+
+import { renameSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { expect, onTestFinished, test } from "vitest";
+import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
+import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
+import type { VerifyReport } from "../../operator/cli/verify/verify-report.ts";
+import { LocalClusterProcess } from "../support/local-cluster.ts";
+
+const MANIFEST = `
+apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata: { name: demo }
+spec: { nodes: { replicas: 3, storage: { engine: LevelDB } } }
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: { name: default }
+spec: { clusterRef: { name: demo }, slots: 4, replicas: 3, leaders: Spread }
+`;
+
+async function writeUntil(redis: Redis, isDone: () => boolean): Promise<void> {
+  for (let round = 0; !isDone(); round++) {
+    const pipeline = redis.pipeline().select(round % 2);
+    for (let i = 0; i < 20; i++) {
+      pipeline.incr(`counter${i}`).set(`brief${round}-${i}`, i, "PX", 1 + i);
+      pipeline.zadd(`zset${i}`, round, `m${round}`).xadd(`stream${i}`, "*", "f", round);
+    }
+    if (round % 50 === 49) pipeline.flushdb();
+    expect((await pipeline.exec())?.filter(([error]) => error)).toEqual([]);
+  }
+}
+
+/** Changes the last byte of the key's record in a stopped node's database. */
+async function changeRecord(dataDirectory: string, key: string): Promise<void> {
+  const sizes = { writeBufferBytes: LEVEL_WRITE_BUFFER_BYTES, blockCacheBytes: LEVEL_BLOCK_CACHE_BYTES };
+  const store = new LevelStore({ location: join(dataDirectory, "database"), ...sizes });
+  await store.open();
+  const iterator = store.iterate({ gte: Buffer.of(0), lt: Buffer.of(0xff) });
+  const batch = store.newBatch();
+  for (const entry of await iterator.next(1_000_000)) {
+    if (entry.key.includes(key)) batch.put(entry.key, entry.value.fill("!", entry.value.length - 1));
+  }
+  await iterator.close();
+  await store.write(batch, { sync: true });
+  await store.close();
+}
+
+test("replicas are equal under load, and one that was changed is named and repaired", {
+  timeout: 120_000,
+}, async () => {
+  const cluster = await LocalClusterProcess.create("demo", 3);
+  onTestFinished(() => cluster.remove());
+  const manifest = cluster.write("demo.yaml", MANIFEST);
+  const up = async (): Promise<void> => {
+    expect(await cluster.up(manifest)).toMatchObject({ code: 0 });
+    await cluster.ready();
+  };
+  await up();
+  const redis = new Redis({ host: "127.0.0.1", port: cluster.clientPort(0), retryStrategy: () => null });
+  await redis.set("victim", "value");
+  const slot = Number(await redis.cluster("KEYSLOT", "victim")) >> 12;
+  let isDone = false;
+  const writing = writeUntil(redis, () => isDone);
+  const loaded = await cluster.pika("verify", "default");
+  isDone = true;
+  await writing.finally(() => redis.disconnect());
+  expect(loaded).toMatchObject({ code: 0, stdout: expect.stringMatching(/default: 4 slots, \d+ keys: 4 equal/) });
+
+  await cluster.down();
+  await changeRecord(cluster.dataOf("node-1"), "victim");
+  await up();
+  const changed = await cluster.pika("verify", "default", "-o", "json");
+  const { counts, slots }: VerifyReport = JSON.parse(changed.stdout);
+  expect([changed.code, counts.equal]).toEqual([1, 3]);
+  expect(slots[slot]).toMatchObject({ result: "different", minority: ["demo-nodes-1"] });
+
+  expect(await cluster.pika("handover", "demo-nodes-1")).toMatchObject({ code: 0 });
+  await cluster.down();
+  renameSync(cluster.dataOf("node-1"), join(cluster.dataDir, "wrong"));
+  await up();
+  expect(await cluster.pika("verify", "default", "--slot", `${slot}`)).toMatchObject({ code: 0 });
+});

@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { silentLogger } from "../../../node/base/log.ts";
+import { SyncMark } from "../../../node/binlog/sync-mark.ts";
+import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
+import { MemoryFileSystem } from "../../support/memory-file-system.ts";
+import { ReplicaMachine } from "../../support/replica-machine.ts";
+
+type Step = "kill" | "powerCut" | "stop" | "reboot" | "caughtUp" | FsyncPolicy;
+
+/** Every step that ends the process is followed by a start. */
+async function isSuspectAfter(fsync: FsyncPolicy, steps: readonly Step[]): Promise<boolean | undefined> {
+  const machine = new ReplicaMachine();
+  let boot = 0;
+  await machine.start({ fsync, bootId: "0" });
+  for (const step of steps) {
+    if (step === "caughtUp") machine.plane.syncMark?.clearSuspicion();
+    else if (step === "always" || step === "everysec" || step === "no") {
+      machine.plane.useFsync(step);
+      await machine.plane.log.syncer.sync();
+    } else {
+      if (step === "stop" || step === "reboot") await machine.plane.stop();
+      const isDark = step === "powerCut" || step === "reboot";
+      await machine.crash(isDark ? "powerCut" : "kill");
+      await machine.start({ fsync, bootId: String(isDark ? ++boot : boot) });
+    }
+  }
+  return machine.plane.syncMark?.isSuspect;
+}
+
+test.each<[FsyncPolicy, Step[], boolean]>([
+  ["everysec", [], false],
+  ["everysec", ["kill"], false],
+  ["everysec", ["reboot"], false],
+  ["everysec", ["powerCut"], true],
+  ["everysec", ["stop", "powerCut"], true],
+  ["everysec", ["powerCut", "kill"], true],
+  ["everysec", ["powerCut", "reboot"], true],
+  ["everysec", ["powerCut", "always", "stop"], true],
+  ["everysec", ["powerCut", "caughtUp", "kill"], false],
+  ["everysec", ["powerCut", "caughtUp", "powerCut"], true],
+  ["always", ["powerCut"], false],
+  ["always", ["no", "powerCut"], true],
+  ["no", ["always", "powerCut"], false],
+])("with fsync %s, after %j, the log is suspect: %s", async (fsync, steps, isSuspect) => {
+  expect(await isSuspectAfter(fsync, steps)).toBe(isSuspect);
+});
+
+test("a mark that a crash left empty is suspect", () => {
+  const files = new MemoryFileSystem();
+  files.makeDirectory("/data");
+  files.open("/data/sync-mark", "create").close();
+  expect(new SyncMark({ directory: "/data", bootId: "0" }, { files, logger: silentLogger }).isSuspect).toBe(true);
+});

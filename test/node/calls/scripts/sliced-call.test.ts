@@ -1,0 +1,184 @@
+/** Scripts and transactions that take many event-loop iterations, on tables far larger than the cache. */
+
+import { afterEach, describe, expect, it, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { LinkedNodes } from "../../../support/linked-nodes.ts";
+import { LiveNode } from "../../../support/live-node.ts";
+import { ReplySocket } from "../../../support/redis-server.ts";
+import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+type Words = readonly string[];
+
+/** More than the engine keeps of scanned records. */
+const MANY_KEYS = 70_000;
+const DELETE_BY_SCAN = `local cursor, count = '0', 0
+  repeat
+    local found = redis.call('scan', cursor, 'match', ARGV[1], 'count', ARGV[2])
+    cursor = found[1]
+    for _, key in ipairs(found[2]) do count = count + redis.call('del', key) end
+  until cursor == '0'
+  return count`;
+const failure = (text: string) => ({ error: expect.stringContaining(text) });
+
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+});
+
+async function start(slots: number) {
+  const node = await LiveNode.start({ slots });
+  cleanups.push(async () => {
+    await node.stop();
+    expect(node.complaints).toEqual([]);
+  });
+  return { node, ...(await connect(node)) };
+}
+
+async function connect(node: { readonly port: number }) {
+  const socket = await ReplySocket.connect(node.port);
+  cleanups.push(() => socket.close());
+  const send = async (commands: readonly Words[]) => decodeReplies(Buffer.concat(await socket.pipeline(commands)));
+  const ask = async (...words: Words) => (await send([words]))[0] as Decoded;
+  const exec = async (commands: readonly Words[]) => (await send([["multi"], ...commands, ["exec"]])).at(-1);
+  return { socket, ask, exec };
+}
+
+describe.each([64, 1])("in a table of %i slots", (slots) => {
+  it("scripts and transactions scan, list and delete more keys than fit in memory", async () => {
+    const { node, ask, exec } = await start(slots);
+    const fill = "for i = 1, ARGV[1] do redis.call('set', 'k:' .. i, i) end return redis.call('dbsize')";
+    expect(await ask("eval", fill, "0", `${MANY_KEYS}`)).toBe(MANY_KEYS);
+    await ask("save");
+    expect(await exec([["scan", "0", "match", "none:*", "count", "100000"]])).toEqual([["0", []]]);
+    const scans = [0, 1, 2, 3].map((quarter) => ["scan", `${quarter * 2 ** 30}`, "count", "300"]);
+    const alone = [];
+    for (const scan of scans) alone.push(await exec([scan]));
+    expect(await exec(scans)).toEqual(alone.flat());
+    const listed = await ask("eval", "return redis.call('keys', 'k:6999?')", "0");
+    expect((listed as string[]).sort()).toEqual(Array.from({ length: 10 }, (_, i) => `k:6999${i}`));
+    expect(await ask("eval", "return redis.call('exists', redis.call('randomkey'))", "0")).toBe(1);
+    expect(await ask("eval", DELETE_BY_SCAN, "0", "k:[12]", "10")).toBe(2);
+
+    const executed = () => [...node.plane.executors.all()].reduce((sum, { commandCount }) => sum + commandCount, 0);
+    const before = executed();
+    expect(await ask("eval", DELETE_BY_SCAN, "0", "k:*", "10000")).toBe(MANY_KEYS - 2);
+    expect(executed() - before, "each write is executed once, but for a short first try").toBeLessThan(1.5 * MANY_KEYS);
+    expect(await ask("dbsize")).toBe(0);
+  });
+
+  it("a scan within a script sees the keys that the script has written, and not those that it has deleted", async () => {
+    const { node, ask } = await start(slots);
+    await ask("eval", "for i = 1, 3000 do redis.call('set', 'old:' .. i, i) end", "0");
+    await ask("save");
+    await ask("eval", "for i = 1, 300 do redis.call('set', 'unflushed:' .. i, i) end", "0");
+    const script = `redis.call('keys', 'none')
+      for i = 1, 1000 do redis.call('del', 'old:' .. i) redis.call('set', 'new:' .. i, i) end
+      local cursor, seen, count = '0', {}, 0
+      repeat
+        local found = redis.call('scan', cursor, 'count', 7)
+        cursor = found[1]
+        for _, key in ipairs(found[2]) do
+          assert(not seen[key], key) seen[key] = true count = count + 1
+          redis.call('append', key, '!')
+        end
+      until cursor == '0'
+      return {count, #redis.call('keys', 'old:*'), #redis.call('keys', 'new:*')}`;
+    expect(await ask("eval", script, "0")).toEqual([3300, 2000, 1000]);
+    const { live, replayed } = await node.digests();
+    expect(replayed).toEqual(live);
+  });
+});
+
+it("a long EXEC lets the node go on, makes nobody BUSY, and is seen whole or not at all", async () => {
+  const { node, ask, exec } = await start(4);
+  const other = await connect(node);
+  await ask("config", "set", "busy-reply-threshold", "1", "script-time-limit", "1");
+  // About twenty times the work that an EXEC may do in one go.
+  await ask("mset", "a", "ab".repeat(1500), "b", "ba".repeat(1500));
+  const heavy = Array.from({ length: 300 }, () => ["lcs", "a", "b", "len"]);
+  // The EXEC gets no slice until the other client waits for it, so the test cannot miss it.
+  const { holds } = node.calls.scripting;
+  const { nextSlice } = holds;
+  const gate = Promise.withResolvers<void>();
+  vi.spyOn(holds, "nextSlice").mockImplementation(() => gate.promise.then(nextSlice));
+  const waits = vi.spyOn(holds, "wait");
+  const executed = exec([["incr", "n"], ...heavy, ["incr", "n"]]);
+  await waitFor(() => holds.isAny, { what: "the EXEC to run in slices" });
+  const read = other.ask("get", "n");
+  await waitFor(() => waits.mock.calls.length > 1, { what: "the GET to wait beyond the threshold for BUSY" });
+  gate.resolve();
+  expect(await read).toBe("2");
+  expect(await executed).toEqual([1, ...heavy.map(() => 2999), 2]);
+});
+
+it("a follower replays the entry of a long script in slices, and shows none of it before the end", async () => {
+  const nodes = await new LinkedNodes({ slots: 1, cacheBytes: 1024 * 1024 }).start();
+  cleanups.push(() => nodes.stop());
+  const { ask } = await connect(nodes.node(0).server);
+  const { engine } = nodes.node(1).plane;
+  const counts = new Set<number>();
+  let isOver = false;
+  const watched = (async () => {
+    for (; !isOver; await nextTurn())
+      if (engine.slot(1, 0)?.lastingCount) counts.add(engine.slot(1, 0)?.keyCount ?? -1);
+  })();
+  await ask("eval", "for i = 1, 20000 do redis.call('set', i, i) redis.call('rpush', 'list', i) end", "0");
+  await nodes.caughtUp();
+  isOver = true;
+  await watched;
+  expect([...counts], "the keys that it had between two slices").toEqual([0]);
+  const digests = await Promise.all([0, 1].map((at) => [...nodes.node(at).plane.replicas.all()][0]?.digest()));
+  expect([digests[1], nodes.complaints]).toEqual([digests[0], []]);
+});
+
+it("a script ends without a trace when its client leaves", async () => {
+  const { node, socket } = await start(4);
+  const other = await connect(node);
+  const { holds } = node.calls.scripting;
+  socket
+    .pipeline([["eval", "redis.call('set', 'k', 1) while true do redis.call('keys', '*') end", "0"]])
+    .catch(() => {});
+  await waitFor(() => holds.isAny, { what: "the script to run in slices" });
+  expect(await other.ask("client", "kill", "type", "normal")).toBe(1);
+  await waitFor(() => !holds.isAny, { what: "the script to end" });
+  expect(await other.ask("get", "k")).toBeNull();
+});
+
+it("a script killed in the middle of KEYS leaves the next command of its EXEC alone", async () => {
+  const { node, ask, exec } = await start(4);
+  const other = await connect(node);
+  await ask("eval", "for i = 1, 20000 do redis.call('set', i, i) end", "0");
+  const executed = exec([["eval", "while true do redis.call('keys', 'none') end", "0"], ["dbsize"]]);
+  await waitFor(() => node.calls.scripting.running.isAny, { what: "a long script" });
+  expect(await other.ask("script", "kill")).toBe("OK");
+  expect(await executed).toEqual([failure("killed by user"), 20_000]);
+});
+
+describe("the time limit of a script", () => {
+  const ENDLESS = "redis.call('set', 'k', 1) while true do end";
+
+  async function startEndless() {
+    const { node, ask } = await start(4);
+    const { running, runner } = node.calls.scripting;
+    const ended = ask("eval", ENDLESS, "0");
+    await waitFor(() => running.isAny, { what: "a long script" });
+    return { node, ended, runner, running, sinceMs: running.own[0]?.sinceMs };
+  }
+
+  it("counts from its first start when it begins again", async () => {
+    const { node, ended, runner, running, sinceMs } = await startEndless();
+    for (const shard of node.plane.executors.all()) shard.interruptionCount++;
+    await waitFor(() => runner.longCount === 2 && running.isAny, { what: "its second start" });
+    expect(running.own[0]?.sinceMs).toBe(sinceMs);
+    node.calls.scripting.limitMs = 1;
+    expect(await ended).toEqual(failure("script-time-limit"));
+  });
+
+  it("ends it also while the node has no lease, and it does not begin again for that", async () => {
+    const { node, ended, runner } = await startEndless();
+    node.plane.executors.lease.untilMs = 0;
+    node.calls.scripting.limitMs = 300;
+    expect([await ended, runner.longCount]).toEqual([failure("script-time-limit"), 1]);
+  });
+});

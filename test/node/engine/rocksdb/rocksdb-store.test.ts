@@ -1,0 +1,127 @@
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
+import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
+import { describeStore } from "../../../contract/store.contract.ts";
+import { filesIn, flipBit, putAll, SMALL_TUNING } from "../../../support/disk-stores.ts";
+import { canMount, SmallDisk } from "../../../support/small-disk.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const root = mkdtempSync(join(tmpdir(), "pika-rocks-"));
+let count = 0;
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const newLocation = () => join(root, String(count++));
+const keyOf = (i: number) => Buffer.from(`key ${String(i).padStart(6, "0")}`);
+const entries = (from: number, length: number, valueBytes: number) =>
+  Array.from({ length }, (_, i) => [keyOf(from + i), randomBytes(valueBytes)] as const);
+const sizeOf = (location: string) =>
+  filesIn(location, /\.(sst|blob)$/).reduce(
+    (sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  );
+
+async function opened(location: string, tuning = SMALL_TUNING) {
+  const store = new RocksStore({ location, tuning });
+  await store.open();
+  onTestFinished(() => store.close().catch(() => undefined));
+  return store;
+}
+
+describeStore("RocksStore", async () => new RocksStore({ location: newLocation(), tuning: SMALL_TUNING }));
+
+test.runIf(canMount())(
+  "after a full disk it takes nothing until it is opened again, and keeps what it took",
+  async () => {
+    const disk = new SmallDisk(newLocation(), 24);
+    onTestFinished(() => disk.remove());
+    const store = await opened(join(disk.path, "database"));
+    for (let round = 0; round < 3; round++) {
+      await putAll(store, [[keyOf(round), Buffer.from("before")]]);
+      disk.fillTo(0);
+      await expect(putAll(store, entries(100, 1, 8_000_000))).rejects.toMatchObject({ code: "StoreFull" });
+      await expect(putAll(store, entries(101, 1, 1))).rejects.toMatchObject({ code: "StoreFull" });
+      expect(store.getSync(keyOf(round))).toEqual(Buffer.from("before"));
+      await store.close();
+      disk.makeRoom();
+      await store.open();
+      for (let i = 0; i <= round; i++) expect(store.getSync(keyOf(i))).toEqual(Buffer.from("before"));
+      expect(store.getSync(keyOf(101))).toBeUndefined();
+    }
+  },
+);
+
+test.runIf(canMount())("a compaction that fills the disk is an error, and loses nothing", async () => {
+  const disk = new SmallDisk(newLocation(), 32);
+  onTestFinished(() => disk.remove());
+  const store = await opened(join(disk.path, "database"));
+  const written = entries(0, 6000, 500);
+  for (const half of [0, 1]) {
+    await putAll(
+      store,
+      written.filter((_, i) => i % 2 === half),
+    );
+    await store.close();
+    await store.open();
+  }
+  disk.fillTo(300_000);
+  await expect(store.compact(ALL_KEYS)).rejects.toMatchObject({ code: "StoreFull" });
+  disk.makeRoom();
+  await store.close();
+  await store.open();
+  await putAll(store, entries(7000, 1, 1));
+  expect(await store.getMany(written.map(([key]) => key))).toEqual(written.map(([, value]) => value));
+});
+
+test("compacting deleted large values frees their blob files, though live values share them", async () => {
+  const location = newLocation();
+  const store = await opened(location);
+  for (let round = 0; round < 24; round++) {
+    await putAll(store, [...entries(round * 250, 250, 4096), ...entries(900_000 + round, 1, 4096)]);
+  }
+  const batch = store.newBatch();
+  for (let i = 0; i < 6000; i++) batch.delete(keyOf(i));
+  await store.write(batch, { sync: true });
+  expect(sizeOf(location)).toBeGreaterThan(20_000_000);
+  await store.compact({ gte: keyOf(0), lt: keyOf(6000) });
+  await waitFor(() => sizeOf(location) < 9_000_000);
+  expect(store.getSync(keyOf(900_000))).toHaveLength(4096);
+});
+
+test("a range's size is its share of the files", async () => {
+  const store = await opened(newLocation());
+  await putAll(store, entries(0, 8000, 500));
+  await store.compact(ALL_KEYS);
+  expect((await store.approximateSize({ gte: keyOf(0), lt: keyOf(2000) })) / 1_000_000).toBeCloseTo(1, 0);
+});
+
+test("indexes that outgrow their memory ask for one reopening, which keeps fewer files open", async () => {
+  const store = await opened(newLocation(), { ...SMALL_TUNING, indexBytes: 30_000 });
+  expect(await store.indexUse()).toMatchObject({ needsReopening: false });
+  await putAll(store, entries(0, 12_000, 500));
+  await store.compact(ALL_KEYS);
+  expect(await store.indexUse()).toMatchObject({ needsReopening: true });
+  await store.close();
+  await store.open();
+  const { neededBytes, needsReopening } = await store.indexUse();
+  expect([neededBytes > 30_000, needsReopening]).toEqual([true, false]);
+});
+
+test("damage that a compaction meets stops writes, and closing the database keeps its files", async () => {
+  const location = newLocation();
+  const store = await opened(location);
+  await putAll(store, entries(0, 1000, 500));
+  await store.close();
+  flipBit(filesIn(location, /\.sst$/)[0] as string, 200_000);
+  await store.open();
+  await putAll(store, [...entries(0, 1, 1), ...entries(999, 1, 1)]);
+  await expect(store.compact(ALL_KEYS)).rejects.toMatchObject({ code: "StoreCorrupt" });
+  await expect(putAll(store, entries(0, 1, 1))).rejects.toMatchObject({ code: "StoreCorrupt" });
+  expect(store.getSync(keyOf(1))).toHaveLength(500);
+  await store.close();
+  await store.open();
+  expect([0, 1].map((i) => store.getSync(keyOf(i))?.length)).toEqual([1, 500]);
+});

@@ -1,0 +1,49 @@
+/** A node's agent with a manager's relay, without HTTP between them. */
+
+import { expect, test } from "vitest";
+import type { ManagerAgent } from "../../../../node/member/manager-agent.ts";
+import { VerifyAgent } from "../../../../node/member/verify/verify-agent.ts";
+import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
+import type { VerifyResultRequest, VerifyState, VerifyStep } from "../../../../node/meta/verify-api.ts";
+import { VerifyRelay } from "../../../../operator/manager/verify-relay.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TABLE } from "../../../support/test-log.ts";
+import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+
+const NODE = "1".repeat(32) as NodeId;
+
+test("a node polls from feature level 3 on, and runs two jobs at most", async () => {
+  const clock = new VirtualClock();
+  const node = await new TestDataPlane(new TestDisk()).lead(1);
+  const relay = new VerifyRelay(clock);
+  const topology = { featureLevel: 2 };
+  const managers = {
+    isConfirmed: true,
+    caller: { nodeId: NODE },
+    current: () => topology,
+    ask: async (_method: string, path: string, call: { body: VerifyResultRequest; signal: AbortSignal }) =>
+      path === "/v1/verify/poll" ? await relay.poll(NODE, call.signal) : relay.noteResult(call.body),
+  };
+  const agent = new VerifyAgent(managers as unknown as ManagerAgent, node.plane.replicas, clock);
+  const send = (job: string, action: VerifyStep["action"]): Promise<VerifyState | undefined> =>
+    relay.send(NODE, { job, action, table: TABLE, slot: 0, replica: 1 as ReplicaId }, new AbortController().signal);
+  await agent.start();
+  await settle();
+  const early = send("early", "open");
+  await clock.advanceAsync(3000);
+  expect(await early).toBeUndefined();
+
+  topology.featureLevel = 3;
+  await clock.advanceAsync(1000);
+  expect(await Promise.all(["a", "b", "c"].map((job) => send(job, "open")))).toMatchObject([
+    { state: "open" },
+    { state: "open" },
+    { state: "failed", reason: expect.stringContaining("busy") },
+  ]);
+  await send("a", "hash");
+  expect(await send("a", "wait")).toMatchObject({ state: "done", keyCount: 0 });
+  await clock.advanceAsync(10_000);
+  expect(await send("b", "hash")).toMatchObject({ state: "failed", reason: expect.stringContaining("timeout") });
+  await agent.stop();
+  await node.plane.stop();
+});

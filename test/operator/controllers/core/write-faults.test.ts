@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import type { NodeLoad, NodeReply, StatusReply } from "../../../../node/meta/manager-api.ts";
+import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
+import { isWritten } from "../../../../operator/kube/core/status-change.ts";
+import { leads, memberReply } from "../../../support/cluster-observations.ts";
+import { Reconciles } from "../../../support/reconciles.ts";
+
+const GB = 1e9;
+
+function node(number: number, load: Partial<NodeLoad>, over: Partial<NodeReply> = {}): NodeReply {
+  const whole = { diskBytes: GB, roomBytes: 8 * GB, tables: [], ...load } as NodeLoad;
+  return memberReply(`demo-nodes-${number}`, { isReady: true, leads: 4, replicas: 8, load: whole, ...over });
+}
+
+const disk = (state: string, availableBytes = GB): Partial<NodeLoad> => ({
+  disk: { state, sizeBytes: 10 * GB, availableBytes },
+});
+
+function withSecond(second: NodeReply, status: Partial<StatusReply> = {}): Partial<ClusterObservation> {
+  return { manager: leads(3, { members: [node(0, {}), second, node(2, {})], ...status }) };
+}
+
+test("low space warns, a full disk takes Ready and Available away, and both clear", () => {
+  const cluster = new Reconciles();
+  cluster.next(withSecond(node(1, disk("Ok"))));
+  expect(cluster.states("Ready", "Available", "DiskSpaceLow")).toEqual(["True Ready", "True AllSlotsLed", undefined]);
+  expect(cluster.next(withSecond(node(1, disk("Low"))))).toEqual(["Warning DiskSpaceLow"]);
+  expect(cluster.states("Ready", "DiskSpaceLow")).toEqual(["True Ready", "True DiskSpaceLow"]);
+  expect(cluster.next(withSecond(node(1, disk("Full"))))).toEqual(["Warning DiskFull"]);
+  expect(cluster.states("Ready", "Available", "DiskSpaceLow")).toEqual([
+    "False DiskFull",
+    "False DiskFull",
+    "True DiskFull",
+  ]);
+  expect(cluster.message("Ready")).toMatch(/full on demo-nodes-1: writes .* are refused.*spec\.nodes\.storage\.size/);
+  const before = cluster.status;
+  cluster.next(withSecond(node(1, disk("Full", GB / 2))));
+  expect(isWritten(before, cluster.status)).toBe(true);
+  expect(cluster.next(withSecond(node(1, disk("Ok"))))).toEqual(["Normal DiskSpaceRecovered", "Normal Ready"]);
+});
+
+test("a full node that leads nothing leaves the cluster ready", () => {
+  const cluster = new Reconciles();
+  cluster.next(withSecond(node(1, disk("Full"), { leads: 0 })));
+  expect(cluster.states("Ready", "DiskSpaceLow")).toEqual(["True Ready", "True DiskFull"]);
+});
+
+test("the warning outlasts a restart of its node and an absence of the managers", () => {
+  const cluster = new Reconciles();
+  cluster.next(withSecond(node(1, disk("Low"))));
+  const events = [
+    ...cluster.next(withSecond(node(1, disk("Low"), { isAlive: false }))),
+    ...cluster.next(withSecond(node(1, {}, { isReady: false }))),
+    ...cluster.next({ manager: { kind: "Away", message: "" } }),
+    ...cluster.next(withSecond(node(1, disk("Low")))),
+  ];
+  expect(events.filter((event) => event.includes("Disk"))).toEqual([]);
+});
+
+test("a cluster of 0.2.0 is judged by the room that its nodes report, without flapping", () => {
+  const cluster = new Reconciles();
+  const reasons = [3, 1.9, 2.1, 0, 0.1, 0, 1, 2.5, 3.1].map((room) => {
+    cluster.next(withSecond(node(1, { diskBytes: 8 * GB, roomBytes: room * GB })));
+    return cluster.states("DiskSpaceLow")[0]?.replace("True Disk", "") ?? "-";
+  });
+  expect(reasons.join(" ")).toBe("- SpaceLow SpaceLow Full Full Full SpaceLow SpaceLow -");
+});
+
+test("an I/O error and an unreachable leader are reported with their own reasons", () => {
+  const cluster = new Reconciles();
+  cluster.next(withSecond(node(1, {})));
+  const failing = { disk: { state: "WriteFailed", sizeBytes: GB, availableBytes: GB, errorCode: "EROFS" } };
+  expect(cluster.next(withSecond(node(1, failing)))).toEqual(["Warning DiskWriteFailed"]);
+  expect(cluster.message("Available")).toContain("demo-nodes-1 (EROFS)");
+  const writeFaults = [{ reason: "PeerUnreachable", text: "a cannot reach b" }];
+  expect(cluster.next(withSecond(node(1, {}), { writeFaults }))).toEqual(["Warning PeerUnreachable"]);
+});
+
+test("a full disk does not hold back more nodes", () => {
+  const cluster = new Reconciles({ nodes: { replicas: 5 } });
+  cluster.next(withSecond(node(1, disk("Full"))));
+  expect(cluster.plan?.spread?.spread).toEqual(new Map([["", 5]]));
+  expect(cluster.plan?.desired?.spec.nodes).toBe(5);
+});

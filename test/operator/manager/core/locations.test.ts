@@ -1,0 +1,202 @@
+/** Properties of the planner on nodes that share machines and zones. The best placement is found by trying all of them. */
+
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import type { TableSpec } from "../../../../node/meta/manager-api.ts";
+import { type ClusterState, usableNodes } from "../../../../operator/manager/core/cluster-state.ts";
+import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
+import { locate } from "../../../../operator/manager/core/locations.ts";
+import { planState } from "../../../../operator/manager/core/plan.ts";
+import { planMoves } from "../../../../operator/manager/core/plan-moves.ts";
+import { describeSpread } from "../../../../operator/manager/core/replica-spread.ts";
+import { haveSameNodes } from "../../../../operator/manager/core/together.ts";
+import { beginWishedMove } from "../../../../operator/manager/core/wished-move.ts";
+import { clusterWith, planContext, withTable } from "../../../support/cluster-states.ts";
+import { ALL_WELL, withMove, withNodes } from "../../../support/planned-clusters.ts";
+import { budget } from "../../../support/random-budget.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+
+/** The first letter of a machine's name is its zone. */
+const MACHINES = ["a1", "a2", "a3", "b1", "b2", "c1"];
+const LABELS = Object.fromEntries(MACHINES.map((machine) => [machine, machine.charAt(0)]));
+
+/** Adds nodes where there are more machines than nodes. */
+function onMachines(state: ClusterState, machines: readonly string[], machineZones = LABELS): ClusterState {
+  const grown = withNodes(state, machines.slice(state.nodes.size).fill(""));
+  const nodes = new Map(
+    [...grown.nodes].map(([id, record], i) => [id, { ...record, machine: machines[i] ?? record.machine }]),
+  );
+  const spec = { nodes: nodes.size, adminPasswordHashes: [], machineZones };
+  const put = putCluster({ ...grown, nodes }, { owner: "o", generation: 1, spec });
+  assert(put.ok);
+  return put.state;
+}
+
+function declare(state: ClusterState, tables: readonly Partial<TableSpec>[]): ClusterState {
+  const declared = tables.reduce((next, spec, i) => withTable(next, `t${i}`, spec), state);
+  return planState(declared, planContext({ nowMs: 1e6 }));
+}
+
+function placed(machines: readonly string[], tables: readonly Partial<TableSpec>[], labels = LABELS): ClusterState {
+  return declare(onMachines(withLevel(clusterWith([]), 3), machines, labels), tables);
+}
+
+/** Makes one move of each plan, as a manager plans again after each. */
+function settle(start: ClusterState, choice = 0, check = (_before: ClusterState, _after: ClusterState) => {}) {
+  for (let count = 0, state = start; count < 500; count++) {
+    const bySlot = [...Map.groupBy(planMoves(state, ALL_WELL).moves, ({ table, slot }) => `${table}/${slot}`).values()];
+    if (bySlot.length === 0) return state;
+    const next = withMove(state, present(bySlot[(choice * count) % bySlot.length]?.[0], "a move"));
+    check(state, next);
+    state = next;
+  }
+  throw new Error("the moves have no end");
+}
+
+/** Pairs on one machine, in hundreds, and pairs in one zone. */
+function scoreOf(machines: readonly string[]): number {
+  const pairs = machines.flatMap((a, i) => machines.slice(0, i).map((b) => (a === b ? 101 : Number(a[0] === b[0]))));
+  return pairs.reduce((sum, pair) => sum + pair, 0);
+}
+
+function subsetsOf([first, ...rest]: readonly string[], size: number): string[][] {
+  if (size === 0) return [[]];
+  return first === undefined
+    ? []
+    : [...subsetsOf(rest, size - 1).map((one) => [first, ...one]), ...subsetsOf(rest, size)];
+}
+
+function scoresOf(state: ClusterState): number[][] {
+  return [...state.assignments.values()].map((slots) =>
+    slots.map(({ replicas }) => scoreOf(replicas.map(({ node }) => state.nodes.get(node)?.machine ?? ""))),
+  );
+}
+
+function assertBest(state: ClusterState): void {
+  const machines = usableNodes(state).map(({ id }) => state.nodes.get(id)?.machine ?? "");
+  const scores = scoresOf(state);
+  for (const [i, [id, slots]] of [...state.assignments].entries()) {
+    const { replicas, leaders } = present(state.tables.get(id), "a table").table;
+    const count = Math.min(replicas, machines.length);
+    assert.deepEqual(new Set(slots.map((slot) => slot.replicas.length)), new Set([count]));
+    assert.deepEqual(new Set(scores[i]), new Set([Math.min(...subsetsOf(machines, count).map(scoreOf))]));
+    if (leaders === "Together") assert(haveSameNodes(slots));
+  }
+}
+
+const machinesArbitrary = fc.array(fc.constantFrom(...MACHINES), { minLength: 1, maxLength: 8 });
+const wishArbitrary = fc.record({
+  replicas: fc.integer({ min: 1, max: 4 }),
+  leaders: fc.constantFrom("Spread", "Together"),
+});
+const tablesArbitrary = fc.tuple(wishArbitrary, wishArbitrary).map(([large, small]) => [
+  { ...large, slots: 16 },
+  { ...small, slots: 2 },
+]);
+
+test("a new table has the best placement, and needs no move", () => {
+  fc.assert(
+    fc.property(machinesArbitrary, tablesArbitrary, (machines, tables) => {
+      const state = placed(machines, tables);
+      assertBest(state);
+      assert(planMoves(state, ALL_WELL).moves.every(({ isNeeded }) => !isNeeded));
+    }),
+    { numRuns: budget(200) },
+  );
+});
+
+test("after nodes were added or changed their machines, no move makes a slot worse, and moves end in the best placement", () => {
+  const neverWorse = (before: ClusterState, after: ClusterState) => {
+    const old = scoresOf(before).flat();
+    assert(
+      scoresOf(after)
+        .flat()
+        .every((score, i) => score <= (old[i] ?? 0)),
+    );
+  };
+  fc.assert(
+    fc.property(machinesArbitrary, machinesArbitrary, tablesArbitrary, fc.nat(20), (first, second, tables, choice) => {
+      const moved = planState(onMachines(placed(first, tables), second), planContext());
+      const end = settle(moved, choice, neverWorse);
+      assertBest(end);
+      assert(describeSpread(end)?.colocations.every(({ reason }) => reason === "TooFewMachines"));
+    }),
+    { numRuns: budget(150) },
+  );
+});
+
+test("other replica counts, a change to Together and a drain end in the best placement", () => {
+  const inputs = [machinesArbitrary, tablesArbitrary, tablesArbitrary, fc.nat(20)] as const;
+  fc.assert(
+    fc.property(...inputs, (machines, before, after, choice) => {
+      const state = declare(placed([...machines, "a1", "b1", "a2", "a1"], before), after);
+      const [id, record] = present([...state.nodes][choice % state.nodes.size], "a node");
+      const nodes = new Map(state.nodes).set(id, { ...record, node: { ...record.node, state: "draining" } });
+      assertBest(settle({ ...state, nodes }, choice));
+    }),
+    { numRuns: budget(150) },
+  );
+});
+
+test("three nodes that become five on three machines stay even, with no slot on one machine", () => {
+  const three = placed(["a1", "a2", "a3"], [{ slots: 64, replicas: 2 }]);
+  const five = settle(onMachines(three, ["a1", "a2", "a3", "a1", "a2"]));
+  const held = [...five.assignments.values()].flat().flatMap(({ replicas }) => replicas.map(({ node }) => node));
+  expect([...Map.groupBy(held, String).values()].map(({ length }) => length).sort()).toEqual([25, 25, 26, 26, 26]);
+  expect(new Set(scoresOf(five).flat())).toEqual(new Set([1]));
+});
+
+test("a zone label never replaces a node's own zone, and does not count for placement.zones", () => {
+  const zoned = onMachines(clusterWith(["x", ""]), ["a1", "b1"]);
+  expect(usableNodes(zoned).map((node) => locate(zoned, node).zone)).toEqual(["x", "b"]);
+  expect(placed(["a1", "b1"], [{ placement: { zones: ["a"] } }]).assignments.size).toBe(0);
+});
+
+test("`pika move` refuses a node on the machine of another replica", () => {
+  const state = onMachines(placed(["a1", "a2"], [{ slots: 1, replicas: 2 }]), ["a1", "a2", "a2"]);
+  const view = {
+    ...ALL_WELL,
+    ...planContext(),
+    isAbsent: () => false,
+    reportOf: () => undefined,
+    grantedUntilMs: () => 0,
+  };
+  const wish = { table: tableId(1), slot: 0, slotCount: 1, expectedEpoch: 0, from: nodeIdOf(0), to: nodeIdOf(2) };
+  expect(beginWishedMove(state, wish, view)).toMatchObject({
+    fault: { message: expect.stringContaining("machine a2 has a replica already") },
+  });
+});
+
+test.each([
+  [
+    ["a1", "a1"],
+    3,
+    "TooFewMachines",
+    "share a machine (a1), because the table has 2 replicas and its nodes run on 1 machine",
+  ],
+  [["a1", "a1", "a2"], 3, "SharedMachine", "share a machine (a1)"],
+  [["a1", "a1", "a2"], 2, "WaitingForFeatureLevel", "from feature level 3 on"],
+  [["a1", "a2", "b1"], 3, "SharedZone", "in one zone"],
+])("replicas on the first two of %j at level %i are reported as %s", (machines, level, reason, text) => {
+  const state = withLevel(onMachines(placed(["a1", "b1"], [{ slots: 4, replicas: 2 }]), machines), level);
+  expect(describeSpread(state)?.colocations).toEqual([
+    { reason, table: "t0", slots: 4, text: expect.stringContaining(text) },
+  ]);
+});
+
+test("nothing is reported without machines, or for a cluster in one zone", () => {
+  expect(describeSpread(declare(withLevel(clusterWith(["a", "a", "b"]), 3), [{}]))).toBeUndefined();
+  expect(describeSpread(placed(["a1", "a2"], [{}]))).toEqual({ machines: 2, zones: 1, colocations: [] });
+});
+
+test.each([
+  [["a1", "a1", "a2"], "a1"],
+  [["a1", "a1", "a2", "a2"], undefined],
+  [["a1", "a1", "a2", "a2", "a3"], undefined],
+])("of %j, the machine with a majority of the nodes is %s", (machines, majority) => {
+  expect(describeSpread(placed(machines, [{}]))?.majorityMachine).toBe(majority);
+});

@@ -1,0 +1,103 @@
+/** docs/reference/cli.md: every command of `pika` with its arguments and options, read from the commander program. */
+
+import type { Argument, Command, Option } from "commander";
+import type { OptionTable } from "../../../node/base/options.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
+import { etcdMemberOptions } from "../../../operator/etcd-member-options.ts";
+import { managerOptions } from "../../../operator/manager-options.ts";
+import { operatorOptions } from "../../../operator/operator-options.ts";
+import { PROCESS_SUMMARIES } from "../../../operator/process-summaries.ts";
+import { GENERATED_NOTE, prose, table } from "./markdown.ts";
+
+const PROCESS_OPTIONS: Readonly<Record<keyof typeof PROCESS_SUMMARIES, OptionTable>> = {
+  manager: managerOptions,
+  node: nodeOptions,
+  "etcd-member": etcdMemberOptions,
+  operator: operatorOptions,
+};
+
+/** These have their options in options.md, together with ranges and environment variables. */
+const IN_OPTIONS_PAGE = ["node", "manager"];
+
+export function cliText(): string {
+  const processes = Object.entries(PROCESS_OPTIONS).map(([name, options]) => ({
+    name,
+    summary: PROCESS_SUMMARIES[name as keyof typeof PROCESS_SUMMARIES],
+    options,
+  }));
+  const { commands } = createProgram({ version: "", processes } as unknown as ProgramDeps);
+  const shared = sharedOptions(commands);
+  const overview = commands.map((command) => [
+    `[\`pika ${command.name()}\`](#pika-${command.name()})`,
+    prose(command.description()),
+  ]);
+  return `# Command line
+${GENERATED_NOTE} \`pika COMMAND --help\` prints the same.
+Exit codes: 0 success, 1 failure (with one message on standard error), 2 wrong usage, 3 an incomplete import.
+
+${table(["command", "what it does"], overview)}
+## Connection options
+Commands that talk to the managers find a local cluster in \`--data-dir\`. For any other cluster, pass \`--manager\` and
+\`--secret-file\`. On Kubernetes, [run the command in a pod](../operations/troubleshoot.md#the-program-in-a-pod).
+
+${optionTable([], shared)}
+${commands.map((command) => section(command, shared)).join("\n")}`;
+}
+
+/** The options that all commands with `--manager` have in common. */
+function sharedOptions(commands: readonly Command[]): readonly Option[] {
+  const [first, ...others] = commands.filter(connects);
+  return (first?.options ?? []).filter(({ flags }) =>
+    others.every(({ options }) => options.some((option) => option.flags === flags)),
+  );
+}
+
+function connects(command: Command): boolean {
+  return command.options.some(({ long }) => long === "--manager");
+}
+
+function section(command: Command, shared: readonly Option[]): string {
+  const name = command.name();
+  const summary = prose(command.description());
+  const parts = [
+    `## pika ${name}\n\`\`\`\npika ${name} ${command.usage()}\n\`\`\`\n${summary.charAt(0).toUpperCase()}${summary.slice(1)}.\n`,
+  ];
+  const isShared = ({ flags }: Option) => connects(command) && shared.some((option) => option.flags === flags);
+  const options = command.options.filter((option) => !isShared(option));
+  if (IN_OPTIONS_PAGE.includes(name)) parts.push(`See [its options](options.md#pika-${name}).\n`);
+  else if (command.registeredArguments.length + options.length > 0)
+    parts.push(optionTable(command.registeredArguments, options));
+  if (connects(command)) parts.push("It also takes the [connection options](#connection-options).\n");
+  const epilogue = epilogueOf(command);
+  if (epilogue !== "") parts.push(`${prose(epilogue)}\n`);
+  return parts.join("\n");
+}
+
+/** What the command adds to its help with `addHelpText`. */
+function epilogueOf(command: Command): string {
+  let text = "";
+  command.configureOutput({
+    writeOut: (part) => {
+      text += part;
+    },
+  });
+  command.outputHelp();
+  return text.replace(command.helpInformation(), "").trim();
+}
+
+function optionTable(operands: readonly Argument[], options: readonly Option[]): string {
+  const rows = [
+    ...operands.map((one) => [`\`${one.name()}\``, one.required ? "required" : "", prose(one.description)]),
+    ...options.map((one) => {
+      const choices = one.argChoices ? ` (${one.argChoices.join(", ")})` : "";
+      return [`\`${one.flags}\``, one.mandatory ? "required" : defaultOf(one), `${prose(one.description)}${choices}`];
+    }),
+  ];
+  return table(["argument or option", "default", "description"], rows);
+}
+
+function defaultOf({ defaultValue }: Option): string {
+  const shown = defaultValue === undefined || defaultValue === false ? "" : String(defaultValue);
+  return shown === "" ? "" : `\`${shown}\``;
+}

@@ -1,0 +1,346 @@
+/**
+ * What each condition, reason and event of the operator means. `make docs` turns this into docs/reference/conditions.md.
+ * test/docs/conditions.test.ts compares the names with operator/controllers in both directions.
+ */
+
+export interface ConditionMeaning {
+  readonly on: "PikaCluster" | "PikaTable" | "both";
+  readonly meaning: string;
+  /** By reason. */
+  readonly reasons: Readonly<Record<string, string>>;
+}
+
+/** The reasons of `Ready`. `Reconciling` and `Stalled` repeat the reason that `Ready` has. */
+export const READY_REASONS: Readonly<Record<string, string>> = {
+  Ready: "True. The object matches its spec, every slot has a leader, and every follower is in sync.",
+  Suspended: "True. `spec.suspend` is set and no pods run. The data is kept.",
+  AdoptionMismatch: "Existing volumes or metadata belong to another cluster, or do not fit this spec.",
+  Applying: "The managers or a node have not applied the current spec, options or passwords yet.",
+  CertificatesInvalid: "The CA in the Secret `<cluster>-ca` is malformed, expired or belongs to another cluster.",
+  ClusterNotFound: "The table's PikaCluster does not exist or is being deleted.",
+  Conflict: "An older PikaTable has the same table name in this cluster.",
+  ConvertingEngine:
+    "A node is down while it converts its data to another storage engine. This wait never becomes `Stalled`.",
+  Creating: "The cluster's first objects or its internal certificates are being created.",
+  DiskFull: "A node that leads slots refuses writes because its disk is full. Reads and deletes still work.",
+  DiskWriteFailed: "A node that leads slots cannot write to its disk, for example after an I/O error.",
+  DrainBlocked: "A scale-in cannot move the replicas off a node.",
+  EtcdMemberLost: "An etcd member's volume is empty. The managers are replacing the member.",
+  EtcdNoSpace: "etcd has used up its quota.",
+  EtcdQuorumLost: "A majority of etcd's volumes is empty. Nodes keep serving with the last topology.",
+  EtcdUnavailable: "Too few etcd members are ready, or the managers cannot use etcd.",
+  EvictionBlocked: "A PodDisruptionBudget or a webhook refuses the eviction of the next pod of a rolling update.",
+  Failed: "An unexpected error occurred. The operator retries.",
+  FieldConflict: "An object that the operator needs to create already exists and has another owner.",
+  Forbidden: "The operator lacks an RBAC permission, or a quota or policy refused a write.",
+  ImagePullFailed: "A pod's image cannot be pulled.",
+  Immutable: "A field that cannot change differs from the existing table or volumes.",
+  InsufficientCapacity: "The table needs more nodes, zones or disk space than the cluster has.",
+  InvalidSpec: "A field has a value that the operator or Kubernetes refuses.",
+  ManagerUnavailable: "No manager leads, or the operator cannot reach the leader. Nodes keep serving.",
+  MetadataLost: "etcd is empty although the cluster had metadata.",
+  MoveBlocked: "A move that the table needs has failed, was cancelled or waits for a node.",
+  Moving: "The table is served, and its replicas are moving to satisfy `placement` or `leaders: Together`.",
+  NotSupported: "The spec uses a feature that this release or the held feature level does not have.",
+  Outdated: "The managers know a newer generation of the spec than the operator sees.",
+  DataDamaged: "A node has found damaged data that no other replica can replace, so commands that need them fail.",
+  PeerUnreachable: "For 90 s a node has had no link to a node that leads slots, so commands forwarded there fail.",
+  PodCrashing: "A container fails to start or keeps exiting.",
+  PodsRefused: "A quota, Pod Security or an admission webhook refuses a pod.",
+  PodUnreachable: "The Kubernetes node of a pod is down or cut off.",
+  PodUnschedulable: "The scheduler finds no Kubernetes node for a pod.",
+  ReplicasBehind: "Some slots have a replica that is not in sync.",
+  ResizingVolumes: "A volume is growing to the size in the spec.",
+  RestartUnsafe: "Restarting the next node would interrupt writes, and `update.allowInterruption` is false.",
+  ScalingIn: "Nodes are being drained and removed.",
+  ScalingOut: "A scale-in was cancelled, and its nodes take replicas again.",
+  SecretInvalid: "A Secret that the spec names holds an unusable password or certificate.",
+  SecretNotFound: "A Secret that the spec names, or a key in it, does not exist.",
+  SlotsWithoutLeader: "Some slots have no leader and are not served.",
+  Suspending: "`spec.suspend` is set and pods are still stopping.",
+  TablesNotReady: "All slots are served and in sync, but a table is not ready.",
+  Terminating: "The object, or a child that must be created again, is still being deleted.",
+  UnsupportedVersion: "`spec.version` is newer than the operator, or too old for the cluster's feature level.",
+  Updating: "A rolling update is restarting pods one at a time.",
+  VolumeNotResized: "A volume cannot grow, because its StorageClass or a quota does not allow it.",
+  WaitingForEtcd: "etcd is starting for the first time, or after a suspension.",
+  WaitingForFeatureLevel: "A field needs a higher feature level. This wait never becomes `Stalled`.",
+  WaitingForLeaders: "Slots are getting their leaders for the first time, or after a suspension.",
+  WaitingForManagers: "The managers are starting for the first time, or after a suspension.",
+  WaitingForNodes: "Nodes are starting or recovering.",
+  WaitingForReplicas: "Followers are syncing for the first time, or after a suspension.",
+  WaitingForTables: "Tables are being created, or are returning after a suspension.",
+  WaitingForVolumes: "A PersistentVolumeClaim is not bound, or the claim of an earlier cluster is still being deleted.",
+};
+
+/** The conditions other than `Ready`, `Reconciling` and `Stalled`, by type. */
+export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
+  Available: {
+    on: "both",
+    meaning: "Whether every slot has a leader that accepts writes.",
+    reasons: {
+      AllSlotsLed: "True. Every slot is served.",
+      SlotsWithoutLeader: "False. Some slots have no leader.",
+      NoFailoverCandidate: "False. A failed node still leads slots, and a person must decide on the failover.",
+      TooFewInSync: "False. Writes get `NOREPLICAS`, because fewer followers are in sync than `minInSyncReplicas`.",
+      DiskFull: "False. A leader refuses writes because its disk is full.",
+      DiskWriteFailed: "False. A leader cannot write to its disk.",
+      DataDamaged: "False. A node serves on with damaged data. Only a PikaCluster has this reason.",
+      PeerUnreachable: "False. A node cannot reach a leader. Only a PikaCluster has this reason.",
+      ManagerUnavailable: "Unknown. No manager leads. Nodes keep serving with the last topology.",
+    },
+  },
+  ReplicationHealthy: {
+    on: "both",
+    meaning: "Whether every replica is in sync. Replicas count as in sync for 5 s after a hand-over.",
+    reasons: {
+      InSync: "True. Every slot has all its replicas in sync.",
+      ReplicasBehind: "False. Some followers are down or catching up.",
+    },
+  },
+  Balanced: {
+    on: "PikaCluster",
+    meaning: "Whether replicas and leaders are spread evenly. It does not affect `Ready`.",
+    reasons: {
+      Balanced: "True. Every node holds and leads its share, as far as the tables allow.",
+      Moving: "False. Replicas are moving. `status.move.percent` shows the progress.",
+      RebalanceNeeded: "False. Nodes are uneven and nothing moves, usually because `placement.rebalance` is `Manual`.",
+      InsufficientCapacity: "False. A table has too few nodes or zones, or a disk has no space.",
+      MoveBlocked: "False. A move has failed, was cancelled or waits for a node.",
+      LeadersUneven: "False. `pika handover` evicted a node's leaders, or leaders are uneven at feature level 1.",
+      MovesNotSupported: "False. Some nodes are empty, and replicas do not move at feature level 1.",
+      ManagerSettling: "Unknown. A newly elected manager has not planned moves yet.",
+    },
+  },
+  Placed: {
+    on: "PikaTable",
+    meaning:
+      "Whether the replicas satisfy `placement` and `leaders: Together`. Present only if the table sets one of them. `Ready` waits for it.",
+    reasons: {
+      Placed: "True. The slots are where the spec wants them.",
+      Moving: "False. Replicas or leaders are moving there.",
+      MoveBlocked: "False. A move has failed, was cancelled or waits for a node.",
+      InsufficientCapacity: "False. The placement leaves too few nodes or zones, or a disk has no space.",
+      WaitingForNodes: "False. The table has not been placed on nodes yet.",
+    },
+  },
+  ReplicasSpread: {
+    on: "PikaCluster",
+    meaning:
+      "Whether the replicas of each slot are on different machines, and in several zones. It is absent before version 0.3.0, and does not affect `Ready`.",
+    reasons: {
+      AcrossZones: "True. Replicas are on different machines, and in several zones if their table may use several.",
+      AcrossMachines: "True. Replicas are on different machines. At most one zone is known.",
+      TooFewMachines: "False. A table has more replicas than its nodes have machines.",
+      MajorityOnOneMachine:
+        "False. One machine runs more than half of the nodes, so its loss prevents automatic failover.",
+      SharedMachine: "False. Replicas share a machine, and are about to move apart.",
+      SharedZone: "False. All replicas of a slot are in one zone, and are about to move apart.",
+      WaitingForFeatureLevel: "False. Replicas will move apart at feature level 3.",
+    },
+  },
+  FailoverEnabled: {
+    on: "PikaCluster",
+    meaning: "Whether followers can take over from a failed leader.",
+    reasons: {
+      Automatic: "True. Followers take over automatically.",
+      Manual: "True. Followers take over after `pika failover`.",
+      FeatureLevelTooLow: "False. The cluster is at feature level 1, where slots wait for their leader.",
+    },
+  },
+  CredentialsApplied: {
+    on: "PikaCluster",
+    meaning: "Whether all nodes and the leading manager use the passwords and the cluster secret of the Secrets.",
+    reasons: {
+      Applied: "True. The current credentials are in use everywhere.",
+      Applying: "False. The message names the processes that still have old credentials.",
+      SecretMalformed: "False. The Secret `<cluster>-secret` has more than two lines.",
+      ManagerUnavailable: "Unknown. No manager leads.",
+    },
+  },
+  CertificatesValid: {
+    on: "PikaCluster",
+    meaning: "Whether the internal certificates and the certificate for clients are usable.",
+    reasons: {
+      CertificatesValid: "True. The message says when the first internal certificate expires.",
+      Creating: "False. Internal certificates are being issued.",
+      CertificatesInvalid: "False. The CA is malformed, expired or belongs to another cluster.",
+      FieldConflict: "False. A Secret with the name of a certificate's Secret has another owner.",
+      SecretNotFound: "False. The Secret of `tls.secretRef` is missing. Nodes keep the last good certificate.",
+      SecretInvalid: "False. The certificate of `tls.secretRef` is unusable. Nodes keep the last good one.",
+    },
+  },
+  StorageResized: {
+    on: "PikaCluster",
+    meaning: "Whether every volume has at least the size in the spec.",
+    reasons: {
+      Resized: "True. No volume is smaller than the spec says.",
+      ResizingVolumes: "False. A volume has not reached that size yet.",
+    },
+  },
+  Updating: {
+    on: "PikaCluster",
+    meaning: "Present while a change is being rolled out.",
+    reasons: {
+      RollingUpdate: "Pods are restarted one at a time.",
+      Paused: "Pods need a restart, and `update.paused` is true.",
+      ApplyingOptions: "A node has not applied the live options of `nodes.config` yet.",
+    },
+  },
+  ScalingIn: {
+    on: "PikaCluster",
+    meaning: "Present while nodes are being removed.",
+    reasons: {
+      Draining: "Replicas are moving off the nodes.",
+      DrainBlocked: "Replicas cannot move off a node. The message names the blocker.",
+    },
+  },
+  Suspended: {
+    on: "PikaCluster",
+    meaning: "Present while `spec.suspend` is true.",
+    reasons: { Suspended: "The operator stops all pods and keeps the volumes." },
+  },
+  FailedOver: {
+    on: "PikaCluster",
+    meaning: "Present for an hour after a failover. A newly elected manager does not know earlier failovers.",
+    reasons: { FailedOver: "The message lists up to ten recent failovers, one per line." },
+  },
+  WritesSetAside: {
+    on: "PikaCluster",
+    meaning: "Present for an hour after a node returned with writes that the new leader never received.",
+    reasons: { WritesSetAside: "The writes are lost to clients. `pika lost-writes` prints them." },
+  },
+  DataAtRisk: {
+    on: "PikaCluster",
+    meaning: "Present while slots are lost. It keeps its last value while no manager leads.",
+    reasons: { SlotsLost: "The only copy of some slots was on a node that is gone." },
+  },
+  AvailabilityAtRisk: {
+    on: "PikaTable",
+    meaning: "Present if the restart or failure of one node interrupts the table.",
+    reasons: {
+      SingleReplica: "Each slot has one replica, so it pauses while its node is down.",
+      NoSpareFollower: "`minInSyncReplicas` needs every follower, so writes fail while one node is down.",
+    },
+  },
+  DiskSpaceLow: {
+    on: "PikaCluster",
+    meaning: "Present while a node is short of disk space. The message names the nodes.",
+    reasons: {
+      DiskSpaceLow:
+        "A node has used 80 % of the space above its watermark, or less than 5 % of its volume is left above it.",
+      DiskFull: "A node's free space is below its watermark. It refuses writes to the slots that it leads.",
+    },
+  },
+  EngineApplied: {
+    on: "PikaCluster",
+    meaning:
+      "Whether all nodes use `nodes.storage.engine`. Without that field, it is present only while a node reports a blocker.",
+    reasons: {
+      Applied: "True. Every node uses that engine, or will from its first write.",
+      ConvertingEngine: "False. The nodes restart and convert one at a time. The message counts those that are done.",
+      EngineBlocked:
+        "False. A node kept its engine, for example for lack of disk space. The message and a Warning event give each node's cause and remedy. It does not affect `Ready`.",
+      WaitingForFeatureLevel: "False. The conversion to RocksDB begins at feature level 3.",
+      WaitingForNodes: "Unknown. Not all nodes have reported their engine.",
+    },
+  },
+  EngineRecommended: {
+    on: "PikaCluster",
+    meaning:
+      "Present while the cluster could use RocksDB and `nodes.storage.engine` is unset. It does not affect `Ready`.",
+    reasons: {
+      OlderEngine: "Some nodes use LevelDB. Set the field to `RocksDB` to convert them, or to `LevelDB` to keep it.",
+    },
+  },
+  TablesOrphaned: {
+    on: "PikaCluster",
+    meaning: "Present while the cluster serves a table that no PikaTable declares. It does not affect `Ready`.",
+    reasons: { PikaTableMissing: "The message has one line for each table, and says how to adopt or delete it." },
+  },
+  NodeNearlyFull: {
+    on: "PikaTable",
+    meaning: "Present while a table with `leaders: Together` is about to outgrow its leader. It ends below 70 %.",
+    reasons: {
+      DiskNearlyFull: "The leader has used 80 % of its disk, and the table is at least a tenth of that.",
+      ThreadNearlyFull: "The leader's thread was busy for 80 % of the last minute, mostly with this table.",
+    },
+  },
+  ProcessEnded: {
+    on: "PikaCluster",
+    meaning: "Present for 24 hours after a signal killed a process. Kubernetes has restarted the container.",
+    reasons: {
+      OOMKilled: "The container exceeded its memory limit, or its Kubernetes node ran out of memory.",
+      DiskReadError: "SIGBUS (exit code 135): the disk returned a read error, or a file was truncated.",
+      Killed: "SIGKILL (137): the process failed its liveness probe, did not stop in time, or was killed by hand.",
+      Aborted: "SIGABRT (134), for example on a full heap. The previous log has the cause.",
+      Crashed: "SIGSEGV (139): a bug in the program, or faulty memory.",
+    },
+  },
+  MemoryAtRisk: {
+    on: "PikaCluster",
+    meaning: "Present while a node may need more memory than its container's limit.",
+    reasons: { CacheAboveLimit: "An explicit `cacheBytes` does not fit into the explicit memory limit." },
+  },
+  CertificateAtRisk: {
+    on: "PikaCluster",
+    meaning: "Present while the certificate for clients needs attention. Nodes still use it.",
+    reasons: {
+      CertificateExpiring: "It expires within 14 days and within the last quarter of its lifetime.",
+      CertificateExpired: "It has expired.",
+      CertificateNameMismatch: "It is valid for no name of the Service.",
+    },
+  },
+  PasswordDoubtful: {
+    on: "both",
+    meaning: "Present while a password has characters that were probably not intended.",
+    reasons: {
+      PasswordDoubtful:
+        "It starts with a byte-order mark, or starts or ends with a space. Clients must send those too.",
+    },
+  },
+};
+
+/** Reasons of events, except those that repeat the reason of a condition. */
+export const EVENTS: Readonly<Record<string, string>> = {
+  CertificatesRenewed: "The operator issued internal certificates.",
+  ClaimReplaced: "The operator deleted a claim that was never bound, in order to create it from the current spec.",
+  Created: "The cluster got its id.",
+  CredentialsApplied: "All nodes use the current passwords.",
+  DiskSpaceRecovered: "No node is short of disk space any more.",
+  Draining: "A scale-in started to move the replicas off a node.",
+  FeatureLevelRaised: "The feature level rose. It cannot be lowered.",
+  Healed: "An object that was `Stalled` is ready.",
+  MovesEnded: "No replicas are moving any more.",
+  MovesStarted: "Replicas started to move.",
+  NodeBack: "A node returned. The message says how long the slots that it led were paused.",
+  OptionsApplied: "All nodes use the current live options.",
+  Renewing: "The operator is restarting a pod for a rolling update.",
+  Retired: "A node left the cluster for good.",
+  Scaled: "The number of nodes changed.",
+  Undrained: "A scale-in was cancelled, and the node takes replicas again.",
+  Updated: "A rolling update finished.",
+  VolumeDeleted: "The operator deleted the volume of a removed node (`onScaleIn: Delete`).",
+};
+
+/** Quoted words in operator/controllers that look like reasons and are none: words of Kubernetes and of the managers. */
+export const OTHER_WORDS: readonly string[] = [
+  "ContainersReady",
+  "CrashLoopBackOff",
+  "CreateContainerConfigError",
+  "ErrImageNeverPull",
+  "ErrImagePull",
+  "ImagePullBackOff",
+  "InvalidImageName",
+  "NoLeader",
+  "NoRoom",
+  "Normal",
+  "PikaCluster",
+  "PikaTable",
+  "RunContainerError",
+  "Secret",
+  "StoreUnavailable",
+  "TooFewNodes",
+  "TooFewZones",
+  "Warning",
+];

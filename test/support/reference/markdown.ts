@@ -1,0 +1,13 @@
+/** Markdown that all generated reference pages share. */
+
+export const GENERATED_NOTE = "Written by `make docs`; a test compares it with the program.";
+
+export function table(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+  const lines = [heads, heads.map(() => "---"), ...rows.map((row) => row.map((cell) => cell.replaceAll("|", "\\|")))];
+  return `${lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n")}\n`;
+}
+
+/** Escapes `<name>` outside code spans, which a Markdown renderer would drop as an unknown HTML tag. */
+export function prose(text: string): string {
+  return text.replaceAll(/`[^`]*`|</g, (match) => (match === "<" ? "&lt;" : match));
+}

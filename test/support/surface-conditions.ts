@@ -1,0 +1,103 @@
+/**
+ * The condition types and the reasons that the operator reports, as lines of the surface. Reasons of events are included.
+ * They are read from the controllers' source, so the same code lists those of a released commit.
+ *
+ * Reasons reach a status through tables, constants and small wrappers. Every PascalCase string therefore counts, unless
+ * its position shows that it is something else. A string is a condition type if it is the first argument of
+ * `makeCondition` or of a function whose first parameter is named `type`.
+ */
+
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseAst } from "rolldown/parseAst";
+
+/** A node of an ESTree. */
+interface Node {
+  readonly type: string;
+  readonly [field: string]: unknown;
+}
+
+const PASCAL_CASE = /^(?:[A-Z][a-z]+)+$/;
+
+/** Statuses of conditions and types of events. */
+const KUBERNETES_WORDS = new Set(["True", "False", "Unknown", "Normal", "Warning"]);
+
+/** Nodes whose strings are only compared or declared, never reported. */
+const NOT_REPORTED = new Set(["BinaryExpression", "SwitchCase", "TSLiteralType", "MemberExpression"]);
+
+const NOT_REASON_FIELDS = new Set(["kind", "action", "type", "mode", "object"]);
+
+/** Nodes that pass a value on to their parent. */
+const TRANSPARENT = new Set(["ConditionalExpression", "LogicalExpression", "TSAsExpression", "ArrayExpression"]);
+
+/** @param root a checkout, or a copy of a commit. */
+export function conditionLines(root: string): string[] {
+  const read = (folder: string) =>
+    readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
+      .filter((name) => name.endsWith(".ts"))
+      .map((name) => readFileSync(join(root, folder, name), "utf8"));
+  // The API's folder has a few checks that the command line shares, among schemas whose strings are not reasons.
+  const shared = read("operator/api").flatMap((source) => [...source.matchAll(/\breason: "([A-Z]\w+)"/g)]);
+  const lines = [
+    ...read("operator/controllers").flatMap(conditionLinesOf),
+    ...shared.map(([, name]) => `reason ${name}`),
+  ];
+  return [...new Set(lines)].sort();
+}
+
+/** The lines of one source file. */
+export function conditionLinesOf(source: string): string[] {
+  const makers = [...source.matchAll(/(?:function (\w+)|const (\w+) = )\(\s*type: string\b/g)];
+  const makerNames = new Set(["makeCondition", ...makers.map(([, declared, assigned]) => declared ?? assigned)]);
+  const lines: string[] = [];
+  walk(parseAst(source, { lang: "ts" }), [], (node, ancestors) => {
+    const { value } = node;
+    if (node.type !== "Literal" || typeof value !== "string") return;
+    if (!PASCAL_CASE.test(value) || KUBERNETES_WORDS.has(value)) return;
+    const index = ancestors.findLastIndex(({ type }) => !TRANSPARENT.has(type));
+    const user = ancestors[index] as Node;
+    const isFirstArgument = (user.arguments as unknown[] | undefined)?.[0] === (ancestors[index + 1] ?? node);
+    const constant = ancestors.findLast(({ type }) => type === "VariableDeclarator");
+    if (isFirstArgument && makerNames.has(nameOf(user.callee))) lines.push(`condition ${value}`);
+    else if (nameOf(constant?.id).endsWith("_CONDITIONS")) lines.push(`condition ${value}`, `reason ${value}`);
+    else if (isReason(user, node)) lines.push(`reason ${value}`);
+  });
+  return lines;
+}
+
+/** @param user the node that takes the string. */
+function isReason(user: Node, literal: Node): boolean {
+  switch (user.type) {
+    case "Property":
+      return !NOT_REASON_FIELDS.has(nameOf(user.key));
+    case "AssignmentPattern":
+      return nameOf(user.left) === "reason";
+    case "CallExpression":
+      // A message follows a reason. A last argument is something that is looked up.
+      return (user.arguments as readonly Node[]).at(-1) !== literal;
+    case "NewExpression": {
+      // The members of a set and the keys of a map are only looked up.
+      const [entries] = user.arguments as readonly { readonly elements?: readonly { elements?: readonly Node[] }[] }[];
+      return entries?.elements?.some(({ elements }) => elements?.[1] === literal) ?? false;
+    }
+    default:
+      return !NOT_REPORTED.has(user.type);
+  }
+}
+
+function nameOf(node: unknown): string {
+  return (node as { readonly name?: string } | undefined)?.name ?? "";
+}
+
+function walk(
+  value: unknown,
+  ancestors: readonly Node[],
+  visit: (node: Node, ancestors: readonly Node[]) => void,
+): void {
+  if (typeof value !== "object" || value === null) return;
+  const node = value as Node;
+  const isNode = typeof node.type === "string";
+  if (isNode) visit(node, ancestors);
+  const path = isNode ? [...ancestors, node] : ancestors;
+  for (const child of Object.values(value)) walk(child, path, visit);
+}
