@@ -76,7 +76,7 @@ export function compareRanges(
 }
 
 /** Ranges of more bytes are copied natively: below, a plain loop is faster than the call and the view that it makes. */
-const NATIVE_COPY_BYTES = 96;
+const NATIVE_COPY_BYTES = 32;
 
 /** Copies a range and returns the position behind it. */
 export function copyRange(from: Buffer, start: number, end: number, to: Buffer, at: number): number {

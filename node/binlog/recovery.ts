@@ -5,7 +5,7 @@
  * entry that does not fit its slot's log, a log that lies behind the database, another node's or a newer log.
  */
 
-import { crc32 } from "../base/crc32.ts";
+import { crc32InView } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeader, viewOf } from "./entry.ts";
@@ -412,7 +412,7 @@ function recordEnd(bytes: Buffer, view: DataView, at: number): number | undefine
   const size = view.getUint32(at);
   const end = at + RECORD_HEADER_BYTES + size;
   if (size === 0 || size > MAX_BODY_BYTES || end > bytes.length) return undefined;
-  return crc32(bytes, at + RECORD_HEADER_BYTES, end) === view.getUint32(at + 4) ? end : undefined;
+  return crc32InView(view, at + RECORD_HEADER_BYTES, end) === view.getUint32(at + 4) ? end : undefined;
 }
 
 /** Whether whole records lead from `from` to the end of a group. */

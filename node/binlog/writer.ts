@@ -15,7 +15,7 @@
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { copyRange } from "../base/bytes.ts";
-import { crc32, joinCrc32 } from "../base/crc32.ts";
+import { crc32, crc32InView, joinCrc32 } from "../base/crc32.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import {
   commandSizeBytes,
@@ -299,7 +299,7 @@ export class LogWriter {
   #finish(log: SlotLog, chunk: Chunk, end: number): void {
     const at = chunk.length;
     const start = at + RECORD_HEADER_BYTES;
-    const crc = crc32(chunk.buf, start, end);
+    const crc = crc32InView(chunk.view, start, end);
     chunk.view.setUint32(at, end - start);
     chunk.view.setUint32(at + 4, crc);
     chunk.length = end;

@@ -6,7 +6,7 @@
  * place and where it is (removal shifts back, there are no tombstones); at most 0.7 of a part's places are taken.
  */
 
-import { readU32 } from "../base/bytes.ts";
+import { readU32, readU48 } from "../base/bytes.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_PAGE,
@@ -129,8 +129,8 @@ export class ByteIndex {
    * of its header, whose length it would have to wait for: two waits at once.
    */
   findPage(generation: number, key: PageKey, lookBeforeEnd: number): Ref {
-    const { bytes, hash } = key;
-    const place = this.#pagePlace(bytes, 0);
+    const { tree, page } = key;
+    const place = this.#pagePlace(tree, page);
     const known = this.#pages[place] as number;
     if (known !== 0) {
       const chunk = this.#slab.chunkOf(known);
@@ -139,14 +139,16 @@ export class ByteIndex {
         const length = chunk.itemBytes - ((chunk.itemBytes - PAGE_VALUE_OFFSET) % PAGE_STEP_BYTES);
         this.touched = chunk.buf[(word << 2) + Math.max(0, length - lookBeforeEnd)] as number;
       }
+      // Within one tree, no two pages have the same hash.
       if (
-        chunk.words[word + WORD_HASH] === (hash | 0) &&
+        chunk.words[word + WORD_HASH] === (key.hash | 0) &&
         chunk.words[word + WORD_GENERATION] === (generation | 0) &&
-        hasBytes(chunk.buf, (word << 2) + ENTRY_HEADER_BYTES, bytes, 0, PAGE_KEY_BYTES)
+        readU48(chunk.buf, (word << 2) + ENTRY_HEADER_BYTES) === tree
       ) {
         return known;
       }
     }
+    const { bytes, hash } = key;
     this.#generation = generation | 0;
     const mixed = mixEntryHash(hash, generation, FLAG_PAGE);
     const ref = this.#findIn(mixed, FLAG_PAGE | PAGE_KEY_BYTES, bytes, 0, PAGE_KEY_BYTES);
@@ -196,9 +198,9 @@ export class ByteIndex {
     part.table[2 * this.#placeOf(part, from, mixed)] = to;
   }
 
-  /** Where the page whose key lies at `buf[at]` is remembered. */
-  #pagePlace(buf: Buffer, at: number): number {
-    return (Math.imul(readU32(buf, at + 2), 0x9e3779b1) + readU32(buf, at + 6)) & (this.#pages.length - 1);
+  /** Where a page is remembered. Only the low 32 bits of `tree` count. */
+  #pagePlace(tree: number, page: number): number {
+    return (Math.imul(tree, 0x9e3779b1) + page) & (this.#pages.length - 1);
   }
 
   /** Makes `by` what is remembered at the place of the entry at `ref`, if that is a page. Answers whether it is. */
@@ -206,7 +208,8 @@ export class ByteIndex {
     const { words, buf } = this.#slab.chunkOf(ref);
     const word = this.#slab.wordOf(ref);
     if (((words[word + WORD_FLAGS] as number) & FLAG_PAGE) === 0) return false;
-    this.#pages[this.#pagePlace(buf, (word << 2) + ENTRY_HEADER_BYTES)] = by;
+    const at = (word << 2) + ENTRY_HEADER_BYTES;
+    this.#pages[this.#pagePlace(readU32(buf, at + 2), readU32(buf, at + 6))] = by;
     return true;
   }
 

@@ -50,7 +50,7 @@ export function writePageKey(out: Buffer, tree: TreeId, page: PageNumber): void 
   out[9] = page;
 }
 
-/** A hash of a page's key, unsigned. Not seeded: no client chooses these numbers. */
+/** A hash of a page's key, unsigned. Not seeded: no client chooses these numbers. For one tree it is a bijection. */
 export function hashPage(tree: TreeId, page: PageNumber): number {
   let h = Math.imul(tree | 0, 0x9e3779b1) ^ Math.imul(Math.floor(tree / TWO_32), 0x85ebca6b) ^ page;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
@@ -65,11 +65,22 @@ export function mixEntryHash(hash: number, generation: number, pageFlag: number)
 
 /** The key of a page as the cache looks for it; one object for all lookups. */
 export class PageKey {
-  readonly bytes: Buffer = Buffer.alloc(PAGE_KEY_BYTES);
-  hash = 0;
+  tree: TreeId = 0;
+  page: PageNumber = 0;
+  readonly #bytes: Buffer = Buffer.alloc(PAGE_KEY_BYTES);
+
+  /** Made on demand, because most lookups compare the numbers. Valid until the next `set`. */
+  get bytes(): Buffer {
+    writePageKey(this.#bytes, this.tree, this.page);
+    return this.#bytes;
+  }
+
+  get hash(): number {
+    return hashPage(this.tree, this.page);
+  }
 
   set(tree: TreeId, page: PageNumber): void {
-    writePageKey(this.bytes, tree, page);
-    this.hash = hashPage(tree, page);
+    this.tree = tree;
+    this.page = page;
   }
 }

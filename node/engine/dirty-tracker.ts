@@ -65,8 +65,8 @@ export class DirtyTracker {
     words[at + WORD_FLAGS] = flags & ~FLAG_DIRTY;
   }
 
-  /** The entry at `ref` has changed, or is new. */
-  afterChange(space: SlotSpace, ref: Ref): void {
+  /** The entry at `ref` has changed, or is new. @param changedBytes given if only a part of it has changed. */
+  afterChange(space: SlotSpace, ref: Ref, changedBytes?: number): void {
     const { words } = this.#slab.chunkOf(ref);
     const at = this.#slab.wordOf(ref);
     const flags = words[at + WORD_FLAGS] as number;
@@ -84,7 +84,7 @@ export class DirtyTracker {
     }
     list.sizeBytes += sizeBytes;
     this.sizeBytes += sizeBytes;
-    this.changedBytes += sizeBytes;
+    this.changedBytes += changedBytes ?? sizeBytes;
     if (!space.isQueued) this.enqueue(space);
     if (list.sizeBytes > this.slotLimitBytes || this.sizeBytes > this.limitBytes) this.onLimit();
   }

@@ -76,7 +76,8 @@ export class OverlayEntry {
 
   startPage(tree: TreeId, page: PageNumber): void {
     this.#ownKey ??= Buffer.alloc(PAGE_KEY_BYTES);
-    writePageKey(this.#ownKey, tree, page);
+    // The commands of a pipeline mostly change the same pages in the same order, and so get the same entries.
+    if (tree !== this.tree || page !== this.page) writePageKey(this.#ownKey, tree, page);
     this.pageFlag = FLAG_PAGE;
     this.storedExpireAtMs = 0;
     this.hash = hashPage(tree, page);

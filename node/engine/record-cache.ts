@@ -18,6 +18,7 @@ import {
   FLAG_PARITY,
   FLAG_REFERENCED,
   KEY_LENGTH_MASK,
+  PAGE_KEY_BYTES,
   type PageKey,
   WORD_DIRTY_POSITION,
   WORD_FLAGS,
@@ -40,6 +41,8 @@ import type { TreeId, View } from "./transaction.ts";
 const LOOP_COPY_BYTES = 40;
 /** A tombstone moves to a smaller item if it leaves more than this behind. */
 const LARGE_TOMBSTONE_BYTES = 256;
+/** Replaying an edit of a page takes about as long as replaying a SET of this size. */
+const PAGE_EDIT_BYTES = 256;
 /** Items that one `trim` looks at, so that it takes at most some 100 µs; what is left over is done by the next ones. */
 const TRIM_STEPS = 4096;
 /** After the rest of one round of the clock's hand and two whole ones, all that can be evicted has been. */
@@ -187,7 +190,7 @@ export class RecordCache {
   edited(space: SlotSpace, entry: OverlayEntry): void {
     const { words } = this.slab.chunkOf(entry.ref);
     words[this.slab.wordOf(entry.ref) + WORD_LENGTH] = entry.bodyEnd - entry.bodyStart;
-    this.dirty.afterChange(space, entry.ref);
+    this.dirty.afterChange(space, entry.ref, PAGE_EDIT_BYTES);
   }
 
   /** Makes the entry one that says "there is none", dirty until the database knows. */
@@ -229,7 +232,7 @@ export class RecordCache {
     words[at + WORD_FLAGS] = flags;
     words[at + WORD_HASH] = key.hash;
     words[at + WORD_GENERATION] = space.generation;
-    copyBytes(key.bytes, 0, key.bytes.length, buf, (at << 2) + ENTRY_HEADER_BYTES);
+    copyBytes(key.bytes, 0, PAGE_KEY_BYTES, buf, (at << 2) + ENTRY_HEADER_BYTES);
     this.index.insert(ref);
     this.dirty.afterChange(space, ref);
   }

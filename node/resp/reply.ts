@@ -20,6 +20,8 @@ const CR = 13;
 const LF = 10;
 /** Whole numbers of at most this many digits are written digit by digit. */
 const SMALL_DIGITS = 9;
+/** Up to this length a loop writes a text faster than the native calls that measure and encode it. */
+const SHORT_TEXT_LENGTH = 24;
 
 export type Protocol = 2 | 3;
 
@@ -142,11 +144,27 @@ export class ReplyWriter {
 
   /** A bulk string of a text as UTF-8. */
   bulkText(text: string): void {
+    if (text.length <= SHORT_TEXT_LENGTH && this.#bulkAscii(text)) return;
     const size = Buffer.byteLength(text);
     this.#header(36, size);
     this.#reserve(size + 2);
     this.length += this.buf.write(text, this.length, "utf8");
     this.#crlf();
+  }
+
+  /** False, with nothing written, if the text is not ASCII. */
+  #bulkAscii(text: string): boolean {
+    let bits = 0;
+    for (let i = 0; i < text.length; i++) bits |= text.charCodeAt(i);
+    if (bits > 127) return false;
+    this.#header(36, text.length);
+    this.#reserve(text.length + 2);
+    const { buf } = this;
+    let at = this.length;
+    for (let i = 0; i < text.length; i++) buf[at++] = text.charCodeAt(i);
+    this.length = at;
+    this.#crlf();
+    return true;
   }
 
   /** "No value" where a bulk string was asked for: `$-1`, or `_` in RESP3. */

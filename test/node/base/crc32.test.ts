@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { crc32, joinCrc32 } from "../../../node/base/crc32.ts";
+import { crc32, crc32InView, joinCrc32 } from "../../../node/base/crc32.ts";
 
 test("agrees with zlib on any range and in parts", () => {
   const bytes = fc.uint8Array({ maxLength: 1200 });
@@ -11,6 +11,7 @@ test("agrees with zlib on any range and in parts", () => {
       const end = start + (b % (data.length - start + 1));
       const expected = zlibCrc32(data.subarray(start, end));
       expect(crc32(data, start, end)).toBe(expected);
+      expect(crc32InView(new DataView(data.buffer, data.byteOffset + start), 0, end - start)).toBe(expected);
       const middle = (start + end) >>> 1;
       expect(crc32(data, middle, end, crc32(data, start, middle))).toBe(expected);
     }),
