@@ -340,6 +340,7 @@ export class DataPlane implements Service {
       level,
       fatal,
       refuseForRoom: () => room.refuse(),
+      diskReadCount: () => this.engine.diskReadCount,
       onCommandFailed: (error) => logger.error({ error }, "a command failed: its client was told"),
     });
     const shards = new Shards(node);

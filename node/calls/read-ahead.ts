@@ -20,10 +20,18 @@ interface Step {
 }
 
 export class ReadAhead {
-  readonly #executors: Pick<Executors, "find">;
+  readonly #executors: Pick<Executors, "find" | "diskReadCount">;
+  #seenReadCount = 0;
 
-  constructor(executors: Pick<Executors, "find">) {
+  constructor(executors: Pick<Executors, "find" | "diskReadCount">) {
     this.#executors = executors;
+  }
+
+  /** Whether the node has read from the database since the last call. If not, a slow command had another cause. */
+  hasReadDisk(): boolean {
+    const before = this.#seenReadCount;
+    this.#seenReadCount = this.#executors.diskReadCount ?? 0;
+    return this.#seenReadCount !== before;
   }
 
   /** The call has missed one of its keys. */

@@ -42,7 +42,7 @@ const UNBROKEN_INPUT_BYTES = 16 * 1024;
 /** Writes that a client sent before it closed are still executed, if they are at most one read and take no longer. */
 const ORPHAN_BYTES = 64 * 1024;
 const ORPHAN_MS = 5_000;
-/** A command that took longer has probably read the disk on this thread. */
+/** A command that took longer may have read the disk on this thread. */
 const SLOW_COMMAND_MS = 0.025;
 
 export interface ConnectionDeps {
@@ -375,7 +375,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.lastActiveMs = nowMs;
     this.#turnMs += elapsedMs;
     this.#command.count(mark, elapsedMs);
-    if (elapsedMs > SLOW_COMMAND_MS) this.#readAhead();
+    if (elapsedMs > SLOW_COMMAND_MS && this.session.lane.world.local.readAhead.hasReadDisk()) this.#readAhead();
   }
 
   /** Decodes the next command, unless the last one is to be dispatched again. */

@@ -378,6 +378,11 @@ export class Engine {
     this.#reads.limit = count;
   }
 
+  /** Records and pages that were read from the database since the start. */
+  get diskReadCount(): number {
+    return this.#reads.syncReadCount + this.#reads.asyncReadCount;
+  }
+
   get stats(): EngineStats {
     return {
       cacheBytes: this.#cache.sizeBytes,

@@ -118,6 +118,8 @@ export interface Executors {
   /** Commands run if it was held when their turn began. Their replies may leave only while it is held. */
   readonly lease: { readonly isHeld: boolean };
   readonly changes: KeyChanges;
+  /** How many records and pages were read from the database since the start. */
+  readonly diskReadCount?: number;
   /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */
   onServing(listener: () => void): () => void;
   useAnnouncer?(announcer: Announcer): void;

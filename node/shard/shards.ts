@@ -47,6 +47,10 @@ export class Shards implements Executors {
     return this.#node.changes;
   }
 
+  get diskReadCount(): number {
+    return this.#node.deps.diskReadCount?.() ?? 0;
+  }
+
   onServing(listener: () => void): () => void {
     this.#node.servingListeners.add(listener);
     return () => this.#node.servingListeners.delete(listener);

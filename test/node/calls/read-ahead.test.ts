@@ -1,8 +1,9 @@
 /** How often commands wait for a slow disk, counted in rounds: the reads that are in flight together. */
 
 import { Redis } from "ioredis";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
+import { Dispatcher } from "../../../node/clients/dispatcher.ts";
 import { LiveNode } from "../../support/live-node.ts";
 import { TestDisk } from "../../support/test-data-plane.ts";
 
@@ -61,6 +62,20 @@ test("a key that a pipeline writes is not overwritten by what was read ahead", a
   expect(await valuesOf(redis.pipeline(commands).exec())).toEqual(
     KEYS.flatMap((key) => [key.length + 1, `${key}!`, 1, null]),
   );
+});
+
+test("a pipeline is not decoded twice for a command that was slow without reading the disk", async () => {
+  const node = await LiveNode.start({ slots: 1 });
+  const redis = new Redis({ host: "127.0.0.1", port: node.port });
+  const peek = vi.spyOn(Dispatcher.prototype, "peek");
+  onTestFinished(() => {
+    peek.mockRestore();
+    redis.disconnect();
+    return node.stop();
+  });
+  await redis.mset("a", "ab".repeat(1000), "b", "ba".repeat(1000));
+  expect(await valuesOf(redis.pipeline(KEYS.map(() => ["lcs", "a", "b", "len"])).exec())).toEqual(KEYS.map(() => 1999));
+  expect(peek).not.toHaveBeenCalled();
 });
 
 test("RANDOMKEY reads one slot, not all", async () => {
