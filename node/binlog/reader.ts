@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { crc32 } from "../base/crc32.ts";
+import { crc32InView } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, LARGE_ENTRY_BYTES, type Output, readU64, viewOf } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
@@ -176,8 +176,8 @@ export class LogReader {
   }
 
   #check(segment: Segment, offset: number): void {
-    const { buf, start, end, crc } = this.#entry;
-    if (crc32(buf, start, end) !== crc) throw this.#corrupt(segment.path, offset);
+    const { view, start, end, crc } = this.#entry;
+    if (crc32InView(view, start, end) !== crc) throw this.#corrupt(segment.path, offset);
   }
 
   #corrupt(path: string, offset: number): OperatingError {
