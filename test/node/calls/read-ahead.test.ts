@@ -26,7 +26,8 @@ async function startCold(slots: number) {
     if (i % 20 === 0) await redis.save();
   }
   disk.store.faults.onReadSync = () => Atomics.wait(still, 0, 0, 2);
-  for (let i = 0; !node.plane.engine.stats.isReadAsynchronous; i++) await redis.get(`absent ${i}`);
+  // Evicted keys, because the node knows without a read that others are absent.
+  for (let i = 0; !node.plane.engine.stats.isReadAsynchronous; i++) await redis.get(`filler ${i % 400}`);
   const rounds = { count: 0, inFlight: 0 };
   const { getMany } = disk.store;
   disk.store.getMany = async (keys) => {
