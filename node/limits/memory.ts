@@ -76,7 +76,7 @@ export function memoryBudget(limitBytes: number, chosenCacheBytes: number): Memo
     writeBufferBytes,
     blockCacheBytes: Math.min(LEVEL_BLOCK_CACHE_BYTES, writeBufferBytes / 2),
     indexBytes: between(0, leftBytes / 8, MAX_INDEX_BYTES),
-    rocks: rocksBudget(leftBytes / 4, writeBufferBytes),
+    rocks: rocksBudget(leftBytes / 4, writeBufferBytes, cacheBytes),
     processBytes: Math.max(limitBytes * PROCESS_SHARE, limitBytes - LEAST_KERNEL_BYTES),
     bufferBytes,
     clientBytes: Math.max(2 * LEAST_COMMAND_BYTES, Math.floor(leftBytes / 5)),
@@ -85,9 +85,13 @@ export function memoryBudget(limitBytes: number, chosenCacheBytes: number): Memo
   };
 }
 
-/** @param spareBytes what the buffers leave. Larger memtables mean fewer compactions. */
-function rocksBudget(spareBytes: number, countedBufferBytes: number): MemoryBudget["rocks"] {
-  const writeBufferBytes = between(countedBufferBytes, 0.4 * spareBytes, MAX_ROCKS_BUFFER_BYTES);
+/**
+ * Larger memtables mean fewer compactions. A small cache keeps them small, because whoever chooses it wants a small process.
+ * @param spareBytes what the buffers leave.
+ */
+function rocksBudget(spareBytes: number, countedBufferBytes: number, cacheBytes: number): MemoryBudget["rocks"] {
+  const wantedBytes = Math.min(0.4 * spareBytes, cacheBytes / 2);
+  const writeBufferBytes = between(countedBufferBytes, wantedBytes, MAX_ROCKS_BUFFER_BYTES);
   const extraBytes = 2 * writeBufferBytes - WRITE_BUFFERS * countedBufferBytes + STORE_THREAD_BYTES;
   return { writeBufferBytes, indexBytes: between(0, spareBytes - extraBytes, Number.MAX_SAFE_INTEGER) };
 }

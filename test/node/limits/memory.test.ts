@@ -21,6 +21,14 @@ test("where there is room nothing is less than it was, and nobody's cache grows 
   expect(memoryBudget(Number.POSITIVE_INFINITY, 0)).toMatchObject({ cacheBytes: 256 * MIB, commandBytes: 1024 * MIB });
 });
 
+test.each([
+  [0, 64],
+  [64, 32],
+  [4, 16],
+])("without a limit, a chosen cache of %d MiB gives RocksDB memtables of %d MiB", (cacheMib, memtableMib) => {
+  expect(memoryBudget(Number.POSITIVE_INFINITY, cacheMib * MIB).rocks.writeBufferBytes).toBe(memtableMib * MIB);
+});
+
 test("a cache that was chosen is kept, also above the limit, and clients get what a fitting one would leave", () => {
   expect(memoryBudget(200 * MIB, 256 * MIB).cacheBytes).toBe(256 * MIB);
   expect(memoryBudget(200 * MIB, 256 * MIB).commandBytes).toBe(memoryBudget(200 * MIB, 0).commandBytes);
