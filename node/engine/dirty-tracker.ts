@@ -106,6 +106,11 @@ export class DirtyTracker {
     this.queue.push(space);
   }
 
+  /** Dirty entries that are not frozen. It walks the queue. */
+  countQueuedEntries(): number {
+    return this.queue.reduce((sum, { dirty }) => sum + (dirty?.count ?? 0), 0);
+  }
+
   /** Takes all that is dirty of a slot now, as of its applied index, for the flusher. */
   freeze(space: SlotSpace): FrozenSet {
     assert(space.frozen === undefined, "a slot has at most one frozen set");

@@ -86,7 +86,12 @@ const CEILING_PRESSURE = 0.75;
  * Flushing a record costs more CPU than a SET does. So a busy node lets slots wait longer, and more rewrites share a flush.
  * It stops waiting after a number of changes that a recovery replays in a few seconds.
  */
-const BUSY = { fromDirtyBytes: 2 * 1024 * 1024, ageFactor: 5, maxChangedBytes: 192 * 1024 * 1024 };
+const BUSY = { fromDirtyBytes: 2 * 1024 * 1024, ageFactor: 5, maxChangedBytes: 128 * 1024 * 1024 };
+/**
+ * The dirty limit also counts entries, because a recovery reads the old record of each, however small it is.
+ * It allows one entry for so many of its bytes. Small caches reach the limit in bytes first.
+ */
+const ENTRY_LIMIT = { bytesPerEntry: 512, least: 256 * 1024 };
 /** The longest delay of a write, when the dirty limit is reached. */
 const MAX_WRITE_DELAY_MS = 50;
 /** So many batches a replay waits for between two slices at most. */
@@ -104,6 +109,9 @@ export class Flusher {
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
   readonly #jobBytes: number;
+  readonly #entryLimit: number;
+  /** Dirty entries that are not frozen, as of the last tick or the end of the last job. */
+  #entryCount = 0;
   #timer: Timer | undefined;
   #isRunning = false;
   #isStopped = false;
@@ -125,6 +133,7 @@ export class Flusher {
     this.#options = options;
     this.#deps = deps;
     this.#jobBytes = Math.min(JOB_BYTES.most, Math.max(JOB_BYTES.least, options.dirtyLimitBytes / 32));
+    this.#entryLimit = Math.max(ENTRY_LIMIT.least, options.dirtyLimitBytes / ENTRY_LIMIT.bytesPerEntry);
     deps.cache.dirty.slotLimitBytes = options.slotDirtyBytes;
     deps.cache.dirty.limitBytes = PRESSURE * options.dirtyLimitBytes;
     deps.cache.dirty.onLimit = () => this.#schedule();
@@ -143,6 +152,7 @@ export class Flusher {
   #beginRound(): void {
     const { dirty } = this.#deps.cache;
     dirty.tick++;
+    this.#entryCount = dirty.countQueuedEntries();
     dirty.tickMs = this.#deps.clock.wallMs();
     // While a batch is in doubt its slots go back and forth: nothing is known of them.
     if (this.isFull || this.#doubtful.size > 0) return;
@@ -243,7 +253,8 @@ export class Flusher {
 
   /** What is dirty, as a share of the limit. */
   #load(): number {
-    return this.#deps.cache.dirty.sizeBytes / this.#options.dirtyLimitBytes;
+    const { sizeBytes } = this.#deps.cache.dirty;
+    return Math.max(sizeBytes / this.#options.dirtyLimitBytes, this.#entryCount / this.#entryLimit);
   }
 
   async #awaitBatches(): Promise<void> {
@@ -371,7 +382,7 @@ export class Flusher {
     if (space.frozen !== undefined || space.arriving !== undefined) return false;
     const { dirty } = this.#deps.cache;
     if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
-    if (dirty.sizeBytes > PRESSURE * this.#options.dirtyLimitBytes) return true;
+    if (this.#load() > PRESSURE) return true;
     if (space.holdUntilTick > dirty.tick) return false;
     const mayWait =
       dirty.sizeBytes > BUSY.fromDirtyBytes && dirty.changedBytes - space.queuedAtBytes < BUSY.maxChangedBytes;
@@ -381,7 +392,7 @@ export class Flusher {
   #mayWrite(space: SlotSpace, frozen: FrozenSet): boolean {
     if (frozen.record.applied.index <= this.#deps.ceilingOf(space)) return true;
     if (space.dirtyBytes + frozen.early.sizeBytes > this.#options.slotDirtyBytes) return true;
-    return this.#deps.cache.dirty.sizeBytes > CEILING_PRESSURE * this.#options.dirtyLimitBytes;
+    return this.#load() > CEILING_PRESSURE;
   }
 
   /** False where it was refused: what is undone then waits behind this round, so that none may follow in it. */
@@ -417,6 +428,7 @@ export class Flusher {
     }
     for (const part of written) await this.#settle(part);
     this.#writing = [];
+    this.#entryCount = cache.dirty.countQueuedEntries();
     cache.trim();
     return true;
   }

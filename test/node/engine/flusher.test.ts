@@ -46,7 +46,7 @@ test("a slot is flushed by age", async () => {
 
 test.each([
   ["five times as long", 1, 5 * AGE_TICKS],
-  ["no longer once a recovery would have much to replay", 70, AGE_TICKS],
+  ["no longer once a recovery would have much to replay", 46, AGE_TICKS],
 ])("a busy node lets a slot wait %s", async (_, writeCount, ticks) => {
   await open({ engine: { slotDirtyBytes: 1e8, dirtyLimitBytes: 1e8 } });
   for (let i = 0; i < writeCount; i++) await write("a", 3e6);
@@ -54,6 +54,28 @@ test.each([
   expect(flushed()).toBe(0);
   await tick(1);
   expect(flushed()).toBe(writeCount);
+});
+
+test("above 131,072 records that a recovery would read, a young slot is flushed and writes are slowed", async () => {
+  const gate = Promise.withResolvers<void>();
+  const engine = { cacheBytes: 1e8, slotDirtyBytes: 1e8, dirtyLimitBytes: 1e8 };
+  await open({ engine, deps: { log: { syncExecuted: () => gate.promise } } });
+  const { flusher } = harness.engine;
+  const writeMany = (batch: number) =>
+    harness.run((tx) => {
+      for (let i = 0; i < 1024; i++) writeText(tx, `${batch} ${i}`, "x");
+    });
+  for (let batch = 0; batch < 128; batch++) await writeMany(batch);
+  await writeMany(0);
+  await tick(1);
+  expect([harness.space.isQueued, flusher.writeDelayMs()]).toEqual([true, 0]);
+  await write("one more");
+  await tick(1);
+  const seen = [harness.space.isQueued, flusher.writeDelayMs() > 0];
+  gate.resolve();
+  expect(seen).toEqual([false, true]);
+  await flusher.flushAll();
+  expect([flushed(), flusher.writeDelayMs()]).toEqual([130, 0]);
 });
 
 test("a slot with many dirty bytes is flushed at once", async () => {
