@@ -48,8 +48,19 @@ export const REPLICA_CATCHING_UP = 2;
 /** It is not in sync, but was a moment before its leader was last heard: it may take over. From feature level 2 on. */
 export const REPLICA_ORPHANED = 3;
 
-/** `[replica id, highest term, last index, state]`. */
-const replicaPositionSchema = z.tuple([replicaIdSchema, countSchema, countSchema, z.int().min(0).max(3)]);
+/** A replica of a consistent table was elected in the term that it reports, and serves. */
+export const REPLICA_ELECTED = 1;
+/** Also, the voters of the topology on its disk are established: one of them may be changed. */
+export const REPLICA_SETTLED = 2;
+
+/** `[replica id, highest term, last index, state]`. An elected leader adds REPLICA_ELECTED or REPLICA_SETTLED. */
+const replicaPositionSchema = z.tuple([
+  replicaIdSchema,
+  countSchema,
+  countSchema,
+  z.int().min(0).max(3),
+  z.int().min(1).max(2).optional(),
+]);
 export type ReplicaPosition = z.infer<typeof replicaPositionSchema>;
 
 /** A node holds at most every slot of its tables; the limit bounds the body. */
@@ -229,7 +240,7 @@ export type ClusterReply = z.infer<typeof clusterReplySchema>;
 
 export const tableSpecSchema = z.object({
   slots: slotCountSchema,
-  /** null: min(2, nodes of the cluster), and at least one more than `minInSyncReplicas`. */
+  /** null: min(2, nodes of the cluster), and at least one more than `minInSyncReplicas`; 3 for a consistent table. */
   replicas: replicaCountSchema.nullable(),
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
@@ -263,6 +274,8 @@ const slotCountsSchema = z.object({
   lost: countSchema,
   /** Slots that are led and have fewer followers in sync than `minInSyncReplicas`; absent: none. */
   refusingWrites: countSchema.optional(),
+  /** Slots of a consistent table of which no majority of voters is alive; absent: none. */
+  withoutMajority: countSchema.optional(),
   /** Slots of which a replica is moving; absent: none. */
   migrating: countSchema.optional(),
 });
@@ -285,6 +298,8 @@ export const tableReplySchema = z.object({
   isReady: z.boolean(),
   /** Given where `leaders` is Together: whether all slots have the same nodes and one leader by now. */
   isTogether: z.boolean().optional(),
+  /** The mode that holds now, given while it is not yet the one of `spec`. */
+  presentConsistency: consistencySchema.optional(),
   /** Given once a table with a `placement` is placed: its replicas on nodes that this does not allow. */
   misplaced: countSchema.optional(),
   /** For people: what is being waited for, what will not happen by itself. */

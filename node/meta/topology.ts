@@ -35,6 +35,7 @@ export interface TopologyTable {
   readonly slots: number;
   /** Wanted number of replicas of each slot. */
   readonly replicas: number;
+  /** What is wanted. What holds now is in the slots: `SlotAssignment.consensus`. */
   readonly consistency: Consistency;
   readonly clientRouting: ClientRouting;
   /** Key of the hash that orders records and elements: 16 hex digits, two big-endian 32-bit words k0, k1. Never changes. */
@@ -68,6 +69,13 @@ export interface CopyLimits {
   readonly maxConcurrentMoves: number;
 }
 
+/**
+ * How far a table is in electing its own leaders (docs/decisions/0037-consistent-tables.md). All its slots have the same.
+ * - `joining`: it was asynchronous, and no elected leader is known yet.
+ * - `leaving`: it is to be asynchronous again, and its voters promise nothing.
+ */
+export type Consensus = "joining" | "on" | "leaving";
+
 /** One slot's replication group. */
 export interface SlotAssignment {
   /** Version of the leadership; only grows. */
@@ -80,6 +88,8 @@ export interface SlotAssignment {
   /** A person chose the leader, so it leads even if it cannot hear the replicas that `minInSyncReplicas` asks for. */
   readonly acceptsLoss?: true;
   readonly move?: SlotMove;
+  /** The replicas that are no learners vote, and `term` and `leader` only record their last known election. */
+  readonly consensus?: Consensus;
 }
 
 /** What tells a topology's history from others of the same cluster: a copy of the metadata may have been put back. */
