@@ -73,6 +73,10 @@ kill-sweep: test-tools ## kill the operator before and after each of its writes,
 sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=cores; SEEDS=1 prints the trace
 	$(NODE) test/sim/cluster/run.ts
 
+.PHONY: sim-ladder
+sim-ladder: install ## simulate consistent tables, from no faults to all at once: SEEDS=6 of each story
+	$(NODE) test/sim/cluster/run.ts ladder
+
 .PHONY: sim-mutants
 sim-mutants: install ## plant bugs in the product, each of which the simulation must find
 	$(NODE) test/sim/cluster/run.ts mutants

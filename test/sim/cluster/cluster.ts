@@ -2,7 +2,8 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { every, type Timer } from "../../../node/base/clock.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
+import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
 import { tableSpec } from "../../support/cluster-states.ts";
 import { Clients, type Command, hasSucceeded } from "./clients.ts";
@@ -17,7 +18,7 @@ export interface Shape {
   readonly slots: number;
   readonly replicas: number;
   readonly minInSyncReplicas: number;
-  readonly fsync: "always" | "no";
+  readonly fsync: FsyncPolicy;
   readonly leaders: "Spread" | "Together";
 }
 
@@ -25,9 +26,9 @@ export const DETECTION_MS = 1000;
 const DOWN_WINDOW_MS = 2000;
 const CUT_OFF_WINDOW_MS = 4000;
 const UNWATCHED_WINDOW_MS = 6000;
-const CONVERGE_MS = 60_000;
+export const CONVERGE_MS = 60_000;
 const COMMAND_EVERY_MS = 50;
-const MAX_OPEN_COMMANDS = 12;
+export const MAX_OPEN_COMMANDS = 12;
 
 export class Cluster {
   readonly world: SimulatedWorld;
@@ -57,8 +58,14 @@ export class Cluster {
     });
   }
 
+  /** The newest topology that any node has. */
+  get newest(): Topology | undefined {
+    return this.invariants.newest;
+  }
+
+  /** Those of the first table. */
   get slots(): readonly SlotAssignment[] {
-    return this.invariants.newest?.assignments.values().next().value ?? [];
+    return this.newest?.assignments.values().next().value ?? [];
   }
 
   machineOf(id: string | undefined): Machine | undefined {
@@ -78,7 +85,7 @@ export class Cluster {
     const { world, shape, managers } = this;
     await world.reach(CONVERGE_MS, () => (managers.session ? undefined : "no manager leads"));
     this.grow(shape.nodes);
-    await world.reach(CONVERGE_MS, () => (this.invariants.newest?.leases ? undefined : "there are no leases"));
+    await world.reach(CONVERGE_MS, () => (this.newest?.leases ? undefined : "there are no leases"));
     this.putTable(shape.replicas);
     await this.converge();
     this.sendCommandsEvery(COMMAND_EVERY_MS);
@@ -98,7 +105,7 @@ export class Cluster {
   }
 
   grow(nodes: number): void {
-    this.#put("/v1/cluster", {
+    this.put("/v1/cluster", {
       nodes,
       adminPasswordHashes: [],
       failover: { mode: "Automatic", detectionSeconds: DETECTION_MS / 1000 },
@@ -112,7 +119,7 @@ export class Cluster {
 
   putTable(replicas: number, leaders = this.shape.leaders): void {
     const { slots, minInSyncReplicas } = this.shape;
-    this.#put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas, leaders }));
+    this.put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas, leaders }));
   }
 
   /** Ends a fault after so long, or when all faults stop. */
@@ -129,30 +136,36 @@ export class Cluster {
   /** Stops the faults and the load, and judges the run. Gives the number of acknowledged writes that were rightly lost. */
   async finish(): Promise<number> {
     const { world, clients } = this;
-    world.note("the faults stop");
-    for (const repair of this.#repairs) repair();
-    await world.pass(300);
-    this.#load?.cancel();
-    every(world.clock, 12_000, () => this.#acceptLosses());
-    every(world.clock, 500, () => this.#resumeMoves());
-    await this.converge();
+    await this.calmDown();
     const reads = this.slots.map((_, slot) =>
       clients.send(present(world.pick(this.machines).node, "a node"), slot, false),
     );
     await world.reach(CONVERGE_MS, () => (reads.every(hasSucceeded) ? undefined : "a slot cannot be read"));
     await this.converge();
-    await this.#compareReplicas();
+    await this.compareReplicas();
     const lost = reads.flatMap((read) => clients.judge(read));
     for (const write of lost) this.#judgeLoss(write, reads[write.slot]?.reply ?? "");
     return lost.length;
   }
 
-  #put(path: string, spec: object): void {
+  /** Stops the faults and the load, does what is left to a person, and waits until the cluster has converged. */
+  protected async calmDown(): Promise<void> {
+    const { world } = this;
+    world.note("the faults stop");
+    for (const repair of this.#repairs) repair();
+    await world.pass(300);
+    this.#load?.cancel();
+    every(world.clock, 12_000, () => this.acceptLosses());
+    every(world.clock, 500, () => this.resumeOrders());
+    await this.converge();
+  }
+
+  protected put(path: string, spec: object): void {
     this.managers.order("PUT", path, { owner: "simulation", generation: ++this.#generation, spec });
   }
 
   /** A person's orders may have been lost. */
-  #resumeMoves(): void {
+  protected resumeOrders(): void {
     const { managers } = this;
     const state = managers.session?.state;
     if (state?.settings.desired?.spec.nodes !== this.machines.length) this.grow(this.machines.length);
@@ -170,7 +183,7 @@ export class Cluster {
   }
 
   /** What the manual tells a person to do for slots whose leader's disk is lost. */
-  #acceptLosses(): void {
+  protected acceptLosses(): void {
     const orphan = this.slots.find((slot) => this.leaderOf(slot) === undefined);
     const gone = orphan?.replicas.filter(({ node }) => this.machineOf(node) === undefined) ?? [];
     if (gone[0] === undefined) return;
@@ -189,7 +202,9 @@ export class Cluster {
     for (const { host, node } of this.machines) {
       if (!node?.takesClients || node.isStopping || !node.agent.isConfirmed) return `${host} is not ready`;
       if (node.agent.current()?.epoch !== state.epoch) return `${host} has an old topology`;
-      const wanted = this.slots.flatMap(({ replicas }) => replicas.map(({ id }) => id));
+      const wanted = [...(this.newest?.assignments.values() ?? [])]
+        .flat()
+        .flatMap(({ replicas }) => replicas.map(({ id }) => id));
       if ([...node.machine.data.host.all()].some(({ replica }) => !wanted.includes(replica)))
         return `${host} has a replica to drop`;
       if (node.openCount > 0) return `${host} owes a reply`;
@@ -201,10 +216,10 @@ export class Cluster {
     if (!this.managers.session?.mover.summary?.isBalanced) return "moves are left";
     if (state.tables.values().some(({ table }) => table.leaders) && !areTogether(this.slots))
       return "the slots are not together";
-    return this.slots.map((slot, index) => this.#findUnsettledIn(slot, index)).find(Boolean);
+    return this.slots.map((slot, index) => this.findUnsettledIn(slot, index)).find(Boolean);
   }
 
-  #findUnsettledIn(slot: SlotAssignment, index: number): string | undefined {
+  protected findUnsettledIn(slot: SlotAssignment, index: number): string | undefined {
     const { plane, peering } = this.leaderOf(slot)?.node ?? {};
     const replica = [...(plane?.replicas.all() ?? [])].find((one) => one.slot === index);
     if (replica?.role !== "leader" || !plane?.replicas.lease.isHeld) return `slot ${index} is not led`;
@@ -216,7 +231,7 @@ export class Cluster {
     return inSync?.length === slot.replicas.length - 1 ? undefined : `slot ${index} is not in sync`;
   }
 
-  async #compareReplicas(): Promise<void> {
+  protected async compareReplicas(): Promise<void> {
     const digests = new Map<string, string>();
     let openCount = 0;
     for (const { node, data } of this.machines) {
@@ -224,7 +239,7 @@ export class Cluster {
         openCount++;
         node?.process.soon(async () => {
           await replica.applyAll();
-          const place = `slot ${replica.slot} at index ${replica.applied.index}`;
+          const place = `slot ${replica.table}/${replica.slot} at index ${replica.applied.index}`;
           const digest = await replica.digest();
           if ((digests.get(place) ?? digest) !== digest) this.world.fail(`replicas differ: ${place}`);
           digests.set(place, digest);

@@ -3,6 +3,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
+import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { Calls } from "../../../node/calls/calls.ts";
 import type { DataPlane } from "../../../node/data-plane.ts";
 import { hashKeyOf, topologyOf } from "../../../node/member/known-topology.ts";
@@ -26,7 +27,7 @@ interface Surroundings {
   readonly world: SimulatedWorld;
   readonly network: Network;
   readonly managers: Managers;
-  readonly shape: { readonly fsync: "always" | "no" };
+  readonly shape: { readonly fsync: FsyncPolicy };
   /** A process has recovered its data, and is about to take part. */
   watch(node: NodeProcess): void;
 }
@@ -48,6 +49,8 @@ export class Machine {
   /** When its processes ended while most peers still reached them. */
   readonly suddenEndsMs: number[] = [];
   bootCount = 0;
+  /** Its data directory has the file `restored`. */
+  isRestored = false;
   #hadCountedLoss = false;
 
   constructor(around: Surroundings, host: string) {

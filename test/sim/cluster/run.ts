@@ -1,4 +1,4 @@
-/** `make sim` and `make sim-mutants` (docs/TESTING.md). */
+/** `make sim`, `make sim-ladder` and `make sim-mutants` (docs/TESTING.md). */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -22,8 +22,7 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function replayOf(seed: number, name: string | undefined): string {
-  const told = story ?? MUTANTS[name ?? ""]?.story;
+function replayOf(seed: number, name: string | undefined, told = story ?? MUTANTS[name ?? ""]?.story): string {
   return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}${told ? ` STORY=${told}` : ""}`;
 }
 
@@ -59,6 +58,22 @@ async function simulate(): Promise<boolean> {
   const cost = `${Math.round(sum.cpuMs / count)} ms of CPU and ${(sum.virtualMs / count / 1000).toFixed(1)} virtual seconds`;
   say(`${count} seeds from ${first} on, ${sum.failed} failed; a seed took ${cost}`);
   return sum.failed === 0;
+}
+
+/** Runs a few seeds of each story of consistent tables, from the easiest on. `STORY` names the one to begin with. */
+async function climb(): Promise<boolean> {
+  const { LADDER } = await import("./consistent/scenarios.ts");
+  const count = readCount("SEEDS", 6);
+  let isPassed = true;
+  for (const rung of LADDER.slice(Math.max(0, LADDER.indexOf(story ?? "")))) {
+    const results = await Array.fromAsync(runJob({ first, count, mutant, story: rung }));
+    const failed = results.filter(({ failure }) => failure !== undefined);
+    say(`${rung}: ${failed.length} of ${count} failed`);
+    for (const { seed, failure } of failed.slice(0, 3)) say(`  ${failure} (${replayOf(seed, mutant, rung)})`);
+    if (failed.length === count) return false;
+    isPassed &&= failed.length === 0;
+  }
+  return isPassed;
 }
 
 /** The first of these seeds that finds the mutant. A seed that also fails without the mutant has not found it. */
@@ -101,4 +116,5 @@ async function findMutants(): Promise<boolean> {
   return isEachFound;
 }
 
-if (!(await (process.argv[2] === "mutants" ? findMutants() : simulate()))) process.exitCode = 1;
+const run = { mutants: findMutants, ladder: climb }[process.argv[2] ?? ""] ?? simulate;
+if (!(await run())) process.exitCode = 1;

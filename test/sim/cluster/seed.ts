@@ -4,6 +4,8 @@ import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
 import { messageOf } from "../../../node/base/errors.ts";
 import { Cluster } from "./cluster.ts";
+import { ConsistentCluster } from "./consistent/cluster.ts";
+import { chooseConsistentScenario, FAMILY } from "./consistent/scenarios.ts";
 import { chooseScenario } from "./scenarios.ts";
 import { SimulatedWorld } from "./world.ts";
 
@@ -30,11 +32,25 @@ function combineSignals(signals: Iterable<AbortSignal>): AbortSignal {
   return combined.signal;
 }
 
+function setStage(
+  world: SimulatedWorld,
+  seed: number,
+  story: string | undefined,
+): { cluster: Cluster; name: string; play: () => Promise<void> } {
+  if (story?.startsWith(FAMILY)) {
+    const { shape, name, play } = chooseConsistentScenario(world, seed, story);
+    const cluster = new ConsistentCluster(world, shape);
+    return { cluster, name, play: () => play(cluster) };
+  }
+  const { shape, play } = chooseScenario(world, seed, story);
+  const cluster = new Cluster(world, shape);
+  return { cluster, name: play.name, play: () => play(cluster) };
+}
+
 export async function runSeed(seed: number, story?: string, print?: (line: string) => void): Promise<SeedResult> {
   const before = process.cpuUsage();
   const world = new SimulatedWorld(seed, print);
-  const { shape, play } = chooseScenario(world, seed, story);
-  const cluster = new Cluster(world, shape);
+  const { cluster, name, play } = setStage(world, seed, story);
   const fail = (error: unknown) => {
     print?.(String((error as Error).stack));
     world.fail(messageOf(error));
@@ -47,11 +63,9 @@ export async function runSeed(seed: number, story?: string, print?: (line: strin
   Math.random = () => world.random.nextFloat();
   syncBuiltinESMExports();
   process.on("unhandledRejection", fail);
-  world.note(play.name, shape);
-  await cluster
-    .start()
-    .then(() => play(cluster))
-    .catch(fail);
+  world.note(name, cluster.shape);
+  await cluster.start().then(play).catch(fail);
+  if (world.failure !== undefined && cluster instanceof ConsistentCluster) cluster.noteReplicas();
   // Node tells of rejections that nobody has handled only when its own loop goes on.
   await new Promise((resolve) => realSetImmediate(resolve));
   process.off("unhandledRejection", fail);

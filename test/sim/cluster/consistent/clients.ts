@@ -1,0 +1,293 @@
+/** Clients of a consistent table, and of an asynchronous one beside it. history.ts judges what they are told. */
+
+import { Argv } from "../../../../node/base/argv.ts";
+import { present } from "../../../../node/base/assert.ts";
+import type { Calls } from "../../../../node/calls/calls.ts";
+import { shapeNamed } from "../../../../node/calls/command-shape.ts";
+import { render } from "../../../../node/calls/replies.ts";
+import { batchCall, type CallTarget, commandCall, type SlotCall } from "../../../../node/calls/slot-call.ts";
+import { slotOf } from "../../../../node/meta/slot.ts";
+import { SlotShard } from "../../../../node/shard/slot-shard.ts";
+import type { Shape } from "../cluster.ts";
+import type { NodeProcess } from "../machine.ts";
+import type { SimulatedWorld } from "../world.ts";
+import { AppendHistory, type Write } from "./history.ts";
+
+export const BESIDE = "beside";
+const NOT_EXECUTED = /^-(EXECABORT .*: )?(TRYAGAIN|CLUSTERDOWN) /;
+const UNKNOWN = /^-ERR outcome unknown/;
+
+export interface Exchange {
+  readonly node: NodeProcess;
+  readonly table: string;
+  readonly isWrite: boolean;
+  readonly sentMs: number;
+  repliedMs?: number;
+  reply?: string;
+}
+
+interface Request {
+  /** Several make a transaction. The first argument of each is a key. */
+  readonly commands: readonly (readonly string[])[];
+  readonly table?: string;
+  /** Sends it on a connection that has others in flight. */
+  readonly ask?: (call: SlotCall) => Promise<Buffer>;
+  readonly onSuccess?: (reply: string) => void;
+  readonly onRefused?: () => void;
+}
+
+/** A key that is set once, with a time to live. */
+interface Expiring {
+  readonly key: string;
+  readonly expiresMs: number;
+  /** What clients have been told of it. */
+  stage: "sent" | "set" | "gone";
+}
+
+export function isSuccess({ reply }: Exchange): boolean {
+  return reply !== undefined && !reply.startsWith("-");
+}
+
+/** A missing value is empty. */
+function valuesIn(reply: string): string[] {
+  return [...reply.matchAll(/\$(?:-1|\d+\r\n(.*))\r\n/g)].map(([, value = ""]) => value);
+}
+
+export class ConsistentClients {
+  readonly exchanges: Exchange[] = [];
+  lastSuccess: Exchange | undefined;
+  hasClockJumped = false;
+  readonly #world: SimulatedWorld;
+  readonly #shape: Shape;
+  readonly #fail: (reason: string) => void;
+  readonly #history: AppendHistory;
+  /** The hash tag of each slot. */
+  readonly #tags: string[] = [];
+  readonly #expiring: Expiring[] = [];
+
+  /** @param fail is told of what a table that keeps its promises never answers. */
+  constructor(world: SimulatedWorld, shape: Shape, fail: (reason: string) => void) {
+    this.#world = world;
+    this.#shape = shape;
+    this.#fail = fail;
+    this.#history = new AppendHistory(fail);
+    for (const tag of "abcdefghijklmnopqrstuvwxyz")
+      this.#tags[slotOf(Buffer.from(tag), 0, 1, shape.slots)] = `{${tag}}`;
+  }
+
+  /** Notes which leader executes each single write. */
+  watch(node: NodeProcess, shard: SlotShard): void {
+    shard.execute = (command, argv, reply) => {
+      const outcome = SlotShard.prototype.execute.call(shard, command, argv, reply);
+      const write = outcome === "done" && argv.count === 3 ? this.#history.writes.get(argv.text(2)) : undefined;
+      if (write !== undefined) write.executedBy = `${node.machine.host} ${shard.log.leadTerm}`;
+      return outcome;
+    };
+  }
+
+  sendAny(node: NodeProcess): void {
+    const world = this.#world;
+    const slot = this.#pickSlot();
+    const [write, read] = [() => this.write(node, slot), () => this.read(node, slot)];
+    world.pick<() => unknown>([
+      ...[write, write, write, read, read, read],
+      () => this.transact(node, slot),
+      () => this.#readAll(node, slot),
+      () => this.pipeline(node, slot),
+      () => this.copy(node, slot),
+      () => this.#readAtFollower(node, slot),
+      () =>
+        world.pick([true, false, false])
+          ? this.setExpiring(node, slot, world.pick([100, 400, 1500]))
+          : this.readExpiring(node),
+      () => this.#send(node, { table: BESIDE, commands: [["incr", this.#keyOf(slot)]] }),
+    ])();
+  }
+
+  write(node: NodeProcess, slot: number): Exchange {
+    return this.#append(node, this.#history.beginWrite([this.#keyOf(slot)]));
+  }
+
+  read(node: NodeProcess, slot: number): Exchange {
+    return this.#read(node, [this.#keyOf(slot)]);
+  }
+
+  transact(node: NodeProcess, slot: number): void {
+    const others = this.#keysWith(slot).filter((key) => key !== this.#keyOf(slot) && this.#world.pick([true, false]));
+    this.#append(node, this.#history.beginWrite([this.#keyOf(slot), ...others]));
+  }
+
+  pipeline(node: NodeProcess, slot: number): void {
+    const lane = present(node.calls, "a node that takes clients").newLane();
+    let write: Write | undefined;
+    for (let count = 0; count < 3; count++) {
+      write = this.#history.beginWrite([this.#world.pick(this.#keysWith(slot))], write);
+      this.#append(node, write, (call) => lane.enqueue(call).whole());
+    }
+  }
+
+  /** A transaction that only reads one key and writes another. Its write must not outlive what it read. */
+  copy(node: NodeProcess, slot: number): void {
+    const source = this.#keyOf(slot);
+    const target = this.#world.pick(this.#copiesOf(slot));
+    this.#send(node, {
+      commands: [
+        ["exists", target],
+        ["copy", source, target, "replace"],
+      ],
+    });
+  }
+
+  setExpiring(node: NodeProcess, slot: number, lifeMs: number): Exchange {
+    const key = `${this.#tags[slot]}expiring${this.#expiring.length}`;
+    const expiring: Expiring = { key, expiresMs: this.#world.nowMs + lifeMs, stage: "sent" };
+    this.#expiring.push(expiring);
+    const onSuccess = () => {
+      if (expiring.stage === "sent") expiring.stage = "set";
+    };
+    return this.#send(node, { commands: [["set", key, "alive", "px", String(lifeMs)]], onSuccess });
+  }
+
+  /** Reads the key that was set last. */
+  readExpiring(node: NodeProcess): Exchange | undefined {
+    const expiring = this.#expiring.at(-1);
+    if (expiring === undefined) return undefined;
+    const { key, stage, expiresMs } = expiring;
+    const onSuccess = (reply: string) => {
+      const isThere = reply.includes("alive");
+      if (isThere && stage === "gone") this.#fail(`revived key: ${key}`);
+      if (isThere && expiring.stage === "sent") expiring.stage = "set";
+      if (isThere || stage === "sent") return;
+      expiring.stage = "gone";
+      // The nodes' clocks are up to 1 % of the run's time apart.
+      if (!this.hasClockJumped && 1.02 * this.#world.nowMs < expiresMs) this.#fail(`lost write: ${key} is gone early`);
+    };
+    return this.#send(node, { commands: [["get", key]], onSuccess });
+  }
+
+  /** Reads all that was written, and judges the history. No other command may be in flight. */
+  async judge(node: NodeProcess, limitMs: number): Promise<void> {
+    const slots = [...this.#tags.keys()];
+    const last = new Map<string, string>();
+    const get = (key: string, take: (value: string) => void) =>
+      this.#send(node, { commands: [["get", key]], onSuccess: (reply) => take(valuesIn(reply)[0] ?? "") });
+    const reads = slots.flatMap((slot) => [
+      ...this.#keysOf(slot).map((key) => get(key, (value) => last.set(key, value))),
+      ...this.#copiesOf(slot).map((key) => get(key, (value) => this.#history.noteCommitted(this.#keyOf(slot), value))),
+      this.#send(node, { table: BESIDE, commands: [["get", this.#keyOf(slot)]] }),
+    ]);
+    await this.#world.reach(limitMs, () =>
+      reads.every(({ reply }) => reply) ? undefined : "a last read has no reply",
+    );
+    const failed = reads.find((read) => !isSuccess(read));
+    if (failed) this.#world.fail(`late: a last read of the table ${failed.table} got ${failed.reply?.trim()}`);
+    else this.#history.judge(last);
+  }
+
+  #pickSlot(): number {
+    return this.#world.random.nextBelow(this.#shape.slots);
+  }
+
+  #keyOf(slot: number): string {
+    return `${this.#tags[slot]}first`;
+  }
+
+  #keysOf(slot: number): string[] {
+    return [this.#keyOf(slot), `${this.#tags[slot]}second`];
+  }
+
+  /** The slots that one transaction may use with this one. */
+  #slotsWith(slot: number): number[] {
+    return this.#shape.leaders === "Together" ? [...this.#tags.keys()] : [slot];
+  }
+
+  #keysWith(slot: number): string[] {
+    return this.#slotsWith(slot).flatMap((one) => this.#keysOf(one));
+  }
+
+  #copiesOf(slot: number): string[] {
+    return this.#slotsWith(slot).map((one) => `${this.#tags[one]}copy${slot}`);
+  }
+
+  #append(node: NodeProcess, write: Write, ask?: Request["ask"]): Exchange {
+    return this.#send(node, {
+      commands: write.keys.map((key) => ["append", key, write.token]),
+      ...(ask && { ask }),
+      onSuccess: (reply) => {
+        this.#world.count(write.keys.length > 1 ? "transactions" : "writes");
+        this.#history.acknowledge(
+          write,
+          [...reply.matchAll(/:(\d+)/g)].map(([, length]) => Number(length)),
+        );
+      },
+      onRefused: () => {
+        write.outcome = "refused";
+      },
+    });
+  }
+
+  /** A read after READONLY may be stale, and shows only what is committed. */
+  #readAtFollower({ calls, process }: NodeProcess, slot: number): void {
+    const key = this.#keyOf(slot);
+    process.soon(() => {
+      const call = calls && this.#callOf(calls, "default", [["get", key]]);
+      if (call?.kind !== "command") return;
+      const reader = { session: { missCount: 0 }, wake() {} };
+      const reply = render(2, (writer) => void calls?.followerReads.attempt(call, reader, writer));
+      const [value] = valuesIn(String(reply));
+      if (value === undefined) return;
+      this.#world.count("reads at followers");
+      this.#history.noteCommitted(key, value);
+    });
+  }
+
+  #readAll(node: NodeProcess, slot: number): void {
+    this.#read(node, this.#keysWith(slot));
+  }
+
+  #read(node: NodeProcess, keys: readonly string[]): Exchange {
+    const read = this.#history.beginRead(keys);
+    const onSuccess = (reply: string) => {
+      this.#world.count("reads");
+      this.#history.endRead(read, valuesIn(reply));
+    };
+    return this.#send(node, { commands: keys.map((key) => ["get", key]), onSuccess });
+  }
+
+  #send(node: NodeProcess, request: Request): Exchange {
+    const world = this.#world;
+    const { commands, table = "default" } = request;
+    const calls = present(node.calls, "a node that takes clients");
+    const call = this.#callOf(calls, table, commands);
+    const exchange: Exchange = { node, table, isWrite: call.isWrite, sentMs: world.nowMs };
+    const text = `${node.machine.host} client of ${table}: ${commands.map((words) => words.join(" ")).join(", ")}`;
+    this.exchanges.push(exchange);
+    node.openCount++;
+    world.note(`${text} is sent`);
+    node.process.soon(async () => {
+      const reply = String(await (request.ask?.(call) ?? calls.ask(call)));
+      node.openCount--;
+      Object.assign(exchange, { reply, repliedMs: world.nowMs });
+      world.note(`${text} gets ${reply.replaceAll(/(<\d+>)+(?=<)/g, "…").replaceAll("\r\n", " ")}`);
+      if (NOT_EXECUTED.test(reply)) request.onRefused?.();
+      else if (call.isWrite && UNKNOWN.test(reply)) world.count("outcomes unknown");
+      else if (/^(-|$)|\n-/.test(reply)) world.fail(`error reply: ${text} got ${reply.trim()}`);
+      else {
+        if (table !== BESIDE) this.lastSuccess = exchange;
+        request.onSuccess?.(reply);
+      }
+    });
+    return exchange;
+  }
+
+  #callOf(calls: Calls, table: string, commands: Request["commands"]): SlotCall {
+    const steps = commands.map((words) => {
+      const shape = shapeNamed(words[0] ?? "");
+      return { shape, command: shape.command, argv: Argv.of(...words) };
+    });
+    const { shape, argv } = present(steps[0], "a command");
+    const slot = this.#tags.indexOf(argv.text(1).slice(0, 3));
+    const target: CallTarget = { table: present(calls.tables.named(table), `the table ${table}`), slot, protocol: 2 };
+    return steps.length > 1 ? batchCall(target, steps, undefined) : commandCall(target, shape, argv);
+  }
+}

@@ -1,0 +1,149 @@
+/** A simulated cluster whose table `default` is consistent, or changes its mode. An asynchronous table is beside it. */
+
+import { present } from "../../../../node/base/assert.ts";
+import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
+import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
+import { Cluster, CONVERGE_MS, MAX_OPEN_COMMANDS, type Shape } from "../cluster.ts";
+import type { Machine, NodeProcess } from "../machine.ts";
+import type { SimulatedWorld } from "../world.ts";
+import { BESIDE, ConsistentClients } from "./clients.ts";
+import { ConsistentInvariants } from "./invariants.ts";
+
+export interface ConsistentShape extends Shape {
+  /** The mode in which the table begins. */
+  readonly consistency: Consistency;
+}
+
+export class ConsistentCluster extends Cluster {
+  readonly checks: ConsistentInvariants;
+  readonly users: ConsistentClients;
+  /** A disk was wiped or restored. A second one could take a majority's disks. */
+  hasLostDisk = false;
+  #consistency: Consistency;
+  #replicas: number;
+
+  constructor(world: SimulatedWorld, shape: ConsistentShape) {
+    super(world, shape);
+    this.checks = new ConsistentInvariants(world);
+    this.users = new ConsistentClients(world, shape, this.checks.failUnlessExcused);
+    this.#consistency = shape.consistency;
+    this.#replicas = shape.replicas;
+  }
+
+  override get newest(): Topology | undefined {
+    return this.checks.newest;
+  }
+
+  /** The processes that a client may use now. */
+  get serving(): NodeProcess[] {
+    return this.machines.flatMap(({ node }) => (node?.takesClients && node.calls?.tables.named(BESIDE) ? node : []));
+  }
+
+  replicaOn(machine: Machine | undefined, slot: number): SlotReplica | undefined {
+    const table = this.newest?.assignments.keys().next().value;
+    return table === undefined ? undefined : machine?.node?.plane?.replicas.find(table, slot);
+  }
+
+  /** The machine that leads the slot in the highest term, whatever the topology has recorded. */
+  electedOf(slot: number): Machine | undefined {
+    const termOn = (machine: Machine) => this.replicaOn(machine, slot)?.term ?? 0;
+    const leaders = this.machines.filter((machine) => this.replicaOn(machine, slot)?.role === "leader");
+    return leaders.sort((one, other) => termOn(other) - termOn(one))[0];
+  }
+
+  override watch(node: NodeProcess): void {
+    this.checks.watch(node, ({ shard }) => this.users.watch(node, shard));
+  }
+
+  override sendCommand(): void {
+    const { node } = this.world.pick(this.machines);
+    if (node !== undefined && this.serving.includes(node) && node.openCount < MAX_OPEN_COMMANDS)
+      this.users.sendAny(node);
+  }
+
+  override putTable(replicas: number): void {
+    const { slots, leaders } = this.shape;
+    this.#replicas = replicas;
+    this.put("/v1/tables/default", tableSpec({ slots, replicas, leaders, consistency: this.#consistency }));
+  }
+
+  changeMode(consistency: Consistency): void {
+    this.world.note(`the table is to be ${consistency}`);
+    this.#consistency = consistency;
+    this.putTable(this.#replicas);
+  }
+
+  override async converge(): Promise<void> {
+    await this.world.reach(CONVERGE_MS, () => (this.slots.length > 0 ? undefined : "no slot is placed"));
+    if (this.newest?.tables.size === 1)
+      this.put(`/v1/tables/${BESIDE}`, tableSpec({ slots: this.shape.slots, replicas: 2 }));
+    await super.converge();
+  }
+
+  override async finish(): Promise<number> {
+    const { world, checks } = this;
+    await this.calmDown();
+    const node = present(world.pick(this.machines).node, "a node");
+    const writes = this.slots.map((_, slot) => this.users.write(node, slot));
+    await this.converge();
+    const failed = writes.find(({ reply }) => !reply?.startsWith(":"));
+    if (failed) world.fail(`late: a last write got ${failed.reply?.trim()}`);
+    await this.users.judge(node, CONVERGE_MS);
+    await this.converge();
+    await this.compareReplicas();
+    if (checks.excuse !== undefined) world.count(`runs with ${checks.excuse}`);
+    return 0;
+  }
+
+  /** Ends the trace of a run that has failed. */
+  noteReplicas(): void {
+    for (const machine of this.machines) {
+      for (const slot of this.slots.keys()) {
+        const replica = this.replicaOn(machine, slot);
+        if (replica === undefined) continue;
+        const { role, term, last, shard } = replica;
+        const indexes = { applied: shard.state.index, commit: shard.commitIndex, stored: shard.data.storedIndex };
+        this.world.note(`${machine.host} slot ${slot}`, { role, term, last, ...indexes, epoch: machine.kept?.epoch });
+      }
+    }
+    const { session } = this.managers;
+    if (session?.state)
+      this.world.note("manager", { notes: session.leadership.notes(session.state), moves: session.mover.summary });
+  }
+
+  protected override resumeOrders(): void {
+    super.resumeOrders();
+    const table = this.newest?.tables.values().next().value;
+    if (table?.consistency !== this.#consistency || table.replicas !== this.#replicas) this.putTable(this.#replicas);
+  }
+
+  /** A consistent table gets no help. An asynchronous one may have lost its leader's disk. */
+  protected override acceptLosses(): void {
+    for (const [table, slots] of this.newest?.assignments ?? []) {
+      for (const [index, slot] of slots.entries()) {
+        if (slot.consensus !== undefined || this.leaderOf(slot) !== undefined) continue;
+        const path = `/v1/tables/${this.newest?.tables.get(table)?.name}/slots/${index}/failover`;
+        this.managers.order("POST", path, { acceptsDataLoss: true });
+      }
+    }
+  }
+
+  protected override findUnsettledIn(slot: SlotAssignment, index: number): string | undefined {
+    const beside = [...(this.newest?.assignments.values() ?? [])][1]?.[index];
+    if (this.leaderOf(beside) === undefined) return `slot ${index} of the table ${BESIDE} is not led`;
+    const mark = this.#consistency === "Consistent" ? "on" : undefined;
+    if (slot.consensus !== mark) return `slot ${index} is marked ${slot.consensus}`;
+    const leader = this.replicaOn(this.leaderOf(slot), index);
+    if (!leader?.shard.isLeading || leader.term !== slot.term) return `slot ${index} is not led as the topology says`;
+    if (slot.successor !== undefined || slot.replicas.some(({ isLearner }) => isLearner))
+      return `slot ${index} has a successor or a learner`;
+    if (slot.replicas.length !== this.#replicas) return `slot ${index} has not ${this.#replicas} replicas`;
+    const { index: lastIndex } = leader.last;
+    const behind = slot.replicas.find(({ node }) => {
+      const shard = this.replicaOn(this.machineOf(node), index)?.shard;
+      return shard?.state.index !== lastIndex || shard.commitIndex < lastIndex;
+    });
+    return behind && `slot ${index} is not committed and applied on ${this.machineOf(behind.node)?.host}`;
+  }
+}

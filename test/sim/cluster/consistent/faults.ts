@@ -1,0 +1,119 @@
+/** The faults of ../faults.ts that suit a consistent table, and those that only it must survive. */
+
+import { TestDisk } from "../../../support/test-data-plane.ts";
+import { FAULTS } from "../faults.ts";
+import type { Machine } from "../machine.ts";
+import type { ConsistentCluster } from "./cluster.ts";
+
+type Fault = (cluster: ConsistentCluster, machine: Machine, durationMs: number) => void | Promise<void>;
+
+const ALL_KEYS = { gte: Buffer.alloc(0), lt: Buffer.alloc(64, 0xff) };
+
+/** The fault comes right after a client has been told of a success. */
+function atReply(fault: Fault): Fault {
+  return async (cluster, machine, durationMs) => {
+    const before = cluster.users.lastSuccess;
+    await cluster.world.pass(300, () => cluster.users.lastSuccess !== before);
+    await fault(cluster, machine, durationMs);
+  };
+}
+
+/** The fault comes while the machine has entries that are not committed. */
+function amidWrites(fault: Fault): Fault {
+  return async (cluster, machine, durationMs) => {
+    const { world, users, shape } = cluster;
+    for (let count = 0; count < 3; count++) {
+      const node = cluster.serving.find((one) => one.machine === machine);
+      if (node)
+        users[world.pick(["write", "transact", "pipeline", "copy", "read"] as const)](
+          node,
+          world.random.nextBelow(shape.slots),
+        );
+      await world.pass(world.random.nextFloat() * 2);
+    }
+    await fault(cluster, machine, durationMs);
+  };
+}
+
+function standStill(isSuspended: boolean): Fault {
+  return amidWrites((cluster, { node }, durationMs) => {
+    node?.process.pause(isSuspended);
+    cluster.repairAfter(durationMs, () => node?.process.resume());
+  });
+}
+
+/** What a snapshot of the volume holds: all that the running process has written. */
+async function copyDisk({ files, store }: TestDisk): Promise<TestDisk> {
+  const copy = new TestDisk();
+  for (const [path, file] of files.takeOver().files)
+    copy.files.files.set(path, {
+      ...file,
+      synced: Buffer.from(file.bytes.subarray(0, file.sizeBytes)),
+      isEntrySynced: true,
+    });
+  for (const directory of files.directories) copy.files.directories.add(directory);
+  const entries = await store.iterate(ALL_KEYS).next(Number.POSITIVE_INFINITY);
+  await copy.store.open();
+  const batch = copy.store.newBatch();
+  for (const { key, value } of entries) batch.put(key, value);
+  await copy.store.write(batch, { sync: true });
+  await copy.store.close();
+  return copy;
+}
+
+/** @param isDeclared whether the person follows the manual, and tells the node that its volume was restored. */
+function restore(isDeclared: boolean): Fault {
+  return async (cluster, machine, durationMs) => {
+    const { world } = cluster;
+    if (cluster.hasLostDisk || !machine.node?.takesClients || machine.node.isStopping) return;
+    cluster.hasLostDisk = true;
+    const { kept } = machine;
+    const disk = await copyDisk(machine.data.disk);
+    // An election in between gives the node a promise to forget.
+    if (world.pick([true, false])) await FAULTS.kill(cluster, cluster.electedOf(0) ?? machine, 300);
+    await world.pass(world.pick([300, 2000]));
+    await FAULTS.powerCut(cluster, machine, durationMs);
+    world.note(`${machine.host} gets its old volume`);
+    machine.data.disk = disk;
+    Object.assign(machine, { kept, isRestored: isDeclared });
+  };
+}
+
+export const CONSISTENT_FAULTS = {
+  ...FAULTS,
+  kill: amidWrites(FAULTS.kill),
+  killAtReply: atReply(FAULTS.kill),
+  powerCut: amidWrites(FAULTS.powerCut),
+  /** All machines lose their power at once. */
+  blackout: atReply((cluster, _, durationMs) => {
+    for (const machine of cluster.machines)
+      FAULTS.powerCut(cluster, machine, 1 + cluster.world.random.nextBelow(durationMs));
+  }),
+  pause: standStill(false),
+  suspend: standStill(true),
+  isolate: amidWrites(FAULTS.isolate),
+  cutFromPeers: amidWrites(FAULTS.cutFromPeers),
+  /** The machine hears some peers and they do not hear it, or the other way round. */
+  oneWayCut: (cluster, { host }, durationMs) => {
+    const { world, network } = cluster;
+    const isMute = world.pick([true, false]);
+    for (const other of cluster.machines.filter((one) => one.host !== host && world.pick([true, true, false])))
+      cluster.repairAfter(durationMs, isMute ? network.cut(host, other.host) : network.cut(other.host, host));
+  },
+  clockJump: (cluster, machine) => {
+    cluster.users.hasClockJumped = true;
+    FAULTS.clockJump(cluster, machine);
+  },
+  /** SAVE, while entries are not committed. */
+  save: amidWrites((_, { node }) =>
+    node?.process.soon(() => void (node.takesClients && !node.isStopping && node.plane?.save())),
+  ),
+  lostDisk: (cluster, machine, durationMs) => {
+    if (cluster.hasLostDisk) return;
+    cluster.hasLostDisk = true;
+    FAULTS.lostDisk(cluster, machine, durationMs);
+  },
+  restore: restore(true),
+  restoreUndeclared: restore(false),
+  changeReplicas: (cluster) => cluster.putTable(Math.min(cluster.machines.length, cluster.world.pick([3, 3, 4, 5]))),
+} satisfies Record<string, Fault>;

@@ -1,0 +1,130 @@
+/**
+ * The verdict on what the clients of a consistent table were told. Every write appends a token of its own to its keys, so a
+ * key's last value is the order of its writes, and a reply names its place in that order by a length. A key's history is
+ * linearizable exactly if all replies fit the last value, and no command's place is before one that was known when it was sent.
+ */
+
+export interface Write {
+  readonly token: string;
+  /** More than one for a transaction. */
+  readonly keys: readonly string[];
+  /** For each key, the greatest length that any client had been told when this was sent. */
+  readonly floors: readonly number[];
+  /** The write before it in its pipeline. */
+  readonly previous: Write | undefined;
+  /** The lengths that it was answered with. Undefined while its outcome is unknown. */
+  outcome?: readonly number[] | "refused";
+  /** The leader and term that executed it. */
+  executedBy?: string;
+}
+
+export interface Read {
+  readonly keys: readonly string[];
+  readonly floors: readonly number[];
+}
+
+function tokensOf(value: string): string[] {
+  return value.match(/<\d+>/g) ?? [];
+}
+
+export class AppendHistory {
+  /** By token. */
+  readonly writes = new Map<string, Write>();
+  readonly #fail: (reason: string) => void;
+  readonly #floors = new Map<string, number>();
+  /** The longest value that was read of each key. */
+  readonly #longest = new Map<string, string>();
+
+  constructor(fail: (reason: string) => void) {
+    this.#fail = fail;
+  }
+
+  beginWrite(keys: readonly string[], previous?: Write): Write {
+    const write = { token: `<${this.writes.size}>`, previous, ...this.beginRead(keys) };
+    this.writes.set(write.token, write);
+    return write;
+  }
+
+  beginRead(keys: readonly string[]): Read {
+    return { keys, floors: keys.map((key) => this.#floors.get(key) ?? 0) };
+  }
+
+  acknowledge(write: Write, lengths: readonly number[]): void {
+    write.outcome = lengths;
+    for (const [at, key] of write.keys.entries()) {
+      const [length = 0, floor = 0] = [lengths[at], write.floors[at]];
+      if (length - write.token.length < floor)
+        this.#fail(`lost write: ${write.token} made ${key} ${length} bytes long, and it had ${floor} before`);
+      this.#raise(key, length);
+    }
+  }
+
+  /** The values are those of one moment. */
+  endRead({ keys, floors }: Read, values: readonly string[]): void {
+    for (const [at, key] of keys.entries()) {
+      const [value = "", floor = 0] = [values[at], floors[at]];
+      this.noteCommitted(key, value);
+      if (value.length < floor) this.#fail(`stale read: ${key} has ${value.length} bytes, and it had ${floor} before`);
+      this.#raise(key, value.length);
+      for (const token of keys.length > 1 ? tokensOf(value) : []) {
+        const lacking = this.writes
+          .get(token)
+          ?.keys.find((other) => values[keys.indexOf(other)]?.includes(token) === false);
+        if (lacking !== undefined) this.#fail(`half a transaction: ${lacking} lacks ${token}`);
+      }
+    }
+  }
+
+  /** The key had this value at some time, so its later values must begin with it. */
+  noteCommitted(key: string, value: string): void {
+    const longest = this.#longest.get(key) ?? "";
+    if (value.startsWith(longest)) this.#longest.set(key, value);
+    else if (!longest.startsWith(value)) {
+      const known = tokensOf(longest);
+      const at = tokensOf(value).findIndex((token, index) => token !== known[index]);
+      this.#fail(`vanished read: ${key} had ${known[at]} where it has ${tokensOf(value)[at]}`);
+    }
+  }
+
+  /** @param last the value of each key when no command is left. */
+  judge(last: ReadonlyMap<string, string>): void {
+    for (const [key, value] of last) {
+      const tokens = tokensOf(value);
+      if (new Set(tokens).size < tokens.length) this.#fail(`doubled write: ${key} has ${value}`);
+      if (!value.startsWith(this.#longest.get(key) ?? "")) this.#fail(`vanished read: ${key} ends as ${value}`);
+    }
+    const startsOf = ({ keys, token }: Write) => keys.map((key) => last.get(key)?.indexOf(token) ?? -1);
+    for (const write of this.writes.values()) {
+      const starts = startsOf(write);
+      this.#judgeWrite(write, starts);
+      if (!starts.includes(-1)) this.#judgePipeline(write, startsOf);
+    }
+  }
+
+  #judgeWrite({ token, keys, floors, outcome }: Write, starts: readonly number[]): void {
+    for (const [at, start] of starts.entries()) {
+      const text = `${token} of ${keys[at]}`;
+      if (start < 0) {
+        if (typeof outcome === "object") this.#fail(`lost write: ${text}`);
+        if (starts.some((other) => other >= 0)) this.#fail(`half a transaction: ${text} is missing`);
+      } else if (outcome === "refused") this.#fail(`refused write: ${text} was executed`);
+      else if (start < (floors[at] ?? 0) || (outcome !== undefined && outcome[at] !== start + token.length))
+        this.#fail(`moved write: ${text}`);
+    }
+  }
+
+  /** A write that came back unexecuted may be sent to the next leader, and so outlive an earlier one whose outcome is unknown. */
+  #judgePipeline(write: Write, startsOf: (write: Write) => readonly number[]): void {
+    for (let earlier = write.previous; earlier !== undefined; earlier = earlier.previous) {
+      const [[start = -1], [laterStart = -1]] = [startsOf(earlier), startsOf(write)];
+      if (start < 0 && earlier.executedBy !== undefined && earlier.executedBy === write.executedBy)
+        this.#fail(`broken pipeline: ${write.token} is there, and ${earlier.token} is not`);
+      if (earlier.keys[0] === write.keys[0] && start > laterStart)
+        this.#fail(`broken pipeline: ${write.token} is before ${earlier.token}`);
+    }
+  }
+
+  #raise(key: string, length: number): void {
+    this.#floors.set(key, Math.max(length, this.#floors.get(key) ?? 0));
+  }
+}

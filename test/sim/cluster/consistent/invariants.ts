@@ -1,0 +1,166 @@
+/**
+ * What is checked of a consistent table after every event of a node.
+ * 1. No database is past its replica's commit index.
+ * 2. An entry that any replica counts as committed is the same in every replica that does, and every later leader has it.
+ * 3. One process leads a slot in a term, and a term and an index name one entry.
+ * 4. An epoch changes at most one voter of a slot, and all slots of a table have the same mark.
+ * 5. The rules of `History` and `ReplicaWatch` hold.
+ */
+
+import type { SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
+import { votersOf } from "../../../../node/meta/voters.ts";
+import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
+import { History } from "../../../support/simulated-managers.ts";
+import type { NodeProcess } from "../machine.ts";
+import type { SimulatedWorld } from "../world.ts";
+
+interface Committed {
+  /** It covers the whole log up to the entry. */
+  readonly crc: number;
+  /** The term of the replica that first counted it as committed. */
+  readonly term: number;
+  readonly host: string;
+}
+
+/** What was last seen of a replica in one process. */
+interface Seen {
+  commitIndex: number;
+  text: string;
+}
+
+/** The slots of the table under test. */
+export function slotsIn(topology: Topology | undefined): readonly SlotAssignment[] {
+  return topology?.assignments.values().next().value ?? [];
+}
+
+export class ConsistentInvariants {
+  /** The newest topology that any node has. */
+  newest: Topology | undefined;
+  /** Why the table may have lost data within its promises. From then on, nothing is checked that a loss would break. */
+  excuse: string | undefined;
+  readonly #world: SimulatedWorld;
+  readonly #history = new History();
+  /** By slot and index. */
+  readonly #committed: (Committed | undefined)[][] = [];
+  /** By slot and term. */
+  readonly #leaders = new Map<string, NodeProcess>();
+  readonly #entries = new Map<number, number>();
+
+  constructor(world: SimulatedWorld) {
+    this.#world = world;
+  }
+
+  readonly failUnlessExcused = (reason: string): void => {
+    if (this.excuse === undefined) this.#world.fail(reason);
+  };
+
+  /** @param onReplica is called once for each replica of the table. */
+  watch(node: NodeProcess, onReplica: (replica: SlotReplica) => void): void {
+    const { host, watch } = node.machine.data;
+    const seen = new Map<SlotReplica, Seen>();
+    let known = node.machine.kept;
+    node.process.afterEvent = () => {
+      const topology = node.agent.current();
+      if (topology !== undefined && topology !== known) this.#take(topology);
+      known = topology ?? known;
+      if (watch.violations.length > 0) this.#world.fail(`replica: ${node.machine.host} ${watch.violations[0]}`);
+      const table = this.newest?.assignments.keys().next().value;
+      for (const replica of host.all()) {
+        if (replica.table !== table) continue;
+        const last = seen.get(replica) ?? { commitIndex: 0, text: "" };
+        if (!seen.has(replica)) onReplica(replica);
+        seen.set(replica, last);
+        this.#checkRole(node, replica, last);
+        this.#checkLog(replica);
+        this.#checkCommit(node, replica, last);
+      }
+    };
+  }
+
+  #take(topology: Topology): void {
+    this.#history.check(topology);
+    const before = this.newest;
+    if (topology.epoch <= (before?.epoch ?? 0)) return;
+    this.newest = topology;
+    const slots = slotsIn(topology);
+    const described = slots.map(({ term, leader, replicas, successor, move }) => {
+      const names = replicas.map(({ id, node, isLearner }, at) => {
+        const marks = `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}`;
+        return `${marks}${topology.nodes.get(node)?.name}${isLearner ? "?" : ""}`;
+      });
+      return `${term}:${names}`;
+    });
+    this.#world.note(`epoch ${topology.epoch} ${slots[0]?.consensus ?? "asynchronous"} ${described.join(" ")}`);
+    if (slots.some(({ consensus }) => consensus !== slots[0]?.consensus))
+      this.#world.fail(`marks: those of epoch ${topology.epoch} differ`);
+    for (const [index, earlier] of slotsIn(before).entries()) {
+      const slot = slots[index];
+      if (slot !== undefined) this.#compare(earlier, slot, topology.epoch - (before?.epoch ?? 0));
+    }
+  }
+
+  #compare(earlier: SlotAssignment, slot: SlotAssignment, epochCount: number): void {
+    const leaderOf = ({ replicas, leader }: SlotAssignment) => replicas[leader]?.id;
+    const isHandedOver = earlier.successor !== undefined && earlier.successor === leaderOf(slot);
+    if (isHandedOver) this.#world.count("hand-overs");
+    if ((earlier.consensus === undefined) !== (slot.consensus === undefined)) this.#world.count("changes of mode");
+    if (slot.consensus === undefined && leaderOf(earlier) !== leaderOf(slot) && !isHandedOver)
+      this.excuse ??= "a failover while it was asynchronous";
+    if (earlier.consensus === undefined || slot.consensus === undefined || slot.acceptsLoss) return;
+    const idsOf = (one: SlotAssignment) => new Set(votersOf(one).map(({ id }) => id));
+    const changedCount = idsOf(earlier).symmetricDifference(idsOf(slot)).size;
+    if (changedCount > 0) this.#world.count("changes of voters");
+    if (changedCount > epochCount) this.#world.fail(`voters: ${changedCount} change in epoch ${this.newest?.epoch}`);
+  }
+
+  #checkRole(node: NodeProcess, replica: SlotReplica, seen: Seen): void {
+    const { slot, term, role, shard } = replica;
+    const text = `${node.machine.host} ${shard.isLeading ? "serves" : `is ${role} of`} slot ${slot} in term ${term}`;
+    if (text === seen.text) return;
+    seen.text = text;
+    this.#world.note(text, { ...replica.last, commit: shard.commitIndex });
+    if (!shard.isLeading) return;
+    const place = `${slot} ${shard.log.leadTerm}`;
+    const other = this.#leaders.get(place);
+    if (other !== undefined && other !== node) this.#world.fail(`two leaders: ${text}, as ${other.machine.host} did`);
+    if (other !== undefined) return;
+    this.#leaders.set(place, node);
+    if (Number.isFinite(shard.commitIndex)) this.#world.count("elections");
+    const committed = this.#committed[slot] ?? [];
+    const index = committed.findLastIndex((entry) => entry !== undefined && entry.term < shard.log.leadTerm);
+    if (index < 0) return;
+    const crc = replica.positionAt(index)?.crc ?? committed[index]?.crc;
+    if (shard.log.index < index || crc !== committed[index]?.crc)
+      this.failUnlessExcused(`lost commit: ${text} without index ${index}, which ${committed[index]?.host} committed`);
+  }
+
+  #checkLog({ slot, last }: SlotReplica): void {
+    const key = (last.term * 2 ** 16 + last.index) * 16 + slot;
+    const crc = this.#entries.get(key);
+    if (crc === undefined) this.#entries.set(key, last.crc);
+    else if (crc !== last.crc) this.#world.fail(`two entries: slot ${slot}, term ${last.term}, index ${last.index}`);
+  }
+
+  #checkCommit({ machine: { host } }: NodeProcess, replica: SlotReplica, seen: Seen): void {
+    const { slot, shard, term } = replica;
+    const { commitIndex } = shard;
+    if (!Number.isFinite(commitIndex)) return;
+    if (shard.data.storedIndex > commitIndex)
+      this.failUnlessExcused(
+        `past the commit: ${host} stores ${shard.data.storedIndex} of slot ${slot}, and has committed ${commitIndex}`,
+      );
+    const top = Math.min(commitIndex, replica.last.index);
+    this.#committed[slot] ??= [];
+    const committed = this.#committed[slot];
+    // One entry that is known vouches for all before it.
+    for (let index = top; index > seen.commitIndex; index--) {
+      const crc = replica.positionAt(index)?.crc;
+      const known = committed[index];
+      if (crc !== undefined && known !== undefined && crc !== known.crc)
+        this.failUnlessExcused(`changed commit: ${host} and ${known.host} differ at index ${index} of slot ${slot}`);
+      if (crc === undefined || known !== undefined) break;
+      committed[index] = { crc, term, host };
+    }
+    seen.commitIndex = top;
+  }
+}

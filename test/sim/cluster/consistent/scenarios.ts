@@ -1,0 +1,336 @@
+/** The stories of consistent tables, as a ladder: no faults, one kind of fault, stories with an aim, and all faults at once. */
+
+import { present } from "../../../../node/base/assert.ts";
+import { votersOf } from "../../../../node/meta/voters.ts";
+import { DETECTION_MS } from "../cluster.ts";
+import { FAULTS } from "../faults.ts";
+import type { Machine, NodeProcess } from "../machine.ts";
+import type { SimulatedWorld } from "../world.ts";
+import { BESIDE, type Exchange, isSuccess } from "./clients.ts";
+import type { ConsistentCluster, ConsistentShape } from "./cluster.ts";
+import { CONSISTENT_FAULTS } from "./faults.ts";
+
+type FaultName = keyof typeof CONSISTENT_FAULTS;
+type Story = (cluster: ConsistentCluster) => Promise<void>;
+
+/** As a story, it lets the seed choose among all. `consistent/kill` names one. */
+export const FAMILY = "consistent";
+const UNTIL_THE_END_MS = 36_000_000;
+/** Detection, the last lease vote, and an election that has to be repeated. */
+const ELECTED_MS = DETECTION_MS + 4000;
+/** Detection, and a call's wait for a leader, which may begin again at the node that it is forwarded to. */
+const REFUSED_MS = 2 * DETECTION_MS + 10_000;
+
+const NODE_FAULTS: readonly FaultName[] = ["kill", "killAtReply", "stop", "pause", "suspend", "clockJump", "slowDisk"];
+const LINK_FAULTS: readonly FaultName[] = [
+  "isolate",
+  "cutFromPeers",
+  "cutFromManagers",
+  "oneWayCut",
+  "partition",
+  "swizzle",
+  "resetLinks",
+  "badNetwork",
+];
+const MANAGER_FAULTS: readonly FaultName[] = [
+  "killManagers",
+  "stopManager",
+  "pauseManager",
+  "lateRequests",
+  "badStore",
+  "storeAway",
+];
+const DISK_FAULTS: readonly FaultName[] = ["powerCut", "blackout", "save", "dropLog", "lostDisk", "restore"];
+const CHANGES: readonly FaultName[] = ["handOver", "failOver", "drain", "join", "changeReplicas", "cancelMoves"];
+
+function pickLeader(cluster: ConsistentCluster): Machine {
+  return cluster.electedOf(cluster.world.random.nextBelow(cluster.shape.slots)) ?? cluster.world.pick(cluster.machines);
+}
+
+/** The voters of slot 0, its leader first. */
+function votersOfFirst(cluster: ConsistentCluster): [Machine, Machine, Machine] {
+  const leader = present(cluster.electedOf(0), "a leader");
+  const voters = votersOf(present(cluster.slots[0], "a slot")).map(({ node }) => cluster.machineOf(node));
+  return [leader, ...voters.filter((one) => one !== leader)] as [Machine, Machine, Machine];
+}
+
+function nodeOn({ node }: Machine): NodeProcess {
+  return present(node, "a running node");
+}
+
+async function inflict(
+  cluster: ConsistentCluster,
+  name: FaultName,
+  { machine = pickLeader(cluster), durationMs = UNTIL_THE_END_MS } = {},
+): Promise<void> {
+  cluster.world.note(`FAULT ${name} ${machine.host} for ${durationMs} ms`);
+  cluster.world.count(`fault ${name}`);
+  await CONSISTENT_FAULTS[name](cluster, machine, durationMs);
+}
+
+/** Faults of these kinds overlap each other. Some come right at a new epoch or a new leader. */
+async function inflictSome(cluster: ConsistentCluster, kinds: readonly FaultName[], count: number): Promise<void> {
+  const { world } = cluster;
+  for (let done = 0; done < count; done++) {
+    const machine = world.pick([pickLeader(cluster), world.pick(cluster.machines)]);
+    await inflict(cluster, world.pick(kinds), { machine, durationMs: world.pick([20, 300, 1000, 2500, 4000]) });
+    const [newest, leader, isEager] = [cluster.newest, cluster.electedOf(0), world.random.nextBelow(3) === 0];
+    const hasChanged = () => cluster.newest !== newest || (cluster.electedOf(0) ?? leader) !== leader;
+    await world.pass(world.random.nextBelow(2000), () => isEager && hasChanged());
+    await world.pass(world.random.nextBelow(30));
+  }
+}
+
+function only(...kinds: FaultName[]): Story {
+  return async (cluster) => {
+    await inflictSome(cluster, kinds, 4);
+    await cluster.finish();
+  };
+}
+
+async function finishUnnoticed(cluster: ConsistentCluster): Promise<void> {
+  await cluster.finish();
+  const failed = cluster.users.exchanges.find((exchange) => !isSuccess(exchange));
+  if (failed) cluster.world.fail(`error reply: ${failed.reply?.trim()} at ${failed.repliedMs?.toFixed(2)}`);
+  if (cluster.checks.excuse) cluster.world.fail(`needless failover: ${cluster.checks.excuse}`);
+}
+
+/** Changes that a person orders, one after the other. No client may get an error. */
+function planned(...kinds: FaultName[]): Story {
+  return async (cluster) => {
+    for (let count = 0; count < 2; count++) {
+      const name = cluster.world.pick(kinds);
+      await inflict(cluster, name, { durationMs: name === "drain" ? 3000 : 200 });
+      await cluster.world.pass(name === "drain" ? 3500 : 1000);
+    }
+    await finishUnnoticed(cluster);
+  };
+}
+
+async function awaitReply(cluster: ConsistentCluster, exchange: Exchange | undefined): Promise<void> {
+  await cluster.world.pass(REFUSED_MS, () => exchange?.reply !== undefined);
+}
+
+/** Each of the nodes takes a write to each slot within the time of an election. */
+async function expectWrites(cluster: ConsistentCluster, nodes: readonly NodeProcess[]): Promise<void> {
+  const send = (node: NodeProcess, slot: number) => ({ node, slot, exchange: cluster.users.write(node, slot) });
+  let open = nodes.flatMap((node) => cluster.slots.map((_, slot) => send(node, slot)));
+  await cluster.world.reach(ELECTED_MS, () => {
+    open = open
+      .filter(({ exchange }) => !isSuccess(exchange))
+      .map((one) => (one.exchange.reply ? send(one.node, one.slot) : one));
+    return open[0] && `${open[0].node.machine.host} takes no write to slot ${open[0].slot}`;
+  });
+}
+
+async function calm(cluster: ConsistentCluster): Promise<void> {
+  await cluster.world.pass(2000);
+  await finishUnnoticed(cluster);
+}
+
+/** The replicas replace their leader by themselves, and every node finds the new one. */
+async function noManagers(cluster: ConsistentCluster): Promise<void> {
+  const { world } = cluster;
+  await inflict(cluster, world.pick(["killManagers", "storeAway"]));
+  for (let count = 0; count < 2; count++) {
+    const machine = pickLeader(cluster);
+    const name = world.pick(["kill", "powerCut", "pause", "isolate"] as const);
+    await inflict(cluster, name, { machine, durationMs: ELECTED_MS });
+    const untilMs = world.nowMs + ELECTED_MS;
+    await expectWrites(
+      cluster,
+      cluster.serving.filter((node) => node.machine !== machine),
+    );
+    if (count === 0) await world.pass(untilMs - world.nowMs + 3000);
+  }
+  await cluster.finish();
+}
+
+/** One voter of three is left. It answers in time, and never with a success. */
+async function noMajority(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const voters = votersOfFirst(cluster);
+  const left = world.pick(voters);
+  for (const machine of voters.filter((one) => one !== left))
+    await inflict(cluster, world.pick(["kill", "powerCut", "isolate", "pause"]), { machine });
+  const write = users.write(nodeOn(left), 0);
+  await inflict(cluster, "save", { machine: left });
+  await world.pass(ELECTED_MS);
+  cluster.sendCommandsEvery(500);
+  for (const exchange of [write, users.read(nodeOn(left), 0)]) {
+    await world.pass(exchange.sentMs + REFUSED_MS - world.nowMs, () => exchange.reply !== undefined);
+    if (exchange.reply === undefined) world.fail("late: a client of a minority has no reply");
+    if (isSuccess(exchange)) world.fail(`minority: it answers ${exchange.reply?.split("\r", 1)}`);
+  }
+  await cluster.finish();
+}
+
+/** Two voters of three lose their disks. The slot waits until a person accepts the loss. */
+async function lostMajority(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const voters = votersOfFirst(cluster);
+  const left = world.pick(voters);
+  const lost = voters.filter((one) => one !== left);
+  cluster.sendCommandsEvery(500);
+  for (const machine of lost) {
+    cluster.forgotten.length = 0;
+    FAULTS.lostDisk(cluster, machine, 300);
+  }
+  const write = users.write(nodeOn(left), 0);
+  await world.pass(ELECTED_MS);
+  await awaitReply(cluster, write);
+  if (isSuccess(write)) world.fail("minority: it takes a write");
+  cluster.checks.excuse = "an accepted loss";
+  for (const { id } of lost) {
+    cluster.managers.order("POST", `/v1/nodes/${id}/failover`, { acceptsDataLoss: true });
+    await world.pass(500);
+  }
+  for (const table of ["default", BESIDE]) {
+    cluster.managers.order("POST", `/v1/tables/${table}/accept-loss`, { acceptsDataLoss: true });
+    await world.pass(500);
+  }
+  await cluster.finish();
+}
+
+/** A leader whose clock is ahead says that a key has expired, and dies. The key must stay gone. */
+async function expiry(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const [leader, follower] = votersOfFirst(cluster);
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await awaitReply(cluster, users.setExpiring(nodeOn(leader), 0, 30_000));
+  await world.pass(world.random.nextBelow(600));
+  users.hasClockJumped = true;
+  nodeOn(leader).process.wallOffsetMs += 60_000;
+  await awaitReply(cluster, users.readExpiring(nodeOn(leader)));
+  FAULTS.powerCut(cluster, leader, ELECTED_MS);
+  await world.pass(ELECTED_MS - 500);
+  await awaitReply(cluster, users.readExpiring(nodeOn(follower)));
+  await cluster.finish();
+}
+
+/** A leader is cut off and does not know it yet, while its clients go on reading. */
+async function hiddenLeader(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const [leader, ...followers] = votersOfFirst(cluster);
+  await inflict(cluster, world.pick(["cutFromPeers", "isolate", "oneWayCut"]), { machine: leader, durationMs: 3000 });
+  // A follower that starts again, or whose link breaks, has lost its leader at once.
+  for (const machine of followers)
+    await inflict(cluster, world.pick(["kill", "resetLinks"]), { machine, durationMs: 1 });
+  for (let ms = 0; ms < 2500; ms += 40) {
+    for (const node of cluster.serving) users[node.machine === leader ? "read" : "write"](node, 0);
+    await world.pass(40);
+  }
+  await cluster.finish();
+}
+
+/** Leaders die one after the other with entries that only some followers have, in some slots. */
+async function tornTails(cluster: ConsistentCluster): Promise<void> {
+  const { world, network } = cluster;
+  network.splitsWrites = true;
+  for (let count = 0; count < 5; count++) {
+    const machine = pickLeader(cluster);
+    await inflict(cluster, world.pick(["oneWayCut", "slowDisk", "save"]), { machine, durationMs: 500 });
+    await inflict(cluster, "powerCut", { machine, durationMs: world.pick([20, 1500, 3000]) });
+    const isEager = world.pick([true, false]);
+    await world.pass(3000, () => isEager && cluster.electedOf(0) !== undefined);
+    await world.pass(world.random.nextBelow(8));
+  }
+  await cluster.finish();
+}
+
+async function movesAmidFaults(cluster: ConsistentCluster): Promise<void> {
+  for (let count = 0; count < 3; count++) {
+    await inflict(cluster, cluster.world.pick(["drain", "drain", "changeReplicas", "join"]), { durationMs: 6000 });
+    await inflictSome(
+      cluster,
+      ["kill", "powerCut", "cutFromManagers", "partition", "cutFromPeers", "dropLog", "slowDisk"],
+      3,
+    );
+  }
+  await cluster.finish();
+}
+
+/** @param kinds one of these faults comes at each change of the table's mark. */
+function changingModes(kinds: readonly FaultName[]): Story {
+  return async (cluster) => {
+    const { world } = cluster;
+    const markNow = () => cluster.slots[0]?.consensus;
+    for (let count = 0; count < 2; count++) {
+      const mark = markNow();
+      cluster.changeMode(mark === undefined ? "Consistent" : "Asynchronous");
+      await world.pass(10_000, () => markNow() !== mark);
+      await world.pass(world.random.nextBelow(world.pick([10, 300])));
+      if (kinds.length > 0) await inflictSome(cluster, kinds, 1);
+      await world.pass(20_000, () => markNow() === (mark === undefined ? "on" : undefined));
+      await world.pass(world.pick([0, 1000]));
+    }
+    await (kinds.length > 0 ? cluster.finish() : finishUnnoticed(cluster));
+  };
+}
+
+/** Each storm has only some kinds of faults, so that these meet each other often. */
+async function storm(cluster: ConsistentCluster): Promise<void> {
+  const { world } = cluster;
+  const kinds = [NODE_FAULTS, LINK_FAULTS, LINK_FAULTS, MANAGER_FAULTS, DISK_FAULTS, DISK_FAULTS, CHANGES, CHANGES];
+  cluster.network.splitsWrites = world.pick([true, false]);
+  await inflictSome(
+    cluster,
+    kinds.map((some) => world.pick(some)),
+    10,
+  );
+  await cluster.finish();
+}
+
+const STORIES: Readonly<Record<string, Story>> = {
+  calm,
+  kill: only("kill", "killAtReply"),
+  powerCut: only("powerCut", "blackout"),
+  hang: only("pause", "suspend"),
+  cut: only("isolate", "cutFromPeers", "partition"),
+  oneWayCut: only("oneWayCut", "swizzle"),
+  badNetwork: only("badNetwork", "resetLinks"),
+  clock: only("clockJump", "killAtReply"),
+  flush: only("save", "dropLog", "slowDisk", "isolate"),
+  noManagers,
+  noMajority,
+  expiry,
+  hiddenLeader,
+  tornTails,
+  handOver: planned("handOver", "failOver", "stop"),
+  move: planned("drain", "join", "changeReplicas"),
+  wipe: only("lostDisk"),
+  restore: only("restore"),
+  restoreUndeclared: only("restoreUndeclared"),
+  lostMajority,
+  modes: changingModes([]),
+  movesAmidFaults,
+  modesAmidFaults: changingModes([...NODE_FAULTS, ...LINK_FAULTS, ...MANAGER_FAULTS]),
+  storm,
+};
+
+export const LADDER: readonly string[] = Object.keys(STORIES).map((name) => `${FAMILY}/${name}`);
+
+export function chooseConsistentScenario(
+  world: SimulatedWorld,
+  seed: number,
+  story: string,
+): { readonly shape: ConsistentShape; readonly name: string; readonly play: Story } {
+  // Every second seed is a storm.
+  const chosen = story === FAMILY ? (seed % 2 === 0 ? LADDER.at(-1) : LADDER[(seed >> 1) % LADDER.length]) : story;
+  const name = chosen?.slice(FAMILY.length + 1) ?? "";
+  const play = present(STORIES[name], `one of the stories ${LADDER.join(", ")}`);
+  const isAlone = ["calm", "kill", "powerCut"].includes(name) && seed % 10 === 9;
+  return {
+    name,
+    play,
+    shape: {
+      nodes: world.pick(name.startsWith("move") ? [4, 4, 5] : [3, 3, 4, 5]),
+      replicas: isAlone ? 1 : 3,
+      minInSyncReplicas: 0,
+      leaders: world.pick(["Spread", "Together"] as const),
+      slots: world.pick([2, 2, 4]),
+      fsync: world.pick(["always", "everysec", "no"] as const),
+      consistency: name.startsWith("modes") ? world.pick(["Asynchronous", "Consistent"] as const) : "Consistent",
+    },
+  };
+}
