@@ -25,6 +25,8 @@ export interface ExecutorOptions {
   readonly token: number;
   /** What precedes the first change: see core/numbers.ts. Absent: nothing. */
   readonly begin?: (state: ClusterState) => ClusterState;
+  /** What may be committed of a change: see core/voter-gate.ts. Absent: all. */
+  readonly guard?: (committed: ClusterState, next: ClusterState) => ClusterState;
   /** Called with each state that was committed or read. */
   readonly onState: (state: ClusterState) => void;
 }
@@ -94,6 +96,11 @@ export class Executor {
    *   not known whether the change happened.
    */
   mutate(change: Change): Promise<ClusterState> {
+    return this.#enqueue(() => this.#apply(this.#guarded(change)));
+  }
+
+  /** As `mutate`, for what nodes go by already: the history that restored metadata lack. */
+  mutateUnguarded(change: Change): Promise<ClusterState> {
     return this.#enqueue(() => this.#apply(change));
   }
 
@@ -112,7 +119,13 @@ export class Executor {
 
   async #applyUrgent({ changes, resolve, reject }: UrgentChanges): Promise<void> {
     this.#urgent = undefined;
-    await this.#apply((state) => changes.reduce((before, change) => change(before), state)).then(resolve, reject);
+    const all: Change = (state) => changes.reduce((before, change) => change(before), state);
+    await this.#apply(this.#guarded(all)).then(resolve, reject);
+  }
+
+  #guarded(change: Change): Change {
+    const { guard } = this.#options;
+    return guard === undefined ? change : (state) => guard(state, change(state));
   }
 
   async #apply(change: Change): Promise<ClusterState> {

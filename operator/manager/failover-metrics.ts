@@ -1,4 +1,4 @@
-/** The metrics of failovers, hand-overs and moves. Only the manager that leads counts, from its election on. */
+/** The metrics of failovers, elections, hand-overs and moves. Only the manager that leads counts, from its election on. */
 
 import type { Metrics } from "../../node/base/metrics.ts";
 import { countAllSlots } from "./api/answers.ts";
@@ -19,6 +19,16 @@ export function observeFailovers(metrics: Metrics, current: () => LeaderSession 
     "failover_missing_entries_total",
     "Log entries that failed nodes had reported and their successors lacked",
     ({ incidents }) => incidents.missingEntryCount,
+  );
+  observe(
+    "slot_elections_total",
+    "Elections in slots of consistent tables, apart from first ones and hand-overs",
+    ({ consensus }) => consensus.electionCount,
+  );
+  observe(
+    "slots_without_majority_count",
+    "Slots of consistent tables that have no majority of voters",
+    (session) => countAllSlots(session).withoutMajority ?? 0,
   );
   observe("hand_overs_total", "Slots that were handed over", ({ shown }) => shown.handedCount);
   observe("moves_total", "Replicas that were moved or removed", ({ mover }) => mover.running.finishedCount);

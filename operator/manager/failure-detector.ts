@@ -8,7 +8,7 @@ import type { Clock } from "../../node/base/clock.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { TopologyNode } from "../../node/meta/topology.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
-import { slotsLedBy } from "./core/slot-changes.ts";
+import { slotsAssignedTo } from "./core/slot-changes.ts";
 import type { Absence } from "./core/witnesses.ts";
 import type { Pulse, TakePulse } from "./node-pulse.ts";
 
@@ -53,7 +53,7 @@ export class FailureDetector {
   /** Those of the absent leaders that have failed. */
   findFailed(state: ClusterState, absences: ReadonlyMap<NodeId, Absence>): NodeId[] {
     const nowMs = this.#deps.clock.monotonicMs();
-    const leaders = [...absences.keys()].filter((node) => slotsLedBy(state, node).length > 0);
+    const leaders = [...absences.keys()].filter((node) => slotsAssignedTo(state, node).length > 0);
     for (const node of this.#watched.keys()) if (!leaders.includes(node)) this.#watched.delete(node);
     return leaders.filter((node) => {
       const pulse = this.#pulseOf(present(state.nodes.get(node), "a member").node, nowMs);

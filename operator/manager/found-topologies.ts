@@ -121,11 +121,12 @@ export class FoundTopologies {
     if (isSettling()) return fault("ManagerSettling", "this manager was just elected and waits for all members");
     let tooLarge = false;
     const before = executor.state;
-    const state = await executor.mutate((current) => {
+    const state = await executor.mutateUnguarded((current) => {
       const next = adoptTopology(current, found, {
         nowMs: clock.wallMs(),
         isHeard: (node) => heartbeats.of(node) !== undefined,
         positionOf: (replica) => heartbeats.positionOf(replica),
+        keptEpochOf: (node) => heartbeats.of(node)?.keptEpoch ?? 0,
         wasWished: (table) => this.#wished.has(table),
       });
       tooLarge = isTooLarge(next);

@@ -6,19 +6,27 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../node/meta/manager-api.ts";
-import type { SlotAssignment } from "../../node/meta/topology.ts";
+import { REPLICA_COPYING, REPLICA_ELECTED, REPLICA_IN_SYNC } from "../../node/meta/manager-api.ts";
+import type { Replica, SlotAssignment } from "../../node/meta/topology.ts";
 import type { ClusterState, Observations, ObservedPosition } from "./core/cluster-state.ts";
 import { isReplicaInSync } from "./core/plan.ts";
 
 const GRACE_MS = 5000;
+
+interface Excuse {
+  readonly node: NodeId;
+  readonly term: number;
+  /** It is the recorded leader of a consistent table's slot. */
+  readonly isElected: boolean;
+  readonly untilMs: number;
+}
 
 export class HandOverGrace implements Observations {
   /** Slots that have gone to their successors. */
   handedCount = 0;
   readonly #observed: Observations;
   readonly #clock: Clock;
-  readonly #excused = new Map<ReplicaId, { readonly node: NodeId; readonly term: number; readonly untilMs: number }>();
+  readonly #excused = new Map<ReplicaId, Excuse>();
   #assignments: ClusterState["assignments"] = new Map();
 
   constructor(observed: Observations, clock: Clock) {
@@ -30,12 +38,21 @@ export class HandOverGrace implements Observations {
     return this.#observed.isAlive(node);
   }
 
+  isSuspect(replica: Replica): boolean {
+    return this.#observed.isSuspect?.(replica) === true;
+  }
+
   positionOf(replica: ReplicaId): ObservedPosition | undefined {
     const position = this.#observed.positionOf(replica);
     const excuse = this.#excused.get(replica);
     if (position === undefined || excuse === undefined) return position;
     if (position.state !== REPLICA_COPYING && this.#clock.monotonicMs() < excuse.untilMs) {
-      return { ...position, term: excuse.term, state: REPLICA_IN_SYNC };
+      return {
+        ...position,
+        term: excuse.term,
+        state: REPLICA_IN_SYNC,
+        ...(excuse.isElected && { elected: REPLICA_ELECTED }),
+      };
     }
     this.#excused.delete(replica);
     return position;
@@ -66,7 +83,8 @@ export class HandOverGrace implements Observations {
     const untilMs = this.#clock.monotonicMs() + GRACE_MS;
     for (const replica of slot.replicas) {
       if ((isBegun || isHanded || isGivenUp) && isReplicaInSync(replica, this)) {
-        this.#excused.set(replica.id, { node: replica.node, term: slot.term, untilMs });
+        const isElected = slot.consensus !== undefined && replica === slot.replicas[slot.leader];
+        this.#excused.set(replica.id, { node: replica.node, term: slot.term, isElected, untilMs });
       } else if (slot.term !== before?.term) {
         this.#excused.delete(replica.id);
       }

@@ -145,8 +145,8 @@ export class HeartbeatBook {
 
   #record(node: NodeId, positions: readonly ReplicaPosition[]): void {
     const entry = this.#entries.get(node);
-    for (const [replica, term, index, state] of positions) {
-      this.#positions.set(replica, { term, index, state });
+    for (const [replica, term, index, state, elected] of positions) {
+      this.#positions.set(replica, elected === undefined ? { term, index, state } : { term, index, state, elected });
       entry?.replicas.add(replica);
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Failovers and lost writes of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
+ * Failovers, lost majorities and lost writes of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
  * In memory only: the next manager knows no earlier failover, and hears of lost writes from the nodes again.
  */
 
@@ -31,11 +31,31 @@ export class Incidents {
     this.missingEntryCount += missingEntries;
     const loss =
       missingEntries > 0 ? `they lack at least ${missingEntries} log entries` : "they have all that it had reported";
-    this.#add(
+    this.#addNow("Failover", `followers took over ${slots} slots of ${node.name}; ${loss}`);
+  }
+
+  noteElections({
+    table,
+    node,
+    slots,
+  }: {
+    readonly table: string;
+    readonly node: string;
+    readonly slots: number;
+  }): void {
+    this.#addNow(
       "Failover",
-      Math.round(this.#clock.wallMs()),
-      `followers took over ${slots} slots of ${node.name}; ${loss}`,
+      `${slots} slots of table ${table} elected new leaders in place of ${node}; no write was lost`,
     );
+  }
+
+  noteLostMajority(table: string, slots: number): void {
+    this.#addNow("MajorityLost", `${slots} slots of table ${table} lost the majority of their voters`);
+  }
+
+  noteReplacedMajority(table: string, slots: number): void {
+    const what = `the voters of ${slots} slots of table ${table} were replaced on request`;
+    this.#addNow("Failover", `${what}; acknowledged writes may be lost`);
   }
 
   noteHeartbeat(name: string, { load: { lostWrites } }: HeartbeatRequest): void {
@@ -46,6 +66,10 @@ export class Incidents {
       lostWrites.atMs,
       `${what}; \`pika lost-writes\` prints the files in its directory lost-writes`,
     );
+  }
+
+  #addNow(kind: Incident["kind"], what: string): void {
+    this.#add(kind, Math.round(this.#clock.wallMs()), what);
   }
 
   #add(kind: Incident["kind"], atMs: number, what: string): void {

@@ -21,6 +21,7 @@ import type {
   TellTopologyRequest,
 } from "../../node/meta/manager-api.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
+import { ConsensusKeeper } from "./consensus-keeper.ts";
 import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
 import { acceptLoss } from "./core/lost-slots.ts";
@@ -105,6 +106,7 @@ export class LeaderSession {
   readonly members: MemberReplacer;
   readonly found: FoundTopologies;
   readonly leadership: Leadership;
+  readonly consensus: ConsensusKeeper;
   readonly mover: Mover;
   readonly incidents: Incidents;
   readonly verifyRelay: VerifyRelay;
@@ -139,6 +141,7 @@ export class LeaderSession {
       keys: deps.keys,
       token: options.token,
       begin: (state) => beginNumbers(state, deps.clock.wallMs()),
+      guard: (committed, next) => this.consensus.guard(committed, next),
       onState: (state) => this.#publish(state),
     });
     this.#level = new LevelRaiser({
@@ -164,7 +167,18 @@ export class LeaderSession {
         deps.onFailover?.(failover);
       },
     });
-    this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, viewOf: (state) => this.leadership.viewOf(state) });
+    const viewOf = (state: ClusterState) => this.leadership.viewOf(state);
+    this.consensus = new ConsensusKeeper({
+      ...deps,
+      incidents: this.incidents,
+      observed: this.observed,
+      viewOf,
+      fencesOf: (state) => this.leadership.fencesOf(state),
+      isOutdated: (state) => this.found.isAwaited(state),
+      onHandedOver: () => this.leadership.noteHandedOver(),
+    });
+    const gateOf = (state: ClusterState) => this.consensus.gateOf(state);
+    this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, viewOf, gateOf });
   }
 
   /** The state as last committed; undefined until `load` is done. */
@@ -196,6 +210,7 @@ export class LeaderSession {
     return {
       isAlive: (node) => this.#isAlive(node),
       positionOf: (replica) => this.heartbeats.positionOf(replica),
+      isSuspect: ({ id, node }) => this.heartbeats.of(node)?.suspectReplicas?.has(id) === true,
     };
   }
 
@@ -292,9 +307,11 @@ export class LeaderSession {
     const record = state.nodes.get(request.nodeId);
     const isCurrent = record !== undefined && record.startId === request.startId;
     const isMember = isCurrent && record.node.state !== "retired";
+    const hasElections = isMember && this.consensus.hasNews(request);
     const isComplete = isMember && this.heartbeats.heartbeat(request, nowMs);
     if (isMember) this.incidents.noteHeartbeat(record.node.name, request);
-    if (isMember && this.mover.noteHeartbeat(request, nowMs) && this.#restMs < TICK_MS) void this.plan();
+    const hasCopied = isMember && this.mover.noteHeartbeat(request, nowMs);
+    if ((hasCopied || hasElections) && this.#restMs < TICK_MS) void this.plan();
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) this.leadership.lookSoon();
     const grantMs =
@@ -380,14 +397,15 @@ export class LeaderSession {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
         const located = this.mover.machines.record(this.#level.raise(state, startMs));
-        const placed = planState(this.leadership.plan(located, isSettled), {
+        const elected = this.consensus.plan(state, located, isSettled);
+        const placed = planState(this.leadership.plan(elected, isSettled), {
           ...this.observed,
           nowMs: clock.wallMs(),
           isFenced: this.leadership.fencesOf(state),
           mayPlace: isSettled,
           disks: this.mover.disksOf(state),
         });
-        const next = this.mover.plan(state, placed, isSettled);
+        const next = this.consensus.planVoters(state, this.mover.plan(state, placed, isSettled), isSettled);
         this.#tableLoads.read(state, this.leadership.viewOf(state));
         this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
         return next;
@@ -427,6 +445,7 @@ export class LeaderSession {
 
   #publish(state: ClusterState): void {
     this.shown.follow(state);
+    this.consensus.follow(state);
     this.feed.publish(toTopology(state, this.#deps.managerUrls()));
   }
 

@@ -154,8 +154,13 @@ export class Leadership {
     this.#leftAloneUntilMs.set(replica, this.#deps.clock.monotonicMs() + durationMs);
   }
 
-  noteSteppedDown(request: SteppedDownRequest): Promise<ClusterState> {
+  /** Hand-overs are getting on, so those that wait for their turn are not overdue. */
+  noteHandedOver(): void {
     this.#finishedMs = this.#deps.clock.monotonicMs();
+  }
+
+  noteSteppedDown(request: SteppedDownRequest): Promise<ClusterState> {
+    this.noteHandedOver();
     return this.#deps.executor.mutateUrgently((state) => finishHandOvers(state, request, this.viewOf(state)));
   }
 

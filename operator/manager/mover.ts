@@ -22,6 +22,7 @@ import { PLACEMENT_WAIT_MS } from "./core/plan.ts";
 import { type MovePlan, planMoves } from "./core/plan-moves.ts";
 import type { DiskView } from "./core/room-ledger.ts";
 import type { PlannedMove } from "./core/table-balance.ts";
+import type { VoterGate } from "./core/voter-gate.ts";
 import { FailedMoves } from "./failed-moves.ts";
 import type { HeartbeatBook } from "./heartbeats.ts";
 import { MachineBook } from "./machine-book.ts";
@@ -35,6 +36,7 @@ export interface MoverDeps {
   readonly logger: Logger;
   readonly heartbeats: HeartbeatBook;
   readonly viewOf: (state: ClusterState) => FailoverView;
+  readonly gateOf: (committed: ClusterState) => VoterGate;
 }
 
 /** Moves leave this share of a node's disk to its own growth. */
@@ -143,7 +145,7 @@ export class Mover {
     this.#unfitMs = new Map(unfit.map((node) => [node, this.#unfitMs.get(node) ?? view.nowMs]));
     this.progress.watch(committed, view);
     this.running.watch(committed, view);
-    const state = this.running.advance(planned, view);
+    const state = this.running.advance(planned, view, this.#deps.gateOf(committed));
     const plan = planMoves(state, view);
     const { due, obstacles: holds } = holdMoves(state, plan.moves);
     const isPaused = this.#relocation.isPaused(state, plan.moves, view);

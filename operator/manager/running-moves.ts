@@ -17,6 +17,7 @@ import { leaderNodeOf, type PlacedSlot } from "./core/slot-changes.ts";
 import { isLed } from "./core/status.ts";
 import { isAllowed } from "./core/table-nodes.ts";
 import { changeGroups, type Group, nodeOf, type SlotChange } from "./core/together.ts";
+import type { VoterGate } from "./core/voter-gate.ts";
 import { type FailedMove, MAX_FAILURES } from "./failed-moves.ts";
 import type { MoveProgress } from "./move-progress.ts";
 
@@ -77,10 +78,15 @@ export class RunningMoves {
     }
   }
 
-  advance(before: ClusterState, view: FailoverView): ClusterState {
+  advance(before: ClusterState, view: FailoverView, gate: VoterGate): ClusterState {
     const moving = findMoving(before);
     if (moving.length === 0) return before;
-    const state = changeGroups(before, moving, (group) => this.#decide(before, group, view));
+    const state = changeGroups(before, moving, (group) => {
+      const change = this.#decide(before, group, view);
+      if (change && !group.every((placed) => gate.allows({ ...placed, slot: change(placed.slot) }))) return undefined;
+      if (change === finishMove) this.finishedCount += group.length;
+      return change;
+    });
     if (state !== before) this.#deps.progress.noteStep();
     return nameSuccessors(
       state,
@@ -148,14 +154,13 @@ export class RunningMoves {
       const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
       // Without the target too few followers count, and the old replica could take its place again.
       const isMissed =
+        slot.consensus === undefined &&
         stageOf(slot) !== "copying" &&
         view.isAbsent(to) &&
         record.table.replicas - 1 === record.table.minInSyncReplicas;
       if (reason !== undefined || isMissed || isUnwanted || this.#isLongAway(to, view)) return undoMove;
     }
-    if (!group.every((placed) => this.#mayRemove(state, placed, view))) return undefined;
-    this.finishedCount += group.length;
-    return finishMove;
+    return group.every((placed) => this.#mayRemove(state, placed, view)) ? finishMove : undefined;
   }
 
   #failureOf(state: ClusterState, slot: SlotAssignment, view: FailoverView): string | undefined {
@@ -193,8 +198,8 @@ export class RunningMoves {
     const needed = [slot.replicas[slot.leader]?.id, slot.move?.to, ...others.map(({ id }) => id)].filter(
       (id) => id !== undefined,
     );
-    const neededCount =
-      slot.move?.to === undefined ? replicas : Math.min(minInSyncReplicas + 1, slot.replicas.length - 1);
+    const minInSync = slot.consensus === undefined ? minInSyncReplicas : 0;
+    const neededCount = slot.move?.to === undefined ? replicas : Math.min(minInSync + 1, slot.replicas.length - 1);
     return (
       whole.length >= neededCount && needed.every((id) => whole.includes(id)) && !this.#mayHaveTail(state, slot, view)
     );
@@ -202,6 +207,7 @@ export class RunningMoves {
 
   /** Whether the replica that goes may still have to set aside writes that a failover has lost. */
   #mayHaveTail(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
+    if (slot.consensus !== undefined) return false;
     const from = present(
       slot.replicas.find(({ id }) => id === slot.move?.from),
       "the replica that goes",

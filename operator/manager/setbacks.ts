@@ -53,6 +53,7 @@ export class Setbacks {
    */
   withoutDamaged(observed: Observations): Observations {
     return {
+      ...observed,
       isAlive: (node) => !this.#damaged.has(node) && observed.isAlive(node),
       positionOf: (replica) => observed.positionOf(replica),
     };

@@ -13,6 +13,7 @@ import type {
 } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findNode, findTable, type NodeRecord, type TableRecord } from "../core/cluster-state.ts";
+import { listConsensusNotes } from "../core/consensus-notes.ts";
 import { holdingsOf } from "../core/holdings.ts";
 import { describeMachine } from "../core/locations.ts";
 import { describeSpread } from "../core/replica-spread.ts";
@@ -52,6 +53,8 @@ function tableOf(question: Question, record: TableRecord, loads = question.sessi
   const load = loads.get(record.table.id) ?? NO_LOAD;
   const knownEpochOf = knownEpochs(session);
   const described = describeTable(state, record, { observed: session.shown, knownEpochOf, load, nowMs: wallMs });
+  if (session.settlingReason === undefined)
+    described.notes.unshift(...listConsensusNotes(state, record, session.shown));
   for (const { table, text } of session.mover.summary?.obstacles ?? []) {
     if (table === described.name) described.notes.push(text.replace(`table ${table}: `, ""));
   }
@@ -286,6 +289,7 @@ function sumSlots(counts: readonly SlotCounts[]): SlotCounts {
     sum.underReplicated += count.underReplicated;
     sum.lost += count.lost;
     if (count.migrating) sum.migrating = (sum.migrating ?? 0) + count.migrating;
+    if (count.withoutMajority) sum.withoutMajority = (sum.withoutMajority ?? 0) + count.withoutMajority;
     if (count.refusingWrites) sum.refusingWrites = (sum.refusingWrites ?? 0) + count.refusingWrites;
   }
   return sum;

@@ -25,6 +25,7 @@ import { isLed } from "../core/status.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { ElectedFailover, type FailoverOutcome } from "./elected-failover.ts";
 
 /** How long a caller waits for a failover. It is below the time for which clients wait for a reply. */
 const FAILOVER_WAIT_MS = 3000;
@@ -106,21 +107,38 @@ async function failOver(
   if (isThere && wish.to === wish.node && !wish.acceptsLoss) {
     return answer({ clusterId: state.clusterId, epoch: state.epoch, moved: 0, left: 0 } satisfies FailoverReply);
   }
+  const elected = new ElectedFailover(session, state, wish);
   const stale = await session.step(
     (current) =>
       epochFault(current, request.expectedEpoch) ?? {
         ok: true,
-        state: isThere ? askLeader(current, wish, view) : current,
+        state: elected.begin(isThere ? askLeader(current, wish, view) : current),
       },
   );
   if (stale !== undefined) return fault(stale.code, stale.message);
+  const untilMs = session.clock.monotonicMs() + FAILOVER_WAIT_MS;
+  const chosen = isThere ? elected.slots.flatMap(({ slot }) => slot.replicas) : [];
+  for (const { id } of chosen) leadership.leaveAlone(id, CHOSEN_MS);
+  const outcomes = [await replaceLeader(session, wish, { state, view, isThere })];
+  if (elected.slots.length > 0) outcomes.push(await elected.finish(untilMs));
+  const { clusterId, epoch } = session.state ?? state;
+  const sum = (field: "moved" | "left") => outcomes.reduce((total, outcome) => total + outcome[field], 0);
+  const reason = [...new Set(outcomes.flatMap((outcome) => outcome.reason ?? []))].join("; ");
+  const reply: FailoverReply = { clusterId, epoch, moved: sum("moved"), left: sum("left"), ...(reason && { reason }) };
+  return answer(reply);
+}
+
+/** Waits for the slots of asynchronous tables. `state` and `view` are from before the request's step. */
+async function replaceLeader(
+  session: LeaderSession,
+  wish: Replacement,
+  { state, view, isThere }: { readonly state: ClusterState; readonly view: FailoverView; readonly isThere: boolean },
+): Promise<FailoverOutcome> {
+  const { leadership } = session;
   const slots = slotsToReplace(state, wish);
   // These slots keep their leader, which stops waiting for other replicas.
   const resumed = slots.filter(({ slot }) => isThere && wish.acceptsLoss && !isLed(slot, view));
-  if (isThere && wish.to === wish.node) {
-    const { clusterId, epoch } = session.state ?? state;
-    return answer({ clusterId, epoch, moved: resumed.length, left: 0 } satisfies FailoverReply);
-  }
+  if (isThere && wish.to === wish.node) return { moved: resumed.length, left: 0 };
   if (isThere) for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
   else leadership.wishes.add(wish);
   const now = await waitForChange(session, wish).finally(() => leadership.wishes.delete(wish));
@@ -133,10 +151,8 @@ async function failOver(
   const reason = isThere
     ? ofLeader
     : (explainObstacle(now, wish, leadership.viewOf(now)) ?? "the other nodes did not answer in time: try again");
-  const { clusterId, epoch } = now;
   const moved = Math.max(0, slots.length - left.length);
-  const reply: FailoverReply = { clusterId, epoch, moved, left: left.length, ...(left.length > 0 && { reason }) };
-  return answer(reply);
+  return { moved, left: left.length, ...(left.length > 0 && { reason }) };
 }
 
 /** Where a loss is accepted, a leader that waits to hear enough replicas begins without them. */

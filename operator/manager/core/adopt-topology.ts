@@ -11,6 +11,8 @@
  * 5. Of a slot those replicas stay, the found ones or the known ones, of which one was heard to have most; the known ones only
  *    where they have data; of equal ones those that were placed last. Whoever leads a slot that was led otherwise here does so
  *    in a new term.
+ * 6. The slots of a consistent table are taken as they were found, unless a majority of their voters has gone on with this
+ *    history. They get no new term.
  */
 
 import { listFormerTables } from "../../../node/meta/displaced-tables.ts";
@@ -18,7 +20,7 @@ import { commonGaps, type Gap, isInGap } from "../../../node/meta/gaps.ts";
 import { type NodeId, type TableId, tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../node/meta/schemas.ts";
-import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
 import {
   type ClusterState,
   findTable,
@@ -29,6 +31,7 @@ import {
   type TableRecord,
   withEntry,
 } from "./cluster-state.ts";
+import { isMajority } from "./majorities.ts";
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
 import { isAhead } from "./plan.ts";
 import { leaderNodeOf } from "./slot-changes.ts";
@@ -42,6 +45,8 @@ export interface AdoptionInput {
   readonly wasWished: (table: string | undefined) => boolean;
   /** The last position that a replica's node sent. */
   readonly positionOf: Observations["positionOf"];
+  /** The epoch of the topology on a node's disk. Absent: none is known. */
+  readonly keptEpochOf?: (node: NodeId) => number;
 }
 
 /** No process start has it: a node that is known by others' word alone registers anew. */
@@ -158,7 +163,9 @@ function adoptTable(state: ClusterState, table: TopologyTable, finding: Finding)
 }
 
 function addTable(state: ClusterState, table: TopologyTable, { found, input }: Finding): ClusterState {
-  const slots = found.assignments.get(table.id)?.map((slot) => inNewTerm(slot, slot.term, input.positionOf));
+  const slots = found.assignments
+    .get(table.id)
+    ?.map((slot) => (slot.consensus ? slot : inNewTerm(slot, slot.term, input.positionOf)));
   const namesake = findTable(state, table.name);
   const tables = new Map(state.tables);
   if (namesake === undefined) tables.set(table.id, foundRecord(table, found, input));
@@ -211,6 +218,17 @@ function renewTable(
   const theirs = found.assignments.get(table.id);
   if (theirs === undefined) return { ...state, tables };
   const ours = state.assignments.get(table.id);
+  if ((ours?.[0]?.consensus ?? theirs[0]?.consensus) !== undefined) {
+    const slots = chooseVoters(state, { ours: ours ?? [], theirs }, finding);
+    // How slots share elections goes with their voters, whatever was wished since.
+    const leaders = slots[0] === ours?.[0] ? own.table.leaders : table.leaders;
+    const kept = { ...record, spec: { ...record.spec, leaders }, table: { ...record.table, leaders } };
+    return {
+      ...state,
+      tables: withEntry(tables, table.id, kept),
+      assignments: withEntry(state.assignments, table.id, slots),
+    };
+  }
   const isMember = (node: NodeId) => state.nodes.has(node) && !isRetired(state, node);
   const wasReplaced = (slot: SlotAssignment) =>
     (state.settings.leases?.bars[leaderNodeOf(slot) ?? ""]?.epoch ?? 0) > found.epoch;
@@ -223,22 +241,41 @@ function renewTable(
   return { ...state, tables, assignments: withEntry(state.assignments, table.id, slots) };
 }
 
+/** The slots of a table that is consistent in one of the two histories. All get the same mark. */
+function chooseVoters(
+  state: ClusterState,
+  { ours, theirs }: Record<"ours" | "theirs", readonly SlotAssignment[]>,
+  { found, input }: Finding,
+): readonly SlotAssignment[] {
+  const hasGoneOn = ({ node }: Replica) => {
+    const keptEpoch = input.keptEpochOf?.(node) ?? 0;
+    return keptEpoch > found.epoch && !isUnknownEpoch(state, keptEpoch);
+  };
+  const standing = ours.map((slot) => (isMajority(slot, hasGoneOn) ? slot : undefined));
+  if (ours[0]?.consensus === theirs[0]?.consensus) return theirs.map((slot, i) => standing[i] ?? slot);
+  if (ours.length > 0 && !standing.includes(undefined)) return ours;
+  return theirs.map((slot, i) =>
+    slot.consensus ? slot : inNewTerm(slot, Math.max(slot.term, ours[i]?.term ?? 0), input.positionOf),
+  );
+}
+
 /** As the newest topology has the table; its owner states it again where that is not what they want. */
 function withWish(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
-  const { clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders } = table;
+  const { consistency, clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders } = table;
   const isSameReplicas = own.spec.replicas === null || own.table.replicas === replicas;
   return {
     ...own,
     credentialsEpoch: found.epoch,
     spec: {
       ...own.spec,
+      consistency,
       minInSyncReplicas,
       leaders,
       clientRouting,
       passwordHashes: [...passwordHashes],
       replicas: isSameReplicas ? own.spec.replicas : replicas,
     },
-    table: { ...own.table, clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders },
+    table: { ...own.table, consistency, clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders },
   };
 }
 

@@ -10,7 +10,14 @@ import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import type { ClusterSpec, TableSpec } from "../../../node/meta/manager-api.ts";
 import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/moves-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { CopyLimits, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
+import type {
+  CopyLimits,
+  Replica,
+  SlotAssignment,
+  Topology,
+  TopologyNode,
+  TopologyTable,
+} from "../../../node/meta/topology.ts";
 
 export interface NodeRecord {
   readonly node: TopologyNode;
@@ -89,6 +96,8 @@ export interface Observations {
   isAlive(node: NodeId): boolean;
   /** The last position that a replica's node sent; undefined where none came since this manager leads. */
   positionOf(replica: ReplicaId): ObservedPosition | undefined;
+  /** Whether its node lists it in `suspectReplicas`. Absent: none is listed. */
+  isSuspect?(replica: Replica): boolean;
 }
 
 export interface ObservedPosition {
@@ -96,6 +105,8 @@ export interface ObservedPosition {
   readonly index: number;
   /** One of the REPLICA_ constants of node/meta/manager-api.ts. */
   readonly state: number;
+  /** REPLICA_ELECTED or REPLICA_SETTLED, at the serving leader of a consistent table's slot. */
+  readonly elected?: number;
 }
 
 /** The state of a cluster that has just been made. */

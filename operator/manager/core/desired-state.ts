@@ -1,7 +1,7 @@
 /**
  * Desired state as it is put: who may change what (docs/formats/metadata.md, "HTTP API"). Pure.
- * The same owner must not go back to an older generation; another owner must show the cluster's id. What is not built
- * yet is refused with the field and the reason.
+ * The same owner must not go back to an older generation; another owner must show the cluster's id. What cannot
+ * work is refused with the field and the reason.
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
@@ -11,8 +11,10 @@ import {
   MAX_POSITIONS,
   type PutClusterRequest,
   type PutTableRequest,
+  type TableSpec,
 } from "../../../node/meta/manager-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
+import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/consistency.ts";
 import {
   type ClusterState,
   findTable,
@@ -24,6 +26,7 @@ import {
   withoutTable,
 } from "./cluster-state.ts";
 import { describeLevelRefusal, findLaterField } from "./field-levels.ts";
+import { consensusOf } from "./majorities.ts";
 import { defaultReplicas, wantedReplicas } from "./plan.ts";
 import { confirmWish } from "./stale-wishes.ts";
 
@@ -123,14 +126,9 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const current = findTable(stored, name);
   const state = current === undefined ? stored : confirmWish(stored, current.table.id);
   const { owner, generation, spec } = request;
-  if (spec.consistency !== "Asynchronous") {
-    return refuse("NotSupported", "consistent tables are not built yet; use Asynchronous", "spec.consistency");
-  }
+  const unworkable = replicasFault(spec);
+  if (unworkable) return unworkable;
   const minInSyncReplicas = spec.minInSyncReplicas || undefined;
-  if (spec.replicas !== null && (minInSyncReplicas ?? 0) >= spec.replicas) {
-    const text = `minInSyncReplicas counts followers, so it must be below replicas, which is ${spec.replicas}`;
-    return refuse("NotSupported", text, "spec.minInSyncReplicas");
-  }
   const leaders = spec.leaders === "Together" ? spec.leaders : undefined;
   const field = findLaterField(state, spec);
   if (field !== undefined && state.assignments.size > 0) {
@@ -140,21 +138,21 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   if (current === undefined) return createTable(state, input);
   const fault = intentFault(state, `table ${name}`, { current, wish: request });
   if (fault) return { ok: false, fault };
-  if (spec.slots !== current.table.slots) {
-    const message = `table ${name} has ${current.table.slots} slots, and that number cannot be changed`;
-    return refuse("Immutable", message, "spec.slots");
-  }
+  const fixed = changeFault(state, current, spec);
+  if (fixed) return fixed;
   const isAsBefore = isSameData(spec.passwordHashes, current.table.passwordHashes);
   // An equal one stays the same object: nodes need not hear of it.
   const isSeenAlike =
     isAsBefore &&
     leaders === current.table.leaders &&
+    spec.consistency === current.table.consistency &&
     spec.clientRouting === current.table.clientRouting &&
     minInSyncReplicas === current.table.minInSyncReplicas;
   const table = isSeenAlike
     ? current.table
     : {
         ...current.table,
+        consistency: spec.consistency,
         clientRouting: spec.clientRouting,
         passwordHashes: spec.passwordHashes,
         minInSyncReplicas,
@@ -163,6 +161,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const isSameWish = owner === current.owner && generation === current.generation;
   const isPlacedAlike =
     spec.replicas === current.spec.replicas &&
+    spec.consistency === current.spec.consistency &&
     leaders === current.table.leaders &&
     isSameData(spec.placement, current.spec.placement);
   // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
@@ -175,6 +174,27 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     ok: true,
     state: { ...(isPlacedAlike ? state : resumeMoves(state)), tables: withEntry(state.tables, table.id, record) },
   };
+}
+
+function replicasFault({ consistency, replicas, minInSyncReplicas = 0 }: TableSpec): DesiredResult | undefined {
+  if (consistency === "Consistent" && replicas === 2)
+    return refuse("NotSupported", `replicas ${TWO_REPLICAS_FAULT}`, "spec.replicas");
+  if (replicas === null || minInSyncReplicas < replicas) return undefined;
+  const text = `minInSyncReplicas counts followers, so it must be below replicas, which is ${replicas}`;
+  return refuse("NotSupported", text, "spec.minInSyncReplicas");
+}
+
+function changeFault(state: ClusterState, { table }: TableRecord, spec: TableSpec): DesiredResult | undefined {
+  if (spec.slots !== table.slots) {
+    const message = `table ${table.name} has ${table.slots} slots, and that number cannot be changed`;
+    return refuse("Immutable", message, "spec.slots");
+  }
+  if (consensusOf(state, table.id) === undefined || (spec.leaders ?? "Spread") === (table.leaders ?? "Spread"))
+    return undefined;
+  const message =
+    `leaders cannot change while table ${table.name} is consistent, because it decides which slots share an election: ` +
+    "change only consistency to Asynchronous, wait until the table is ready, and then change leaders";
+  return refuse("NotSupported", message, "spec.leaders");
 }
 
 function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: PutTableInput): DesiredResult {

@@ -14,7 +14,7 @@ import { type ClusterState, isRetired, memberIds } from "./cluster-state.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
 import { isReplicaInSync } from "./plan.ts";
-import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
+import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsAssignedTo } from "./slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "./together.ts";
 import { isSuspect } from "./waiting-leaders.ts";
 
@@ -63,13 +63,16 @@ function replace(state: ClusterState, replacement: Replacement, view: LossView):
   });
 }
 
-/** The slots of a retired node have no leader, and still name its replica. */
-export function slotsToReplace(state: ClusterState, { node, only }: Replacement): PlacedSlot[] {
-  const isIts = (slot: SlotAssignment) => formerLeaderOf(state, slot) === node;
-  return findSlots(state, isIts).filter(
-    ({ table, index }) =>
-      only === undefined || (only.table === table && (only.index === index || wantsTogether(state, table))),
-  );
+/** The slots of a retired node have no leader, and still name its replica. Consistent tables replace their leaders themselves. */
+export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
+  const isIts = (slot: SlotAssignment) =>
+    slot.consensus === undefined && formerLeaderOf(state, slot) === replacement.node;
+  return findSlots(state, isIts).filter((placed) => isMeant(state, replacement, placed));
+}
+
+/** One slot of a table that leads together stands for all. */
+export function isMeant(state: ClusterState, { only }: Replacement, { table, index }: PlacedSlot): boolean {
+  return only === undefined || (only.table === table && (only.index === index || wantsTogether(state, table)));
 }
 
 /**
@@ -125,7 +128,7 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): stri
 /** Whether a node that does not reach the manager has a slot that nobody leads: it never heard of it, or has stepped down. */
 export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
   if (view.isAlive(node)) return false;
-  return slotsLedBy(state, node).some(({ slot }) =>
+  return slotsAssignedTo(state, node).some(({ slot }) =>
     slot.replicas.every((replica) => {
       const position = view.positionOf(replica.id);
       return replica.node === node

@@ -6,6 +6,7 @@
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { TableSpec } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { CONSISTENT_LEVEL } from "../../api/v1alpha1/consistency.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 export interface FieldLevel {
@@ -15,6 +16,7 @@ export interface FieldLevel {
 }
 
 const TABLE_FIELDS: readonly (FieldLevel & { readonly isUsed: (spec: TableSpec) => boolean })[] = [
+  { field: "consistency", level: CONSISTENT_LEVEL, isUsed: (spec) => spec.consistency === "Consistent" },
   { field: "minInSyncReplicas", level: FAILOVER_LEVEL, isUsed: (spec) => Boolean(spec.minInSyncReplicas) },
   { field: "leaders", level: FAILOVER_LEVEL, isUsed: (spec) => spec.leaders === "Together" },
   { field: "placement", level: FAILOVER_LEVEL, isUsed: (spec) => spec.placement !== undefined },

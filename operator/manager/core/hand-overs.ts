@@ -2,6 +2,7 @@
  * The manager's side of hand-overs: it names a successor, and gives it the slot once the leader has stepped down
  * (node/replication/hand-overs.ts). Pure.
  * Invariant: a successor's mark is never changed or removed within a term, because the leader may have stepped down for it.
+ * In a consistent table the mark is only a wish. The successor is elected, and the mark may go at any time.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -12,6 +13,7 @@ import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations, withEntry } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";
+import { isIntact, lacksMajority } from "./majorities.ts";
 import { isReplicaInSync, loadsOf } from "./plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
 import { isLed } from "./status.ts";
@@ -37,10 +39,19 @@ export class Takers {
   /** The followers that are in sync with the slot's leader. None while it does not lead, or is handing the slot over. */
   of(slot: SlotAssignment): Replica[] {
     if (slot.successor !== undefined || !isLed(slot, this.#view)) return [];
+    if (slot.consensus !== undefined && slot.consensus !== "on") return [];
     return slot.replicas.filter(
-      (replica, i) => i !== slot.leader && this.nodes.has(replica.node) && isInSyncNow(slot, replica, this.#view),
+      (replica, i) =>
+        i !== slot.leader &&
+        isElectable(slot, replica, this.#view) &&
+        this.nodes.has(replica.node) &&
+        isInSyncNow(slot, replica, this.#view),
     );
   }
+}
+
+function isElectable(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
+  return slot.consensus === undefined || (!replica.isLearner && isIntact(replica, observed));
 }
 
 function mayTake(state: ClusterState, node: NodeId, view: FailoverView): boolean {
@@ -94,8 +105,12 @@ export function countRelief(
 ): Pick<HandOverReply, "pending" | "kept"> {
   const slots = slotsLedBy(state, node);
   const mayBeTaken = (slot: SlotAssignment) =>
+    !lacksMajority(slot, view) &&
     slot.replicas.some(
-      (replica) => mayTake(state, replica.node, view) && view.positionOf(replica.id)?.state !== REPLICA_COPYING,
+      (replica) =>
+        mayTake(state, replica.node, view) &&
+        isElectable(slot, replica, view) &&
+        view.positionOf(replica.id)?.state !== REPLICA_COPYING,
     );
   const isGiving = state.nodes.get(node)?.isRelieved === true && view.isAlive(node);
   const pending = isGiving ? slots.filter(({ slot }) => slot.successor !== undefined || mayBeTaken(slot)).length : 0;
@@ -107,7 +122,9 @@ export function finishHandOvers(state: ClusterState, request: SteppedDownRequest
   if (state.nodes.get(request.nodeId)?.startId !== request.startId) return state;
   const slots = request.slots.flatMap(([table, index, term]) => {
     const slot = state.assignments.get(table)?.[index];
-    return slot?.term === term && leaderNodeOf(slot) === request.nodeId ? [{ table, index, slot }] : [];
+    return slot?.term === term && slot.consensus === undefined && leaderNodeOf(slot) === request.nodeId
+      ? [{ table, index, slot }]
+      : [];
   });
   return changeSlots(state, slots, ({ slot }) =>
     ledBy(slot, hasSuccessor(state, slot, view) ? slot.successor : slot.replicas[slot.leader]?.id, view),
@@ -122,12 +139,20 @@ export function cancelHandOvers(
 ): ClusterState {
   // A leader that the manager does not reach would go on in the old term without its followers.
   const isCutOff = (node: NodeId | undefined) => node !== undefined && !view.isAlive(node) && !isRetired(state, node);
-  const marked = findSlots(state, (slot) => slot.successor !== undefined && !isCutOff(leaderNodeOf(slot)));
+  const marked = findSlots(
+    state,
+    (slot) => slot.successor !== undefined && (slot.consensus !== undefined || !isCutOff(leaderNodeOf(slot))),
+  );
   return changeGroups(state, marked, (group) =>
     group.some(({ slot }) => isOverdue(slot) || !hasSuccessor(state, slot, view))
-      ? (slot) => ledBy(slot, slot.replicas[slot.leader]?.id, view)
+      ? (slot) => withoutSuccessor(slot, view)
       : undefined,
   );
+}
+
+function withoutSuccessor(slot: SlotAssignment, observed: Observations): SlotAssignment {
+  const { successor: _, ...kept } = slot;
+  return slot.consensus === undefined ? ledBy(slot, slot.replicas[slot.leader]?.id, observed) : kept;
 }
 
 function hasSuccessor(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
@@ -136,11 +161,12 @@ function hasSuccessor(state: ClusterState, slot: SlotAssignment, view: FailoverV
   );
 }
 
-/** Learners that are in sync are learners no more, and a loss that was accepted is forgotten once the slot is led. */
+/** In asynchronous tables, learners that are in sync are learners no more, and an accepted loss is forgotten once the slot is led. */
 export function settleMarks(state: ClusterState, observed: Observations): ClusterState {
   const marked = findSlots(
     state,
-    (slot) => slot.acceptsLoss === true || slot.replicas.some(({ isLearner }) => isLearner),
+    (slot) =>
+      slot.consensus === undefined && (slot.acceptsLoss === true || slot.replicas.some(({ isLearner }) => isLearner)),
   );
   return changeGroups(state, marked, (group) => {
     if (!group.every(({ slot }) => isLed(slot, observed))) return undefined;

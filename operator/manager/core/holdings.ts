@@ -4,6 +4,7 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, type TableHolding } from "../../../node/meta/manager-api.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, type Observations } from "./cluster-state.ts";
+import { canSpare } from "./majorities.ts";
 import { chooseSuccessor, isAhead } from "./plan.ts";
 
 /** Each table of which the node holds something, the largest first. */
@@ -37,13 +38,19 @@ export function unsafeHoldings(state: ClusterState, node: NodeId, observed: Obse
       return position.state !== REPLICA_COPYING && lost !== undefined && !isAhead(lost, position);
     });
   };
-  return countSlots(state, (slot) => holds(slot, node) && !isSafe(slot));
+  return countSlots(state, (slot) => slot.consensus === undefined && holds(slot, node) && !isSafe(slot));
+}
+
+/** Slots of consistent tables, by table, that would have no majority in sync without the node. */
+export function slotsNeedingVote(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
+  return countSlots(state, (slot) => slot.consensus !== undefined && !canSpare(slot, node, observed));
 }
 
 /** Slots that the node leads, by table, and that nobody would lead without it: another member of them is away. */
 export function slotsWithoutSuccessor(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
   const isMember = (other: NodeId) => other !== node && state.nodes.has(other) && !isRetired(state, other);
-  const isStuck = (slot: SlotAssignment) => chooseSuccessor(slot, isMember, observed) < 0;
+  const isStuck = (slot: SlotAssignment) =>
+    slot.consensus === undefined && chooseSuccessor(slot, isMember, observed) < 0;
   return countSlots(state, (slot) => slot.replicas[slot.leader]?.node === node && isStuck(slot));
 }
 

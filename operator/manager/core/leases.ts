@@ -15,6 +15,7 @@ import {
 } from "../../../node/meta/lease-rules.ts";
 import type { PeerReport } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "./slot-changes.ts";
 
@@ -60,10 +61,13 @@ function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRule
     findSlots(
       state,
       (slot) =>
-        !members.includes(leaderNodeOf(slot) as NodeId) && slot.replicas.some(({ node }) => members.includes(node)),
+        needsLease(slot) &&
+        !members.includes(leaderNodeOf(slot) as NodeId) &&
+        slot.replicas.some(({ node }) => members.includes(node)),
     ).length > 0;
   const isBehind = (node: NodeId) =>
-    (reports.reportOf(node)?.keptEpoch ?? 0) < sinceEpoch && slotsLedBy(state, node).length > 0;
+    (reports.reportOf(node)?.keptEpoch ?? 0) < sinceEpoch &&
+    slotsLedBy(state, node).some(({ slot }) => needsLease(slot));
   if (formerGranters !== undefined && (members.some(isBehind) || hasUnled()))
     return { granters, sinceEpoch, formerGranters };
   if (isSameData(granters, members)) return { granters, sinceEpoch };
@@ -72,6 +76,11 @@ function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRule
     sinceEpoch: state.epoch + 1,
     ...(state.assignments.size > 0 && { formerGranters: granters }),
   };
+}
+
+/** The former leader of a table that is becoming consistent may not have heard of that yet. */
+function needsLease({ consensus }: SlotAssignment): boolean {
+  return consensus === undefined || consensus === "joining";
 }
 
 function withLeases(state: ClusterState, leases: LeaseRules): ClusterState {

@@ -4,14 +4,17 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
-import type { NodeId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, findTable, isRetired, type Observations, usableNodes, withEntry } from "./cluster-state.ts";
 import { locate } from "./locations.ts";
+import { leapTerm, replaceMajorities } from "./lost-majority.ts";
+import { consensusOf, lacksMajority } from "./majorities.ts";
 import { epochFault, refuse, type StepResult } from "./node-steps.ts";
-import { placeTable, ReplicaIdSource } from "./placement.ts";
+import { type PlacementInput, placeTable, ReplicaIdSource } from "./placement.ts";
 import { chooseSuccessor, highestTerm, isKnownEmpty, loadsOf } from "./plan.ts";
-import { ledBy } from "./slot-changes.ts";
+import { changeSlots, ledBy, type PlacedSlot } from "./slot-changes.ts";
+import { wantsTogether } from "./together.ts";
 
 /**
  * Whether the slot's data were on retired nodes alone: it has no other replica, or only empty ones that may not lead.
@@ -19,13 +22,18 @@ import { ledBy } from "./slot-changes.ts";
  */
 export function isLost(state: ClusterState, slot: SlotAssignment, observed: Observations): boolean {
   const isMember = (node: NodeId) => !isRetired(state, node);
+  if (slot.consensus !== undefined)
+    return slot.replicas.every((one) => !isMember(one.node) || (one.isLearner && isKnownEmpty(one, observed)));
   const leader = slot.replicas[slot.leader];
   if (leader !== undefined && isMember(leader.node)) return false;
   const hasNoData = slot.replicas.every((replica) => !isMember(replica.node) || isKnownEmpty(replica, observed));
   return hasNoData && chooseSuccessor(slot, isMember, observed) < 0;
 }
 
-/** Gives each lost slot of a table an empty leader in a new term. The next plan replaces its retired replicas. */
+/**
+ * Gives each lost slot of a table an empty leader in a new term. The next plan replaces its retired replicas.
+ * In a consistent table it also replaces the majorities that no node can bring back.
+ */
 export function acceptLoss(
   state: ClusterState,
   name: string,
@@ -34,7 +42,8 @@ export function acceptLoss(
   const table = findTable(state, name)?.table;
   if (table === undefined) return refuse("NotFound", `there is no table ${name}`);
   const slots = state.assignments.get(table.id) ?? [];
-  if (!slots.some((slot) => isLost(state, slot, observed))) return { ok: true, state };
+  const isHopeless = (slot: SlotAssignment) => isLost(state, slot, observed) || isOutvoted(state, slot, observed);
+  if (!slots.some(isHopeless)) return { ok: true, state };
   const moved = epochFault(state, expectedEpoch);
   if (moved) return moved;
   const nodes = usableNodes(state).filter(({ id }) => observed.isAlive(id));
@@ -42,6 +51,10 @@ export function acceptLoss(
   const ids = new ReplicaIdSource(state.counters.nextReplicaId);
   const located = nodes.map((node) => locate(state, node));
   const placement = { nodes: located, replicas: table.replicas, loads: loadsOf(state), ids };
+  if (consensusOf(state, table.id) !== undefined) {
+    const restored = restoreVoters(state, table.id, { placement, observed });
+    return { ok: true, state: { ...restored, counters: { ...state.counters, nextReplicaId: ids.next } } };
+  }
   const restarted = slots.map((slot) => {
     if (!isLost(state, slot, observed)) return slot;
     const term = Math.max(slot.term, highestTerm(slot, observed)) + 1;
@@ -52,4 +65,32 @@ export function acceptLoss(
   });
   const assignments = withEntry(state.assignments, table.id, restarted);
   return { ok: true, state: { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } } };
+}
+
+/** Whether the slot lacks a majority although every member that holds it is alive. */
+function isOutvoted(state: ClusterState, slot: SlotAssignment, observed: Observations): boolean {
+  const isAccounted = ({ node }: Replica) => isRetired(state, node) || observed.isAlive(node);
+  return lacksMajority(slot, observed) && slot.replicas.every(isAccounted);
+}
+
+/** A slot without any member is placed again. Any other goes on with the replicas that it has. */
+function restoreVoters(
+  state: ClusterState,
+  table: TableId,
+  { placement, observed }: { readonly placement: PlacementInput; readonly observed: Observations },
+): ClusterState {
+  const all = (state.assignments.get(table) ?? []).map((slot, index) => ({ table, index, slot }));
+  const isGone = ({ slot }: PlacedSlot) => slot.replicas.every(({ node }) => isRetired(state, node));
+  const gone = all.filter(isGone);
+  const isTogether = wantsTogether(state, table);
+  const fresh = gone.length === 0 ? [] : [...placeTable(gone.length, { ...placement, isTogether })];
+  const term = leapTerm(gone, observed);
+  const placed = changeSlots(state, gone, ({ slot: { consensus } }) => ({
+    ...(consensus && { consensus }),
+    ...present(fresh.pop(), "a slot"),
+    term,
+    acceptsLoss: true,
+  }));
+  const slots = all.filter((one) => !isGone(one) && isOutvoted(state, one.slot, observed));
+  return replaceMajorities(placed, { slots }, observed);
 }

@@ -2,7 +2,7 @@
  * Draining and retiring a node (docs/formats/metadata.md, "Nodes that go"). Pure.
  * Invariants: a step is done at the epoch that its caller decided on, or not at all; a step that was done already is
  * done again without a change, so an answer that was lost is asked for again; retired is for ever; no step takes the
- * last copy of a slot away.
+ * last copy of a slot away, nor the majority of its voters.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -16,7 +16,7 @@ import {
   resumeMoves,
   withEntry,
 } from "./cluster-state.ts";
-import { holdingsOf, slotsWithoutSuccessor, unsafeHoldings } from "./holdings.ts";
+import { holdingsOf, slotsNeedingVote, slotsWithoutSuccessor, unsafeHoldings } from "./holdings.ts";
 import { cancelMoves } from "./move-marks.ts";
 import { confirmWish } from "./stale-wishes.ts";
 
@@ -111,11 +111,21 @@ function drainFault(state: ClusterState, node: TopologyNode): StepResult | undef
 
 function lossFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {
   const unsafe = unsafeHoldings(state, node.id, observed);
-  if (unsafe.length === 0) return undefined;
+  if (unsafe.length === 0) return majorityFault(state, node, observed);
   const tables = listTables(unsafe.map(({ table, slots }) => `${table}: ${slots} slots`));
   const message =
     `node ${node.name} holds replicas that are in sync nowhere else (${tables}): ` +
     "bring it back, wait for its followers, or delete those tables";
+  return refuse("HoldsReplicas", message);
+}
+
+function majorityFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {
+  const needing = slotsNeedingVote(state, node.id, observed);
+  if (needing.length === 0) return undefined;
+  const tables = listTables(needing.map(({ table, slots }) => `${table}: ${slots} slots`));
+  const message =
+    `without node ${node.name}, slots of consistent tables have no majority in sync (${tables}): ` +
+    `bring nodes back and wait for them, or run \`pika failover ${node.name} --accept-data-loss\` first`;
   return refuse("HoldsReplicas", message);
 }
 

@@ -236,6 +236,7 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
   const { input } = context;
   // A hand-over keeps its replicas until it is finished or given up.
   if (slot.successor !== undefined) return slot;
+  if (slot.consensus !== undefined) return repairLearners(slot, context);
   const hasGone = slot.replicas.some(({ node }) => !input.isMember(node));
   if (slot.replicas.length > 0 && slot.replicas.every(({ node }) => !input.isMember(node))) {
     return slot.leader === -1 ? slot : { ...slot, leader: -1 };
@@ -261,6 +262,15 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
   if (!input.hasMoves && led.replicas.length > input.replicas) return removeSurplus(led, context);
   if (led.replicas.length < wanted) return addMissing(led, { wanted, had: slot.replicas.length }, context);
   return led;
+}
+
+/** Of a consistent table's slot only learners come and go here. Its voters change through the gate (voter-changes.ts). */
+function repairLearners(slot: SlotAssignment, context: RepairContext): SlotAssignment {
+  const { input } = context;
+  const isKept = ({ node, isLearner }: Replica) => !isLearner || input.isMember(node);
+  const kept = slot.replicas.every(isKept) ? slot : keepReplicas(slot, isKept);
+  const wanted = input.replicas + Number(kept.move?.to !== undefined);
+  return kept.replicas.length < wanted ? addMissing(kept, { wanted, had: 0 }, context) : kept;
 }
 
 /** A move ends with either of its replicas. */

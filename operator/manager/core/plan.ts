@@ -10,6 +10,7 @@ import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/consistency.ts";
 import {
   type ClusterState,
   isRetired,
@@ -20,6 +21,7 @@ import {
 } from "./cluster-state.ts";
 import { findLaterField } from "./field-levels.ts";
 import { locate } from "./locations.ts";
+import { consensusOf } from "./majorities.ts";
 import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement.ts";
 import { type DiskView, RoomLedger } from "./room-ledger.ts";
 import { chooseHome, isAllowed } from "./table-nodes.ts";
@@ -47,9 +49,22 @@ export function planState(state: ClusterState, context: PlanContext): ClusterSta
   return context.mayPlace ? repairTables(placeTables(resolved, context), context) : resolved;
 }
 
-/** How many replicas a table aims at. By default it has at least those that its writes wait for. */
+/** How many replicas a table's spec asks for. By default it has at least those that its writes wait for. */
 export function wantedReplicas({ spec }: TableRecord, byDefault: number): number {
-  return Math.min(spec.replicas ?? Math.max(byDefault, 1 + (spec.minInSyncReplicas ?? 0)), MAX_REPLICAS);
+  const least = Math.max(byDefault, 1 + (spec.minInSyncReplicas ?? 0));
+  return Math.min(
+    spec.replicas ?? (spec.consistency === "Consistent" ? DEFAULT_CONSISTENT_REPLICAS : least),
+    MAX_REPLICAS,
+  );
+}
+
+/** How many it aims at now. While it changes its mode, it keeps the replicas that its present mode needs. */
+export function aimedReplicas(state: ClusterState, record: TableRecord, byDefault: number): number {
+  const { table, spec } = record;
+  const wanted = wantedReplicas(record, byDefault);
+  if (consensusOf(state, table.id) !== undefined) return spec.consistency === "Consistent" ? wanted : table.replicas;
+  const isJoining = spec.consistency === "Consistent" && state.assignments.has(table.id);
+  return isJoining ? Math.max(wanted, 1 + (spec.minInSyncReplicas ?? 0)) : wanted;
 }
 
 /**
@@ -79,7 +94,7 @@ function resolveReplicas(state: ClusterState): ClusterState {
   const byDefault = defaultReplicas(state);
   let tables: Map<TableId, TableRecord> | undefined;
   for (const [id, record] of state.tables) {
-    const replicas = wantedReplicas(record, byDefault);
+    const replicas = aimedReplicas(state, record, byDefault);
     if (replicas === record.table.replicas) continue;
     tables ??= new Map(state.tables);
     tables.set(id, { ...record, table: { ...record.table, replicas } });
@@ -101,6 +116,13 @@ export function placementObstacle(state: ClusterState, record: TableRecord, nowM
   if (!state.nodes.values().some(({ node }) => isAllowed(record, node))) {
     return `waits for nodes: its placement allows none of the ${count} nodes; add their zones or names to it`;
   }
+  const allowedCount = state.nodes
+    .values()
+    .filter(({ node }) => isAllowed(record, node))
+    .toArray().length;
+  if (record.table.consistency === "Consistent" && allowedCount < record.table.replicas) {
+    return `waits for nodes: a consistent table needs one for each of its ${record.table.replicas} replicas, and may use ${allowedCount}${others}`;
+  }
   if (count >= expected || nowMs - record.createdMs >= PLACEMENT_WAIT_MS) return undefined;
   return `waits for nodes: ${count} of ${expected} have registered${others}`;
 }
@@ -118,16 +140,10 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
   for (const record of waiting.toSorted((a, b) => a.table.id - b.table.id)) {
     const { table } = record;
     const allowed = nodes.filter((node) => isAllowed(record, node)).map((node) => locate(state, node));
-    assignments.set(
-      table.id,
-      placeTable(table.slots, {
-        nodes: allowed,
-        replicas: table.replicas,
-        loads,
-        ids,
-        isTogether: table.leaders === "Together",
-      }),
-    );
+    const isTogether = table.leaders === "Together";
+    const slots = placeTable(table.slots, { nodes: allowed, replicas: table.replicas, loads, ids, isTogether });
+    const isConsistent = table.consistency === "Consistent";
+    assignments.set(table.id, isConsistent ? slots.map((slot) => ({ ...slot, consensus: "on" })) : slots);
   }
   return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
 }

@@ -97,8 +97,9 @@ export function raiseTerms(state: ClusterState, request: RegisterRequest): Clust
   return { ...state, assignments };
 }
 
+/** An elected leader gets its terms from its voters. */
 function leadsSlot(slot: SlotAssignment, node: NodeId): boolean {
-  return slot.replicas[slot.leader]?.node === node;
+  return slot.consensus === undefined && slot.replicas[slot.leader]?.node === node;
 }
 
 /** A term above both what was given and what the replica knows (it may have raised its own while managers were away). */

@@ -29,6 +29,11 @@ export function slotsLedBy(state: ClusterState, node: NodeId): PlacedSlot[] {
   return findSlots(state, (slot) => leaderNodeOf(slot) === node);
 }
 
+/** Those that it leads by the manager's word and under a lease, so without the slots of consistent tables. */
+export function slotsAssignedTo(state: ClusterState, node: NodeId): PlacedSlot[] {
+  return findSlots(state, (slot) => slot.consensus === undefined && leaderNodeOf(slot) === node);
+}
+
 /** The state with each of the slots replaced by what `change` makes of it; undefined leaves a slot alone. */
 export function changeSlots(
   state: ClusterState,
@@ -53,5 +58,6 @@ export function ledBy(slot: SlotAssignment, leader: ReplicaId | undefined, obser
     leader: slot.replicas.findIndex(({ id }) => id === leader),
     replicas: slot.replicas.map((replica) => (replica.id === leader ? { id: leader, node: replica.node } : replica)),
     ...(slot.move && { move: slot.move }),
+    ...(slot.consensus && { consensus: slot.consensus }),
   };
 }

@@ -7,10 +7,12 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { RestartSafetyReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { uncountedOf } from "../../../node/meta/slot-moves.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Consistency, SlotAssignment } from "../../../node/meta/topology.ts";
+import { votersOf } from "../../../node/meta/voters.ts";
 import { nameBeforeLoss } from "./adopt-topology.ts";
 import { type ClusterState, type Observations, type TableRecord, usableNodes } from "./cluster-state.ts";
 import { isLost } from "./lost-slots.ts";
+import { canSpare, consensusOf, hasElectedLeader, isIntact, lacksMajority } from "./majorities.ts";
 import { isReplicaInSync, placementObstacle } from "./plan.ts";
 import { isInPlacement } from "./table-nodes.ts";
 import { areTogether } from "./together.ts";
@@ -27,6 +29,12 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
     if (isLed(slot, observed)) counts.withLeader++;
     if (isLost(state, slot, observed)) counts.lost++;
     if (slot.move !== undefined) counts.migrating = (counts.migrating ?? 0) + 1;
+    if (slot.consensus !== undefined) {
+      const voters = votersOf(slot).filter((voter) => isIntact(voter, observed) && isReplicaInSync(voter, observed));
+      if (voters.length < record.table.replicas) counts.underReplicated++;
+      if (lacksMajority(slot, observed)) counts.withoutMajority = (counts.withoutMajority ?? 0) + 1;
+      continue;
+    }
     const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isReplicaInSync(replica, observed));
     if (inSync.length < record.table.replicas) counts.underReplicated++;
     const counted = slot.move ? inSync.filter(({ id }) => id !== uncountedOf(slot)) : inSync;
@@ -37,6 +45,7 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
 }
 
 export function isLed(slot: SlotAssignment, observed: Observations): boolean {
+  if (slot.consensus !== undefined) return hasElectedLeader(slot, observed);
   const leader = slot.replicas[slot.leader];
   if (leader === undefined || !isReplicaInSync(leader, observed)) return false;
   return (observed.positionOf(leader.id)?.term ?? 0) >= slot.term;
@@ -119,6 +128,7 @@ export function describeTable(
   },
 ): TableReply {
   const slots = countSlots(state, record, input.observed);
+  const presentConsistency = findFormerMode(state, record);
   return {
     id: record.table.id,
     name: record.table.name,
@@ -130,13 +140,22 @@ export function describeTable(
     slots,
     keys: input.load.keys,
     bytes: input.load.bytes,
-    isReady: slots.withLeader === slots.total && slots.underReplicated === 0,
+    isReady: slots.withLeader === slots.total && slots.underReplicated === 0 && presentConsistency === undefined,
+    ...(presentConsistency && { presentConsistency }),
     ...(record.table.leaders === "Together" && {
       isTogether: areTogether(state.assignments.get(record.table.id) ?? []),
     }),
     ...(record.spec.placement && { misplaced: countMisplaced(state, record) }),
     notes: tableNotes(state, record, { slots, nowMs: input.nowMs }),
   };
+}
+
+/** The mode that a placed table is changing from; undefined once it has the one of its spec. */
+function findFormerMode(state: ClusterState, { table }: TableRecord): Consistency | undefined {
+  if (!state.assignments.has(table.id)) return undefined;
+  const consensus = consensusOf(state, table.id);
+  if (table.consistency === "Asynchronous") return consensus === undefined ? undefined : "Consistent";
+  return consensus === undefined || consensus === "joining" ? "Asynchronous" : undefined;
 }
 
 function countMisplaced(state: ClusterState, record: TableRecord): number | undefined {
@@ -213,6 +232,10 @@ function restartBlocker(
   if (!slot.replicas.some((replica) => replica.node === node)) return undefined;
   const others = slot.replicas.filter((replica) => replica.node !== node);
   if (others.length === 0) return "its only replica is on this node";
+  if (slot.consensus !== undefined) {
+    if (!canSpare(slot, node, observed)) return "no majority of its voters would be left in sync";
+    return slot.consensus === "on" ? undefined : "its table is changing its consistency";
+  }
   const inSync = others.filter((replica) => isReplicaInSync(replica, observed)).length;
   const counted = others.filter((replica) => replica.id !== uncountedOf(slot) && isReplicaInSync(replica, observed));
   if (minInSync > 0 && counted.length <= minInSync) return "fewer followers than minInSyncReplicas would be left";

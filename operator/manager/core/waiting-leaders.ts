@@ -21,7 +21,9 @@ export function explainWaitingLeaders(state: ClusterState, reports: NodeReports)
   if (memberIds(state).every(reports.isAlive)) return [];
   const waiting = [...state.assignments].flatMap(([table, slots]) => {
     const minInSync = state.tables.get(table)?.table.minInSyncReplicas ?? 0;
-    return minInSync === 0 ? [] : slots.filter((slot) => isWaiting(slot, minInSync, reports));
+    return minInSync === 0 || slots[0]?.consensus !== undefined
+      ? []
+      : slots.filter((slot) => isWaiting(slot, minInSync, reports));
   });
   const nameOf = (node: NodeId | undefined) => node && state.nodes.get(node)?.node.name;
   return [...Map.groupBy(waiting, leaderNodeOf)].map(([leader, slots]) => {

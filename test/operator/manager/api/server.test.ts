@@ -128,7 +128,7 @@ describe("bodies that break the schema", () => {
     ["PUT", "/v1/tables/admin", putTableRequest(), 400],
     ["PUT", "/v1/tables/a%2Fb", putTableRequest(), 400],
     ["PUT", "/v1/tables/c", putTableRequest({ slots: 63 }), 400],
-    ["PUT", "/v1/tables/c", putTableRequest({ consistency: "Consistent" }), 422],
+    ["PUT", "/v1/tables/c", putTableRequest({ consistency: "Consistent", replicas: 2 }), 422],
     ["GET", "/v1/tables/none", undefined, 404],
     ["GET", "/v1/nodes/none/restart-safety", undefined, 404],
     ["GET", "/v2/status", undefined, 404],

@@ -99,9 +99,11 @@ describe("desired state", () => {
     expect(next(tableSpec({ passwordHashes: ["a".repeat(64)] }), 3)?.credentialsEpoch).toBe(31);
   });
 
-  test("slots never change, and what is not built is refused with its field", () => {
+  test("slots never change, and two replicas make no consistent table", () => {
     expect(codeOf(put({ spec: tableSpec({ slots: 128 }) }))).toBe("Immutable spec.slots");
-    expect(codeOf(put({ spec: tableSpec({ consistency: "Consistent" }) }))).toBe("NotSupported spec.consistency");
+    expect(codeOf(put({ spec: tableSpec({ consistency: "Consistent", replicas: 2 }) }))).toBe(
+      "NotSupported spec.replicas",
+    );
   });
 
   test("a table whose writes would wait for more followers than it has is refused", () => {

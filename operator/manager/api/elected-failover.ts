@@ -1,0 +1,111 @@
+/**
+ * What `pika failover` does to the slots of consistent tables. Their replicas elect by themselves, so it can only ask a live leader
+ * to hand over, or replace a lost majority where the caller accepts the loss.
+ */
+
+import { present } from "../../../node/base/assert.ts";
+import { delay } from "../../../node/base/clock.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
+import type { ClusterState, Observations } from "../core/cluster-state.ts";
+import { explainStuck } from "../core/consensus-notes.ts";
+import { type FailoverView, isMeant, type Replacement } from "../core/failover.ts";
+import { nameSuccessors } from "../core/hand-overs.ts";
+import { cannotElect, replaceMajorities } from "../core/lost-majority.ts";
+import { hasElectedLeader } from "../core/majorities.ts";
+import { findSlots, leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
+import { replicaOn } from "../core/together.ts";
+import { isTroubled } from "../core/witnesses.ts";
+import type { LeaderSession } from "../leader-session.ts";
+
+export type FailoverOutcome = Pick<FailoverReply, "moved" | "left" | "reason">;
+
+const LOOK_MS = 25;
+
+export class ElectedFailover {
+  /** As they were when the caller asked: those that the node leads, and those of its slots that cannot elect a leader. */
+  readonly slots: readonly PlacedSlot[];
+  readonly #session: LeaderSession;
+  readonly #wish: Replacement;
+
+  constructor(session: LeaderSession, state: ClusterState, wish: Replacement) {
+    this.#session = session;
+    this.#wish = wish;
+    const view = session.leadership.viewOf(state);
+    const { node, to } = wish;
+    this.slots = findSlots(state, (slot) => {
+      if (slot.consensus === undefined || replicaOn(slot, node) === undefined) return false;
+      return cannotElect(slot, view) || (leaderNodeOf(slot) === node && to !== node);
+    }).filter((placed) => isMeant(state, wish, placed));
+  }
+
+  /** The change that the request makes at once. */
+  begin(state: ClusterState): ClusterState {
+    if (this.slots.length === 0) return state;
+    const { acceptsLoss, to } = this.#wish;
+    const asked = this.#ask(state);
+    if (!acceptsLoss) return asked;
+    const view = this.#session.leadership.viewOf(state);
+    return replaceMajorities(asked, { slots: this.#listLeft(asked), to }, withHearsay(state, view));
+  }
+
+  /** Waits until each slot has a new leadership, at most until `untilMs` on the monotonic clock. */
+  async finish(untilMs: number): Promise<FailoverOutcome> {
+    const session = this.#session;
+    for (;;) {
+      const state = present(session.state, "the state of a session that answers");
+      const left = this.#listLeft(state);
+      const view = session.leadership.viewOf(state);
+      const isHopeless = left.every(({ slot }) => cannotElect(slot, view));
+      if (isHopeless || session.clock.monotonicMs() >= untilMs) {
+        const reason = left.length === 0 ? undefined : this.#explain(state, left);
+        return { moved: this.slots.length - left.length, left: left.length, reason };
+      }
+      // Right after another change of leaders, followers have not reported their new streams yet.
+      if (this.#ask(state) !== state) await session.step((current) => ({ ok: true, state: this.#ask(current) }));
+      await delay(session.clock, LOOK_MS);
+    }
+  }
+
+  #ask(state: ClusterState): ClusterState {
+    const { node, to } = this.#wish;
+    const slots = this.#listLeft(state).filter(({ slot }) => leaderNodeOf(slot) === node);
+    return nameSuccessors(state, { slots, to }, this.#session.leadership.viewOf(state));
+  }
+
+  /** The slots, as they are now, that have no new leadership yet. */
+  #listLeft(state: ClusterState): PlacedSlot[] {
+    return this.slots.flatMap(({ table, index, slot: before }) => {
+      const slot = state.assignments.get(table)?.[index];
+      if (slot === undefined) return [];
+      const wasReplaced = slot.acceptsLoss === true || slot.replicas !== before.replicas;
+      const isNew = slot.term > before.term && (wasReplaced || leaderNodeOf(slot) !== this.#wish.node);
+      return isNew ? [] : [{ table, index, slot }];
+    });
+  }
+
+  #explain(state: ClusterState, left: readonly PlacedSlot[]): string {
+    const { acceptsLoss, to } = this.#wish;
+    const view = this.#session.leadership.viewOf(state);
+    const slots = left.map(({ slot }) => slot);
+    const stuck = slots.filter((slot) => cannotElect(slot, view));
+    if (stuck.length > 0 && !acceptsLoss)
+      return explainStuck(state, stuck, view) ?? "no replica with their data is left: see `pika status`";
+    if (stuck.some((slot) => !cannotElect(slot, withHearsay(state, view))))
+      return "other nodes still reach the voters that the manager does not hear: stop those, and try again";
+    if (stuck.length > 0) return `no surviving replica${to ? " on that node" : ""} could lead: see \`pika status\``;
+    if (slots.every((slot) => slot.successor !== undefined))
+      return "their followers are catching up, and will then take over";
+    if (slots.some((slot) => slot.consensus !== "on")) return "their table is changing its consistency: try again";
+    return slots.every((slot) => hasElectedLeader(slot, view))
+      ? `no voter${to ? " on that node" : ""} is in sync and ready to lead`
+      : "a majority of their voters is alive, and elects a leader by itself; if this lasts, check the links between them";
+  }
+}
+
+/** A voter that only the manager misses may still be part of a majority, so it counts as alive. */
+function withHearsay(state: ClusterState, view: FailoverView): Observations {
+  const peers = [...state.nodes.keys()].filter(view.isAlive).flatMap((node) => view.reportOf(node)?.peers ?? []);
+  const reached = new Set<NodeId>(peers.filter((peer) => !isTroubled(peer)).map(({ node }) => node));
+  return { ...view, isAlive: (node) => view.isAlive(node) || reached.has(node) };
+}
