@@ -31,6 +31,7 @@ import type { ClusterId, NodeId, TableId } from "./meta/ids.ts";
 import { nodeOptions } from "./options/node-options.ts";
 import { DiskRoom } from "./shard/disk-room.ts";
 import { ExpiryClock } from "./shard/expiry-clock.ts";
+import { LogHistory } from "./shard/log-history.ts";
 import { LogKeeper } from "./shard/log-keeper.ts";
 import { ShardNode } from "./shard/shard-node.ts";
 import { Shards } from "./shard/shards.ts";
@@ -65,7 +66,7 @@ export interface DataPlaneOptions {
   readonly reserveLimitBytes?: number;
   /** The hash key of a table of the topology that the node starts with, and of those that come. */
   readonly hashKeyOf: (table: TableId) => HashKey | undefined;
-  /** Whether a recovered slot has other replicas: then its log is replayed once its role is known. */
+  /** Whether a recovered slot has other replicas or is consistent: then its log is replayed once its role is known. */
   readonly hasPeers: (table: TableId, slot: number) => boolean;
   /** The feature level of new entries. */
   readonly level: () => number;
@@ -140,6 +141,7 @@ export class DataPlane implements Service {
       fatal,
       ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),
       ceilingOf: (space) => this.executors.find(space.table as TableId, space.slot)?.followersAcknowledged ?? Infinity,
+      commitIndexOf: (space) => this.executors.find(space.table as TableId, space.slot)?.commitIndex ?? Infinity,
       hasRoom: () => this.#room.makeRoom(),
     });
   }
@@ -363,6 +365,7 @@ export class DataPlane implements Service {
       copies,
       files,
       hashKeyOf,
+      history: new LogHistory(log, files, paths.root),
       lostWritesDirectory: paths.lostWrites,
       onLostWrites: (lost) => {
         this.lostEntryCount += lost.count;

@@ -30,7 +30,7 @@ import { CollectionLog } from "./limits/collection-log.ts";
 import { collectInSteps, heapCollector } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
-import { hashKeyOf, holdsOnlyReplica } from "./member/known-topology.ts";
+import { awaitsRole, hashKeyOf, holdsOnlyReplica } from "./member/known-topology.ts";
 import { Member } from "./member/member.ts";
 import { describeSelf, nameOf } from "./member/node-description.ts";
 import { readTopologyFile } from "./member/topology-file.ts";
@@ -279,7 +279,7 @@ class PikaNode implements RunningNode {
         ),
         ...(diskWatermarkBytes === 0 ? {} : { watermarkBytes: diskWatermarkBytes }),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
-        hasPeers: (table, slot) => (topology()?.assignments.get(table)?.[slot]?.replicas.length ?? 0) > 1,
+        hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         level: () => topology()?.featureLevel ?? 1,
       },
       {

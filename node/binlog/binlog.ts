@@ -5,7 +5,7 @@
 
 import type { FileSystem } from "./file-system.ts";
 import { LargeBodies } from "./large-bodies.ts";
-import type { SlotPositionRecord } from "./local-record.ts";
+import type { LogPlace, SlotPositionRecord } from "./local-record.ts";
 import { type LogIndex, type Segment, SlotLog } from "./log-index.ts";
 import type { RaftStates } from "./raft-states.ts";
 import { LogReader } from "./reader.ts";
@@ -43,7 +43,7 @@ export class Binlog {
   readonly writer: LogWriter;
   readonly reader: LogReader;
   /** What recovery found, for the start's log line. */
-  readonly recovered: { readonly entryCount: number; readonly cutBytes: number };
+  readonly recovered: { readonly entryCount: number; readonly cutBytes: number; readonly end: LogPlace };
   readonly #files: FileSystem;
   readonly #staging: Staging;
   readonly #directory: string;
@@ -64,7 +64,7 @@ export class Binlog {
     this.#directory = options.directory;
     this.index = recovered.index;
     this.raftStates = recovered.raftStates;
-    this.recovered = { entryCount: recovered.entryCount, cutBytes: recovered.cutBytes };
+    this.recovered = { entryCount: recovered.entryCount, cutBytes: recovered.cutBytes, end: recovered.durable };
     this.syncer = new LogSyncer(options.fsync, recovered.durable, deps);
     this.reader = new LogReader(files, tail, largeBodies);
     this.reader.onDamage = deps.onDamage;

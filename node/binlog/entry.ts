@@ -162,7 +162,7 @@ export function isWellFormedEntry(
   const view = viewOf(body);
   const { header, argv } = scratch;
   readHeader(view, 0, header);
-  if (body[1] !== 0 && !(isGrouped(body) && header.kind === KIND_COMMANDS)) return false;
+  if (body[1] !== 0 && !(isGrouped(body) && (header.kind === KIND_COMMANDS || header.kind === KIND_NOOP))) return false;
   switch (header.kind) {
     case KIND_COMMANDS: {
       if (header.count === 0) return false;
@@ -179,7 +179,7 @@ export function isWellFormedEntry(
     case KIND_CONFIG:
       return true;
     case KIND_NOOP:
-      return body.length === ENTRY_HEADER_BYTES;
+      return body.length === ENTRY_HEADER_BYTES + (isGrouped(body) ? GROUP_LINK_BYTES : 0);
     default:
       return false;
   }

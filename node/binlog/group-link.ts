@@ -1,6 +1,7 @@
 /**
  * The entries that one transaction makes in several slots are a group. Each of them names the next one, and the last names
  * the first, so a follower can tell when it has them all (docs/formats/binlog.md, "Groups").
+ * In a consistent table a noop may have a link, too. It names an entry without which it must not be kept.
  *
  * Grammar, behind the commands of an entry whose flags are 1: slot u16 · term u64 · index u64.
  * Example: entry 7 of term 2 in slot 5 → 00 05  00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07.

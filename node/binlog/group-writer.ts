@@ -16,6 +16,8 @@ interface SlotCommands {
 
 /** Makes an entry for each slot. One alone is no group. */
 export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: readonly SlotCommands[]): void {
+  // The other members depend on the first by their ring.
+  if (members[0] !== undefined) writer.appendDependency(members[0].log, stamp);
   if (members.length <= 1) {
     for (const member of members) writer.appendAll(member.log, stamp, member);
     return;

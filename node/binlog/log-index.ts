@@ -8,6 +8,7 @@
 
 import { assert } from "../base/assert.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
+import type { GroupLink } from "./group-link.ts";
 
 /** A reader skips at most this many bytes of other slots' records to find an entry, however many slots there are … */
 export const MARK_EVERY_BYTES = 2 * 1024;
@@ -56,6 +57,8 @@ export class SlotLog {
   crc = 0;
   /** Of the entries that this node makes while it leads. */
   leadTerm = 0;
+  /** Set while a consistent table is led over several slots: the entry that the next one here must not outlive. */
+  findDependency: (() => GroupLink | undefined) | undefined = undefined;
   /** Of all entries since the start, also those that were taken back. */
   appendedBytes = 0;
   ranges: SlotRange[] = [];

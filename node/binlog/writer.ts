@@ -133,6 +133,7 @@ export class LogWriter {
    * The position in `log` has moved when it returns.
    */
   append(log: SlotLog, stamp: EntryStamp, argv: Argv): void {
+    if (log.findDependency !== undefined) this.appendDependency(log, stamp);
     const bodyBytes = ENTRY_HEADER_BYTES + commandSizeBytes(argv);
     const chunk = this.#room(RECORD_HEADER_BYTES + bodyBytes);
     const at = chunk.length;
@@ -170,6 +171,7 @@ export class LogWriter {
 
   /** As `appendAll`, for commands that were encoded in steps. It does the steps that are left. */
   appendPrepared(log: SlotLog, stamp: EntryStamp, prepared: PreparedCommands): void {
+    this.appendDependency(log, stamp);
     const head = Buffer.allocUnsafe(ENTRY_HEADER_BYTES);
     this.#stamp(log, stamp, prepared.count);
     writeHeader(viewOf(head), 0, this.#header);
@@ -177,11 +179,20 @@ export class LogWriter {
   }
 
   /** Appends an entry without commands, which moves the slot's term and time on. */
-  appendNoop(log: SlotLog, stamp: EntryStamp): void {
-    const chunk = this.#room(RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES);
+  appendNoop(log: SlotLog, stamp: EntryStamp, link = log.findDependency?.()): void {
+    const chunk = this.#room(RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES + (link ? GROUP_LINK_BYTES : 0));
+    const start = chunk.length + RECORD_HEADER_BYTES;
     this.#stamp(log, stamp, 0);
     this.#header.kind = KIND_NOOP;
-    this.#finish(log, chunk, writeHeader(chunk.view, chunk.length + RECORD_HEADER_BYTES, this.#header));
+    const end = writeHeader(chunk.view, start, this.#header);
+    if (link) chunk.buf[start + 1] = FLAG_GROUPED;
+    this.#finish(log, chunk, link ? writeGroupLink(chunk.buf, end, link) : end);
+  }
+
+  /** Makes what follows in the slot depend on the table's previous entry, if that needs saying. */
+  appendDependency(log: SlotLog, stamp: EntryStamp): void {
+    const link = log.findDependency?.();
+    if (link !== undefined) this.appendNoop(log, stamp, link);
   }
 
   /**

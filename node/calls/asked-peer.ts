@@ -52,8 +52,12 @@ export class AskedPeer {
     return this.#alone.size + this.#runs.commandCount;
   }
 
-  get takesCalls(): boolean {
-    return !this.isBarred && !this.#isLeaving;
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
+  get isSilent(): boolean {
+    return this.#silentRounds >= MAX_SILENT_ROUNDS;
   }
 
   noteRound(): void {
@@ -61,7 +65,7 @@ export class AskedPeer {
   }
 
   noteHeard(): void {
-    if (this.#silentRounds >= MAX_SILENT_ROUNDS) this.#onRoom();
+    if (this.isSilent) this.#onRoom();
     this.#silentRounds = 0;
   }
 
@@ -71,7 +75,7 @@ export class AskedPeer {
   }
 
   hasRoomFor(call: SlotCall): boolean {
-    if (this.inFlightCount >= MAX_IN_FLIGHT || this.#silentRounds >= MAX_SILENT_ROUNDS) return false;
+    if (this.inFlightCount >= MAX_IN_FLIGHT || this.isSilent) return false;
     return isLarge(call) ? this.#largeBytes < MAX_LARGE_BYTES : this.link.hasRoom;
   }
 

@@ -51,10 +51,18 @@ export class Asker implements PeerLinkEvents {
     return count;
   }
 
-  /** Undefined while there is no link to the node, and while it is barred or stops. */
-  find(node: NodeId): AskedPeer | undefined {
+  /** Undefined while there is no link to the node, and while it stops or is barred. An elected leader needs no lease. */
+  find(node: NodeId, isElected = false): AskedPeer | undefined {
     const peer = this.#peers.get(node);
-    return peer?.takesCalls ? peer : undefined;
+    return peer === undefined || peer.isLeaving || (peer.isBarred && !isElected) ? undefined : peer;
+  }
+
+  /** Others were elected in place of these nodes. One that is silent may hang, and never give the answers that it owes. */
+  giveUpOn(deposed: readonly NodeId[]): void {
+    for (const node of deposed) {
+      const peer = this.#peers.get(node);
+      if (peer?.isSilent && peer.inFlightCount > 0) peer.link.close("another leader was elected in its place");
+    }
   }
 
   /** Takes a new topology. The link of a replaced node that owes answers is closed, since that node may hang. */

@@ -18,6 +18,7 @@ import { Asker } from "./asker.ts";
 import { Backlog } from "./backlog.ts";
 import { BlockedCalls } from "./blocked.ts";
 import { Bus } from "./bus.ts";
+import { findDeposed } from "./core/takeovers.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { HeldReplies } from "./held-replies.ts";
 import { Lane } from "./lane.ts";
@@ -28,6 +29,7 @@ import type { CallWorld } from "./open-call.ts";
 import { Parts } from "./parts.ts";
 import { PeerRequests } from "./peer-requests.ts";
 import { ReplicaWaits, type WaitFollowers } from "./replica-waits.ts";
+import { ReplyGate } from "./reply-gate.ts";
 import { Routes } from "./routes.ts";
 import { Scripting } from "./scripts/scripting.ts";
 import type { SlotCall } from "./slot-call.ts";
@@ -79,7 +81,7 @@ export class Calls implements Service {
     const { self, clock, log, executors, writeDelayMs } = deps;
     const routes = new Routes(self, clock);
     const held = new HeldReplies(clock, routes, executors.lease);
-    const turn = new Turn(() => this.#append(), deps.fatal, held);
+    const turn = new Turn(() => this.#append(), deps.fatal, new ReplyGate(held, executors, this.tables));
     const backlog = new Backlog(clock, turn);
     const blocked = new BlockedCalls(clock, executors);
     const scripting = new Scripting({
@@ -184,7 +186,9 @@ export class Calls implements Service {
     const topology = this.#deps.topology.current();
     if (topology === undefined) return;
     this.tables.update(topology);
+    const deposed = this.routes.table === undefined ? [] : findDeposed(this.routes.topology, topology);
     this.asker.apply(topology.leases, this.routes.update(topology));
+    this.asker.giveUpOn(deposed);
     // Held replies go by the epoch at which their turn began, and on an idle node that would be long ago.
     if (this.routes.hasFailover) this.turn.schedule();
     this.noteRoles();

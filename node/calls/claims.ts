@@ -1,6 +1,6 @@
 /**
  * What a reply rests on: that this node led a slot when it read or wrote there. Each command that runs here has a claim, and
- * it is looked at only after a lapse of the lease, so it is a number and no object.
+ * it is looked at only after a lapse of the lease or on a node with consistent tables, so it is a number and no object.
  */
 
 import type { TableId } from "../meta/ids.ts";
@@ -49,6 +49,15 @@ export class TurnClaims {
 
   clear(): void {
     this.#usedCount = 0;
+  }
+
+  /** Whether a reply within [start, end) has a claim that the gate holds. */
+  isHeld(start: number, end: number, gate: { holds(claim: Claim): boolean }): boolean {
+    const numbers = this.#numbers;
+    for (let at = this.#firstFrom(start); at < this.#usedCount && (numbers[at] as number) < end; at += 3) {
+      if (gate.holds(numbers[at + 2] as Claim)) return true;
+    }
+    return false;
   }
 
   /** Copies `buf[start, end)`, cut around each reply that has a claim. */

@@ -31,7 +31,8 @@ const STOPPED = errorReply("TRYAGAIN the scan was stopped");
 /** The slots that one node leads, and the call that has it walk them. */
 export interface LeaderShare {
   readonly slots: readonly number[];
-  readonly call: SlotCall;
+  /** Undefined: its slots are walked from here. */
+  readonly call: SlotCall | undefined;
 }
 
 export class KeyRangeWalk {
@@ -75,7 +76,7 @@ export class KeyRangeWalk {
 
   /** Adds a leader's keys to the page, or answers an error. If it goes by another topology or leaves, its slots are walked from here. */
   async #askLeader({ slots, call }: LeaderShare): Promise<Buffer | undefined> {
-    const [reply = STOPPED] = await this.#ask([call]);
+    const [reply = STOPPED] = call === undefined ? [] : await this.#ask([call]);
     if (reply.equals(STOPPED)) return await this.#walk(slots);
     if (isErrorReply(reply)) return reply;
     this.#page.addPage(reply);

@@ -94,6 +94,7 @@ export class LocalSlots {
     const deps = this.#deps;
     const executor = call.kind === "task" ? undefined : deps.executors.find(call.table.id, call.slot);
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
+    if (call.table.isConsistent && executor?.isConsistent === false) return "elsewhere";
     const hold = deps.holds.isAny ? deps.holds.check(call) : undefined;
     if (hold !== undefined) return hold === "held" ? hold : refuse(call, hold, reply);
     if (call.isWrite && deps.executors.changes.locks.isAny && this.findLock(call)) return "locked";

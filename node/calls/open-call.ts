@@ -197,7 +197,16 @@ export class OpenCall implements AskedCall {
     if (blocking === undefined || !this.isBlocked || blocking.released !== undefined) return;
     blocking.released = how === "silently" ? HANDED_BACK : [releaseReply(this.call as CommandCall, how)];
     this.recall?.();
-    if (this.state !== "sent") this.#answer(blocking.released);
+    if (this.state === "parked" && how === "timeout" && this.call.table.isConsistent) this.#timeOut(blocking.released);
+    else if (this.state !== "sent") this.#answer(blocking.released);
+  }
+
+  /** In a consistent table a timeout is a read: it says that the keys are empty. */
+  #timeOut(reply: Reply): void {
+    const { world, mayForward } = this.#lane;
+    this.#become("done");
+    const claim = claimOf({ table: this.call.table, slot: this.call.slot, isWrite: false });
+    world.turn.whenSafe(claim, settlerOf(this.#taker as ReplyTaker, reply, mayForward));
   }
 
   fail(text: string): void {
@@ -327,7 +336,7 @@ export class OpenCall implements AskedCall {
   #send(node: NodeId): void {
     const lane = this.#lane;
     const { asker, routes } = lane.world;
-    const peer = asker.find(node);
+    const peer = asker.find(node, this.call.table.isConsistent);
     if (peer?.hasRoomFor(this.call)) {
       if (this.#blocking !== undefined) this.#blocking.sentTo = node;
       this.epoch = routes.epoch;
@@ -487,7 +496,9 @@ export class OpenCall implements AskedCall {
 
 /** A move that was executed and is made again would move a second element. */
 function mayPopAgain(call: CommandCall): boolean {
-  return !needsFollowers(call) && !["blmove", "brpoplpush"].includes(call.shape.command.name);
+  return (
+    !needsFollowers(call) && !call.table.isConsistent && !["blmove", "brpoplpush"].includes(call.shape.command.name)
+  );
 }
 
 function settlerOf(taker: ReplyTaker, reply: Reply, isOwn: boolean): Settle {

@@ -40,7 +40,9 @@ export class Parts {
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
     this.#outputLimitBytes = this.#world.local.outputLimitBytes;
     const replies = calls.map((call) => this.#call(call));
-    return replies.every((reply) => reply instanceof Buffer) ? (replies as Buffer[]) : this.#settle(calls, replies);
+    // One claim cannot stand for the commits of several groups.
+    const areDone = !calls[0]?.table.isConsistent && replies.every((reply) => reply instanceof Buffer);
+    return areDone ? (replies as Buffer[]) : this.#settle(calls, replies);
   }
 
   /** As `run`, with replies that are safe to send in any case. */

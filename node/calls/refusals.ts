@@ -13,6 +13,9 @@ export const UNCONFIRMED_WRITE =
 export const UNREPLICATED_WRITE =
   "ERR outcome unknown: the command was executed, but fewer followers than minInSyncReplicas have acknowledged it";
 export const STALE_READ = "TRYAGAIN this node's lease expired during the read";
+export const UNCOMMITTED_WRITE =
+  "ERR outcome unknown: the command was executed, but a majority of the replicas has not confirmed it; check the result before you retry";
+export const UNCOMMITTED_READ = "TRYAGAIN a majority of the replicas has not confirmed the read";
 
 export const NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
 

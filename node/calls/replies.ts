@@ -1,7 +1,7 @@
 /** Replies that are not written into the turn's buffer, because they are made or sent at another time. */
 
 import { type Protocol, ReplyWriter } from "../resp/reply.ts";
-import { errorReply, STALE_READ } from "./refusals.ts";
+import { errorReply, STALE_READ, UNCOMMITTED_READ } from "./refusals.ts";
 
 /** The RESP bytes of one reply, in pieces that nobody changes. A long reply is never joined on its way to a client. */
 export type Reply = readonly Buffer[];
@@ -23,7 +23,7 @@ export interface ReplyTaker {
 /** What a peer gets for a reply that is settled. A read that may be stale is handed back, so the peer asks the new leader. */
 export function settledForPeer(reply: Reply, error: string | undefined): Reply {
   if (error === undefined) return reply;
-  return error === STALE_READ ? HANDED_BACK : [errorReply(error)];
+  return error === STALE_READ || error === UNCOMMITTED_READ ? HANDED_BACK : [errorReply(error)];
 }
 
 /** Writers that are not in use. There are as many as calls of `render` were ever nested. */

@@ -9,6 +9,7 @@ import type { Clock } from "../base/clock.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import { isBarred } from "../meta/lease-rules.ts";
 import type { Topology } from "../meta/topology.ts";
+import { isConsistent } from "../meta/voters.ts";
 import { RouteTable } from "./core/route.ts";
 import { findTakeovers } from "./core/takeovers.ts";
 import { Patience } from "./patience.ts";
@@ -83,7 +84,8 @@ export class Routes {
 
   /** Whether this node leads the slot and is not being replaced, so that it will serve it soon if it does not now. */
   willServe(table: TableId, slot: number): boolean {
-    return this.isLocal(table, slot) && !isBarred(this.#topology?.leases, this.self);
+    if (!this.isLocal(table, slot)) return false;
+    return !isBarred(this.topology.leases, this.self) || isConsistent(this.topology, table);
   }
 
   /** Whether a call that a peer sent by `askedEpoch`, and that cannot be served now, waits here. */

@@ -75,7 +75,8 @@ export class SplitCalls {
   }
 
   #walkTable(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
-    const { id } = what.table;
+    const { id, isConsistent } = what.table;
+    if (isConsistent) return this.#beginWalk(what, reply)?.overTable([{ slots: allSlotsOf(what), call: undefined }]);
     const routes = this.#world.routes.table;
     if (routes === undefined || routes.hasLeaderless(id))
       return { reply: Promise.resolve(errorReply(ERRORS.slotNotServed)) };
@@ -121,7 +122,8 @@ export class SplitCalls {
   }
 
   async #runOnLeaders(what: TableCommand): Promise<Buffer> {
-    const { id } = what.table;
+    const { id, isConsistent } = what.table;
+    if (isConsistent) return await this.#runOnSlots(what, allSlotsOf(what));
     const routes = this.#world.routes.table;
     if (routes === undefined || routes.hasLeaderless(id)) return errorReply(ERRORS.slotNotServed);
     return this.#join(what, await Promise.all(routes.leaders(id).map((node) => this.#askLeader(what, node, routes))));
@@ -190,6 +192,11 @@ export class SplitCalls {
     }
     return render(protocol, (reply) => join.write(reply));
   }
+}
+
+/** Leaders of a consistent table change within an epoch, so two nodes may not agree on what one of them leads. */
+function allSlotsOf({ table }: TableCommand): number[] {
+  return Array.from({ length: table.slots }, (_, slot) => slot);
 }
 
 function taskOf({ table, protocol, shape, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {

@@ -8,6 +8,7 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import type { TableId } from "../meta/ids.ts";
 import { isTogether } from "../meta/together.ts";
 import type { Topology } from "../meta/topology.ts";
+import { isConsistent } from "../meta/voters.ts";
 
 /** The table that connections see before they say otherwise. */
 export const DEFAULT_TABLE = "default";
@@ -27,6 +28,8 @@ export class TableView {
   wantsTogether = false;
   /** So many followers must have a write before it is answered. */
   minInSync = 0;
+  /** Its replicas elect their leaders, and replies wait for the commit. */
+  isConsistent = false;
   /** The cluster's feature level. */
   featureLevel = 1;
   /** False once the table was deleted. */
@@ -76,7 +79,8 @@ export class Tables {
       view.isRedirecting = table.clientRouting === "Redirect";
       view.wantsTogether = table.leaders === "Together";
       view.isTogether = isTogether(topology, table.id);
-      view.minInSync = table.minInSyncReplicas ?? 0;
+      view.isConsistent = isConsistent(topology, table.id);
+      view.minInSync = view.isConsistent ? 0 : (table.minInSyncReplicas ?? 0);
       view.featureLevel = topology.featureLevel;
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);

@@ -6,22 +6,28 @@
  * the turn ends belongs to the next one.
  */
 
+import type { TableId } from "../meta/ids.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { type Claim, NO_CLAIM, TurnClaims } from "./claims.ts";
 
 /** Is told once that a reply may leave (`error` undefined), or which error takes its place. */
 export type Settle = (error: string | undefined) => void;
 
-/** Keeps replies from leaving while the lease has lapsed (held-replies.ts). */
-interface LeaseGate {
+/** Keeps replies from leaving while the lease has lapsed, or what they show is not committed (reply-gate.ts). */
+export interface TurnGate {
+  /** Whether all replies of the turn may leave at once. */
   endTurn(): boolean;
-  holdForLease(claim: Claim, settle: Settle): void;
+  holds(claim: Claim): boolean;
+  /** Settles at once where the claim is not held. */
+  hold(claim: Claim, settle: Settle): void;
+  /** Settles when all that was executed in the table is committed. At once in an asynchronous table. */
+  holdForTable(table: TableId, settle: Settle): void;
 }
 
-/** The lease had lapsed at the end of a turn: each reply that has a claim must be held. */
+/** Some replies of a turn may have to be held. The gate says which. */
 export interface Lapse {
   readonly claims: TurnClaims;
-  readonly gate: LeaseGate;
+  readonly gate: TurnGate;
 }
 
 /** Someone who has bytes in the turn's buffer. */
@@ -39,7 +45,7 @@ export class Turn {
   claims = new TurnClaims();
   #spare = new ReplyWriter();
   #spareClaims = new TurnClaims();
-  readonly #gate: LeaseGate | undefined;
+  readonly #gate: TurnGate | undefined;
   /** Run after the participants, when the turn is in the log. */
   #after: (() => void)[] = [];
   readonly #append: () => string | undefined;
@@ -53,7 +59,7 @@ export class Turn {
   #ahead: { readonly buf: Buffer; readonly start: number; readonly end: number; readonly at: number } | undefined;
 
   /** @param append ends the turn in the log; @param fail is told what was thrown: the node must stop. */
-  constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: LeaseGate) {
+  constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: TurnGate) {
     this.#gate = gate;
     this.#append = append;
     this.#fail = fail;
@@ -126,7 +132,12 @@ export class Turn {
 
   /** Settles a reply of this turn that lies in memory of its own. */
   whenSafe(claim: Claim, settle: Settle): void {
-    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForLease(claim, settle) : settle(error)) });
+    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.hold(claim, settle) : settle(error)) });
+  }
+
+  /** Settles what tells of changes in a table: once this turn is in the log and, in a consistent table, committed. */
+  whenCommitted(table: TableId, settle: Settle): void {
+    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForTable(table, settle) : settle(error)) });
   }
 
   /** Resolves once what was executed so far is in the log and the claim holds, or with the error that its replies must be. */

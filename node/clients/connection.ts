@@ -251,7 +251,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     const output = this.#output;
     const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
     this.#turnMs = 0;
-    if (lapse !== undefined) this.queue.putBack(output.takeClaimed(reply, lapse.claims));
+    if (lapse !== undefined) this.queue.putBack(output.takeHeld(reply, lapse));
     output.write(reply, error);
     if (this.queue.hasUnlogged) this.queue.settle(error, lapse);
     if (!this.#checkOutput()) return;

@@ -5,9 +5,10 @@
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
-import { type ClaimedBytes, NO_CLAIM, type TurnClaims } from "../calls/claims.ts";
+import { type ClaimedBytes, NO_CLAIM } from "../calls/claims.ts";
 import { errorReply } from "../calls/refusals.ts";
 import type { Reply } from "../calls/replies.ts";
+import type { Lapse } from "../calls/turn.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { PushJoiner } from "./push-joiner.ts";
@@ -119,23 +120,31 @@ export class Output {
     }
   }
 
-  /** Takes back all that was added in this turn, if any of it has a claim. */
-  takeClaimed({ buf }: ReplyWriter, claims: TurnClaims): ClaimedBytes[] {
+  /** Takes back all that was added in this turn, if any of it must be held. */
+  takeHeld({ buf }: ReplyWriter, lapse: Lapse): ClaimedBytes[] {
+    if (!this.#hasHeld(lapse)) return [];
     const long = [...this.#long];
     const ranges: ClaimedBytes[][] = [];
     for (let i = 0; i < this.#usedCount; i += 3) {
       const [start = 0, end = 0, count] = this.#ranges.slice(i, i + 3);
       if (count === LONG || count === PUSHES)
         ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, claim: NO_CLAIM })));
-      else ranges.push(claims.cut(buf, start, end));
+      else ranges.push(lapse.claims.cut(buf, start, end));
     }
-    const replies = ranges.flat();
-    if (replies.every(({ claim }) => claim === NO_CLAIM)) return [];
     this.#usedCount = 0;
     this.#long.length = 0;
     this.#pushes = undefined;
     this.turnBytes = 0;
-    return replies;
+    return ranges.flat();
+  }
+
+  #hasHeld({ claims, gate }: Lapse): boolean {
+    const ranges = this.#ranges;
+    for (let i = 0; i < this.#usedCount; i += 3) {
+      const isInTurn = ranges[i + 2] !== LONG && ranges[i + 2] !== PUSHES;
+      if (isInTurn && claims.isHeld(ranges[i] as number, ranges[i + 1] as number, gate)) return true;
+    }
+    return false;
   }
 
   /** The socket is closed: all that waits, and all that comes, is dropped. */

@@ -151,7 +151,7 @@ export class ReplyQueue {
     this.#unlogged = [];
     for (const { place, bytes, claim } of unlogged) {
       if (lapse === undefined) this.#settleOne(place, bytes, error);
-      else lapse.gate.holdForLease(claim, (later) => this.#settleOne(place, bytes, later));
+      else lapse.gate.hold(claim, (later) => this.#settleOne(place, bytes, later));
     }
   }
 

@@ -40,8 +40,11 @@ const scratch = new Scratch();
 const MAX_KEPT_BYTES = 1024 * 1024;
 const NO_BYTES = Buffer.alloc(0);
 
-/** Lookups by key since whoever runs the commands set them back: for keyspace_hits and keyspace_misses. */
-export const lookups = { found: 0, absent: 0 };
+/**
+ * Lookups by key since whoever runs the commands set them back: for keyspace_hits and keyspace_misses. `expiredMs` is the
+ * latest expiry of a record that was found expired.
+ */
+export const lookups = { found: 0, absent: 0, expiredMs: 0 };
 
 export class LiveRecord {
   /** The key looked up last, for the transaction: `key.buf[key.start, key.end)`. */
@@ -122,7 +125,10 @@ export class LiveRecord {
     this.#hasTrees = isRecordTree(view.buf, view.start);
     if (this.#hasTrees) this.#treeType = recordType(view.buf, view.start);
     const expireAtMs = recordExpireAtMs(view.buf, view.start);
-    if (expireAtMs !== 0 && expireAtMs <= tx.nowMs) return false;
+    if (expireAtMs !== 0 && expireAtMs <= tx.nowMs) {
+      if (expireAtMs > lookups.expiredMs) lookups.expiredMs = expireAtMs;
+      return false;
+    }
     this.expireAtMs = expireAtMs;
     this.exists = true;
     this.type = recordType(view.buf, view.start);

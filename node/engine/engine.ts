@@ -59,6 +59,7 @@ export interface EngineDeps {
   readonly onUnwritable?: FlusherDeps["onUnwritable"];
   /** See FlusherDeps; no ceiling when absent. */
   readonly ceilingOf?: FlusherDeps["ceilingOf"];
+  readonly commitIndexOf?: FlusherDeps["commitIndexOf"];
   /** See FlusherDeps; always when absent. */
   readonly hasRoom?: FlusherDeps["hasRoom"];
 }
@@ -135,6 +136,7 @@ export class Engine {
       clock,
       log: deps.log,
       counters: () => this.#encodeCounters(),
+      commitIndexOf: deps.commitIndexOf,
       ceilingOf: deps.ceilingOf ?? (() => Number.POSITIVE_INFINITY),
       hasRoom: deps.hasRoom ?? (() => true),
       onDroppedMarked: () => this.garbage.noteMarked(),

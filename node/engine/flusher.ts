@@ -16,7 +16,7 @@
  *   executed: so the database is not closed while a slot is behind such a batch, and none goes back while it is closed.
  */
 
-import { type Clock, every, nextTurn, type Timer } from "../base/clock.ts";
+import { type Clock, delay, every, nextTurn, type Timer } from "../base/clock.ts";
 import { codeOf, OperatingError } from "../base/errors.ts";
 import { assembleBatch, type FlushPart } from "./flush-job.ts";
 import { slotKey } from "./key-codec.ts";
@@ -67,6 +67,8 @@ export interface FlusherDeps {
   readonly counters: () => Buffer;
   /** The highest applied index that may be flushed now; replication holds a slot back with it. */
   readonly ceilingOf: (space: SlotSpace) => number;
+  /** A ceiling that nothing lifts: the database holds only committed entries of a consistent table. */
+  readonly commitIndexOf?: ((space: SlotSpace) => number) | undefined;
   /** Asked after StoreFull, before the database is opened anew: whether the disk has room, which this may make. */
   readonly hasRoom: () => boolean;
   /** The database has marks of dropped generations that the collector may not have seen. */
@@ -98,6 +100,8 @@ const MAX_WRITE_DELAY_MS = 50;
 const RELIEF_BATCHES = 4;
 /** Between two attempts to open the database after StoreFull. */
 const REOPEN_TICKS = 8;
+/** How long a flush that was asked for waits for a commit. A leader without a majority steps down sooner. */
+const COMMIT_WAIT = { limitMs: 5000, lookMs: 2 };
 
 export class Flusher {
   flushCount = 0;
@@ -226,7 +230,7 @@ export class Flusher {
     return this.writeDelayMs() === 0 ? undefined : this.#awaitBatches();
   }
 
-  /** Flushes the slot as it is now, ceilings aside. Rejects with StoreFull where the disk is full. */
+  /** Flushes the slot as it is now, once that is committed. Rejects with StoreFull or NotCommitted. */
   async flush(space: SlotSpace): Promise<void> {
     await this.#flushAllOf([space]);
   }
@@ -268,13 +272,29 @@ export class Flusher {
 
   async #flushAllOf(spaces: readonly SlotSpace[]): Promise<void> {
     const held: SlotSpace[] = [];
-    await this.#flushEach([...new Set(spaces)], held);
+    await this.#flushCommitted([...new Set(spaces)], held);
     // What changed in them after they were frozen. What is frozen by now has all that was dirty at the call.
-    await this.#flushEach(held, []);
+    await this.#flushCommitted(held, []);
   }
 
-  /** Flushes what is frozen of each slot, else all that is dirty of it; adds to `held` those that were frozen. */
-  async #flushEach(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<void> {
+  /** As `flushEach`, again and again for what is not committed. At a stop that stays in the log. */
+  async #flushCommitted(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<void> {
+    let left = await this.#flushEach(spaces, held);
+    for (let ms = 0; left.length > 0 && !this.#isStopped; ms += COMMIT_WAIT.lookMs) {
+      if (ms >= COMMIT_WAIT.limitMs) {
+        throw new OperatingError("NotCommitted", "a majority of a consistent table's replicas lacks its last writes");
+      }
+      await delay(this.#deps.clock, COMMIT_WAIT.lookMs);
+      left = await this.#flushEach(
+        left.flatMap(({ space, frozen }) => (space.frozen === frozen ? [space] : [])),
+        [],
+      );
+    }
+  }
+
+  /** Flushes what is frozen of each slot, else all that is dirty of it; adds to `held` those that were frozen. Gives what is not committed. */
+  async #flushEach(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<readonly FlushPart[]> {
+    const uncommitted: FlushPart[] = [];
     const { dirty } = this.#deps.cache;
     for (let at = 0; at < spaces.length; ) {
       await this.#exclusively(async () => {
@@ -285,6 +305,11 @@ export class Flusher {
           if (space.frozen !== undefined) held.push(space);
           const frozen = this.#take(space);
           if (frozen === undefined) continue;
+          if (!this.#isCommitted(space, frozen)) {
+            uncommitted.push({ space, frozen });
+            this.#held.push(space);
+            continue;
+          }
           job.push({ space, frozen });
           bytes += frozen.list.sizeBytes;
         }
@@ -295,6 +320,11 @@ export class Flusher {
         throw new OperatingError("StoreFull", "the disk is full: the cached changes could not be written");
       if (this.#isFailed) throw new OperatingError("StoreFailed", "the cached changes could not be written");
     }
+    return uncommitted;
+  }
+
+  #isCommitted(space: SlotSpace, frozen: FrozenSet): boolean {
+    return frozen.record.applied.index <= (this.#deps.commitIndexOf?.(space) ?? Number.POSITIVE_INFINITY);
   }
 
   /** Freezes a slot, or takes what is frozen already and held. Undefined where it has nothing to flush. */
@@ -390,6 +420,7 @@ export class Flusher {
   }
 
   #mayWrite(space: SlotSpace, frozen: FrozenSet): boolean {
+    if (!this.#isCommitted(space, frozen)) return false;
     if (frozen.record.applied.index <= this.#deps.ceilingOf(space)) return true;
     if (space.dirtyBytes + frozen.early.sizeBytes > this.#options.slotDirtyBytes) return true;
     return this.#load() > CEILING_PRESSURE;

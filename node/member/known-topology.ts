@@ -34,3 +34,9 @@ export function holdsOnlyReplica(topology: Topology | undefined, self: NodeId): 
     ),
   );
 }
+
+/** Whether a recovered replica must know its role before it executes its log: others may have decided against its end. */
+export function awaitsRole(topology: Topology | undefined, table: TableId, slot: number): boolean {
+  const assignment = topology?.assignments.get(table)?.[slot];
+  return assignment !== undefined && (assignment.replicas.length > 1 || assignment.consensus !== undefined);
+}

@@ -294,7 +294,7 @@ export class ManagerAgent implements Service, TopologySource {
     const changed: ReplicaPosition[] = [];
     for (const position of this.#deps.report.positions()) {
       const sent = before?.get(position[0]);
-      if (sent === undefined || sent.some((value, i) => value !== position[i])) changed.push(position);
+      if (sent?.length !== position.length || sent.some((value, i) => value !== position[i])) changed.push(position);
       else this.#sent.set(position[0], sent);
     }
     return changed;

@@ -22,6 +22,7 @@ import type { Topology, TopologyNode } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 import { createStallProbe } from "../peers/busy-peers.ts";
+import { ElectedTopology } from "../replication/consensus/elected-topology.ts";
 import { HeldReplicas } from "./held-replicas.ts";
 import { topologyOf } from "./known-topology.ts";
 import { LeadershipCalls } from "./leadership-calls.ts";
@@ -140,7 +141,8 @@ export class Member {
     const { plane, agent, proof, cluster, self } = what;
     const { secret, tls } = proof;
     const { host, peerPort } = this.#options;
-    const calls = this.#node.createCalls(plane, agent, self);
+    const routes = new ElectedTopology(agent);
+    const calls = this.#node.createCalls(plane, routes, self);
     const manager = new LeadershipCalls(agent, this.#node.clock, this.#node.log);
     const peering = new Peering(
       { identity: { cluster, node: self }, host, port: peerPort, secret },
@@ -149,6 +151,7 @@ export class Member {
         logger: this.#node.log,
         random: Math.random,
         source: agent,
+        routes,
         host: plane.replicas,
         syncMark: plane.syncMark,
         manager,
@@ -160,7 +163,7 @@ export class Member {
       },
     );
     this.#peering = peering;
-    const server = this.#node.createServer({ plane, source: agent, calls });
+    const server = this.#node.createServer({ plane, source: routes, calls });
     const set = server.config.set.bind(server.config);
     await this.#node.run(new LiveOptions(this.#options, { source: agent, set, log: this.#node.log }));
     // Not before: a copy of a living node's data would take that node's links from it.

@@ -74,6 +74,7 @@ export class NodeReporter implements NodeReport {
         ?.following()
         .map((one) => [one.replica, this.#stateOf(one)]),
     );
+    const consensus = this.#sources.peering()?.replication.consensus;
     for (const { replica, role, term, last, shard } of plane.replicas.all()) {
       // A replica that is being dropped has no id any more, and the manager would refuse the whole report.
       if (replica === 0) continue;
@@ -81,7 +82,9 @@ export class NodeReporter implements NodeReport {
       // A leader begins its log with an entry without commands (ReplicaLog.begin). While that is all, it reports an empty
       // log, so that the manager knows that a follower which never connected lacks nothing.
       const isUnwritten = last.index === 1 && shard.isServing && shard.recordCount === 0;
-      yield [replica, term, isUnwritten ? 0 : last.index, shown];
+      const elected = consensus?.standingOf(shard);
+      if (elected === undefined) yield [replica, term, isUnwritten ? 0 : last.index, shown];
+      else yield [replica, term, isUnwritten ? 0 : last.index, shown, elected];
     }
   }
 
@@ -105,7 +108,7 @@ export class NodeReporter implements NodeReport {
   }
 
   suspects(): Pick<HeartbeatRequest, "suspectReplicas"> {
-    const suspectReplicas = this.#sources.peering()?.replication.suspects.list() ?? [];
+    const suspectReplicas = this.#sources.peering()?.replication.listSuspects() ?? [];
     return suspectReplicas.length > 0 ? { suspectReplicas } : {};
   }
 

@@ -98,6 +98,9 @@ export class FollowerStream {
   /** Entries that wait while the last of them, a large one, is prepared. */
   #preparing: readonly Buffer[] | undefined;
   #attempts = 0;
+  /** What the leader of a consistent table has said is committed. */
+  #commitIndex = 0;
+  #isSyncing = false;
   #timer: Timer | undefined;
   #isStopped = false;
   /** Work on the log that must end before the stream is opened anew. */
@@ -184,7 +187,9 @@ export class FollowerStream {
     // The log agrees with the leader's, so none of it is kept any longer for being set aside.
     if (this.#state === "opening" && !this.isFetch) this.log.setFollowerProgress(progressOf([]));
     if (this.#state === "opening") this.log.dropPartialCopy();
+    const isFirst = this.#state === "opening";
     this.#state = "streaming";
+    if (isFirst && this.log.isConsistent) this.#confirm();
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
     if (entries.length === 0 && this.isInSync) this.#attempts = 0;
@@ -192,8 +197,30 @@ export class FollowerStream {
     this.#goal ??= { index: message.lastIndex, toldMs: this.#host.clock.monotonicMs() };
     this.#checkGoal();
     if (entries.length === 0 && this.held.isEmpty) this.#append(entries);
-    else if (!this.held.hold(entries)) this.take(entries);
+    // An election repairs what the gate prevents.
+    else if (this.log.isConsistent || !this.held.hold(entries)) this.take(entries);
     this.#host.gate.advance(this);
+  }
+
+  onCommit(index: number): void {
+    this.#commitIndex = index;
+    if (this.#state === "streaming") this.log.commit(Math.min(index, this.acknowledged.appendedIndex));
+  }
+
+  /** In a consistent table only durable entries count, so they are synced at once, whatever the fsync policy. */
+  #confirm(): void {
+    this.onCommit(this.#commitIndex);
+    if (this.#isSyncing) return;
+    this.#isSyncing = true;
+    const acknowledge = (): void => {
+      this.#isSyncing = false;
+      if (this.#state !== "streaming" || this.#channel === undefined) return;
+      this.#host.acknowledge(this, this.#channel);
+      const { durableIndex, appendedIndex } = this.acknowledged;
+      if (durableIndex < appendedIndex) this.#confirm();
+    };
+    // A sync that fails ends the node by itself.
+    this.log.whenDurable().then(acknowledge, () => undefined);
   }
 
   take(entries: readonly Buffer[]): void {
@@ -252,7 +279,7 @@ export class FollowerStream {
     if (result.kind === "appended") {
       // What an earlier stream sent may all be in the file: then no turn ends with it.
       const isWritten = entries.length > 0 && this.log.last.index >= this.#sentIndex;
-      if (isWritten && this.#channel !== undefined) this.#host.acknowledge(this, this.#channel);
+      if (isWritten) this.#acknowledge();
       return;
     }
     this.#host.logger.error(
@@ -433,8 +460,9 @@ export class FollowerStream {
     this.#occupy(async () => {
       try {
         const result = await this.log.cutBehind(position);
-        if (result.kind === "cut") this.#host.onLost(this.log, result.lostCount, result.path);
-        else this.#wantsSnapshot = true;
+        if (result.kind !== "cut") this.#wantsSnapshot = true;
+        else if (result.path !== undefined || !this.log.isConsistent)
+          this.#host.onLost(this.log, result.lostCount, result.path);
       } catch (error) {
         const { table, slot } = this.log;
         this.#host.logger.error(
@@ -467,6 +495,11 @@ export class FollowerStream {
     }
     this.#checkGoal();
     this.#attempts = 0;
-    this.#host.acknowledge(this, this.#channel);
+    this.#acknowledge();
+  }
+
+  #acknowledge(): void {
+    if (this.log.isConsistent) this.#confirm();
+    else if (this.#channel !== undefined) this.#host.acknowledge(this, this.#channel);
   }
 }

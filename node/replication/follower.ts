@@ -13,6 +13,7 @@ import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
 import type { CopyReport } from "../meta/moves-api.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../wire/binlog-sync.ts";
+import type { Commits } from "../wire/consensus.ts";
 import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../wire/snapshot.ts";
 import { type Channel, slotKey } from "./channel.ts";
 import { CopyTotals } from "./core/copy-progress.ts";
@@ -127,6 +128,9 @@ export class ReplicationFollower {
   readonly handlers = {
     binlogSync: (channel: Channel, id: number, message: BinlogSync): void =>
       this.#stream(channel, id)?.onBinlogSync(message),
+    commits: (channel: Channel, _id: number, { streams }: Commits): void => {
+      for (const { stream, index } of streams) this.#stream(channel, stream)?.onCommit(index);
+    },
     binlogSyncProbe: (channel: Channel, id: number, message: BinlogSyncProbe): void =>
       this.#stream(channel, id)?.onProbe(message),
     binlogSyncRefused: (channel: Channel, id: number, message: BinlogSyncRefused): void =>
@@ -199,6 +203,11 @@ export class ReplicationFollower {
   streamOf(table: TableId, slot: number): FollowerStream | undefined {
     const key = slotKey(table, slot);
     return this.#leaderOf.get(key)?.followed.get(key);
+  }
+
+  /** The id of the last stream that was opened on the channel. */
+  lastStreamOf(channel: Channel): number {
+    return this.#channels.get(channel)?.lastId ?? 0;
   }
 
   /** The node that the replica of a slot follows or fetches from. */

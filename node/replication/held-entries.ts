@@ -1,7 +1,7 @@
 /** Entries that a follower's stream has received and not appended, because the first of them waits for its group. */
 
 import type { Clock } from "../base/clock.ts";
-import { ENTRY_HEADER_BYTES, EntryHeader, readHeader, viewOf } from "../binlog/entry.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_NOOP, readHeader, viewOf } from "../binlog/entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, isGrouped, readGroupLink } from "../binlog/group-link.ts";
 
 export interface HeldHead {
@@ -70,7 +70,7 @@ export class HeldEntries {
   }
 }
 
-/** One that is too short is left to the log, which refuses it. */
+/** One that is too short is left to the log, which refuses it. The link of a noop matters only in elections. */
 function isOfGroup(body: Buffer): boolean {
-  return isGrouped(body) && body.length >= ENTRY_HEADER_BYTES + GROUP_LINK_BYTES;
+  return isGrouped(body) && body[0] !== KIND_NOOP && body.length >= ENTRY_HEADER_BYTES + GROUP_LINK_BYTES;
 }

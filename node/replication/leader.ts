@@ -53,7 +53,7 @@ export interface FollowerLag {
   readonly durableIndex: number;
 }
 
-interface Follower {
+export interface Follower {
   readonly replica: ReplicaId;
   readonly node: NodeId;
   readonly track: FollowerTrack;
@@ -66,6 +66,7 @@ interface LedSlot {
   readonly startedAt: LogPosition;
   readonly followers: Map<ReplicaId, Follower>;
   readonly stopListening: () => void;
+  readonly onProgress: (() => void) | undefined;
 }
 
 export class ReplicationLeader implements FollowerProgressSource {
@@ -142,8 +143,8 @@ export class ReplicationLeader implements FollowerProgressSource {
     for (const stream of this.#channels.get(channel)?.values() ?? []) stream.pump();
   }
 
-  /** This node leads a slot in a term from now on, or its followers have changed. */
-  lead(wanted: WantedReplica, log: ReplicaLog): void {
+  /** This node leads a slot in a term from now on, or its followers have changed. `onProgress` hears of this slot alone. */
+  lead(wanted: WantedReplica, log: ReplicaLog, onProgress?: () => void): void {
     this.#largeCopies.setLimit(this.#topology?.()?.copyLimits?.maxConcurrentMoves ?? MAX_SNAPSHOTS);
     const key = slotKey(wanted.table, wanted.slot);
     const before = this.#slots.get(key);
@@ -157,6 +158,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       term: wanted.term,
       startedAt: log.last,
       followers: new Map(),
+      onProgress,
       stopListening: log.onWritten(() => {
         for (const follower of slot.followers.values()) follower.stream?.pump();
       }),
@@ -168,6 +170,13 @@ export class ReplicationLeader implements FollowerProgressSource {
   /** This node does not lead the slot any more. */
   unlead(table: TableId, slot: number): void {
     this.#end(slotKey(table, slot), "notLeader");
+  }
+
+  followersOf({
+    table,
+    slot,
+  }: Pick<ReplicaLog, "table" | "slot">): ReadonlyMap<ReplicaId, Readonly<Follower>> | undefined {
+    return this.#slots.get(slotKey(table, slot))?.followers;
   }
 
   /** Every follower of every slot that this node leads. */
@@ -341,6 +350,7 @@ export class ReplicationLeader implements FollowerProgressSource {
   #tellProgress(slot: LedSlot): void {
     const tracks = [...slot.followers.values()].map(({ track }) => track);
     slot.log.setFollowerProgress(progressOf(tracks));
+    slot.onProgress?.();
     this.#noteProgress();
   }
 

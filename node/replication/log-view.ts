@@ -10,6 +10,7 @@ export function viewLog(log: ReplicaLog): LogView {
   return {
     last: log.last,
     firstIndex: log.firstIndex,
+    isConsistent: log.isConsistent,
     positionAt: (index) => log.positionAt(index),
     previousCrcAt: (index) => log.entriesFrom(index, 1)?.[0]?.readUInt32BE(PREVIOUS_CRC_OFFSET),
   };

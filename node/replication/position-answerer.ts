@@ -77,7 +77,7 @@ export class PositionAnswerer {
   async #promise(asked: AskedSlot, epoch: number): Promise<boolean> {
     const { host, follower, logger } = this.#deps;
     const log = host.find(tableId(asked.table), asked.slot);
-    if (log === undefined || log.role === "leader") return false;
+    if (log === undefined || log.role === "leader" || log.isConsistent) return false;
     const vote = asked.replica as ReplicaId;
     const isMade = log.promised?.term === asked.term && log.promised.vote === vote && log.term === asked.term;
     if (!isMade && (log.term >= asked.term || this.#isLedByAnother(asked, epoch))) return false;

@@ -21,6 +21,7 @@ import type { TopologySource } from "../meta/topology-source.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { Candidacies, CandidateWish } from "./candidacies.ts";
+import type { Consensus } from "./consensus/consensus.ts";
 import {
   deletedTables,
   heedPromise,
@@ -40,6 +41,8 @@ export interface ReplicaRolesDeps {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly candidacies: Candidacies;
+  /** Absent where no table can be consistent. */
+  readonly consensus?: Pick<Consensus, "isInUse" | "release" | "adopt">;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: () => number;
@@ -121,7 +124,7 @@ export class ReplicaRoles {
   }
 
   async #carryOut(): Promise<void> {
-    const { source, host, self, candidacies } = this.#deps;
+    const { source, host, self, candidacies, consensus } = this.#deps;
     const topology = source.current();
     if (topology === undefined) return;
     host.openKnown();
@@ -132,6 +135,8 @@ export class ReplicaRoles {
       if (displaced.has(replica.table)) return replica;
       return log?.replica === replica.replica ? heedPromise(replica, self, log.promised) : replica;
     });
+    const electing = wanted.filter(({ isConsistent, table }) => isConsistent && !displaced.has(table));
+    if (consensus?.isInUse) await consensus.release(electing, topology);
     const inTheWay = this.#findRemoval(wanted);
     if (inTheWay !== undefined) {
       await inTheWay;
@@ -152,6 +157,7 @@ export class ReplicaRoles {
     }
     await this.#drop(plan);
     if (plan.create.length > 0) await host.create(plan.create);
+    if (electing.length > 0) await consensus?.adopt(electing, topology);
     await this.#follow(plan.follow);
     await this.#lead(leadNow);
     // Again: those that are to be raised may have been made just now.
@@ -160,6 +166,7 @@ export class ReplicaRoles {
     const led: WantedReplica[] = [];
     for (const replica of wanted) {
       const log = host.find(replica.table, replica.slot);
+      if (replica.isConsistent) continue;
       if (log?.role !== "leader" || replica.leader?.id !== replica.replica || log.term !== replica.term) continue;
       this.#deps.leader.lead(replica, log);
       led.push(replica);

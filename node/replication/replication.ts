@@ -1,5 +1,5 @@
 /**
- * Replication on one node, put together above the links: streams, roles, candidacies, the lease and hand-overs.
+ * Replication on one node, put together above the links: streams, roles, candidacies, the lease, hand-overs and consensus.
  * Whoever has links gives them `dialled` and `accepted`.
  */
 
@@ -11,6 +11,8 @@ import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import { ApplyCalls } from "./apply-calls.ts";
 import { Candidacies } from "./candidacies.ts";
+import { Consensus } from "./consensus/consensus.ts";
+import type { ElectedTopology } from "./consensus/elected-topology.ts";
 import { isLearnerIn } from "./core/learners.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";
 import { ReplicationFollower } from "./follower.ts";
@@ -33,6 +35,8 @@ export interface ReplicationDeps {
   /** A number in [0, 1), for jitter. */
   readonly random: () => number;
   readonly source: TopologySource;
+  /** `source` with the elected leaders, which calls are routed by. Absent where nothing is routed. */
+  readonly routes?: ElectedTopology;
   readonly host: ReplicaHost;
   readonly manager: ManagerPort;
   readonly syncMark?: SuspectReplicasDeps["syncMark"];
@@ -56,6 +60,7 @@ export class Replication {
   readonly grants: GrantAsker;
   readonly granter: Granter;
   readonly suspects: SuspectReplicas;
+  readonly consensus: Consensus;
   readonly #deps: ReplicationDeps;
   readonly #asker: PositionAsker;
   readonly #answerer: PositionAnswerer;
@@ -81,7 +86,8 @@ export class Replication {
       defer,
       onLost: deps.onLostWrites,
       findLog: (table, slot) => host.find(table, slot),
-      wantsTogether: (table) => source.current()?.tables.get(table)?.leaders === "Together",
+      wantsTogether: (table) =>
+        source.current()?.tables.get(table)?.leaders === "Together" && !this.consensus.hasTable(table),
       heardMs: (node) => this.grants.heardMs(node),
       isLearner: (log) => isLearnerIn(source.current(), log),
       onLearned: () => this.#reportLearners(),
@@ -101,29 +107,55 @@ export class Replication {
     this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, isSuspect, onPromised: recheck });
     this.#applies = new ApplyCalls(clock, follower);
     this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
-    this.roles = new ReplicaRoles({ ...deps, leader, follower, candidacies, onCarriedOut: this.#carriedOut });
+    const consensus = new Consensus({ ...deps, leader, follower, isMissed: (node) => grants.isMissed(node) });
+    this.consensus = consensus;
+    this.roles = new ReplicaRoles({
+      ...deps,
+      leader,
+      follower,
+      candidacies,
+      consensus,
+      onCarriedOut: this.#carriedOut,
+    });
+  }
+
+  /** Replicas that may lack what they have acknowledged. A voter has synced all that counted, unless it was restored. */
+  listSuspects(): ReplicaId[] {
+    const { consensus, suspects } = this;
+    if (!consensus.isInUse) return suspects.list();
+    const consistent = new Set([...this.#deps.host.all()].flatMap((log) => (log.isConsistent ? [log.replica] : [])));
+    return [...suspects.list().filter((replica) => !consistent.has(replica)), ...consensus.listAbstaining()];
   }
 
   /** For the links that this node dials. */
   get dialled() {
     const { follower, grants } = this;
+    const consensus = this.consensus.dialled;
     return {
-      handlers: { ...follower.handlers, ...grants.handlers, ...this.#asker.handlers, ...this.#applies.askerHandlers },
-      listeners: [follower, grants, this.#asker, this.#applies],
+      handlers: {
+        ...follower.handlers,
+        ...grants.handlers,
+        ...this.#asker.handlers,
+        ...this.#applies.askerHandlers,
+        ...consensus.handlers,
+      },
+      listeners: [follower, grants, this.#asker, this.#applies, consensus],
     };
   }
 
   /** For the links that this node accepts. */
   get accepted() {
     const { leader, granter } = this;
+    const consensus = this.consensus.accepted;
     return {
       handlers: {
         ...leader.handlers,
         ...granter.handlers,
         ...this.#answerer.handlers,
         ...this.#applies.answererHandlers,
+        ...consensus.handlers,
       },
-      listeners: [leader],
+      listeners: [leader, consensus],
     };
   }
 
@@ -156,6 +188,7 @@ export class Replication {
     this.grants.stop();
     this.suspects.stop();
     await this.roles.stop();
+    await this.consensus.stop();
     this.#report?.cancel();
     await this.#answerer.stop();
     await this.follower.stop();
@@ -181,6 +214,7 @@ export class Replication {
 
   #noteKept(): void {
     const { manager } = this.#deps;
+    this.consensus.noteKept();
     if (this.granter.promises(manager.kept).length > 0) manager.hurry();
     this.#handOvers.look();
   }

@@ -16,6 +16,7 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./announcer.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
 import type { KeyChanges } from "./key-changes.ts";
+import type { Leadership, Leaderships } from "./leaderships.ts";
 import type { ScriptRuns } from "./script-runs.ts";
 
 /**
@@ -67,6 +68,10 @@ export interface SlotExecutor {
   readonly slot: number;
   /** Whether this replica leads its slot and may serve reads and take writes now. */
   readonly isServing: boolean;
+  /** Whether its replicas elect their leader. The node's lease means nothing to it then. */
+  readonly isConsistent?: boolean;
+  /** Set while it is the elected leader. */
+  readonly leadership?: Leadership | undefined;
   /** The last entry that is executed, this turn's included. */
   readonly state: { readonly index: number };
   /** The term that it leads in. */
@@ -116,7 +121,9 @@ export interface Executors {
   /** Absent where no scripts run. */
   readonly scriptRuns?: ScriptRuns;
   /** Commands run if it was held when their turn began. Their replies may leave only while it is held. */
-  readonly lease: { readonly isHeld: boolean };
+  readonly lease: { readonly isHeld: boolean; nowMs(): number };
+  /** Absent where no table can be consistent. */
+  readonly leaderships?: Pick<Leaderships, "replicaCount" | "unsettled">;
   readonly changes: KeyChanges;
   /** How many records and pages were read from the database since the start. */
   readonly diskReadCount?: number;

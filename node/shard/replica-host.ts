@@ -4,7 +4,9 @@
  */
 
 import type { ReplicaId, TableId } from "../meta/ids.ts";
+import type { Leaderships } from "./leaderships.ts";
 import type { Lease } from "./lease.ts";
+import type { LogHistory } from "./log-history.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 
 /** Where a replica belongs and which one it is. */
@@ -16,6 +18,8 @@ export interface ReplicaPlacement {
 
 export interface ReplicaHost {
   readonly lease: Lease;
+  readonly leaderships: Leaderships;
+  readonly history: LogHistory;
   find(table: TableId, slot: number): ReplicaLog | undefined;
   /** Opens replicas whose table was not known when the node started, and is now: before a role is given to any. */
   openKnown(): void;

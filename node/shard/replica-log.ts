@@ -8,9 +8,11 @@
  * 3. The log of a follower changes only by `appendFromLeader`, `cutBehind` and an installed snapshot.
  */
 
+import type { GroupLink } from "../binlog/group-link.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { SlotRecord } from "../engine/slot-record.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
+import type { Leadership } from "./leaderships.ts";
 
 /** An entry's place in a slot's log; all 0 before the first. */
 export interface LogPosition {
@@ -118,7 +120,25 @@ export interface Promised {
   readonly vote: ReplicaId;
 }
 
-export interface ReplicaLog {
+/** What elections and commits need of a replica (docs/decisions/0037-consistent-tables.md). */
+export interface ConsistentLog {
+  readonly isConsistent: boolean;
+  /** The highest index that is known here to be committed. Infinity in an asynchronous table. */
+  readonly commitIndex: number;
+  /** What is executed by the time that this resolves counts as committed. The replica must not lead. */
+  becomeConsistent(): Promise<void>;
+  becomeAsynchronous(): void;
+  /** The log agrees with a leader's up to `index`, which is committed. A follower executes it. */
+  commit(index: number): void;
+  /** Names who decides when it serves, and is told of its entries. */
+  leadUnder(leadership: Leadership | undefined): void;
+  /** Makes the first entry of its term, once `becomeLeader` has resolved. */
+  openTerm(link: GroupLink | undefined): void;
+  /** Takes the data of a former leader back to the commit index. The entries stay in the log. */
+  forgetUncommitted(): Promise<void>;
+}
+
+export interface ReplicaLog extends ConsistentLog {
   readonly table: TableId;
   readonly slot: number;
   readonly replica: ReplicaId;
@@ -153,7 +173,7 @@ export interface ReplicaLog {
   promise(term: number, vote: ReplicaId): Promise<void>;
   /** Refuses clients while ownership moves (`true`), or takes them again. */
   setFenced(isFenced: boolean): void;
-  /** Resolves when every entry of the log is executed. */
+  /** Resolves when every entry of the log is executed; at a follower of a consistent table, every committed one. */
   applyAll(): Promise<void>;
   setFollowerProgress(progress: FollowerProgress): void;
 

@@ -13,6 +13,8 @@ export interface RunSlot {
   readonly interruptionCount: number;
   commandCount: number;
   nowMs(): number;
+  /** A command is about to look at its records. */
+  noteUse(): void;
   /** Its entry is in the turn's buffer: keeps the changes of its open transaction. */
   keepChanges(): void;
   /** Tells those who wait for the keys that were changed. No transaction is open then. */

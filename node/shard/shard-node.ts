@@ -19,6 +19,7 @@ import type { Announcer } from "./announcer.ts";
 import { CommandTraitsTable } from "./command-traits.ts";
 import { KeyChanges } from "./key-changes.ts";
 import { KeyspaceEvents } from "./keyspace-events.ts";
+import { Leaderships } from "./leaderships.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
 import type { RunSlot } from "./run-slot.ts";
@@ -73,6 +74,7 @@ export class ShardNode {
   /** Between the steps of a large entry that a follower replays. */
   readonly rests: Rests;
   readonly lease: Lease;
+  readonly leaderships = new Leaderships(() => this.tellServing());
   readonly changes = new KeyChanges();
   /** See `Executors.onServing`. */
   readonly servingListeners = new Set<() => void>();
@@ -148,9 +150,13 @@ export class ShardNode {
   /** Whether the lease was held when this turn began. */
   get isLeased(): boolean {
     const { untilMs } = this.lease;
-    if (untilMs === Number.POSITIVE_INFINITY) return true;
+    return untilMs === Number.POSITIVE_INFINITY || this.turnLeaseMs() < untilMs;
+  }
+
+  /** `Lease.nowMs` when this turn began. */
+  turnLeaseMs(): number {
     if (!this.#isTurnTimed) this.#time();
-    return this.#leaseNowMs < untilMs;
+    return this.#leaseNowMs;
   }
 
   tellServing(): void {

@@ -43,6 +43,10 @@ export class Shards implements Executors {
     return this.#node.lease;
   }
 
+  get leaderships(): ShardNode["leaderships"] {
+    return this.#node.leaderships;
+  }
+
   get changes(): ShardNode["changes"] {
     return this.#node.changes;
   }
@@ -71,7 +75,8 @@ export class Shards implements Executors {
   readAsFollower(table: TableId, slot: number, read: FollowerRead): FollowerOutcome {
     const shard = this.find(table, slot);
     // Data that are ahead of their log are being taken back.
-    if (shard?.role !== "follower" || shard.state.index > shard.log.index) return "refused";
+    if (shard?.role !== "follower" || shard.state.index > Math.min(shard.log.index, shard.commitIndex))
+      return "refused";
     return readOnFollower(this.#node, shard, read);
   }
 
@@ -141,8 +146,9 @@ export class Shards implements Executors {
   }
 
   #end(): string | undefined {
-    const { log } = this.#node;
+    const { log, leaderships } = this.#node;
     try {
+      if (leaderships.replicaCount > 0) leaderships.logExpiries();
       const written = log.writer.endTurn();
       if (this.#listenerCount > 0) this.#notify(written);
       this.#node.endTurnTime();

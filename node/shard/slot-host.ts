@@ -14,7 +14,9 @@ import type { RetentionSlot } from "../binlog/retention.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { EngineSlotData } from "./engine-slot-data.ts";
+import type { Leaderships } from "./leaderships.ts";
 import type { Lease } from "./lease.ts";
+import type { LogHistory } from "./log-history.ts";
 import type { ReplicaHost, ReplicaPlacement } from "./replica-host.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
@@ -26,6 +28,7 @@ const NO_REPLICA = 0 as ReplicaId;
 
 export interface SlotHostDeps extends SlotReplicaDeps {
   readonly engine: Engine;
+  readonly history: LogHistory;
   readonly node: ShardNode;
   readonly shards: Shards;
   /** The hash key of a table; undefined where the node does not know the table. */
@@ -44,6 +47,14 @@ export class SlotHost implements ReplicaHost {
 
   get lease(): Lease {
     return this.#deps.node.lease;
+  }
+
+  get leaderships(): Leaderships {
+    return this.#deps.node.leaderships;
+  }
+
+  get history(): LogHistory {
+    return this.#deps.history;
   }
 
   find(table: TableId, slot: number): SlotReplica | undefined {

@@ -18,12 +18,14 @@ import {
   viewOf,
 } from "../binlog/entry.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
+import type { GroupLink } from "../binlog/group-link.ts";
 import { appendAsOne } from "../binlog/group-writer.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { DurableIndex } from "./durable-index.ts";
 import { hashSlot } from "./hash/slot-hash.ts";
 import type { StoredSlot } from "./hash/stored-slot.ts";
+import type { Leadership } from "./leaderships.ts";
 import { findLastShared, writeLostWrites } from "./lost-writes.ts";
 import type {
   AppendResult,
@@ -138,6 +140,50 @@ export class SlotReplica implements ReplicaLog {
   get promised(): Promised | undefined {
     const state = this.#deps.node.log.raftStates.find(this.table, this.slot);
     return state && { term: state.term, vote: state.vote as ReplicaId };
+  }
+
+  get isConsistent(): boolean {
+    return this.shard.isConsistent;
+  }
+
+  get commitIndex(): number {
+    return this.shard.commitIndex;
+  }
+
+  async becomeConsistent(): Promise<void> {
+    const { shard } = this;
+    if (shard.isConsistent) return;
+    this.#deps.node.leaderships.replicaCount++;
+    shard.commitIndex = shard.state.index;
+    // A large entry may be half replayed.
+    await shard.idle();
+    shard.commitIndex = shard.state.index;
+  }
+
+  becomeAsynchronous(): void {
+    if (this.shard.isConsistent) this.#deps.node.leaderships.replicaCount--;
+    this.shard.commitIndex = Number.POSITIVE_INFINITY;
+  }
+
+  commit(index: number): void {
+    this.shard.commitIndex = Math.max(this.shard.commitIndex, index);
+    if (this.shard.hasRestToReplay) this.#execute();
+  }
+
+  leadUnder(leadership: Leadership | undefined): void {
+    this.shard.leadership = leadership;
+    this.shard.log.findDependency = leadership && (() => leadership.findDependency(this.slot));
+  }
+
+  openTerm(link: GroupLink | undefined): void {
+    this.shard.appendNoop(link);
+    this.#deps.shards.requestEnd();
+  }
+
+  async forgetUncommitted(): Promise<void> {
+    await this.#settle();
+    const isRewound = await this.shard.rewind(this.commitIndex);
+    assert(isRewound, "the database holds only committed entries");
   }
 
   async becomeLeader(term: number): Promise<void> {
@@ -273,6 +319,7 @@ export class SlotReplica implements ReplicaLog {
       // An entry that the log no longer holds is in the database, so the rewound data stand exactly at it.
       this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
       this.#durable.reset(index);
+      if (this.isConsistent) this.shard.commitIndex = Math.min(this.commitIndex, index);
       this.#aside = undefined;
       // `last` says the cut only from the next turn on, and nobody else may have a reason to end this one.
       this.#deps.shards.requestEnd();
@@ -390,7 +437,8 @@ export class SlotReplica implements ReplicaLog {
     const { files, lostWritesDirectory, onLostWrites } = this.#deps;
     const { table, slot, last } = this;
     const end = this.#aside?.lastCrc === last.crc ? this.#aside.from : last.index + 1;
-    if (from >= end) return undefined;
+    // No client was told that an uncommitted entry is kept.
+    if (from >= end || from > this.commitIndex) return undefined;
     const firstIndex = Math.max(from, this.firstIndex);
     const bodies =
       this.entriesFrom(firstIndex, Number.POSITIVE_INFINITY)?.slice(0, Math.max(0, end - firstIndex)) ?? [];

@@ -11,6 +11,7 @@
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
+import type { GroupLink } from "../binlog/group-link.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { BLOCK, type DataCommand } from "../commands/command.ts";
@@ -28,6 +29,7 @@ import { type MutableState, replayEntry } from "./entry-replay.ts";
 import type { BatchStep, LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";
 import { KeyWatchers } from "./key-watchers.ts";
+import type { Leadership } from "./leaderships.ts";
 import { LongRead } from "./long-read.ts";
 import type { PreparedWrite, RunHost } from "./long-run.ts";
 import { isLongWrite, LongWrite } from "./long-write.ts";
@@ -60,6 +62,9 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   followersNeedFrom = Number.POSITIVE_INFINITY;
   copiesNeedFrom = Number.POSITIVE_INFINITY;
   followersAcknowledged = Number.POSITIVE_INFINITY;
+  /** Of a consistent table: no flush, and no replay at a follower, goes beyond it. Infinity in other tables. */
+  commitIndex = Number.POSITIVE_INFINITY;
+  leadership: Leadership | undefined = undefined;
   interruptionCount = 0;
   /** Commands executed for clients since the slot's load was last measured. */
   commandCount = 0;
@@ -100,7 +105,12 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   get isServing(): boolean {
-    return this.#isReady && this.#node.isLeased;
+    if (!this.#isReady) return false;
+    return this.isConsistent ? this.leadership?.mayServe(this.#node.turnLeaseMs()) === true : this.#node.isLeased;
+  }
+
+  get isConsistent(): boolean {
+    return this.commitIndex !== Number.POSITIVE_INFINITY;
   }
 
   get isLeading(): boolean {
@@ -233,6 +243,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     state.crc = log.crc;
     state.nowMs = this.#node.stamp.nowMs;
     this.data.commit(state);
+    this.leadership?.noteEntry({ slot: log.slot, term: log.term, index: log.index });
   }
 
   notifyWatchers(): void {
@@ -247,12 +258,26 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
 
   /** Moves the slot's time on by an entry without commands, within the current turn. False: not here, or not now. */
   advanceTime(): boolean {
+    return this.isServing && this.logTime(Number.POSITIVE_INFINITY);
+  }
+
+  logTime(leastMs: number): boolean {
     const node = this.#node;
-    if (!this.isServing || node.heldTables.has(this.table) || node.deps.refuseForRoom() !== undefined) return false;
-    this.#begin(0);
-    node.log.writer.appendNoop(this.log, node.stamp);
-    this.#commit();
+    if (this.state.nowMs >= leastMs) return true;
+    if (node.heldTables.has(this.table) || node.deps.refuseForRoom() !== undefined) return false;
+    this.appendNoop();
     return true;
+  }
+
+  /** All of the log must be applied. */
+  appendNoop(link?: GroupLink): void {
+    this.#begin(0);
+    this.#node.log.writer.appendNoop(this.log, this.#node.stamp, link);
+    this.#commit();
+  }
+
+  noteUse(): void {
+    if (this.leadership !== undefined) this.#node.leaderships.noteUse(this);
   }
 
   watchVersion(key: DatabaseKey): number {
@@ -317,9 +342,9 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     return replayEntry(this.#node, { data: this.data, state: this.state, mayMiss, mayBeLong }, entry);
   }
 
-  /** Executes all that is written in the log, in slices between turns. Resolves when there is nothing left. */
+  /** Executes all of the log that may be executed, in slices between turns. Resolves when there is nothing left. */
   async replayRest(): Promise<void> {
-    const limit = (): number => this.#pause?.limit ?? Number.POSITIVE_INFINITY;
+    const limit = (): number => Math.min(this.#pause?.limit ?? Number.POSITIVE_INFINITY, this.#replayEnd);
     for (;;) {
       if (this.#replays.held) await this.#replays.held;
       else if (!this.hasRestToReplay) return;
@@ -340,7 +365,12 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   get hasRestToReplay(): boolean {
-    return !this.isClosed && this.state.index < this.#node.log.writer.writtenIndex(this.log);
+    return !this.isClosed && this.state.index < this.#replayEnd;
+  }
+
+  get #replayEnd(): number {
+    const written = this.#node.log.writer.writtenIndex(this.log);
+    return this.#role === "leader" ? written : Math.min(written, this.commitIndex);
   }
 
   /**
@@ -392,6 +422,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** The data was replaced by an installed snapshot. */
   resetState(state: SlotState): void {
     Object.assign(this.state, state);
+    if (this.isConsistent) this.commitIndex = state.index;
     this.#time = new SlotTime();
     this.#watchers?.touchAll();
     this.#watchers?.notify();
@@ -411,6 +442,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   nowMs(): number {
+    this.noteUse();
     return this.#time.nowMs(this.#node, this.state.nowMs);
   }
 

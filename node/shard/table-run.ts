@@ -278,6 +278,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #enter(slot: number): Share {
     this.#current = slot === this.#home.log.slot ? this.#home : (this.#others?.get(slot) ?? this.#open(slot));
     this.#current.lasting?.resume();
+    this.#current.slot.noteUse();
     return this.#current;
   }
 

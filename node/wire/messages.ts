@@ -1,7 +1,7 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x40–0x4f Raft, 0x52–0x5f migration, 0x60–0x6f topology.
+ * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x5f migration, 0x60–0x6f topology.
  */
 
 import { applyAskCodec } from "./apply.ts";
@@ -14,6 +14,15 @@ import {
   binlogSyncRefusedCodec,
 } from "./binlog-sync.ts";
 import { busMessageCodec, rawCodec } from "./bus.ts";
+import {
+  commitsCodec,
+  leadingCodec,
+  logMarkCodec,
+  outrankedCodec,
+  streamGrantCodec,
+  voteAnswerCodec,
+  voteAskCodec,
+} from "./consensus.ts";
 import { forwardCodec } from "./forward.ts";
 import { forwardReplyCodec } from "./forward-reply.ts";
 import { forwardRunCodec, forwardRunReplyCodec } from "./forward-run.ts";
@@ -81,6 +90,15 @@ export const MESSAGES = {
   applied: { type: 0x31, sentBy: "acceptor", codec: emptyCodec },
   goodbye: { type: 0x32, sentBy: "acceptor", codec: emptyCodec },
   goodbyeReply: { type: 0x33, sentBy: "dialer", codec: emptyCodec },
+  voteAsk: { type: 0x40, sentBy: "dialer", codec: voteAskCodec },
+  voteAnswer: { type: 0x41, sentBy: "acceptor", codec: voteAnswerCodec },
+  leading: { type: 0x42, sentBy: "acceptor", codec: leadingCodec },
+  outranked: { type: 0x43, sentBy: "dialer", codec: outrankedCodec },
+  streamGrantAsk: { type: 0x44, sentBy: "acceptor", codec: emptyCodec },
+  streamGrant: { type: 0x45, sentBy: "dialer", codec: streamGrantCodec },
+  commits: { type: 0x46, sentBy: "acceptor", codec: commitsCodec },
+  logMark: { type: 0x47, sentBy: "both", codec: logMarkCodec },
+  logLost: { type: 0x48, sentBy: "both", codec: emptyCodec },
   snapshotOffer: { type: 0x50, sentBy: "acceptor", codec: snapshotOfferCodec },
   snapshotWants: { type: 0x51, sentBy: "dialer", codec: snapshotWantsCodec },
   busMessage: { type: 0x70, sentBy: "dialer", codec: busMessageCodec },

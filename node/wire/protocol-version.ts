@@ -18,7 +18,7 @@ const HISTORY = [
   },
   { version: 5, change: "LaneWatch, WatchMade; a Forward may carry the marks of a watch" },
   { version: 6, change: "the commands of feature level 2: databases, transactions over slots, scripts, pub/sub" },
-  { version: 7, change: "PositionsAnswer may call a replica suspect; OutputLimit" },
+  { version: 7, change: "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables" },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
@@ -34,6 +34,9 @@ export const SUSPECT_VERSION: number = HISTORY[6].version;
 
 /** From this version on a node tells a leader the output limit of its clients. */
 export const OUTPUT_LIMIT_VERSION: number = HISTORY[6].version;
+
+/** From this version on a peer knows the messages of consistent tables. */
+export const CONSENSUS_VERSION: number = HISTORY[6].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;

@@ -22,6 +22,8 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
     if (nextSlots === slots || nextSlots === undefined) continue;
     for (const [slot, old] of slots.entries()) {
       const next = nextSlots[slot] ?? old;
+      // An election loses nothing that a client was told of.
+      if (next.consensus !== undefined) continue;
       const node = old.replicas[old.leader]?.node;
       const isSameNode = next.replicas[next.leader]?.node === node;
       if (node === undefined || (isSameNode && next.term === old.term)) continue;
@@ -34,4 +36,19 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
     }
   }
   return takeovers;
+}
+
+/** The nodes in whose place other leaders of consistent tables were elected. */
+export function findDeposed(before: Topology, now: Topology): NodeId[] {
+  const deposed = new Set<NodeId>();
+  for (const [table, slots] of now.assignments) {
+    const oldSlots = before.assignments.get(table);
+    if (oldSlots === slots || slots[0]?.consensus === undefined) continue;
+    for (const [slot, { replicas, leader }] of oldSlots?.entries() ?? []) {
+      const node = replicas[leader]?.node;
+      const next = slots[slot];
+      if (node !== undefined && next?.replicas[next.leader]?.node !== node) deposed.add(node);
+    }
+  }
+  return [...deposed];
 }

@@ -126,12 +126,18 @@ export class AttendedCall {
   }
 
   async #awaitLease(): Promise<void> {
-    const { clock, executors } = this.#deps;
+    const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + LEASE_WAIT_MS;
-    while (!executors.lease.isHeld && clock.monotonicMs() < endMs) {
+    while (!this.#mayCommit() && clock.monotonicMs() < endMs) {
       await new Promise<void>((resolve) => clock.after(LEASE_POLL_MS, resolve));
       this.#checkHold();
     }
+  }
+
+  #mayCommit(): boolean {
+    const { executors } = this.#deps;
+    const { table, slot } = this.#call;
+    return table.isConsistent ? executors.find(table.id, slot)?.isServing === true : executors.lease.isHeld;
   }
 
   #tryAgain(): Promise<ScriptNeed | undefined> {

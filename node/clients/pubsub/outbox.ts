@@ -1,5 +1,5 @@
 /**
- * The order of what one table publishes at this node. A message is sent at once, unless one before it waits: for the log,
+ * The order of what one table publishes at this node. A message is sent at once, unless one before it waits: for the log or the commit,
  * or for the next turn because matching and delivering have used up this one's share.
  */
 
@@ -8,6 +8,7 @@ import type { Backlog } from "../../calls/backlog.ts";
 import { NO_CLAIM } from "../../calls/claims.ts";
 import type { Turn } from "../../calls/turn.ts";
 import type { KeyEvent } from "../../commands/key-events.ts";
+import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/announcer.ts";
 
 /** Steps of matching and delivering after which others get their turn: a few milliseconds. */
@@ -18,6 +19,7 @@ const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 const ITEM_BYTES = 128;
 
 export interface OutboxDeps {
+  readonly table: TableId;
   readonly turn: Turn;
   readonly backlog: Backlog;
   readonly send: (what: Publication | KeyEvent) => void;
@@ -29,11 +31,18 @@ export interface OutboxDeps {
 /** An announcement, or a client's PUBLISH that sends itself. A connection has at most one of these here. */
 type Item = Publication | KeyEvent | (() => void);
 
+/** What one turn has added. The turn is known by its reply buffer. */
+interface Batch {
+  turn: object | undefined;
+  readonly items: Item[];
+  isKept?: boolean;
+}
+
 export class Outbox {
   readonly #deps: OutboxDeps;
   readonly #ready = new BoundedQueue<Item>({ maxCount: Number.POSITIVE_INFINITY, maxWeight: Number.POSITIVE_INFINITY });
-  /** What waits for the log, with the reply buffer by which its turn is known. */
-  #unlogged: { readonly turn: object; readonly items: Item[] } | undefined;
+  /** What waits for the log or the commit, the oldest first. */
+  readonly #batches: Batch[] = [];
   #spentSteps = 0;
 
   constructor(deps: OutboxDeps) {
@@ -42,21 +51,30 @@ export class Outbox {
 
   /** Whether a message may be sent now. */
   get isClear(): boolean {
-    return this.#unlogged === undefined && this.#ready.count === 0 && this.#spentSteps < SLICE_STEPS;
+    return this.#batches.length === 0 && this.#ready.count === 0 && this.#spentSteps < SLICE_STEPS;
   }
 
-  /** Sends it behind all that is here, once this turn is in the log. An announcement of a turn that is undone is not sent. */
+  /** Sends it behind all that is here, once this turn is safe. An announcement of a turn that is undone is not sent. */
   add(item: Item): void {
-    const { turn } = this.#deps;
-    if (this.#unlogged?.turn !== turn.reply) {
-      const unlogged = { turn: turn.reply, items: [] };
-      this.#unlogged = unlogged;
-      turn.whenSafe(NO_CLAIM, (error) => {
-        if (this.#unlogged === unlogged) this.#unlogged = undefined;
-        this.#release(unlogged.items, error === undefined);
-      });
+    const { turn, table } = this.#deps;
+    const last = this.#batches.at(-1);
+    if (last?.turn === turn.reply) {
+      last.items.push(item);
+      return;
     }
-    this.#unlogged.items.push(item);
+    const batch: Batch = { turn: turn.reply, items: [item] };
+    this.#batches.push(batch);
+    // The turn after the next has the same buffer.
+    turn.whenSafe(NO_CLAIM, () => {
+      batch.turn = undefined;
+    });
+    turn.whenCommitted(table, (error) => {
+      batch.isKept = error === undefined;
+      for (let first = this.#batches[0]; first?.isKept !== undefined; first = this.#batches[0]) {
+        this.#batches.shift();
+        this.#release(first.items, first.isKept);
+      }
+    });
   }
 
   /** Counts the work of a message that was sent. */

@@ -164,6 +164,7 @@ export class Publisher {
     let outbox = this.#outboxes.get(table);
     if (outbox !== undefined) return outbox;
     outbox = new Outbox({
+      table,
       turn: this.#deps.turn,
       backlog: this.#deps.backlog,
       send: (what) => ("key" in what ? this.#sendEvent(table, what) : this.#sendAll(table, [what])),

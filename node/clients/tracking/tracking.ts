@@ -23,6 +23,7 @@ import { Redirects } from "./redirects.ts";
 import { type Listener, TrackedTable } from "./tracked-table.ts";
 import { Tracker, type TrackerDeps } from "./tracker.ts";
 import { type PeerTable, TrackingPeers } from "./tracking-peers.ts";
+import { UncommittedChanges } from "./uncommitted-changes.ts";
 
 /** Redis's default of `tracking-table-max-keys`. */
 export const DEFAULT_MAX_KEYS = 1_000_000;
@@ -48,6 +49,7 @@ export class Tracking implements KeyListener {
   readonly #topic: Topic<TrackingMessage>;
   readonly #tables = new Map<TableId, TrackedTable>();
   readonly #peers: TrackingPeers;
+  readonly #commits: UncommittedChanges;
   readonly #linked = new Set<NodeId>();
   readonly #own = new Notices<TrackedTable, Tracker | undefined>((table, notice) => this.#apply(table, notice));
   #laneCount = 0;
@@ -59,6 +61,7 @@ export class Tracking implements KeyListener {
   constructor(deps: TrackingDeps) {
     const { clock, calls, clients } = deps;
     this.#deps = deps;
+    this.#commits = new UncommittedChanges(calls);
     this.#topic = calls.bus.open("tracking", trackingCodec, {
       take: (from, message) => this.#take(from, message),
       takeBack: (from, message) => this.#takeBack(from, message),
@@ -172,6 +175,16 @@ export class Tracking implements KeyListener {
 
   onChanged(id: TableId, name: string): void {
     const { origin } = this.#deps.calls.local;
+    if (this.#commits.mustWait(id)) this.#commits.add(id, () => this.#tellChanged(id, name, origin));
+    else this.#tellChanged(id, name, origin);
+  }
+
+  onFlushed(id: TableId): void {
+    if (this.#commits.mustWait(id)) this.#commits.add(id, () => this.#tellFlushed(id));
+    else this.#tellFlushed(id);
+  }
+
+  #tellChanged(id: TableId, name: string, origin: CallOrigin | undefined): void {
     const table = this.#tables.get(id);
     if (table?.wants(name)) {
       const by = origin?.peer === undefined ? (origin as Tracker | undefined) : undefined;
@@ -180,7 +193,7 @@ export class Tracking implements KeyListener {
     this.#peers.noteChanged(id, name, origin);
   }
 
-  onFlushed(id: TableId): void {
+  #tellFlushed(id: TableId): void {
     const table = this.#tables.get(id);
     if (table !== undefined) this.#own.add(table, { kind: "flushed", by: undefined });
     this.#peers.noteAll("flushed", id);

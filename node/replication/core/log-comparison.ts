@@ -13,6 +13,8 @@ export interface LogView {
   readonly last: LogPosition;
   /** The lowest index that the log still holds; `last.index + 1` where it holds none. */
   readonly firstIndex: number;
+  /** Its entries may be the last copies of committed ones, so only those are cut that are shown to differ. */
+  readonly isConsistent?: boolean;
   positionAt(index: number): LogPosition | undefined;
   /** The CRC that the entry at `index` carries of the one before it; undefined where the log lacks the entry. */
   previousCrcAt(index: number): number | undefined;
@@ -95,9 +97,9 @@ export function resolveProbe(log: LogView, bounds: ProbeBounds, positions: reado
     return isHeld ? { kind: "cut", position: { index: from - 1 } } : { kind: "snapshot" };
   }
   const hasLearned = common !== bounds.common || differentIndex !== bounds.differentIndex;
-  if (differentIndex === Number.POSITIVE_INFINITY || differentIndex <= common.index + 1 || !hasLearned) {
-    return { kind: "cut", position: common };
-  }
+  const isFound = differentIndex === Number.POSITIVE_INFINITY || differentIndex <= common.index + 1;
+  if (!isFound && !hasLearned && log.isConsistent) return { kind: "snapshot" };
+  if (isFound || !hasLearned) return { kind: "cut", position: common };
   return {
     kind: "ask",
     firstIndex: common.index + 1,

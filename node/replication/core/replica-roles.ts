@@ -29,6 +29,8 @@ export interface WantedReplica {
   readonly joining?: ReplicaId | undefined;
   /** So many followers have each acknowledged write; 0 where a person has accepted a loss. */
   readonly minInSync: number;
+  /** Its role comes from elections (consensus/), so a plan only makes and drops it. */
+  readonly isConsistent?: true;
 }
 
 /** A promise that the replica here has made: see ReplicaLog. */
@@ -60,11 +62,10 @@ export interface RolePlan {
   readonly follow: readonly WantedReplica[];
 }
 
-/** The replicas that a topology places on a node. Tables that agree by Raft are not replicated here. */
+/** The replicas that a topology places on a node. */
 export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[] {
   const wanted: WantedReplica[] = [];
   for (const [table, slots] of topology.assignments) {
-    if (topology.tables.get(table)?.consistency === "Consistent") continue;
     for (let slot = 0; slot < slots.length; slot++) {
       const assignment = slots[slot];
       const own = assignment?.replicas.find(({ node }) => node === self);
@@ -79,6 +80,7 @@ export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[
         successor: assignment.replicas.find((other) => other !== own && other.id === assignment.successor),
         joining: joiningOf(assignment),
         minInSync: assignment.acceptsLoss ? 0 : (topology.tables.get(table)?.minInSyncReplicas ?? 0),
+        ...(assignment.consensus !== undefined && { isConsistent: true }),
       });
     }
   }
@@ -99,7 +101,7 @@ export function deletedTables({
 
 /** What is wanted where a promise is newer than the topology: that the replica leads which it was made to. */
 export function heedPromise(wanted: WantedReplica, self: NodeId, promise: MadePromise | undefined): WantedReplica {
-  if (promise === undefined || promise.term <= wanted.term) return wanted;
+  if (promise === undefined || wanted.isConsistent || promise.term <= wanted.term) return wanted;
   const { vote, term } = promise;
   const leader = vote === wanted.replica ? { id: vote, node: self } : wanted.others.find(({ id }) => id === vote);
   return leader === undefined ? wanted : { ...wanted, term, leader };
@@ -131,7 +133,9 @@ export function planRoles(
     const own = here?.replica === replica.replica ? here : undefined;
     // Another life of the slot is still here: it goes first, and may only by a confirmed topology.
     if (here !== undefined && own === undefined && !present.isConfirmed) continue;
-    if (own === undefined) create.push(replica);
+    // An old topology may name a voter that was dropped since. Made anew, it would vote without what it had.
+    if (own === undefined && (present.isConfirmed || !replica.isConsistent)) create.push(replica);
+    if (replica.isConsistent) continue;
     if (replica.leader?.id !== replica.replica) follow.push(replica);
     else if (own?.role === "leader" && own.term >= replica.term) continue;
     else if (own !== undefined && isRaised(own, replica, present.raisedTerm))

@@ -6,13 +6,14 @@ import { messageOf } from "../../../node/base/errors.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { Calls } from "../../../node/calls/calls.ts";
 import type { DataPlane } from "../../../node/data-plane.ts";
-import { hashKeyOf, topologyOf } from "../../../node/member/known-topology.ts";
+import { awaitsRole, hashKeyOf, topologyOf } from "../../../node/member/known-topology.ts";
 import { LeadershipCalls } from "../../../node/member/leadership-calls.ts";
 import { ManagerAgent } from "../../../node/member/manager-agent.ts";
 import { NodeReporter } from "../../../node/member/node-report.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
+import { ElectedTopology } from "../../../node/replication/consensus/elected-topology.ts";
 import { type Crash, ReplicaMachine } from "../../support/replica-machine.ts";
 import { randomHexOf } from "../../support/simulated-managers.ts";
 import { createCalls } from "../../support/test-calls.ts";
@@ -177,7 +178,7 @@ export class NodeProcess {
         fsync: around.shape.fsync,
         bootId: String(machine.bootCount),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
-        hasPeers: (table, slot) => (topology()?.assignments.get(table)?.[slot]?.replicas.length ?? 0) > 1,
+        hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         level: () => topology()?.featureLevel ?? 1,
       },
       clock,
@@ -186,12 +187,13 @@ export class NodeProcess {
     this.plane = plane;
     around.watch(this);
     if (!isNew) await agent.start();
+    const routes = new ElectedTopology(agent);
     const calls = createCalls({
       self,
       clock,
       log: logger,
       executors: plane.executors,
-      topology: agent,
+      topology: routes,
       fatal: this.#fatal,
     });
     const onLostWrites = () => around.world.count("tails set aside");
@@ -203,6 +205,7 @@ export class NodeProcess {
         logger,
         random: Math.random,
         source: agent,
+        routes,
         host: plane.replicas,
         syncMark: plane.syncMark,
         manager: this.#leadership,

@@ -1,0 +1,66 @@
+/**
+ * The voters of a node whose volume was restored. They may have forgotten promises and entries, so they take no part in their
+ * groups until the manager has made them learners, or a person has accepted the loss.
+ */
+
+import type { Logger } from "../../base/log.ts";
+import type { NodeId, ReplicaId } from "../../meta/ids.ts";
+import type { Topology } from "../../meta/topology.ts";
+import { votersOf } from "../../meta/voters.ts";
+import type { LogHistory } from "../../shard/log-history.ts";
+
+type RestoreMark = Pick<LogHistory, "isRestored" | "setRestored">;
+
+export class Abstentions {
+  readonly #self: NodeId;
+  readonly #mark: RestoreMark | undefined;
+  readonly #logger: Logger;
+  #replicas = new Set<ReplicaId>();
+  /** Until a manager has confirmed a topology, any voter may be one that the volume has forgotten. */
+  #isListed: boolean;
+
+  constructor(self: NodeId, mark: RestoreMark | undefined, logger: Logger) {
+    this.#self = self;
+    this.#mark = mark;
+    this.#logger = logger;
+    this.#isListed = !mark?.isRestored;
+  }
+
+  has(replica: ReplicaId): boolean {
+    return this.#replicas.has(replica);
+  }
+
+  list(): ReplicaId[] {
+    return [...this.#replicas];
+  }
+
+  /** A peer has found that the volume was restored. `update` must follow. */
+  begin(): void {
+    this.#isListed = false;
+    this.#logger.warn(
+      {},
+      "this node's log has gone back; its replicas of consistent tables do not vote until they are refilled",
+    );
+    this.#store(true);
+  }
+
+  /** @param isConfirmed whether `kept` is the newest topology that a manager has given to this process. */
+  update(kept: Topology | undefined, isConfirmed: boolean): void {
+    if (this.#isListed && this.#replicas.size === 0) return;
+    const voters = [...(kept?.assignments.values() ?? [])]
+      .flat()
+      .filter(({ consensus, acceptsLoss }) => consensus !== undefined && !(acceptsLoss && isConfirmed))
+      .flatMap((slot) => votersOf(slot).flatMap(({ id, node }) => (node === this.#self ? [id] : [])));
+    this.#replicas = new Set(this.#isListed ? voters.filter((id) => this.#replicas.has(id)) : voters);
+    this.#isListed ||= isConfirmed;
+    if (this.#isListed && this.#replicas.size === 0) this.#store(false);
+  }
+
+  #store(isRestored: boolean): void {
+    try {
+      this.#mark?.setRestored(isRestored);
+    } catch (error) {
+      this.#logger.error({ error }, "the file 'restored' in the data directory could not be made or removed");
+    }
+  }
+}

@@ -1,0 +1,81 @@
+/** When a voter without a leader campaigns. No choice here matters for safety: it only keeps voters from getting in each other's way. */
+
+import type { NodeId } from "../../meta/ids.ts";
+import type { CampaignResult } from "./campaign.ts";
+import type { Electorate, GroupName } from "./core/electorate.ts";
+import type { GroupWorld } from "./group-world.ts";
+
+/** Voters begin so far apart, so that usually only one campaigns. */
+const STAGGER_MS = 150;
+/** The grants of the other voters end at about the same time as those of this one. */
+const BOUND_MARGIN_MS = 15;
+/** After a lost campaign. The wait doubles, and up to as much again is jitter. */
+const RETRY = { initialMs: 40, maxMs: 640 };
+/** How long a voter leaves the group to the candidate that it has promised or yielded to. */
+const PATIENCE_MS = 1000;
+const MAX_YIELDS = 3;
+
+export class CampaignTiming {
+  readonly #world: GroupWorld;
+  readonly #name: GroupName;
+  /** Since when it hears no leader, and before when it does not campaign; monotonic ms. */
+  #leaderlessSinceMs: number | undefined;
+  #quietUntilMs = 0;
+  #lostCount = 0;
+  #yieldCount = 0;
+
+  constructor(world: GroupWorld, name: GroupName) {
+    this.#world = world;
+    this.#name = name;
+  }
+
+  get mayYield(): boolean {
+    return this.#yieldCount < MAX_YIELDS;
+  }
+
+  /** How long it has yet to wait. @param boundUntilMs the end of its grants, monotonic ms. */
+  waitMs(electorate: Electorate, boundUntilMs: number): number {
+    const { clock, self, dialled, claims } = this.#world;
+    const nowMs = clock.monotonicMs();
+    this.#leaderlessSinceMs ??= nowMs;
+    const before = electorate.voters.filter(
+      ({ node }) => dialled.to(node) && claims.isHeard(node) && this.comesBefore(electorate, node, self),
+    );
+    const freeMs = Math.max(this.#leaderlessSinceMs, boundUntilMs + BOUND_MARGIN_MS);
+    return Math.max(freeMs + before.length * STAGGER_MS, this.#quietUntilMs) - nowMs;
+  }
+
+  /** The successor of a hand-over is first. The others follow in the topology's order. */
+  comesBefore({ voters }: Electorate, a: NodeId, b: NodeId): boolean {
+    const { successor } = this.#world.claims.endedOf(this.#name);
+    const first = voters.find(({ replicas }) => replicas[0] === successor)?.node;
+    const rankOf = (node: NodeId) => (node === first ? -1 : voters.findIndex((voter) => voter.node === node));
+    return rankOf(a) < rankOf(b);
+  }
+
+  noteLeader(): void {
+    this.#leaderlessSinceMs = undefined;
+    this.#quietUntilMs = 0;
+    this.#lostCount = 0;
+    this.#yieldCount = 0;
+  }
+
+  noteVote(isBinding: boolean): void {
+    this.#keepQuiet(isBinding ? PATIENCE_MS : STAGGER_MS);
+  }
+
+  noteDefeat(result: CampaignResult): void {
+    const retryMs = Math.min(RETRY.maxMs, RETRY.initialMs * 2 ** this.#lostCount++) * (1 + this.#world.random());
+    this.#keepQuiet(result === "yielded" ? PATIENCE_MS : retryMs);
+    if (result === "yielded") this.#yieldCount++;
+  }
+
+  /** Whatever has ended its term may well end the next one here. */
+  noteStepDown(): void {
+    this.#keepQuiet(PATIENCE_MS);
+  }
+
+  #keepQuiet(ms: number): void {
+    this.#quietUntilMs = this.#world.clock.monotonicMs() + ms;
+  }
+}

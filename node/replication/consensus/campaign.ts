@@ -1,0 +1,112 @@
+/**
+ * One attempt of a voter to lead its group: trial → promises → logs.
+ * The trial binds nobody, so a voter that is cut off raises no term and disturbs no leader when it returns.
+ */
+
+import type { NodeId } from "../../meta/ids.ts";
+import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { VoteAnswer, VoterLog } from "../../wire/consensus.ts";
+import { findBestLogs, isWon, needsSnapshot, type Votes } from "./core/ballot.ts";
+import { type Electorate, type GroupName, hasReplicas } from "./core/electorate.ts";
+import type { GroupWorld } from "./group-world.ts";
+import { gatherLogs } from "./log-gathering.ts";
+
+/** How long answers are waited for. A promise takes a sync, which a busy disk delays. */
+const TRIAL_MS = 500;
+const PROMISES_MS = 3000;
+
+export interface Candidacy {
+  readonly name: GroupName;
+  readonly logs: readonly ReplicaLog[];
+  readonly electorate: Electorate;
+  readonly term: number;
+  /** Whether it leaves the group to a voter from which it would need a snapshot. */
+  readonly mayYield: boolean;
+}
+
+export type CampaignResult = "won" | "lost" | "yielded";
+
+interface Round {
+  readonly ballot: number;
+  readonly votes: Map<NodeId, readonly VoterLog[]>;
+  readonly awaited: Set<NodeId>;
+  readonly end: () => void;
+}
+
+export class Campaign {
+  readonly candidacy: Candidacy;
+  /** The highest term that a voter has named. */
+  seenTerm = 0;
+  /** The trial is over. */
+  isBinding = false;
+  readonly #world: GroupWorld;
+  readonly #abort = new AbortController();
+  #round: Round | undefined;
+
+  constructor(world: GroupWorld, candidacy: Candidacy) {
+    this.#world = world;
+    this.candidacy = candidacy;
+  }
+
+  /** @throws where the log cannot take the promise or cannot be read. */
+  async run(): Promise<CampaignResult> {
+    const { self, counts, claims } = this.#world;
+    const { name, logs, term, mayYield } = this.candidacy;
+    const { signal } = this.#abort;
+    const trial = await this.#canvass(TRIAL_MS);
+    if (trial === undefined) return "lost";
+    if (mayYield && needsSnapshot(trial, self)) return "yielded";
+    this.isBinding = true;
+    const first = logs[0] as ReplicaLog;
+    if (claims.endedOf(name).successor !== first.replica) counts.electionCount++;
+    // One promise stands for all slots, since the group's term is the highest of theirs.
+    await first.promise(term, first.replica);
+    const votes = await this.#canvass(PROMISES_MS);
+    if (votes === undefined) return "lost";
+    return (await gatherLogs(this.#world, { logs, best: findBestLogs(votes), term, signal })) ? "won" : "lost";
+  }
+
+  cancel(): void {
+    this.#abort.abort();
+    this.#round?.end();
+  }
+
+  take(node: NodeId, ballot: number, { term, logs }: VoteAnswer): void {
+    const round = this.#round;
+    const { electorate } = this.candidacy;
+    if (round?.ballot !== ballot || !round.awaited.delete(node)) return;
+    this.seenTerm = Math.max(this.seenTerm, term);
+    const isVoter = electorate.voters.some((voter) => voter.node === node && hasReplicas(voter, logs));
+    if (isVoter && this.#world.witness.trusts(node)) round.votes.set(node, logs);
+    if (isWon(electorate, round.votes) || round.awaited.size === 0) round.end();
+  }
+
+  /** Undefined without a majority. */
+  async #canvass(timeoutMs: number): Promise<Votes | undefined> {
+    const { self, clock, dialled, claims } = this.#world;
+    const { name, logs, term, electorate } = this.candidacy;
+    const { epoch, fingerprint } = electorate;
+    if (this.#abort.signal.aborted) return undefined;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const votes = new Map([[self, logs.map(describeLog)]]);
+    const round = { ballot: this.#world.newBallot(), votes, awaited: new Set<NodeId>(), end: resolve };
+    const { replica } = logs[0] as ReplicaLog;
+    const { isBinding } = this;
+    const ask = { ...name, term, replica, isBinding, epoch, fingerprint, endedTerm: claims.endedOf(name).term };
+    for (const { node } of electorate.voters) {
+      const channel = claims.isHeard(node) ? dialled.to(node) : undefined;
+      if (channel !== undefined) round.awaited.add(node);
+      channel?.send("voteAsk", round.ballot, ask);
+    }
+    this.#round = round;
+    const timer = clock.after(timeoutMs, resolve);
+    if (round.awaited.size > 0) await promise;
+    timer.cancel();
+    this.#round = undefined;
+    return isWon(electorate, votes) && !this.#abort.signal.aborted ? votes : undefined;
+  }
+}
+
+export function describeLog({ replica, firstIndex, commitIndex, last }: ReplicaLog): VoterLog {
+  return { replica, firstIndex, commitIndex, last };
+}

@@ -1,0 +1,49 @@
+/** Tells followers what is committed, so that they may execute it. No reply waits for this, so a link's notices go together. */
+
+import type { Clock, Timer } from "../../base/clock.ts";
+import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { Channel } from "../channel.ts";
+import type { ReplicationLeader } from "../leader.ts";
+import type { LeaderStream } from "../leader-stream.ts";
+
+const GATHER_MS = 10;
+/** Notices of one message: 12 bytes each, so that it stays within a frame. */
+const MAX_NOTICES_PER_MESSAGE = 50_000;
+
+export class CommitNotices {
+  readonly #clock: Clock;
+  readonly #leader: Pick<ReplicationLeader, "followersOf">;
+  readonly #due = new Set<ReplicaLog>();
+  readonly #told = new WeakMap<LeaderStream, number>();
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, leader: Pick<ReplicationLeader, "followersOf">) {
+    this.#clock = clock;
+    this.#leader = leader;
+  }
+
+  /** The commit index of a slot that is led here has moved, or a follower has come. */
+  note(log: ReplicaLog): void {
+    this.#due.add(log);
+    this.#timer ??= this.#clock.after(GATHER_MS, () => this.send());
+  }
+
+  send(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const notices: { channel: Channel; stream: number; index: number }[] = [];
+    for (const log of this.#due) {
+      for (const { stream } of log.isConsistent ? (this.#leader.followersOf(log)?.values() ?? []) : []) {
+        if (stream === undefined || this.#told.get(stream) === log.commitIndex) continue;
+        this.#told.set(stream, log.commitIndex);
+        notices.push({ channel: stream.channel, stream: stream.id, index: log.commitIndex });
+      }
+    }
+    this.#due.clear();
+    for (const [channel, streams] of Map.groupBy(notices, (notice) => notice.channel)) {
+      for (let at = 0; at < streams.length; at += MAX_NOTICES_PER_MESSAGE) {
+        channel.send("commits", 0, { streams: streams.slice(at, at + MAX_NOTICES_PER_MESSAGE) });
+      }
+    }
+  }
+}

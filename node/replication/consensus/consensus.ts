@@ -1,0 +1,314 @@
+/**
+ * The consistent tables of one node, put together: its groups, and what they share (docs/decisions/0037-consistent-tables.md).
+ * ReplicaRoles makes and drops the replicas, and gives them to `adopt` and `release`.
+ * Invariant: in a cluster without such tables this has no timer and sends nothing.
+ */
+
+import { type Clock, every, nextTurn, type Timer } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
+import { BOUND_MS, DEFAULT_DETECTION_MS, RENEW_MS } from "../../meta/lease-rules.ts";
+import { REPLICA_ELECTED, REPLICA_SETTLED } from "../../meta/manager-api.ts";
+import type { SlotAssignment, Topology } from "../../meta/topology.ts";
+import type { TopologySource } from "../../meta/topology-source.ts";
+import type { Leadership } from "../../shard/leaderships.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { GroupTerm, Leading, LogMark, StreamGrant, VoteAnswer, VoteAsk } from "../../wire/consensus.ts";
+import { type Channel, slotKey } from "../channel.ts";
+import type { WantedReplica } from "../core/replica-roles.ts";
+import type { ReplicationFollower } from "../follower.ts";
+import type { ReplicationLeader } from "../leader.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import { Abstentions } from "./abstentions.ts";
+import { CommitNotices } from "./commit-notices.ts";
+import { type GroupName, groupOf } from "./core/electorate.ts";
+import type { ElectedTopology } from "./elected-topology.ts";
+import { Group } from "./group.ts";
+import type { ElectionCounts, GroupWorld } from "./group-world.ts";
+import { LeaderClaims } from "./leader-claims.ts";
+import { LedGroup } from "./led-group.ts";
+import { Links } from "./links.ts";
+import { LogWitness } from "./log-witness.ts";
+import { StreamGrants } from "./stream-grants.ts";
+
+export interface ConsensusDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly random: () => number;
+  readonly source: TopologySource;
+  readonly routes?: ElectedTopology;
+  readonly host: ReplicaHost;
+  readonly manager: ManagerPort;
+  readonly leader: ReplicationLeader;
+  readonly follower: ReplicationFollower;
+  readonly isMissed: (node: NodeId) => boolean;
+}
+
+export interface ConsensusStatistics extends Readonly<ElectionCounts> {
+  readonly groupCount: number;
+  readonly ledCount: number;
+  /** Groups with a voter here that know no leader. */
+  readonly leaderlessCount: number;
+  readonly uncommittedEntries: number;
+  readonly uncommittedBytes: number;
+  /** The age of the oldest uncommitted entry. */
+  readonly commitLagMs: number;
+}
+
+export class Consensus {
+  readonly #deps: ConsensusDeps;
+  readonly #world: GroupWorld;
+  readonly #accepted = new Links();
+  readonly #groups = new Map<number, Group>();
+  /** All consistent replicas, also those whose group is not complete. */
+  readonly #logs = new Set<ReplicaLog>();
+  #tables = new Set<TableId>();
+  readonly #startedMs: number;
+  /** Groups that were ended to go on with other replicas, and until when their grants last. */
+  readonly #boundUntilMs = new Map<number, number>();
+  #rounds: Timer | undefined;
+  #ballot = 0;
+
+  constructor(deps: ConsensusDeps) {
+    const { self, clock, logger, host, manager, leader, follower, routes, isMissed } = deps;
+    const accepted = this.#accepted;
+    const ungranted: GroupWorld["ungranted"] = new Set();
+    this.#deps = deps;
+    this.#startedMs = clock.monotonicMs();
+    this.#world = {
+      ...deps,
+      ungranted,
+      dialled: new Links(),
+      claims: new LeaderClaims({ self, accepted, routes, isMissed, onChange: (name) => this.#find(name)?.look() }),
+      grants: new StreamGrants({
+        ...{ clock, accepted, lease: host.lease },
+        lastStreamOf: (channel) => follower.lastStreamOf(channel),
+        keptEpoch: () => manager.kept?.epoch ?? 0,
+        onGranted: () => {
+          for (const led of [...ungranted]) led.advance();
+        },
+      }),
+      notices: new CommitNotices(clock, leader),
+      witness: new LogWitness(host.history, Math.floor(clock.wallMs())),
+      abstentions: new Abstentions(self, host.history, logger),
+      counts: { electionCount: 0, wonCount: 0, stepDownCount: 0 },
+      newBallot: () => ++this.#ballot,
+    };
+  }
+
+  /** For the links that this node dials. */
+  readonly dialled = {
+    handlers: {
+      voteAnswer: (channel: Channel, id: number, answer: VoteAnswer): void =>
+        this.#find(answer)?.campaign?.take(channel.peer as NodeId, id, answer),
+      leading: (channel: Channel, _id: number, message: Leading): void => {
+        if (this.#world.dialled.has(channel)) this.#world.claims.take(channel.peer as NodeId, message);
+        this.#startRounds();
+      },
+      streamGrantAsk: (channel: Channel, id: number): void => this.#world.grants.answer(channel, id),
+      logMark: (channel: Channel, _id: number, mark: LogMark): void => this.#world.witness.take(channel, mark),
+      logLost: (channel: Channel): void => this.#noteLogLost(channel),
+    },
+    onOpen: (channel: Channel): void => {
+      if (this.#world.dialled.add(channel) && this.isInUse) this.#world.witness.tell(channel);
+    },
+    onClose: (channel: Channel): void => {
+      if (this.#world.dialled.remove(channel)) this.#world.claims.forget(channel.peer as NodeId);
+    },
+    onDrain(): void {},
+  };
+
+  /** For the links that this node accepts. */
+  readonly accepted = {
+    handlers: {
+      voteAsk: (channel: Channel, id: number, ask: VoteAsk): void => {
+        const group = this.#find(ask);
+        if (group === undefined) channel.send("voteAnswer", id, { ...ask, term: 0, logs: [] });
+        else this.#world.claims.noteEnded({ ...ask, term: ask.endedTerm }, ask.replica);
+        group?.takeAsk(channel, id, ask);
+      },
+      outranked: (_channel: Channel, _id: number, group: GroupTerm): void =>
+        this.#find(group)?.noteOutranked(group.term),
+      streamGrant: (channel: Channel, id: number, grant: StreamGrant): void =>
+        this.#world.grants.take(channel, id, grant),
+      logMark: this.dialled.handlers.logMark,
+      logLost: this.dialled.handlers.logLost,
+    },
+    onOpen: (channel: Channel): void => {
+      if (!this.#accepted.add(channel) || !this.isInUse) return;
+      this.#world.witness.tell(channel);
+      this.#world.claims.greet(channel);
+    },
+    onClose: (channel: Channel): void => void this.#accepted.remove(channel),
+    onDrain(): void {},
+  };
+
+  get isInUse(): boolean {
+    return this.#logs.size > 0;
+  }
+
+  hasTable(table: TableId): boolean {
+    return this.#tables.has(table);
+  }
+
+  /** What the manager is told of a replica that is the elected leader. */
+  standingOf({ leadership }: { readonly leadership: Leadership | undefined }): number | undefined {
+    if (!(leadership instanceof LedGroup) || !leadership.isOpen) return undefined;
+    return leadership.isEstablished ? REPLICA_SETTLED : REPLICA_ELECTED;
+  }
+
+  listAbstaining(): ReplicaId[] {
+    return this.#world.abstentions.list();
+  }
+
+  statistics(): ConsensusStatistics {
+    const groups = [...this.#groups.values()];
+    const queues = groups.flatMap(({ led }) => led?.queue ?? []);
+    const nowMs = this.#deps.clock.monotonicMs();
+    return {
+      ...this.#world.counts,
+      groupCount: groups.length,
+      ledCount: queues.length,
+      leaderlessCount: groups.filter(({ isLeaderless }) => isLeaderless).length,
+      uncommittedEntries: queues.reduce((sum, { entryCount }) => sum + entryCount, 0),
+      uncommittedBytes: queues.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+      commitLagMs: queues.reduce((longest, { sinceMs = nowMs }) => Math.max(longest, nowMs - sinceMs), 0),
+    };
+  }
+
+  /** The topology on the disk has changed. */
+  noteKept(): void {
+    const { manager, source } = this.#deps;
+    const isConfirmed = source.isConfirmed && manager.kept?.epoch === source.current()?.epoch;
+    this.#world.abstentions.update(manager.kept, isConfirmed);
+    for (const group of this.#groups.values()) group.noteKept();
+  }
+
+  /** Ends the groups that do not have exactly these replicas any more. Those of asynchronous tables are free for other roles. */
+  async release(wanted: readonly WantedReplica[], topology: Topology): Promise<void> {
+    const byGroup = groupReplicas(wanted, topology);
+    const ended = [...this.#groups].filter(([key, { logs }]) => {
+      const replicas = byGroup.get(key) ?? [];
+      return replicas.length !== logs.length || logs.some(({ replica }, i) => replica !== replicas[i]?.replica);
+    });
+    await Promise.all(ended.map(([key, group]) => this.#end(key, group, topology)));
+    for (const log of this.#logs) {
+      const isHere = this.#deps.host.find(log.table, log.slot) === log;
+      if (isHere && !isAsynchronous(assignmentOf(topology, log))) continue;
+      log.becomeAsynchronous();
+      this.#logs.delete(log);
+    }
+    this.#tables = new Set(this.#logs.values().map(({ table }) => table));
+  }
+
+  /** Gives these replicas their roles by elections from now on. A group waits until all its replicas are made. */
+  async adopt(wanted: readonly WantedReplica[], topology: Topology): Promise<void> {
+    const byGroup = groupReplicas(wanted, topology);
+    const fresh = [...byGroup].filter(([key]) => !this.#groups.has(key));
+    await this.#takeFromRoles(fresh.flatMap(([, replicas]) => this.#findLogs(replicas)));
+    for (const [key, replicas] of fresh) {
+      const logs = this.#findLogs(replicas);
+      if (logs.length < replicas.length) continue;
+      const name = groupOf(topology, replicas[0] as WantedReplica);
+      const boundUntilMs = this.#boundUntilMs.get(key) ?? this.#startedMs + BOUND_MS;
+      this.#boundUntilMs.delete(key);
+      this.#groups.set(key, new Group(this.#world, { name, logs, boundUntilMs }));
+    }
+    this.#tellMarks();
+    this.#startRounds();
+    for (const [key, replicas] of byGroup) this.#groups.get(key)?.useWanted(replicas);
+    this.noteKept();
+  }
+
+  /** Leaders let their replies leave and release their voters, who then elect others at once. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.#groups.values()].map((group) => group.stop(() => false)));
+    this.#rounds ??= { cancel() {} };
+    this.#rounds.cancel();
+    this.#world.notices.send();
+    if (this.isInUse) await nextTurn();
+  }
+
+  #find({ table, slot }: GroupName): Group | undefined {
+    return this.#groups.get(slotKey(table, slot));
+  }
+
+  #findLogs(replicas: readonly WantedReplica[]): ReplicaLog[] {
+    return replicas.flatMap(({ table, slot, replica }) => {
+      const log = this.#deps.host.find(table, slot);
+      return log?.replica === replica ? [log] : [];
+    });
+  }
+
+  /** An asynchronous leader ends its term like this. Its log is in the first election, so nothing that it wrote is lost. */
+  async #takeFromRoles(logs: readonly ReplicaLog[]): Promise<void> {
+    const { leader, follower } = this.#deps;
+    const led = logs.filter(({ role }) => role === "leader");
+    for (const log of led) log.setFenced(true);
+    if (led.length > 0) await nextTurn();
+    await Promise.all(
+      logs.map(async (log) => {
+        leader.unlead(log.table, log.slot);
+        await follower.unfollow(log.table, log.slot);
+        log.becomeFollower(log.term);
+        log.setFenced(false);
+        this.#logs.add(log);
+        this.#tables.add(log.table);
+        await log.becomeConsistent();
+      }),
+    );
+  }
+
+  async #end(key: number, group: Group, topology: Topology): Promise<void> {
+    const first = assignmentOf(topology, group.name);
+    const isNamed = first?.replicas[first.leader]?.id === group.logs[0]?.replica;
+    await group.stop((term) => isAsynchronous(first) && isNamed && first?.term === term + 1);
+    this.#groups.delete(key);
+    if (first?.consensus !== undefined) this.#boundUntilMs.set(key, this.#deps.clock.monotonicMs() + BOUND_MS);
+  }
+
+  #noteLogLost(channel: Channel): void {
+    const { witness, abstentions, manager } = this.#world;
+    if (!witness.isAware) {
+      abstentions.begin();
+      this.noteKept();
+      manager.hurry();
+    }
+    witness.confirm(channel);
+  }
+
+  #tellMarks(): void {
+    const { dialled, witness } = this.#world;
+    for (const channel of [...dialled.all(), ...this.#accepted.all()]) witness.tell(channel);
+  }
+
+  #startRounds(): void {
+    this.#rounds ??= every(this.#deps.clock, RENEW_MS, () => {
+      const { claims, grants, dialled, host } = this.#world;
+      const detectionMs = this.#deps.source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
+      const nowMs = host.lease.nowMs();
+      let isLeading = false;
+      for (const { peer } of dialled.all()) claims.lookAt(peer as NodeId);
+      for (const group of this.#groups.values()) {
+        group.noteRound(nowMs, detectionMs);
+        isLeading ||= group.led !== undefined;
+      }
+      if (isLeading) grants.renew();
+      if (this.isInUse) this.#tellMarks();
+    });
+  }
+}
+
+function groupReplicas(wanted: readonly WantedReplica[], topology: Topology): Map<number, WantedReplica[]> {
+  return Map.groupBy(wanted, (replica) => slotKey(replica.table, groupOf(topology, replica).slot));
+}
+
+function assignmentOf({ assignments }: Topology, { table, slot }: GroupName): SlotAssignment | undefined {
+  return assignments.get(table)?.[slot];
+}
+
+function isAsynchronous(assignment: SlotAssignment | undefined): boolean {
+  return assignment !== undefined && assignment.consensus === undefined;
+}

@@ -1,0 +1,47 @@
+/**
+ * The votes of one round of an election, and what the candidate must fetch because of them. Pure.
+ * Unlike in Raft, a longer log refuses no vote. The candidate fetches the best log of each slot from those who voted.
+ */
+
+import type { NodeId } from "../../../meta/ids.ts";
+import type { VoterLog } from "../../../wire/consensus.ts";
+import type { Electorate } from "./electorate.ts";
+
+/** The logs of those who have voted, the candidate first. */
+export type Votes = ReadonlyMap<NodeId, readonly VoterLog[]>;
+
+export interface BestLog extends VoterLog {
+  readonly node: NodeId;
+}
+
+/**
+ * While a table becomes consistent, only its former leader is sure to have all acknowledged writes. So its vote is needed, unless
+ * the logs show that an elected leader has taken those writes over.
+ */
+export function isWon({ majority, mark, leader, term }: Electorate, votes: Votes): boolean {
+  if (votes.size < majority) return false;
+  if (mark !== "joining" || leader === undefined || votes.has(leader)) return true;
+  return findBestLogs(votes).every(({ last }) => last.term >= term);
+}
+
+/** For each slot the highest {term, index}. Of equal logs it is the candidate's. */
+export function findBestLogs(votes: Votes): BestLog[] {
+  const best: BestLog[] = [];
+  for (const [node, logs] of votes) {
+    for (const [i, log] of logs.entries()) {
+      const known = best[i]?.last;
+      const isBetter =
+        known === undefined ||
+        log.last.term > known.term ||
+        (log.last.term === known.term && log.last.index > known.index);
+      if (isBetter) best[i] = { ...log, node };
+    }
+  }
+  return best;
+}
+
+/** Whether a better log no longer reaches back to the end of the candidate's. */
+export function needsSnapshot(votes: Votes, self: NodeId): boolean {
+  const own = votes.get(self) ?? [];
+  return findBestLogs(votes).some((best, i) => best.node !== self && best.firstIndex > (own[i]?.last.index ?? 0) + 1);
+}

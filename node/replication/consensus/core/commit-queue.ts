@@ -1,0 +1,100 @@
+/**
+ * The turns of an elected leader that are not committed yet, and those who wait for them. Pure.
+ *
+ * Invariants
+ * 1. A turn is committed as a whole, and only after all before it.
+ * 2. Waiters are settled once, in the order of their arrival.
+ */
+
+type Settle = (isKept: boolean) => void;
+
+/** The last index that a turn has written in each slot. */
+export type TurnEnds = ReadonlyMap<number, number>;
+
+interface Batch {
+  readonly ends: Map<number, number>;
+  /** The slots that a majority is not known to have yet. */
+  readonly missing: number[];
+  readonly sinceMs: number;
+  entryCount: number;
+  sizeBytes: number;
+  waiters: Settle[];
+}
+
+export class CommitQueue {
+  entryCount = 0;
+  sizeBytes = 0;
+  readonly #batches: Batch[] = [];
+  /** The last batch, while its turn is not written. */
+  #open: Batch | undefined;
+  /** Their entries are committed. */
+  #ready: Settle[] = [];
+
+  get isCommitted(): boolean {
+    return this.#batches.length === 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.isCommitted && this.#ready.length === 0;
+  }
+
+  /** When the oldest uncommitted turn began. */
+  get sinceMs(): number | undefined {
+    return this.#batches[0]?.sinceMs;
+  }
+
+  add(entry: { readonly slot: number; readonly index: number }, sizeBytes: number, nowMs: () => number): void {
+    if (this.#open === undefined) {
+      this.#open = { ends: new Map(), missing: [], sinceMs: nowMs(), entryCount: 0, sizeBytes: 0, waiters: [] };
+      this.#batches.push(this.#open);
+    }
+    const open = this.#open;
+    if (!open.ends.has(entry.slot)) open.missing.push(entry.slot);
+    open.ends.set(entry.slot, entry.index);
+    open.entryCount++;
+    open.sizeBytes += sizeBytes;
+    this.entryCount++;
+    this.sizeBytes += sizeBytes;
+  }
+
+  /** The turn has ended. Gives its entries, if it had any. */
+  seal(): TurnEnds | undefined {
+    const open = this.#open;
+    this.#open = undefined;
+    return open?.ends;
+  }
+
+  /** Waits for all that was added so far. */
+  wait(settle: Settle): void {
+    (this.#batches.at(-1)?.waiters ?? this.#ready).push(settle);
+  }
+
+  /** Takes the oldest turn, if a majority has all of it. */
+  takeCommitted(hasMajority: (slot: number, index: number) => boolean): TurnEnds | undefined {
+    const [batch] = this.#batches;
+    if (batch === undefined || batch === this.#open) return undefined;
+    const { ends, missing } = batch;
+    for (let slot = missing.at(-1); slot !== undefined; slot = missing.at(-1)) {
+      if (!hasMajority(slot, ends.get(slot) as number)) return undefined;
+      missing.pop();
+    }
+    this.#batches.shift();
+    this.entryCount -= batch.entryCount;
+    this.sizeBytes -= batch.sizeBytes;
+    for (const settle of batch.waiters) this.#ready.push(settle);
+    return ends;
+  }
+
+  /** Lets those go whose entries are committed. */
+  releaseReady(): void {
+    const ready = this.#ready;
+    this.#ready = [];
+    for (const settle of ready) settle(true);
+  }
+
+  /** Ends every wait. The turns stay. */
+  settleAll(isKept: boolean): void {
+    const waiters = [...this.#ready.splice(0), ...this.#batches.flatMap((batch) => batch.waiters.splice(0))];
+    for (const settle of waiters) settle(isKept);
+  }
+}

@@ -1,0 +1,46 @@
+/** What the groups of one node share. consensus.ts puts it together. */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { ReplicationFollower } from "../follower.ts";
+import type { ReplicationLeader } from "../leader.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import type { Abstentions } from "./abstentions.ts";
+import type { CommitNotices } from "./commit-notices.ts";
+import type { LeaderClaims } from "./leader-claims.ts";
+import type { Links } from "./links.ts";
+import type { LogWitness } from "./log-witness.ts";
+import type { StreamGrants } from "./stream-grants.ts";
+
+/** Since the start. */
+export interface ElectionCounts {
+  /** Times that a replica here asked for promises, except in hand-overs. */
+  electionCount: number;
+  wonCount: number;
+  stepDownCount: number;
+}
+
+export interface GroupWorld {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** A number in [0, 1), for jitter. */
+  readonly random: () => number;
+  readonly host: Pick<ReplicaHost, "lease" | "leaderships">;
+  readonly manager: Pick<ManagerPort, "kept" | "hurry">;
+  readonly leader: ReplicationLeader;
+  readonly follower: ReplicationFollower;
+  readonly dialled: Links;
+  readonly claims: LeaderClaims;
+  readonly grants: StreamGrants;
+  readonly notices: CommitNotices;
+  readonly witness: LogWitness;
+  readonly abstentions: Abstentions;
+  readonly counts: ElectionCounts;
+  /** Leaders that wait for a grant. */
+  readonly ungranted: Set<{ advance(): void }>;
+  /** A number that no request for votes of this process has had. */
+  newBallot(): number;
+}

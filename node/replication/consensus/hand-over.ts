@@ -1,0 +1,37 @@
+/** Prepares an elected leader to end its term without an error for any client: catch up → fence → commit. */
+
+import { delay, nextTurn } from "../../base/clock.ts";
+import type { Voter } from "./core/electorate.ts";
+import type { GroupWorld } from "./group-world.ts";
+import type { LedGroup } from "./led-group.ts";
+
+/** A successor is near if it gets what the leader has within this time. */
+const CATCH_UP_MS = 1000;
+/** The longest time for which a fence holds clients up in vain. */
+const FENCE_MS = 300;
+const LOOK_MS = 2;
+
+/** True: the leader is fenced, holds no reply, and the successor has every entry. Otherwise it serves again. */
+export async function prepareHandOver(world: GroupWorld, led: LedGroup, successor: Voter): Promise<boolean> {
+  const catchUp = (timeoutMs: number): Promise<boolean> => {
+    const indexes = led.logs.map(({ applied }) => applied.index);
+    return waitFor(world, () => led.isKeptBy(successor, indexes), timeoutMs);
+  };
+  if (!(await catchUp(CATCH_UP_MS))) return false;
+  if ((await drain(world, led)) && (await catchUp(FENCE_MS))) return true;
+  led.lift();
+  return false;
+}
+
+/** Fences the leader, and says whether its replies have left in time. */
+export async function drain(world: GroupWorld, led: LedGroup): Promise<boolean> {
+  led.fence();
+  await nextTurn();
+  return await waitFor(world, () => led.queue.isEmpty, FENCE_MS);
+}
+
+async function waitFor({ clock }: GroupWorld, isOver: () => boolean, timeoutMs: number): Promise<boolean> {
+  const endMs = clock.monotonicMs() + timeoutMs;
+  while (!isOver() && clock.monotonicMs() < endMs) await delay(clock, LOOK_MS);
+  return isOver();
+}

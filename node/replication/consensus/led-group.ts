@@ -1,0 +1,294 @@
+/**
+ * One term of a group at its leader: commits its turns, and says when commands may run and replies may leave.
+ *
+ * Invariants
+ * 1. A turn is committed when a majority of the voters has synced its end in every slot. Learners never count.
+ * 2. The term opens with an entry in every slot. Older entries are committed only by that, and nothing is served before.
+ * 3. A reply leaves only while a majority's grants last, so no other leader has been elected.
+ */
+
+import { nextTurn } from "../../base/clock.ts";
+import type { GroupLink } from "../../binlog/group-link.ts";
+import type { ReplicaId, TableId } from "../../meta/ids.ts";
+import { RENEW_MS } from "../../meta/lease-rules.ts";
+import type { Leadership } from "../../shard/leaderships.ts";
+import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { WantedReplica } from "../core/replica-roles.ts";
+import type { Follower } from "../leader.ts";
+import { CommitQueue } from "./core/commit-queue.ts";
+import type { Electorate, Voter } from "./core/electorate.ts";
+import type { GroupWorld } from "./group-world.ts";
+import type { Grant } from "./stream-grants.ts";
+
+/** No command runs while so much is uncommitted. */
+const MAX_UNCOMMITTED_BYTES = 16 * 1024 * 1024;
+/** Replies wait so long for a commit while the voters answer, and a millisecond more for so many bytes. */
+const STALL = { limitMs: 8000, bytesPerMs: 10_000 };
+
+export interface LedTerm {
+  readonly term: number;
+  readonly logs: readonly ReplicaLog[];
+  readonly electorate: Electorate;
+  /** The leader cannot go on. */
+  readonly onOver: (reason: string) => void;
+}
+
+export class LedGroup implements Leadership {
+  readonly table: TableId;
+  readonly term: number;
+  readonly logs: readonly ReplicaLog[];
+  readonly queue = new CommitQueue();
+  isOpen = false;
+  /** See REPLICA_SETTLED. */
+  isEstablished = false;
+  readonly #world: GroupWorld;
+  readonly #firstSlot: number;
+  readonly #onOver: LedTerm["onOver"];
+  readonly #countedBytes: number[];
+  readonly #subscriptions: (() => void)[];
+  #electorate: Electorate;
+  #others: readonly Voter[] = [];
+  /** When the present voters were taken over: the epoch, and where the logs ended. */
+  #adopted: { readonly epoch: number; indexes?: readonly number[] };
+  #grantedUntilMs = Number.NEGATIVE_INFINITY;
+  #lastEntry: GroupLink | undefined;
+  #ungrantedRounds = 0;
+  /** Rounds since a turn was last committed, while one waits. */
+  #waitedRounds = 0;
+  #isStalled = false;
+  #wasRefusing = true;
+  #isSyncing = false;
+  #isEnded = false;
+  #fenceCount = 0;
+
+  constructor(world: GroupWorld, { term, logs, electorate, onOver }: LedTerm) {
+    const first = logs[0] as ReplicaLog;
+    this.#world = world;
+    this.table = first.table;
+    this.#firstSlot = first.slot;
+    this.term = term;
+    this.logs = logs;
+    this.#onOver = onOver;
+    this.#electorate = electorate;
+    this.#adopted = { epoch: electorate.epoch };
+    this.#countedBytes = logs.map(({ appendedBytes }) => appendedBytes);
+    this.#subscriptions = logs.map((log) => log.onWritten(this.#written));
+    this.useElectorate(electorate);
+  }
+
+  /** Takes the role at once, so that the voters follow while the logs are executed. */
+  async begin(wanted: readonly WantedReplica[]): Promise<void> {
+    const { logs, term } = this;
+    const applied = logs.map((log) => log.becomeLeader(term));
+    for (const log of logs) log.leadUnder(this);
+    this.useFollowers(wanted);
+    await Promise.all(applied);
+    if (this.#isEnded) return;
+    const entries = logs.map(({ slot, last }) => ({ slot, term, index: last.index + 1 }));
+    for (const [i, log] of logs.entries()) log.openTerm(logs.length > 1 ? entries[(i + 1) % logs.length] : undefined);
+  }
+
+  useFollowers(wanted: readonly WantedReplica[]): void {
+    for (const [i, log] of this.logs.entries()) {
+      this.#world.leader.lead({ ...(wanted[i] as WantedReplica), term: this.term }, log, () => {
+        this.#world.notices.note(log);
+        this.advance();
+      });
+    }
+  }
+
+  useElectorate(electorate: Electorate): void {
+    if (electorate.fingerprint !== this.#electorate.fingerprint) {
+      this.#adopted = { epoch: electorate.epoch };
+      this.isEstablished = false;
+      this.#grantedUntilMs = Number.NEGATIVE_INFINITY;
+    }
+    this.#electorate = electorate;
+    this.#others = electorate.voters.filter(({ node }) => node !== this.#world.self);
+    this.advance();
+  }
+
+  mayServe(nowMs: number): boolean {
+    const hasRoom = this.queue.sizeBytes < MAX_UNCOMMITTED_BYTES && !this.#isStalled;
+    if (this.isOpen && this.#fenceCount === 0 && hasRoom && this.#isGranted(nowMs)) return true;
+    this.#wasRefusing = true;
+    return false;
+  }
+
+  /** No command runs until each fence is lifted. */
+  fence(): void {
+    this.#fenceCount++;
+  }
+
+  lift(): void {
+    this.#fenceCount--;
+    this.advance();
+  }
+
+  isSettled(nowMs: number): boolean {
+    return this.queue.isEmpty && this.#isGranted(nowMs);
+  }
+
+  hold(settle: (isKept: boolean) => void): void {
+    if (this.#isEnded || this.#isStalled) settle(false);
+    else {
+      this.queue.wait(settle);
+      if (!this.queue.isCommitted) return;
+      this.#world.host.leaderships.unsettled.add(this);
+      this.advance();
+    }
+  }
+
+  noteEntry(entry: GroupLink): void {
+    const at = entry.slot - this.#firstSlot;
+    const { appendedBytes } = this.logs[at] as ReplicaLog;
+    if (this.queue.isCommitted) this.#world.host.leaderships.unsettled.add(this);
+    this.queue.add(entry, appendedBytes - (this.#countedBytes[at] as number), this.#nowMs);
+    this.#countedBytes[at] = appendedBytes;
+    this.#lastEntry = entry;
+  }
+
+  findDependency(slot: number): GroupLink | undefined {
+    return this.queue.isCommitted || this.#lastEntry?.slot === slot ? undefined : this.#lastEntry;
+  }
+
+  /** Commits what a majority has, and lets replies leave. */
+  advance(): void {
+    if (this.#isEnded) return;
+    const { queue } = this;
+    const { host, notices, ungranted, manager } = this.#world;
+    for (let ends = queue.takeCommitted(this.#hasMajority); ends; ends = queue.takeCommitted(this.#hasMajority)) {
+      for (const [slot, index] of ends) {
+        this.#logOf(slot).commit(index);
+        notices.note(this.#logOf(slot));
+      }
+      if (!this.isOpen) manager.hurry();
+      this.isOpen = true;
+      this.#waitedRounds = 0;
+      this.#isStalled = false;
+    }
+    const nowMs = host.lease.nowMs();
+    if (!this.#isGranted(nowMs)) {
+      this.#askGrants();
+      return;
+    }
+    ungranted.delete(this);
+    queue.releaseReady();
+    if (queue.isEmpty) host.leaderships.unsettled.delete(this);
+    if (this.#wasRefusing && this.mayServe(nowMs)) {
+      this.#wasRefusing = false;
+      host.leaderships.tellServing();
+    }
+  }
+
+  /** Time is counted in rounds, so that a leader which stood still itself does not blame the voters. */
+  noteRound(nowMs: number, detectionMs: number): void {
+    const { queue } = this;
+    if (this.#isGranted(nowMs)) this.#ungrantedRounds = 0;
+    else if (++this.#ungrantedRounds * RENEW_MS >= detectionMs) this.#onOver("no majority of the voters answers");
+    if (!queue.isCommitted && ++this.#waitedRounds * RENEW_MS >= STALL.limitMs + queue.sizeBytes / STALL.bytesPerMs) {
+      this.#isStalled = true;
+      queue.settleAll(false);
+    }
+    if (this.#wasRefusing || this.#ungrantedRounds > 0) this.advance();
+    if (this.isOpen && !this.isEstablished && !this.#isEnded) this.#checkEstablished();
+  }
+
+  /** Whether a voter follows in every slot, knows the present voters, and has the logs up to `indexes`. */
+  isKeptBy(voter: Voter, indexes: readonly number[]): boolean {
+    if ((this.#grantOf(voter)?.keptEpoch ?? 0) < this.#adopted.epoch) return false;
+    return this.logs.every(({ slot }, i) => {
+      const track = this.#followerOf(voter, slot)?.track;
+      return track?.mode === "streaming" && track.durableIndex >= (indexes[i] as number);
+    });
+  }
+
+  /** No reply waits from now on. Those that do leave if `isKept`, and fail otherwise. */
+  end(isKept: boolean): void {
+    const { host, ungranted } = this.#world;
+    this.#isEnded = true;
+    for (const forget of this.#subscriptions) forget();
+    for (const log of this.logs) log.leadUnder(undefined);
+    // What this turn has published must still find that it failed.
+    void nextTurn().then(() => host.leaderships.unsettled.delete(this));
+    ungranted.delete(this);
+    this.queue.settleAll(isKept);
+  }
+
+  readonly #nowMs = (): number => this.#world.clock.monotonicMs();
+
+  #logOf(slot: number): ReplicaLog {
+    return this.logs[slot - this.#firstSlot] as ReplicaLog;
+  }
+
+  #followerOf({ replicas }: Voter, slot: number): Readonly<Follower> | undefined {
+    return this.#world.leader.followersOf(this.#logOf(slot))?.get(replicas[slot - this.#firstSlot] as ReplicaId);
+  }
+
+  #grantOf(voter: Voter): Grant | undefined {
+    const stream = this.#followerOf(voter, this.#firstSlot)?.stream;
+    return stream && this.#world.grants.find(stream);
+  }
+
+  readonly #hasMajority = (slot: number, index: number): boolean => {
+    let count = this.#logOf(slot).durableIndex >= index ? 1 : 0;
+    for (const voter of this.#others) if ((this.#followerOf(voter, slot)?.track.durableIndex ?? 0) >= index) count++;
+    return count >= this.#electorate.majority;
+  };
+
+  #isGranted(nowMs: number): boolean {
+    if (nowMs < this.#grantedUntilMs) return true;
+    const untilMs = this.#others.flatMap((voter) => this.#grantOf(voter)?.untilMs ?? []).sort((a, b) => b - a);
+    this.#grantedUntilMs =
+      [Number.POSITIVE_INFINITY, ...untilMs][this.#electorate.majority - 1] ?? Number.NEGATIVE_INFINITY;
+    return nowMs < this.#grantedUntilMs;
+  }
+
+  /** A stream that has just opened need not wait for the next round. */
+  #askGrants(): void {
+    const { grants, ungranted } = this.#world;
+    ungranted.add(this);
+    for (const voter of this.#others) {
+      const stream = this.#followerOf(voter, this.#firstSlot)?.stream;
+      if (stream !== undefined && grants.find(stream) === undefined) grants.hurry(stream.channel);
+    }
+  }
+
+  #checkEstablished(): void {
+    const indexes = this.#adopted.indexes ?? this.logs.map(({ last }) => last.index);
+    this.#adopted.indexes = indexes;
+    const isKeptHere = this.logs.every(({ durableIndex }, i) => durableIndex >= (indexes[i] as number));
+    const count = Number(isKeptHere) + this.#others.filter((voter) => this.isKeptBy(voter, indexes)).length;
+    this.isEstablished = count >= this.#electorate.majority;
+    if (this.isEstablished) this.#world.manager.hurry();
+  }
+
+  readonly #written = (): void => {
+    const ends = this.queue.seal();
+    if (ends === undefined) return;
+    for (const [slot, index] of ends) {
+      if (this.#logOf(slot).last.index >= index) continue;
+      // The next entries would have the indexes of these.
+      this.end(false);
+      this.#onOver("the binlog cannot be written");
+      return;
+    }
+    this.#sync();
+  };
+
+  /** The leader syncs while the entries travel. All slots share one log, so the last entry stands for all. */
+  #sync(): void {
+    const entry = this.#lastEntry;
+    if (this.#isSyncing || entry === undefined) return;
+    this.#isSyncing = true;
+    const goOn = (): void => {
+      this.#isSyncing = false;
+      if (!this.#isEnded && this.#lastEntry !== entry) this.#sync();
+      this.advance();
+    };
+    // A sync that fails ends the node by itself.
+    this.#logOf(entry.slot)
+      .whenDurable()
+      .then(goOn, () => undefined);
+  }
+}

@@ -1,0 +1,81 @@
+/** Gives a candidate that has a majority's promises the logs that it must lead on: the best of each slot, without broken links. */
+
+import { delay, nextTurn } from "../../base/clock.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { EntryHeader, readHeader, viewOf } from "../../binlog/entry.ts";
+import { isGrouped, readGroupLink } from "../../binlog/group-link.ts";
+import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { BestLog } from "./core/ballot.ts";
+import { findLastWhole, type UncommittedTail } from "./core/broken-links.ts";
+import type { GroupWorld } from "./group-world.ts";
+
+const LOOK_MS = 2;
+/** A fetch is given up when nothing has come for so long. */
+const STALL_MS = 2000;
+/** Bytes of entries that are searched for links between two turns. */
+const SLICE_BYTES = 1024 * 1024;
+
+export interface Gathering {
+  readonly logs: readonly ReplicaLog[];
+  readonly best: readonly BestLog[];
+  readonly term: number;
+  readonly signal: AbortSignal;
+}
+
+/** False where a log could not be fetched, or the signal has aborted. */
+export async function gatherLogs(world: GroupWorld, gathering: Gathering): Promise<boolean> {
+  const { logs, best, signal } = gathering;
+  try {
+    if (!(await fetchBest(world, gathering))) return false;
+  } finally {
+    await Promise.all(logs.map(({ table, slot }) => world.follower.unfollow(table, slot)));
+  }
+  for (const [i, log] of logs.entries()) log.commit(Math.min(best[i]?.commitIndex ?? 0, log.last.index));
+  if (logs.length > 1) await cutBrokenLinks(logs);
+  return !signal.aborted;
+}
+
+async function fetchBest(
+  { follower, clock, self }: GroupWorld,
+  { logs, best, term, signal }: Gathering,
+): Promise<boolean> {
+  let left = logs.map((log, i) => ({ log, from: best[i] as BestLog })).filter(({ from }) => from.node !== self);
+  for (const { log, from } of left) await follower.follow(log, term, { node: from.node, isFetch: true });
+  let progress = -1;
+  for (let stalledMs = 0; left.length > 0; stalledMs += LOOK_MS) {
+    if (signal.aborted || stalledMs >= STALL_MS) return false;
+    await delay(clock, LOOK_MS);
+    left = left.filter(({ log: { last }, from }) => last.index !== from.last.index || last.crc !== from.last.crc);
+    const before = progress;
+    progress = left.reduce((sum, { log }) => sum + log.last.index, 0);
+    if (progress !== before || left.some(({ log }) => follower.isCopying(log.table, log.slot))) stalledMs = 0;
+  }
+  return true;
+}
+
+async function cutBrokenLinks(logs: readonly ReplicaLog[]): Promise<void> {
+  const tails: UncommittedTail[] = [];
+  for (const log of logs) tails.push(await readTail(log));
+  const ends = findLastWhole(tails);
+  const cuts = await Promise.all(logs.map((log, i) => log.cutBehind({ index: ends[i] as number })));
+  if (cuts.every(({ kind }) => kind === "cut")) return;
+  throw new OperatingError("LogNotCut", "an incomplete transaction is in the database");
+}
+
+async function readTail(log: ReplicaLog): Promise<UncommittedTail> {
+  const { commitIndex } = log;
+  const header = new EntryHeader();
+  const terms: number[] = [];
+  const links: UncommittedTail["links"][number][] = [];
+  while (commitIndex + terms.length < log.last.index) {
+    if (terms.length > 0) await nextTurn();
+    const bodies = log.entriesFrom(commitIndex + terms.length + 1, SLICE_BYTES);
+    if (!bodies?.length) throw new OperatingError("BinlogMissing", "the binlog lacks uncommitted entries");
+    for (const body of bodies) {
+      readHeader(viewOf(body), 0, header);
+      terms.push(header.term);
+      if (isGrouped(body)) links.push({ index: header.index, to: readGroupLink(body) });
+    }
+  }
+  return { commitIndex, terms, links };
+}
