@@ -50,7 +50,7 @@ export class Machine {
   /** When its processes ended while most peers still reached them. */
   readonly suddenEndsMs: number[] = [];
   bootCount = 0;
-  /** Its data directory has the file `restored`. */
+  /** A person puts the file `restored` into its data directory before the next start. */
   isRestored = false;
   #hadCountedLoss = false;
 
@@ -172,6 +172,8 @@ export class NodeProcess {
     machine.clusterId ??= await this.#joined.promise;
     const identity = { cluster: machine.clusterId, node: self };
     const topology = () => agent.current() ?? machine.kept;
+    if (machine.isRestored) machine.data.disk.files.open("/data/restored", "create").close();
+    machine.isRestored = false;
     await machine.data.start(
       {
         identity,
