@@ -1,6 +1,7 @@
 /**
  * Whole nodes in this process, without managers: data planes over disks in memory, replication and forwarding over loopback.
  * They have one table, whose slots all have the same replicas and lead together. The test writes the topology.
+ * With `isConsistent`, all three nodes vote in that table, and node 0 also leads the asynchronous table `other`.
  */
 
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
@@ -15,8 +16,10 @@ import { replicaId, tableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { Topology, TopologyTable } from "../../node/meta/topology.ts";
 import type { TopologySource } from "../../node/meta/topology-source.ts";
+import { ElectedTopology } from "../../node/replication/consensus/elected-topology.ts";
 import { describeNode } from "../../node/status/node-info.ts";
 import { ABSENT_MANAGER } from "./absent-manager.ts";
+import type { MemoryFileSystem } from "./memory-file-system.ts";
 import { createCalls } from "./test-calls.ts";
 import { TestDisk } from "./test-data-plane.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "./topology-arbitrary.ts";
@@ -30,11 +33,13 @@ export interface LinkedOptions {
   readonly slots: number;
   readonly cacheBytes: number;
   readonly clock?: Clock;
+  readonly isConsistent?: boolean;
   /** Called for each read of a store on the main thread. */
   readonly onReadSync?: () => void;
 }
 
 export interface LinkedNode {
+  readonly files: MemoryFileSystem;
   readonly plane: DataPlane;
   readonly calls: Calls;
   readonly peering: Peering;
@@ -81,7 +86,8 @@ export class LinkedNodes implements TopologySource {
       }
     }
     this.publish({});
-    await this.caughtUp();
+    if (this.#options.isConsistent) await this.elected();
+    else await this.caughtUp();
     return this;
   }
 
@@ -116,7 +122,16 @@ export class LinkedNodes implements TopologySource {
       featureLevel: MAX_FEATURE_LEVEL,
       managers: [],
     };
+    if (this.#options.isConsistent) this.#topology = withConsistentTable(this.#topology);
     for (const changed of [...this.#listeners]) changed();
+  }
+
+  /** The node that serves the consistent table, once all others follow it. */
+  async elected(): Promise<LinkedNode> {
+    const isServed = ({ plane, peering }: LinkedNode) =>
+      plane.executors.find(TABLE, 0)?.isServing && peering.followerLags().every(({ isInSync }) => isInSync);
+    await waitFor(() => this.#nodes.some(isServed), { what: "an elected leader" });
+    return this.#nodes.find(isServed) as LinkedNode;
   }
 
   /** Resolves when the follower has executed all that the leader has, and answers reads of every slot. */
@@ -152,12 +167,15 @@ export class LinkedNodes implements TopologySource {
     );
     await plane.start();
     this.#running.push(plane);
-    const calls = createCalls({ self, clock, log, fatal, executors: plane.executors, topology: this });
+    const routes = new ElectedTopology(this);
+    const calls = createCalls({ self, clock, log, fatal, executors: plane.executors, topology: routes });
+    const kept = { get: () => (this.#options.isConsistent ? this.#topology : undefined) };
+    const manager = Object.defineProperty({ ...ABSENT_MANAGER }, "kept", kept);
     const peering = new Peering(
       { identity, host: HOST, port: 0, secret: "secret" },
       {
         ...{ clock, calls, logger: log, random: () => 0, source: this, host: plane.replicas },
-        ...{ manager: ABSENT_MANAGER, onLostWrites: fatal },
+        ...{ manager, routes, onLostWrites: fatal },
       },
     );
     const told = { programVersion: "", plane, peering, topology: () => this.#topology };
@@ -175,6 +193,27 @@ export class LinkedNodes implements TopologySource {
         },
       },
     );
-    return { plane, calls, peering, server };
+    return { files, plane, calls, peering, server };
   }
+}
+
+function withConsistentTable(topology: Topology): Topology {
+  const table = topology.tables.get(TABLE) as TopologyTable;
+  const other = { ...table, id: tableId(2), name: "other", slots: 1, replicas: 1 };
+  const slots = Array.from({ length: table.slots }, (_, slot) => ({
+    ...{ term: 1, leader: 0, consensus: "on" as const },
+    replicas: [1, 2, 3].map((number) => ({ id: replicaId(3 * slot + number), node: nodeIdOf(number) })),
+  }));
+  const alone = { term: 1, leader: 0, replicas: [{ id: replicaId(100_000), node: nodeIdOf(1) }] };
+  return {
+    ...topology,
+    tables: new Map([
+      [TABLE, { ...table, replicas: 3, consistency: "Consistent" }],
+      [other.id, other],
+    ]),
+    assignments: new Map([
+      [TABLE, slots],
+      [other.id, [alone]],
+    ]),
+  };
 }

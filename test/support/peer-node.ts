@@ -26,6 +26,12 @@ const ignore = (): void => {};
 /** Handlers for what a test does not look at. */
 export const IGNORED_BY_DIALER = {
   heartbeatReply: ignore,
+  voteAnswer: ignore,
+  leading: ignore,
+  streamGrantAsk: ignore,
+  commits: ignore,
+  logMark: ignore,
+  logLost: ignore,
   positionsAnswer: ignore,
   applied: ignore,
   busAnswer: ignore,
@@ -44,6 +50,11 @@ export const IGNORED_BY_DIALER = {
 export const IGNORED_BY_ACCEPTOR = {
   heartbeat: ignore,
   grantSet: ignore,
+  voteAsk: ignore,
+  outranked: ignore,
+  streamGrant: ignore,
+  logMark: ignore,
+  logLost: ignore,
   positionsAsk: ignore,
   applyAsk: ignore,
   busMessage: ignore,

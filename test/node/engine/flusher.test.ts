@@ -149,6 +149,22 @@ test("a ceiling holds a slot back, others not, until too much is dirty", async (
   expect(flushed()).toBe(3);
 });
 
+test("neither pressure, a request nor a stop flushes beyond the commit index", async () => {
+  let commitIndex = 0;
+  await open({ deps: { commitIndexOf: () => commitIndex } });
+  await write("a", 90_000);
+  const flush = harness.engine.flusher.flush(harness.space);
+  await tick(2 * AGE_TICKS);
+  expect(flushed()).toBe(0);
+  commitIndex = 1;
+  await Promise.all([flush, tick(2)]);
+  expect(flushed()).toBe(1);
+  await write("b");
+  await harness.engine.abandon();
+  await harness.engine.flusher.flushAll();
+  expect(flushed()).toBe(1);
+});
+
 test("asked for, a slot that is held back is flushed with what changed since it was frozen", async () => {
   await open({ deps: { ceilingOf: () => 0 } });
   const { flusher } = harness.engine;

@@ -1,0 +1,34 @@
+import { expect, it } from "vitest";
+import { findBestLogs, isWon, needsSnapshot } from "../../../../../node/replication/consensus/core/ballot.ts";
+
+const log = (term, index, firstIndex = 1) => ({
+  replica: 1,
+  firstIndex,
+  commitIndex: 0,
+  last: { term, index, crc: 0 },
+});
+const votes = (byNode) => new Map(Object.entries(byNode));
+const ON = { majority: 2, mark: "on", leader: "c", term: 1001 };
+const JOINING = { ...ON, mark: "joining" };
+
+it("is won by a majority", () => {
+  expect(isWon(ON, votes({ a: [log(1, 1)] }))).toBe(false);
+  expect(isWon(ON, votes({ a: [log(1, 1)], b: [log(1, 1)] }))).toBe(true);
+});
+
+it("needs the former leader of a joining table, until every slot has an elected leader's entry", () => {
+  expect(isWon(JOINING, votes({ a: [log(1, 1)], b: [log(1, 1)] }))).toBe(false);
+  expect(isWon(JOINING, votes({ a: [log(1, 1)], c: [log(1, 1)] }))).toBe(true);
+  expect(isWon(JOINING, votes({ a: [log(1, 1), log(1, 1)], b: [log(1002, 2), log(1, 1)] }))).toBe(false);
+  expect(isWon(JOINING, votes({ a: [log(1, 1), log(1002, 2)], b: [log(1002, 2), log(1, 1)] }))).toBe(true);
+});
+
+it("takes each slot's best log by term before length, and the candidate's own of equal ones", () => {
+  const best = findBestLogs(votes({ a: [log(2, 9), log(2, 4), log(2, 4)], b: [log(3, 5), log(2, 5), log(2, 4)] }));
+  expect(best.map(({ node }) => node)).toEqual(["b", "b", "a"]);
+});
+
+it("knows when a better log no longer reaches back to the candidate's", () => {
+  expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 5)] }), "a")).toBe(false);
+  expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 6)] }), "a")).toBe(true);
+});

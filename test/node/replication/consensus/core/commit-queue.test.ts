@@ -1,0 +1,53 @@
+import { expect, it } from "vitest";
+import { CommitQueue } from "../../../../../node/replication/consensus/core/commit-queue.ts";
+
+function queueOf(...turns) {
+  const queue = new CommitQueue();
+  const settled = [];
+  for (const [turn, entries] of turns.entries()) {
+    for (const [slot, index] of entries) queue.add({ slot, index }, 10, () => turn);
+    queue.seal();
+    queue.wait((isKept) => settled.push([turn, isKept]));
+  }
+  return { queue, settled };
+}
+
+it("commits a turn only when a majority has all its slots, and none before an earlier one", () => {
+  const { queue, settled } = queueOf(
+    [
+      [0, 1],
+      [1, 1],
+    ],
+    [[0, 2]],
+  );
+  expect(queue.takeCommitted((slot) => slot === 0)).toBeUndefined();
+  expect(queue.takeCommitted(() => true)).toEqual(
+    new Map([
+      [0, 1],
+      [1, 1],
+    ]),
+  );
+  queue.releaseReady();
+  expect(settled).toEqual([[0, true]]);
+  expect(queue).toMatchObject({ entryCount: 1, sizeBytes: 10, sinceMs: 1 });
+});
+
+it("does not commit a turn that has not ended", () => {
+  const queue = new CommitQueue();
+  queue.add({ slot: 0, index: 1 }, 10, () => 0);
+  expect(queue.takeCommitted(() => true)).toBeUndefined();
+});
+
+it("holds a read behind the writes before it, and fails each waiter once", () => {
+  const { queue, settled } = queueOf([[0, 1]], []);
+  queue.releaseReady();
+  expect(settled).toEqual([]);
+  queue.settleAll(false);
+  queue.takeCommitted(() => true);
+  queue.releaseReady();
+  expect(settled).toEqual([
+    [0, false],
+    [1, false],
+  ]);
+  expect(queue.isEmpty).toBe(true);
+});
