@@ -95,6 +95,11 @@ export class LinkedNodes implements TopologySource {
     for (const part of this.#running.splice(0).reverse()) await part.stop();
   }
 
+  async stopNode({ server, peering, calls, plane }: LinkedNode): Promise<void> {
+    for (const part of [server, peering, calls, plane])
+      await this.#running.splice(this.#running.indexOf(part), 1)[0]?.stop();
+  }
+
   /** A new epoch, in which the table has other settings. */
   publish(settings: Partial<TopologyTable>): void {
     const { slots } = this.#options;
@@ -126,10 +131,13 @@ export class LinkedNodes implements TopologySource {
     for (const changed of [...this.#listeners]) changed();
   }
 
-  /** The node that serves the consistent table, once all others follow it. */
+  /** The node that serves the consistent table, once all others that run follow it. */
   async elected(): Promise<LinkedNode> {
+    const isStopped = (node: string) =>
+      this.#nodes.some(({ calls }) => calls.routes.self === node && !this.#running.includes(calls));
     const isServed = ({ plane, peering }: LinkedNode) =>
-      plane.executors.find(TABLE, 0)?.isServing && peering.followerLags().every(({ isInSync }) => isInSync);
+      plane.executors.find(TABLE, 0)?.isServing &&
+      peering.followerLags().every(({ isInSync, node }) => isInSync || isStopped(node));
     await waitFor(() => this.#nodes.some(isServed), { what: "an elected leader" });
     return this.#nodes.find(isServed) as LinkedNode;
   }

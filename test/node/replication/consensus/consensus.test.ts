@@ -1,0 +1,56 @@
+/** Elections between whole nodes that have no manager. The simulation (test/sim) has the faults. */
+
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { REPLICA_SETTLED } from "../../../../node/meta/manager-api.ts";
+import { type LinkedNode, LinkedNodes } from "../../../support/linked-nodes.ts";
+import { ListeningClient } from "../../../support/listening-client.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let nodes: LinkedNodes;
+let leader: LinkedNode;
+let others: LinkedNode[];
+
+beforeEach(async () => {
+  nodes = await new LinkedNodes({ slots: 4, cacheBytes: 8 * 1024 * 1024, isConsistent: true }).start();
+  leader = await nodes.elected();
+  others = [0, 1, 2].map((index) => nodes.node(index)).filter((node) => node !== leader);
+});
+
+afterEach(async () => {
+  await nodes.stop();
+  expect(nodes.complaints).toEqual([]);
+});
+
+async function ask({ server }: LinkedNode, line: string) {
+  const client = new ListeningClient(server.port);
+  return await client.call(line).finally(() => client.socket.destroy());
+}
+
+const consensusOf = ({ peering }: LinkedNode) => peering.replication.consensus;
+
+it("elects another leader when one stops, and every node routes to it", async () => {
+  expect(await ask(leader, "mset a 1 b 2 c 3 d 4")).toBe("OK");
+  await nodes.stopNode(leader);
+  expect(others).toContain(await nodes.elected());
+  for (const node of others) expect(await ask(node, "mget a b c d")).toEqual(["1", "2", "3", "4"]);
+  expect(await Promise.all(others.map((node) => ask(node, "dbsize")))).toEqual([4, 4]);
+  const counts = others.map((node) => consensusOf(node).statistics());
+  expect(counts.map(({ ledCount }) => ledCount).sort()).toEqual([0, 1]);
+  expect(counts.map(({ leaderlessCount }) => leaderlessCount)).toEqual([0, 0]);
+});
+
+it("steps down without a majority, and raises no term alone", { timeout: 60_000 }, async () => {
+  const replica = leader.plane.replicas.find(tableId(1), 0);
+  const { term } = replica;
+  for (const node of others) await nodes.stopNode(node);
+  await waitFor(() => consensusOf(leader).statistics().leaderlessCount === 1, { what: "the leader to step down" });
+  expect(await ask(leader, "set k v")).toEqual({ error: expect.stringMatching(/^(TRYAGAIN|CLUSTERDOWN)/) });
+  expect([replica.term, replica.role]).toEqual([term, "follower"]);
+});
+
+it("reports its voters as established, and only the leader reports anything", async () => {
+  const standingOf = (node: LinkedNode) => consensusOf(node).standingOf(node.plane.executors.find(tableId(1), 3));
+  await waitFor(() => standingOf(leader) === REPLICA_SETTLED, { what: "established voters" });
+  expect(others.map(standingOf)).toEqual([undefined, undefined]);
+});
