@@ -2,6 +2,7 @@
 # only two namespaces may connect, and volumes are never deleted. It needs one machine for each of its six nodes.
 #   kubectl create secret generic default-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl create secret generic orders-password -n production --from-literal=password="$(openssl rand -hex 24)"
+#   kubectl create secret generic ledger-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl apply -n production -f examples/production.yaml
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
@@ -122,3 +123,21 @@ spec:
     key: password
   # The operator maintains this Secret for the application, with host, port, username, password and url.
   connectionSecret: orders-connection
+---
+# Data that must never be lost or read stale. A write is acknowledged once two of the three replicas have synced it,
+# whatever fsync is set to, and the replicas elect their leader even while the managers are down.
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata:
+  name: ledger
+spec:
+  clusterRef:
+    name: main
+  consistency: Consistent
+  leaders: Together
+  slots: 64
+  replicas: 3
+  passwordSecretRef:
+    name: ledger-password
+    key: password
+  connectionSecret: ledger-connection

@@ -14,7 +14,7 @@ export interface NodeInfoSources {
   readonly plane: DataPlane;
   readonly storage?: Pick<NodeStorage, "report" | "damage" | "check">;
   /** Undefined for a node on its own. */
-  readonly peering: Pick<Peering, "followerLags" | "following" | "peers"> | undefined;
+  readonly peering: Pick<Peering, "followerLags" | "following" | "peers" | "replication"> | undefined;
   readonly topology: () => Topology | undefined;
 }
 
@@ -31,7 +31,7 @@ export function describeNode(section: string, sources: NodeInfoSources): InfoLin
     case "stats":
       return describeStats(sources.plane);
     case "replication":
-      return describeReplication(sources);
+      return { ...describeReplication(sources), ...describeConsensus(sources) };
     default:
       return {};
   }
@@ -121,6 +121,23 @@ function describeReplication({ plane, peering, topology }: NodeInfoSources): Inf
     following: following.length,
     following_in_sync: following.filter(({ isInSync }) => isInSync).length,
     following_lag_entries: following.reduce((total, { lagEntries }) => total + lagEntries, 0),
+  };
+}
+
+/** Nothing on a node without replicas of consistent tables. */
+function describeConsensus({ peering }: NodeInfoSources): InfoLines {
+  const now = peering?.replication.consensus.statistics();
+  if (now === undefined || now.groupCount === 0) return {};
+  return {
+    consensus_groups: now.groupCount,
+    consensus_groups_led: now.ledCount,
+    consensus_groups_leaderless: now.leaderlessCount,
+    consensus_elections: now.electionCount,
+    consensus_elections_won: now.wonCount,
+    consensus_step_downs: now.stepDownCount,
+    consensus_uncommitted_entries: now.uncommittedEntries,
+    consensus_uncommitted_bytes: now.uncommittedBytes,
+    consensus_commit_lag_ms: Math.round(now.commitLagMs),
   };
 }
 

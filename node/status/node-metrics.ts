@@ -66,6 +66,11 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observeDisk(observe, plane);
   observeStorage(observe, node.storage);
   if (peering === undefined) return;
+  observePeering(observe, peering);
+  observeConsensus(observe, peering);
+}
+
+function observePeering(observe: (name: string, help: string, read: () => number) => void, peering: Peering): void {
   const copies = () => peering.replication.follower.totals;
   observe(
     "copy_received_bytes_total",
@@ -86,6 +91,39 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("peers_linked", "peers with a link", () => peering.peers().filter(({ isLinked }) => isLinked).length);
   observe("followers_lag_entries", "total replication lag of this node's followers, in log entries", () =>
     peering.followerLags().reduce((sum, { lagEntries }) => sum + lagEntries, 0),
+  );
+}
+
+function observeConsensus(observe: (name: string, help: string, read: () => number) => void, peering: Peering): void {
+  const now = () => peering.replication.consensus.statistics();
+  observe(
+    "consensus_groups",
+    "consensus groups with a replica here: slots of consistent tables, or whole Together tables",
+    () => now().groupCount,
+  );
+  observe("consensus_groups_led", "consensus groups that this node leads", () => now().ledCount);
+  observe(
+    "consensus_groups_leaderless",
+    "consensus groups with a voter here that knows no live leader",
+    () => now().leaderlessCount,
+  );
+  observe("consensus_elections_total", "elections that this node started", () => now().electionCount);
+  observe("consensus_elections_won_total", "elections that this node won", () => now().wonCount);
+  observe(
+    "consensus_step_downs_total",
+    "times that this node stopped leading a consensus group",
+    () => now().stepDownCount,
+  );
+  observe(
+    "consensus_uncommitted_entries",
+    "log entries of groups led here that wait for a majority",
+    () => now().uncommittedEntries,
+  );
+  observe("consensus_uncommitted_bytes", "bytes of log entries that wait for a majority", () => now().uncommittedBytes);
+  observe(
+    "consensus_commit_lag_seconds",
+    "age of the oldest write that waits for a majority",
+    () => now().commitLagMs / 1000,
   );
 }
 

@@ -1,7 +1,7 @@
 /**
  * Brings a local cluster to a plan and keeps it there: the local stand-in for the Kubernetes operator.
  * Flow of `apply`: start the processes that are missing → tell the manager the desired state → wait until every slot
- * has a leader and every follower is in sync → convert the nodes to the plan's engine.
+ * has a leader and every follower is in sync → wait for changes of `consistency` → convert the nodes to the plan's engine.
  * Each step is idempotent, so a newer plan simply starts over. The manager is
  * told of tables only where it has them otherwise: each table that is put is planned and stored.
  * `settle` follows: it waits for the moves, and takes out the nodes that leave.
@@ -34,7 +34,9 @@ export type ManagerPort = ScalingDeps["manager"] & {
   moves(): Promise<Pick<MovesReply, "count">>;
   cluster(): Promise<Pick<ClusterReply, "generation"> & Partial<Pick<ClusterReply, "spec">>>;
   putCluster(request: PutClusterRequest): Promise<unknown>;
-  tables(): Promise<readonly Pick<TableReply, "name" | "owner" | "generation" | "spec" | "isTogether">[]>;
+  tables(): Promise<
+    readonly Pick<TableReply, "name" | "owner" | "generation" | "spec" | "isTogether" | "presentConsistency">[]
+  >;
   putTable(name: string, request: PutTableRequest): Promise<unknown>;
 };
 
@@ -218,7 +220,9 @@ export class LocalCluster {
     await this.#untilAccepted(patience, () => steerDrains(plan, this.#deps));
     await this.#changeZones(patience, plan);
     deferred.push(...(await this.#putTables(patience, { tables: plan.tables, owner, generation })));
-    const status = await this.#untilReady(patience, plan, withoutDeferredTables(plan, deferred).tables.length);
+    const tableCount = withoutDeferredTables(plan, deferred).tables.length;
+    let status = await this.#untilReady(patience, plan, tableCount);
+    if (await this.#awaitModeChanges(patience, plan)) status = await this.#untilReady(patience, plan, tableCount);
     const level = plan.engine && LEVEL_OF_ENGINE[plan.engine];
     if (level !== undefined && status.featureLevel < level) {
       return { ...status, deferred: [...deferred, { field: ENGINE_FIELD, level, rest: "applied" }] };
@@ -395,12 +399,12 @@ export class LocalCluster {
   }
 
   #specOf(table: LocalTable): PutTableRequest["spec"] {
-    const { slots, replicas, clientRouting, password } = table;
+    const { slots, replicas, consistency = "Asynchronous", clientRouting, password } = table;
     const passwordHashes = this.#hashesOf(password);
     return {
       slots,
       replicas,
-      consistency: "Asynchronous",
+      consistency,
       clientRouting,
       passwordHashes,
       ...minInSyncOf(table),
@@ -420,6 +424,22 @@ export class LocalCluster {
         if (!(error instanceof OperatingError && PASSING.has(error.code))) throw error;
         await patience.wait(error.message, error);
       }
+    }
+  }
+
+  /** Waits until the plan's tables have the `consistency` that they ask for. @returns whether it had to wait. */
+  async #awaitModeChanges(patience: Patience, plan: LocalPlan): Promise<boolean> {
+    const { manager } = this.#deps;
+    const names = new Set(plan.tables.map(({ name }) => name));
+    for (let hasWaited = false; ; hasWaited = true) {
+      const tables = await this.#untilAccepted(patience, () => manager.tables());
+      const changing = tables.find(
+        ({ name, presentConsistency }) => names.has(name) && presentConsistency !== undefined,
+      );
+      if (changing === undefined) return hasWaited;
+      const { moves, notes } = await this.#untilAccepted(patience, () => manager.status());
+      patience.noteCopies(moves?.progressedMs);
+      await patience.wait([`table ${changing.name} is changing to ${changing.spec.consistency}`, ...notes].join(" · "));
     }
   }
 

@@ -9,8 +9,9 @@
 import type { OptionTable } from "../../node/base/options.ts";
 import { findPasswordDoubt } from "../../node/base/password-doubt.ts";
 import type { StorageEngine } from "../../node/meta/storage-engine.ts";
+import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../api/v1alpha1/consistency.ts";
 import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";
-import { heldLevelOf } from "../api/v1alpha1/held-level.ts";
+import { findHeldBelow, heldLevelOf } from "../api/v1alpha1/held-level.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../api/v1alpha1/node-config.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
@@ -37,6 +38,8 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf> {
   readonly slots: number;
   readonly replicas: number;
   readonly minInSyncReplicas?: number | undefined;
+  /** Absent: Asynchronous. */
+  readonly consistency?: "Consistent";
   readonly clientRouting: "Forward" | "Redirect";
   /** "" for none. */
   readonly password: string;
@@ -251,11 +254,16 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
     report(["clusterRef", "name"], `is not the PikaCluster in these files, which is ${cluster.metadata.name}`);
   }
   for (const { path, reason } of findUnbuiltOfTable(spec)) report(path, `not supported: ${reason}`);
-  const replicas = spec.replicas ?? Math.min(2, cluster.spec.nodes.replicas);
+  const isConsistent = spec.consistency === "Consistent";
+  const held = isConsistent ? findHeldBelow(CONSISTENT_LEVEL, cluster.spec.featureLevel) : undefined;
+  if (held !== undefined) report(["consistency"], `not supported: ${held}`);
+  const replicas =
+    spec.replicas ?? (isConsistent ? DEFAULT_CONSISTENT_REPLICAS : Math.min(2, cluster.spec.nodes.replicas));
   if (replicas > cluster.spec.nodes.replicas) {
+    const origin = spec.replicas === undefined ? " by default in a consistent table" : "";
     report(
       ["replicas"],
-      `is ${replicas}; the cluster has ${formatCount(cluster.spec.nodes.replicas, "node")}, one replica each at most`,
+      `is ${replicas}${origin}; the cluster has ${formatCount(cluster.spec.nodes.replicas, "node")}, one replica each at most`,
     );
   }
   const placed = tablePlacementOf(spec);
@@ -294,6 +302,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       clientRouting,
       password,
       ...(connectionSecret ? { connectionSecret } : {}),
+      ...(isConsistent && { consistency: "Consistent" }),
       ...minInSyncOf(spec),
       ...placed,
     },

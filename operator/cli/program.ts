@@ -257,7 +257,7 @@ function addFailover(program: Command, deps: ProgramDeps): void {
       .option("--to <node>", "promote only followers on this node")
       .option(
         "--accept-data-loss",
-        "allow promoting a follower that lacks acknowledged writes; you confirm that the unreachable nodes have stopped",
+        "allow promoting a follower that lacks acknowledged writes, or replacing the lost majority of a consistent table; you confirm that the unreachable nodes have stopped",
       ),
   ).action((target: ReturnType<typeof parseTarget>, flags: FailoverFlags) =>
     runFailover(

@@ -6,6 +6,7 @@ import { engineOf } from "../../node/meta/engine-report.ts";
 import { describeMajority } from "../../node/meta/machines-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../node/meta/protocol-version.ts";
+import { describeLostMajority } from "../api/v1alpha1/consistency.ts";
 import { findCrowding } from "../api/v1alpha1/crowding.ts";
 import { type DiskFault, findDiskFaults } from "../api/v1alpha1/disk-faults.ts";
 import { findFragility } from "../api/v1alpha1/failover.ts";
@@ -53,9 +54,13 @@ export async function runStatus(
   printNodes(nodes, output);
   output.line();
   output.table(
-    ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING"],
+    ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "CONSISTENCY"],
     tables.map(tableRow),
   );
+  for (const table of tables) {
+    const lostMajority = table.isSettling ? undefined : describeLostMajority(table.slots);
+    if (lostMajority !== undefined) output.line(`error: ${table.name}: ${lostMajority}`);
+  }
   const obstacles = status.moves?.obstacles.map(({ text }) => text) ?? [];
   for (const text of obstacles) output.line(`obstacle: ${text}`);
   for (const line of disks.flatMap(diskLines)) output.line(line);
@@ -150,5 +155,11 @@ function tableRow(table: TableReply): string[] {
     formatBytes(table.bytes),
     table.isTogether === undefined ? "spread" : table.isTogether ? "together" : "gathering",
     `${table.slots.migrating ?? 0}`,
+    modeOf(table),
   ];
+}
+
+function modeOf({ spec, presentConsistency }: TableReply): string {
+  const wanted = spec.consistency === "Consistent" ? "consistent" : "asynchronous";
+  return presentConsistency === undefined ? wanted : `becoming ${wanted}`;
 }

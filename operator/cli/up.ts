@@ -358,7 +358,11 @@ export function describeReady(
   if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);
   for (const table of withoutDeferredTables(plan, deferred).tables) {
     const { name, slots, replicas, connectionSecret } = table;
-    lines.push(`  table ${name}: ${slots} slots × ${replicas}   ${client}${describeLogin(table)}`);
+    const isDeferred = deferred.some(
+      (one) => one.table === name && (one.field === "consistency" || one.rest === "unchanged"),
+    );
+    const mode = table.consistency === undefined || isDeferred ? "" : ", consistent";
+    lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table)}`);
     if (connectionSecret) lines.push(`    its connection Secret: ${join(state.bindingsDirectory, connectionSecret)}/`);
   }
   return [...lines, ...describeDeferred(deferred).map((note) => `note: ${note}`)];

@@ -20,11 +20,11 @@ import type { LiveCluster } from "./core/cluster-observation.ts";
 import { deadlineLeftMs, isPassing, progressConditions, SUSPENDED } from "./core/conditions.ts";
 import { newsOfTable } from "./core/news.ts";
 import {
+  acceptedLevelOf,
   judgeRefusal,
   planTable,
   TABLE_FINALIZER,
   type TablePlan,
-  takesLevelTwo,
   waitForManager,
 } from "./core/plan-table.ts";
 import { strangeSpec } from "./core/spec-fault.ts";
@@ -169,7 +169,7 @@ export class TableReconciler implements Reconciler {
         kind: "Leads",
         clusterId: said.clusterId,
         isUntold: said.spec === null,
-        takesLevelTwo: takesLevelTwo({ status, nodes }),
+        acceptedLevel: acceptedLevelOf({ status, nodes }),
         tables,
         nodes,
         failoverObstacles,

@@ -64,12 +64,13 @@ function fieldLines(section: string, name: string, value: string): readonly stri
   return [field, ...parts];
 }
 
-/** A node on its own has no followers, and INFO has a line for each. */
+/** A node on its own has no followers and no consistent tables, and INFO has lines for these. */
 function followerLines(): readonly string[] {
   const follower = { node: "f", mode: "log", isInSync: true, appendedIndex: 1, lagEntries: 0 };
+  const consensus = { statistics: () => ({ groupCount: 1 }) };
   const sources = {
     plane: { replicas: { all: () => [] } },
-    peering: { followerLags: () => [follower], following: () => [] },
+    peering: { followerLags: () => [follower], following: () => [], replication: { consensus } },
     topology: () => undefined,
   } as unknown as Parameters<typeof describeNode>[1];
   const lines = Object.entries(describeNode("replication", sources));

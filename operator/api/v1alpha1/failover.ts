@@ -23,8 +23,9 @@ export function minInSyncOf({ minInSyncReplicas }: MinInSync): MinInSync {
 export function findFragility({
   replicas,
   spec,
+  presentConsistency = spec.consistency,
 }: TableReply): { readonly reason: string; readonly message: string } | undefined {
-  const { minInSyncReplicas = 0 } = spec;
+  const minInSyncReplicas = presentConsistency === "Consistent" ? 0 : (spec.minInSyncReplicas ?? 0);
   if (replicas > minInSyncReplicas + 1) return undefined;
   if (minInSyncReplicas === 0) {
     return {

@@ -14,3 +14,12 @@ export function heldLevelOf({ featureLevel }: { readonly featureLevel: string })
 export function isKnownLevel(featureLevel: string): boolean {
   return /^[1-9]\d*$/.test(featureLevel) && Number(featureLevel) <= MAX_FEATURE_LEVEL;
 }
+
+/** Why a field that needs `level` can never be applied; undefined unless the spec holds the cluster below that level. */
+export function findHeldBelow(level: number, heldLevel: string): string | undefined {
+  return heldLevel !== "" && Number(heldLevel) < level ? describeHeldLevel(level, heldLevel) : undefined;
+}
+
+export function describeHeldLevel(level: number, heldLevel: string): string {
+  return `it needs feature level ${level}, and spec.featureLevel holds the cluster at ${heldLevel}; leave one of them out`;
+}

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
@@ -47,7 +48,7 @@ export const tableSpec = z
       .max(7)
       .optional()
       .describe(
-        "Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node.",
+        "Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node. A consistent table defaults to 3 and cannot have 2.",
       ),
     // A default would appear in every stored table, and an operator that is rolled back to 0.1.0 would refuse them all.
     minInSyncReplicas: z
@@ -56,13 +57,13 @@ export const tableSpec = z
       .max(6)
       .optional()
       .describe(
-        "Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2.",
+        "Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2. It has no effect in a consistent table.",
       ),
     consistency: z
       .enum(["Asynchronous", "Consistent"])
       .default("Asynchronous")
       .describe(
-        "Whether a write is acknowledged before or after a majority of replicas has it. Consistent is not supported yet.",
+        "Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, lets the replicas elect their leader, and needs feature level 3. It can be changed.",
       ),
     distribution: z.enum(["Hash"]).default("Hash").describe("How keys are spread over slots."),
     passwordSecretRef: secretKeyRef
@@ -93,7 +94,7 @@ export const tableSpec = z
       .enum(["Spread", "Together"])
       .optional()
       .describe(
-        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed.",
+        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed while the table is asynchronous.",
       ),
     placement: z
       .strictObject({
@@ -133,6 +134,10 @@ export const pikaTable = z
   .refine((table) => table.spec.tableName !== "" || table.metadata.name !== "admin", {
     message: "may not be 'admin': AUTH admin is the administrator",
     path: ["metadata", "name"],
+  })
+  .refine(({ spec }) => spec.consistency !== "Consistent" || spec.replicas !== 2, {
+    message: TWO_REPLICAS_FAULT,
+    path: ["spec", "replicas"],
   });
 
 /** A PikaTable with its defaults filled in. */

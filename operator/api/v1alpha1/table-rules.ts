@@ -1,9 +1,17 @@
 /** The rules of a PikaTable that types cannot say, in CEL; see cluster-rules.ts for how they are written. */
 
+import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import { RESOURCE_NAME_RULE, type ValidationRule } from "./fields.ts";
 
 /** The name in the cluster. On the root, where the object's own name is known, which it is by default. */
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";
+
+const IS_CONSISTENT = "(has(self.consistency) && self.consistency == 'Consistent')";
+const LEADERS = "(has(self.leaders) ? self.leaders : 'Spread')";
+
+function ofOld(expression: string): string {
+  return expression.replaceAll("self", "oldSelf");
+}
 
 function cannotChange(field: string, rule: string): ValidationRule {
   return { rule, message: `spec.${field} cannot be changed: create a new table and copy the data with pika import` };
@@ -19,10 +27,6 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   },
   cannotChange("slots", "(has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)"),
   cannotChange(
-    "consistency",
-    "(has(self.consistency) ? self.consistency : 'Asynchronous') == (has(oldSelf.consistency) ? oldSelf.consistency : 'Asynchronous')",
-  ),
-  cannotChange(
     "distribution",
     "(has(self.distribution) ? self.distribution : 'Hash') == (has(oldSelf.distribution) ? oldSelf.distribution : 'Hash')",
   ),
@@ -32,14 +36,24 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
       "spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator",
   },
   {
-    rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : 2)",
-    message: "spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2",
+    rule: `!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : ${IS_CONSISTENT} ? 3 : 2)`,
+    message:
+      "spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2, or to 3 in a consistent table",
+  },
+  {
+    rule: `!${IS_CONSISTENT} || !has(self.replicas) || self.replicas != 2`,
+    message: `spec.replicas is 2; ${TWO_REPLICAS_FAULT}`,
+  },
+  {
+    rule: `!${ofOld(IS_CONSISTENT)} || ${LEADERS} == ${ofOld(LEADERS)}`,
+    message:
+      "spec.leaders cannot be changed in a consistent table: set spec.consistency to Asynchronous, wait until the table is Ready, and then change it",
   },
 ];
 
 export const TABLE_ROOT_RULES: readonly ValidationRule[] = [
   RESOURCE_NAME_RULE,
-  cannotChange("tableName", `(${TABLE_NAME}) == (${TABLE_NAME.replaceAll("self", "oldSelf")})`),
+  cannotChange("tableName", `(${TABLE_NAME}) == (${ofOld(TABLE_NAME)})`),
   {
     rule: "self.metadata.name != 'admin' || (has(self.spec.tableName) && self.spec.tableName != '')",
     message: "a table may not be called 'admin', which is the administrator: set another name or spec.tableName",

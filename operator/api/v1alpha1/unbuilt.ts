@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { failoverOf } from "./failover.ts";
-import { isKnownLevel } from "./held-level.ts";
+import { describeHeldLevel, isKnownLevel } from "./held-level.ts";
 import type { clusterSpec } from "./pika-cluster.ts";
 import type { tableSpec } from "./pika-table.ts";
 import { clusterPlacementOf } from "./placement.ts";
@@ -38,16 +38,12 @@ export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt
 }
 
 export function findUnbuiltOfTable(spec: z.infer<typeof tableSpec>): Unbuilt[] {
-  const { consistency, quota } = spec;
-  return asked([
-    ["consistency", consistency === "Consistent", "this release has Asynchronous tables only"],
-    ["quota", quota !== undefined, "this release has no quotas; leave it out"],
-  ]);
+  return asked([["quota", spec.quota !== undefined, "this release has no quotas; leave it out"]]);
 }
 
 const NO_CERTIFICATES =
   "this release does not create a Certificate; create one yourself and name its Secret in secretRef";
-export const LEVEL_IS_HELD = `it needs feature level ${FAILOVER_LEVEL}, and spec.featureLevel holds the cluster at 1; leave one of them out`;
+export const LEVEL_IS_HELD = describeHeldLevel(FAILOVER_LEVEL, "1");
 
 function asked(rows: readonly Row[]): Unbuilt[] {
   return rows.filter(([, isAsked]) => isAsked).map(([field, , reason]) => ({ path: field.split("."), reason }));

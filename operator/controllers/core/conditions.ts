@@ -11,6 +11,9 @@ import { hasDeadline, isFinal, type Unfinished, WAITING_FOR_LEVEL } from "./task
 /** The reason of Ready where a cluster runs no pods since its spec says so, of its tables too. */
 export const SUSPENDED = "Suspended";
 
+/** The reason of Available, and of a table's Ready, while slots of a consistent table have no majority. */
+export const MAJORITY_LOST = "MajorityLost";
+
 /**
  * What is missing while something is made for the first time is on its way and no failure. Its reasons then, by those that
  * they are later.
@@ -19,6 +22,7 @@ const FIRST_REASONS = new Map([
   ["EtcdUnavailable", "WaitingForEtcd"],
   ["ManagerUnavailable", "WaitingForManagers"],
   ["SlotsWithoutLeader", "WaitingForLeaders"],
+  [MAJORITY_LOST, "WaitingForLeaders"],
   ["ReplicasBehind", "WaitingForReplicas"],
   ["TablesNotReady", "WaitingForTables"],
 ]);

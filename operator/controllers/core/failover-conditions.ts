@@ -2,9 +2,10 @@
 
 import type { SlotCounts, StatusReply } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../../node/meta/protocol-version.ts";
+import { describeLostMajority } from "../../api/v1alpha1/consistency.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
-import { makeCondition } from "./conditions.ts";
+import { MAJORITY_LOST, makeCondition } from "./conditions.ts";
 
 /** By the kind of incident. Each line of their messages is one incident, so the status records which were told as events. */
 export const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAside" } as const;
@@ -23,6 +24,8 @@ export function judgeAvailable(
   const { total, withLeader, refusingWrites = 0 } = slots;
   const led = `${withLeader} of ${total} slots have a leader`;
   const no = (reason: string, message: string) => makeCondition("Available", false, { reason, message });
+  const lostMajority = describeLostMajority(slots);
+  if (lostMajority !== undefined) return no(MAJORITY_LOST, [lostMajority, ...obstacles].join("\n"));
   if (obstacles.length > 0) return no("NoFailoverCandidate", obstacles.join("\n"));
   if (withLeader < total || !hasNodes) return no("SlotsWithoutLeader", led);
   if (writeFault) return no(writeFault.reason, writeFault.message);

@@ -4,6 +4,7 @@
  */
 
 import type { Condition } from "../../kube/core/status-change.ts";
+import { MAJORITY_LOST } from "./conditions.ts";
 import { ENGINE_BLOCKED } from "./engine-status.ts";
 import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
 import { TABLES_ORPHANED } from "./orphaned-tables.ts";
@@ -44,7 +45,28 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
 const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded"]);
 
 export function newsOfTable(before: Told | undefined, after: Told): News[] {
-  return [...newsOfBegins(before, after), ...newsOfProgress(before, after)];
+  // A lost majority changes both Available and Ready.
+  const progress = newsOfProgress(before, after).filter(({ reason }) => reason !== MAJORITY_LOST);
+  return [...newsOfBegins(before, after), ...newsOfMajority(before, after), ...progress];
+}
+
+function newsOfMajority(before: Told | undefined, after: Told): News[] {
+  const is = find(after, "Available");
+  const wasLost = find(before, "Available")?.reason === MAJORITY_LOST;
+  // A suspension stops the nodes on purpose.
+  if (is === undefined || is.status === "Unknown" || find(after, "Suspended")) return [];
+  if (wasLost === (is.reason === MAJORITY_LOST)) return [];
+  const news = { action: "Reconcile" };
+  return wasLost
+    ? [
+        {
+          type: "Normal",
+          reason: "MajorityRestored",
+          ...news,
+          message: "every slot has a majority of its replicas again",
+        },
+      ]
+    : [{ ...news, type: "Warning", reason: MAJORITY_LOST, message: is.message }];
 }
 
 /** What both have in common: `Ready` has another reason, with what it was before. */
@@ -79,6 +101,7 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
   news.push(...newsOfBegins(before, after), ...newsOfMoves(before, after), ...newsOfBlockers(before, after));
+  news.push(...newsOfMajority(before, after));
   for (const type of [...Object.values(INCIDENT_CONDITIONS), TABLES_ORPHANED]) {
     const [told, lines = []] = [before, after].map((status) => find(status, type)?.message.split("\n"));
     for (const line of lines) if (!told?.includes(line)) add(type, line, "Warning");

@@ -27,6 +27,7 @@ function describe({ name, spec }: TableReply): string {
     `tableName: ${name}`,
     `slots: ${spec.slots}`,
     ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
+    ...(spec.consistency === "Consistent" ? ["consistency: Consistent"] : []),
     ...(spec.leaders === "Together" ? ["leaders: Together"] : []),
   ];
   return (

@@ -2,16 +2,23 @@
 
 import type { PutTableRequest, TableReply } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import {
+  CONSISTENT_LEVEL,
+  DEFAULT_CONSISTENT_REPLICAS,
+  describeLostMajority,
+  describeModeChange,
+} from "../../api/v1alpha1/consistency.ts";
 import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
+import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/placement.ts";
 import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
-import { findUnbuiltOfTable, LEVEL_IS_HELD } from "../../api/v1alpha1/unbuilt.ts";
+import { findUnbuiltOfTable } from "../../api/v1alpha1/unbuilt.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { findUnplaced } from "./balance.ts";
 import type { LeadingManager } from "./cluster-observation.ts";
-import { SUSPENDED } from "./conditions.ts";
+import { MAJORITY_LOST, SUSPENDED } from "./conditions.ts";
 import { type LiveTable, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
 import { fail, POLL_MS, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
 import { findTableWriteFault } from "./write-faults.ts";
@@ -78,17 +85,21 @@ function levelTwoFields(spec: TableObservation["spec"]) {
   return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
 }
 
+/** Waits for the field that needs the highest level. */
 function judgeLevel({ spec, cluster, manager }: TableObservation): Unfinished | undefined {
-  const [field] = Object.keys(levelTwoFields(spec));
-  if (field === undefined || Number(cluster?.status?.featureLevel ?? 1) >= FAILOVER_LEVEL) return undefined;
-  const isHeld = clusterSpec.safeParse(cluster?.spec).data?.featureLevel === "1";
-  if (isHeld) return fail("NotSupported", `spec.${field}: ${LEVEL_IS_HELD}`);
-  return manager.kind === "Leads" && manager.takesLevelTwo ? undefined : waitForLevel(`spec.${field}`, FAILOVER_LEVEL);
+  const isConsistent = spec.consistency === "Consistent";
+  const field = isConsistent ? "consistency" : Object.keys(levelTwoFields(spec))[0];
+  const level = isConsistent ? CONSISTENT_LEVEL : FAILOVER_LEVEL;
+  if (field === undefined || Number(cluster?.status?.featureLevel ?? 1) >= level) return undefined;
+  const held = findHeldBelow(level, clusterSpec.safeParse(cluster?.spec).data?.featureLevel ?? "");
+  if (held !== undefined) return fail("NotSupported", `spec.${field}: ${held}`);
+  const isAccepted = manager.kind === "Leads" && (manager.acceptedLevel ?? 1) >= level;
+  return isAccepted ? undefined : waitForLevel(`spec.${field}`, level);
 }
 
-export function takesLevelTwo({ status, nodes }: Pick<LeadingManager, "status" | "nodes">): boolean {
+export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status" | "nodes">): number {
   const isEmpty = nodes.every(({ replicas }) => replicas === 0);
-  return (isEmpty ? (status.maxFeatureLevel ?? 1) : status.featureLevel) >= FAILOVER_LEVEL;
+  return isEmpty ? (status.maxFeatureLevel ?? 1) : status.featureLevel;
 }
 
 /** That a cluster is resumed comes as an event. */
@@ -146,6 +157,14 @@ function findBar(observation: TableObservation): Unfinished | undefined {
     const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;
     return waitFor("InsufficientCapacity", message);
   }
+  if (
+    nodes !== undefined &&
+    spec.consistency === "Consistent" &&
+    (spec.replicas ?? DEFAULT_CONSISTENT_REPLICAS) > nodes
+  ) {
+    const message = `a consistent table has ${DEFAULT_CONSISTENT_REPLICAS} replicas by default, and the cluster has ${nodes} nodes: add nodes, or set spec.replicas to 1`;
+    return waitFor("InsufficientCapacity", message);
+  }
   if (nodes !== undefined && (spec.minInSyncReplicas ?? 0) >= nodes) {
     const message = `spec.minInSyncReplicas is ${spec.minInSyncReplicas}; the cluster has ${nodes} nodes, too few for a leader and these followers`;
     return waitFor("InsufficientCapacity", message);
@@ -174,8 +193,7 @@ function requestOf(observation: TableObservation, hashPassword: (password: strin
     ...(manager.kind === "Leads" ? { adopt: manager.clusterId as NonNullable<PutTableRequest["adopt"]> } : {}),
     spec: {
       slots: spec.slots,
-      // The managers' default is one replica on one node, where a table that waits for a follower would refuse all writes.
-      replicas: spec.replicas ?? (spec.minInSyncReplicas ? spec.minInSyncReplicas + 1 : null),
+      replicas: spec.replicas ?? defaultReplicasOf(spec),
       consistency: spec.consistency,
       clientRouting: spec.clientRouting,
       passwordHashes: text === undefined ? [] : [hashPassword(text)],
@@ -184,23 +202,35 @@ function requestOf(observation: TableObservation, hashPassword: (password: strin
   };
 }
 
+/** Null leaves it to the managers. */
+function defaultReplicasOf({ consistency, minInSyncReplicas }: TableObservation["spec"]): number | null {
+  // The managers' default is one replica on one node, where a table that waits for a follower would refuse all writes.
+  return consistency === "Asynchronous" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
+}
+
 function isSaid(known: TableReply, { owner, generation, spec }: PutTableRequest): boolean {
   return known.owner === owner && known.generation === generation && canonicalJson(known.spec) === canonicalJson(spec);
 }
 
-function judge({ isReady, slots, notes, behind }: TableReply): Unfinished | undefined {
+function judge(table: TableReply): Unfinished | undefined {
+  const { isReady, slots, notes, behind } = table;
+  const detail = (): string => (notes.length > 0 ? `: ${notes.slice(0, 3).join("; ")}` : "");
+  const lostMajority = describeLostMajority(slots);
+  if (lostMajority !== undefined) return retry(MAJORITY_LOST, `${lostMajority}${detail()}`);
   const [first] = behind ?? [];
   if (first !== undefined) return retry("Applying", `${first} has not applied the table's current password yet`);
+  const change = describeModeChange(table);
+  if (change !== undefined && slots.withLeader === slots.total)
+    return retry("ChangingConsistency", `${change}${detail()}`);
   if (isReady) return undefined;
-  const detail = notes.length > 0 ? `: ${notes.slice(0, 3).join("; ")}` : "";
   if (slots.withLeader < slots.total) {
     return retry(
       "SlotsWithoutLeader",
-      `${slots.total - slots.withLeader} of ${slots.total} slots have no leader${detail}`,
+      `${slots.total - slots.withLeader} of ${slots.total} slots have no leader${detail()}`,
     );
   }
   return retry(
     "ReplicasBehind",
-    `${slots.underReplicated} of ${slots.total} slots have a replica that is not in sync${detail}`,
+    `${slots.underReplicated} of ${slots.total} slots have a replica that is not in sync${detail()}`,
   );
 }

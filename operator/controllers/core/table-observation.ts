@@ -36,8 +36,8 @@ export type TablesView =
       readonly clusterId: string;
       /** The managers have not been told yet what the cluster shall be. */
       readonly isUntold?: boolean;
-      /** They take tables that need feature level 2: the cluster has it, or holds nothing yet and rises for such a table. */
-      readonly takesLevelTwo?: boolean;
+      /** They accept tables that need up to this feature level: the cluster has it, or holds nothing yet and rises for such a table. */
+      readonly acceptedLevel?: number;
       readonly failoverObstacles?: readonly string[] | undefined;
       readonly moves?: MoveSummary | undefined;
       readonly tables: readonly TableReply[];

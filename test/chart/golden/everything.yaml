@@ -694,6 +694,36 @@ spec:
           annotations:
             summary: Slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have fewer followers in sync than minInSyncReplicas.
             description: Bring the missing node back, or lower minInSyncReplicas of the PikaTable.
+        - alert: PikaMajorityLost
+          expr: max by (namespace, pika_io_cluster) (pika_manager_slots_without_majority_count) > 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: Slots of a consistent table in {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have lost the majority of their replicas and are unavailable.
+            description: Bring the missing nodes back. Only if their data is gone for good, run pika failover with --accept-data-loss.
+        - alert: PikaNoLeaderElected
+          # Reported by the nodes, so it also fires while no manager leads.
+          expr: pika_node_consensus_groups_leaderless > 0
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} knows no leader for slots of a consistent table.
+            description: The node is cut off, or the majority of the replicas is down.
+        - alert: PikaElectionsRepeat
+          # One failure causes an election in each slot that the node led, so this counts five-minute intervals with elections.
+          expr: >-
+            count_over_time((sum by (namespace, pika_io_cluster) (increase(pika_node_consensus_elections_total[5m])) > 0)[1h:5m]) > 6
+          labels: {severity: warning}
+          annotations:
+            summary: Consistent tables of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} keep electing leaders.
+            description: Each election pauses its slots. Look for nodes that restart or stall, and for packet loss between the nodes.
+        - alert: PikaCommitsSlow
+          expr: pika_node_consensus_commit_lag_seconds > 0.5
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Writes to consistent tables on node {{ $labels.namespace }}/{{ $labels.pod }} wait more than half a second for a majority.
+            description: Check the disks of this node and its followers, and the network between them.
         - alert: PikaDiskSpaceLow
           expr: pika_node_disk_space_low == 1 unless pika_node_disk_full == 1
           for: 5m
@@ -758,7 +788,7 @@ spec:
           annotations:
             summary: No manager of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} is the leader, or none can be scraped.
             description: >-
-              Nodes keep serving, but there is no failover or placement, and the alerts for slots and missing nodes cannot fire.
+              Nodes keep serving, but there is no placement and no failover of asynchronous tables, and the alerts for slots and missing nodes cannot fire.
               The managers' /readyz gives the reason. Check etcd first.
         - alert: PikaNodesMissing
           expr: >-

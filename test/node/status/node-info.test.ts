@@ -4,7 +4,7 @@ import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 
 const follower = { table: 1, replica: 9, node: "b", mode: "streaming", isInSync: true, lagEntries: 0 };
 
-async function sources() {
+async function sources(statistics: object = { groupCount: 0 }) {
   const node = await new TestDataPlane(new TestDisk()).lead(2);
   await node.run(0, "SET", "a", 1);
   await node.run(1, "SET", "b", 1, "PX", 100);
@@ -22,6 +22,7 @@ async function sources() {
     peering: {
       followerLags: () => lags,
       following: () => [],
+      replication: { consensus: { statistics: () => statistics } },
       peers: () => [{ isLinked: true }, { isLinked: false }],
     } as never,
     topology: () => ({ nodes }) as never,
@@ -57,4 +58,27 @@ test("replication tells of the nodes that follow, and how far they are", async (
     following_lag_entries: 0,
   });
   expect(describeNode("replication", { ...told, peering: undefined })).toMatchObject({ connected_slaves: 0 });
+});
+
+test("replication has elections and commit lag on a node with consistent tables", async () => {
+  const groups = { groupCount: 9, ledCount: 3, leaderlessCount: 1 };
+  const elections = { electionCount: 6, wonCount: 5, stepDownCount: 2 };
+  const { told } = await sources({
+    ...groups,
+    ...elections,
+    uncommittedEntries: 4,
+    uncommittedBytes: 700,
+    commitLagMs: 7.6,
+  });
+  expect(describeNode("replication", told)).toMatchObject({
+    consensus_groups: 9,
+    consensus_groups_led: 3,
+    consensus_groups_leaderless: 1,
+    consensus_elections: 6,
+    consensus_elections_won: 5,
+    consensus_step_downs: 2,
+    consensus_uncommitted_entries: 4,
+    consensus_uncommitted_bytes: 700,
+    consensus_commit_lag_ms: 8,
+  });
 });

@@ -209,6 +209,15 @@ describe("LocalCluster", () => {
     await expect(run(clock, applied)).rejects.toThrow("not ready after 60 s: nodes 1/1 ready");
   });
 
+  test("is not done while a table changes its mode", async () => {
+    const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
+    const table = { name: "orders", owner: "local/demo", generation: 1, spec: { ...spec, passwordHashes: [] } };
+    const { applied, clock } = setUp({
+      tables: async () => [{ ...table, presentConsistency: "Consistent" }],
+    });
+    await expect(run(clock, applied)).rejects.toThrow("table orders is changing to Asynchronous");
+  });
+
   test("tells the manager only of tables that it has otherwise", async () => {
     const ways = { consistency: "Asynchronous", clientRouting: "Forward" } as const;
     const spec = { ...ways, slots: 4, replicas: 1, passwordHashes: ["hash of pw"] };

@@ -60,6 +60,13 @@ describe("planLocalCluster", () => {
     expect(plan(text).adminPassword).toBe("newer");
   });
 
+  test("gives a consistent table three replicas, unless it asks for one", () => {
+    const tableWith = (more: string) =>
+      plan(cluster("{nodes: {}}") + table(`{clusterRef: {name: demo}, consistency: Consistent${more}}`)).tables[0];
+    expect(tableWith("")).toMatchObject({ consistency: "Consistent", replicas: 3 });
+    expect(tableWith(", replicas: 1")).toMatchObject({ consistency: "Consistent", replicas: 1 });
+  });
+
   test("parts what nodes are started with from what they take over while they run", () => {
     const { startFlags, liveConfig } = plan(
       cluster("{nodes: {config: {cacheBytes: 64Mi, maxClients: 5, fsync: always}}}"),
@@ -86,8 +93,16 @@ describe("planLocalCluster", () => {
       "is not the PikaCluster in these files, which is demo",
     ],
     [
-      cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, consistency: Consistent}"),
-      "spec.consistency: not supported",
+      cluster("{nodes: {}, featureLevel: '2'}") + table("{clusterRef: {name: demo}, consistency: Consistent}"),
+      "spec.consistency: not supported: it needs feature level 3, and spec.featureLevel holds the cluster at 2",
+    ],
+    [
+      cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, consistency: Consistent, replicas: 2}"),
+      "spec.replicas: is 2; a consistent table cannot have two replicas, because",
+    ],
+    [
+      cluster("{nodes: {replicas: 2}}") + table("{clusterRef: {name: demo}, consistency: Consistent}"),
+      "spec.replicas: is 3 by default in a consistent table; the cluster has 2 nodes",
     ],
     [cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, quota: {maxBytes: 1Gi}}"), "spec.quota: not supported"],
     [

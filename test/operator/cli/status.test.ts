@@ -94,3 +94,16 @@ test("shows each node's engine and blocker, and recommends RocksDB only at level
   const blocked = await text(3, { engine: "LevelDB", requested: "RocksDB", blocker: "No room." });
   expect(blocked).toContain("warning: n: No room. The node tries again when it restarts");
 });
+
+test("shows a table's mode, a change of it, and what to do about a lost majority", async () => {
+  const spec = { consistency: "Consistent", passwordHashes: [] } as unknown as TableReply["spec"];
+  const modeOf = async (table: Partial<TableReply>) =>
+    (await print({}, {}, table)).find(([name]) => name === "t")?.at(-1);
+  expect(await modeOf({})).toBe("asynchronous");
+  expect(await modeOf({ spec })).toBe("consistent");
+  expect(await modeOf({ spec, presentConsistency: "Asynchronous" })).toBe("becoming consistent");
+  const slots = { total: 8, withLeader: 0, underReplicated: 8, lost: 0, withoutMajority: 8 };
+  expect((await print({}, {}, { spec, slots })).join("\n")).toMatch(
+    /error: t: 8 of 8 slots have lost the majority .*--accept-data-loss/,
+  );
+});

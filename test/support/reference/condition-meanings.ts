@@ -17,6 +17,7 @@ export const READY_REASONS: Readonly<Record<string, string>> = {
   AdoptionMismatch: "Existing volumes or metadata belong to another cluster, or do not fit this spec.",
   Applying: "The managers or a node have not applied the current spec, options or passwords yet.",
   CertificatesInvalid: "The CA in the Secret `<cluster>-ca` is malformed, expired or belongs to another cluster.",
+  ChangingConsistency: "The table is served, and is changing to the `consistency` of its spec.",
   ClusterNotFound: "The table's PikaCluster does not exist or is being deleted.",
   Conflict: "An older PikaTable has the same table name in this cluster.",
   ConvertingEngine:
@@ -37,6 +38,7 @@ export const READY_REASONS: Readonly<Record<string, string>> = {
   Immutable: "A field that cannot change differs from the existing table or volumes.",
   InsufficientCapacity: "The table needs more nodes, zones or disk space than the cluster has.",
   InvalidSpec: "A field has a value that the operator or Kubernetes refuses.",
+  MajorityLost: "Slots of a consistent table have no majority of their replicas, and are not served.",
   ManagerUnavailable: "No manager leads, or the operator cannot reach the leader. Nodes keep serving.",
   MetadataLost: "etcd is empty although the cluster had metadata.",
   MoveBlocked: "A move that the table needs has failed, was cancelled or waits for a node.",
@@ -81,6 +83,8 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     reasons: {
       AllSlotsLed: "True. Every slot is served.",
       SlotsWithoutLeader: "False. Some slots have no leader.",
+      MajorityLost:
+        "False. Slots of a consistent table have no majority of their replicas. A Warning event reports it.",
       NoFailoverCandidate: "False. A failed node still leads slots, and a person must decide on the failover.",
       TooFewInSync: "False. Writes get `NOREPLICAS`, because fewer followers are in sync than `minInSyncReplicas`.",
       DiskFull: "False. A leader refuses writes because its disk is full.",
@@ -311,6 +315,7 @@ export const EVENTS: Readonly<Record<string, string>> = {
   Draining: "A scale-in started to move the replicas off a node.",
   FeatureLevelRaised: "The feature level rose. It cannot be lowered.",
   Healed: "An object that was `Stalled` is ready.",
+  MajorityRestored: "Every slot of the consistent tables has a majority of its replicas again.",
   MovesEnded: "No replicas are moving any more.",
   MovesStarted: "Replicas started to move.",
   NodeBack: "A node returned. The message says how long the slots that it led were paused.",

@@ -92,14 +92,16 @@ spec:
                   message: "spec.clusterRef cannot be changed: this PikaTable belongs to another cluster. For a table of the same name in each cluster, give this object another metadata.name and put the table's name in spec.tableName, such as tableName: default"
                 - rule: "(has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)"
                   message: "spec.slots cannot be changed: create a new table and copy the data with pika import"
-                - rule: "(has(self.consistency) ? self.consistency : 'Asynchronous') == (has(oldSelf.consistency) ? oldSelf.consistency : 'Asynchronous')"
-                  message: "spec.consistency cannot be changed: create a new table and copy the data with pika import"
                 - rule: "(has(self.distribution) ? self.distribution : 'Hash') == (has(oldSelf.distribution) ? oldSelf.distribution : 'Hash')"
                   message: "spec.distribution cannot be changed: create a new table and copy the data with pika import"
                 - rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))"
                   message: spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator
-                - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : 2)"
-                  message: spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2
+                - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : (has(self.consistency) && self.consistency == 'Consistent') ? 3 : 2)"
+                  message: spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2, or to 3 in a consistent table
+                - rule: "!(has(self.consistency) && self.consistency == 'Consistent') || !has(self.replicas) || self.replicas != 2"
+                  message: spec.replicas is 2; a consistent table cannot have two replicas, because the loss of either would take its majority. Use 3, or leave it out
+                - rule: "!(has(oldSelf.consistency) && oldSelf.consistency == 'Consistent') || (has(self.leaders) ? self.leaders : 'Spread') == (has(oldSelf.leaders) ? oldSelf.leaders : 'Spread')"
+                  message: "spec.leaders cannot be changed in a consistent table: set spec.consistency to Asynchronous, wait until the table is Ready, and then change it"
               properties:
                 clusterRef:
                   type: object
@@ -141,17 +143,17 @@ spec:
                   default: 64
                 replicas:
                   type: integer
-                  description: Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node.
+                  description: Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node. A consistent table defaults to 3 and cannot have 2.
                   minimum: 1
                   maximum: 7
                 minInSyncReplicas:
                   type: integer
-                  description: Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2.
+                  description: Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2. It has no effect in a consistent table.
                   minimum: 0
                   maximum: 6
                 consistency:
                   type: string
-                  description: Whether a write is acknowledged before or after a majority of replicas has it. Consistent is not supported yet.
+                  description: Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, lets the replicas elect their leader, and needs feature level 3. It can be changed.
                   enum:
                     - Asynchronous
                     - Consistent
@@ -207,7 +209,7 @@ spec:
                       maximum: 9007199254740991
                 leaders:
                   type: string
-                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed.
+                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed while the table is asynchronous.
                   enum:
                     - Spread
                     - Together

@@ -13,7 +13,7 @@ test("what is left out, or said as it is anyway, is no fault", () => {
   expect(
     ofCluster({ failover: { mode: "Automatic", detectionSeconds: 2 }, placement: { rebalance: "Automatic" } }),
   ).toEqual([]);
-  expect(ofTable({ consistency: "Asynchronous" })).toEqual([]);
+  expect(ofTable({ consistency: "Consistent" })).toEqual([]);
 });
 
 test.each([
@@ -30,9 +30,6 @@ test.each([
   expect(ofCluster(spec)).toEqual([field]);
 });
 
-test.each([
-  [{ consistency: "Consistent" }, "consistency"],
-  [{ quota: {} }, "quota"],
-])("a table, too: %j", (spec, field) => {
-  expect(ofTable(spec)).toEqual([field]);
+test("a table, too", () => {
+  expect(ofTable({ quota: {} })).toEqual(["quota"]);
 });

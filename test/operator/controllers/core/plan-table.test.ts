@@ -3,7 +3,7 @@ import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/m
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
 import { findBindingFault } from "../../../../operator/controllers/core/plan-binding.ts";
-import { planTable, takesLevelTwo } from "../../../../operator/controllers/core/plan-table.ts";
+import { acceptedLevelOf, planTable } from "../../../../operator/controllers/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../operator/controllers/core/table-observation.ts";
 import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
 import { withTransitionTimes } from "../../../../operator/kube/core/status-change.ts";
@@ -39,7 +39,13 @@ function observeTable(spec: object = {}, over: Partial<TableObservation> = {}): 
 const plan = (observation: TableObservation) => planTable(observation, hashPassword);
 
 test.each<[string, object, Partial<TableObservation>, string, string]>([
-  ["consistent", { consistency: "Consistent" }, {}, "Fail", "NotSupported"],
+  [
+    "two nodes for a consistent table",
+    { consistency: "Consistent" },
+    { cluster: observe({ nodes: { replicas: 2 } }).live },
+    "Wait",
+    "InsufficientCapacity",
+  ],
   ["a quota", { quota: { maxOpsPerSecond: 1 } }, {}, "Fail", "NotSupported"],
   ["no cluster", {}, { cluster: undefined }, "Wait", "ClusterNotFound"],
   ["no Secret", { passwordSecretRef: { name: "s", key: "k" } }, {}, "Wait", "SecretNotFound"],
@@ -266,6 +272,56 @@ test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])("%j is tol
   expect(at("2").desired?.spec).toMatchObject(spec);
 });
 
+function observeConsistent(featureLevel: string, held = ""): TableObservation {
+  const { live: cluster } = observe({ nodes: { replicas: 3 }, featureLevel: held });
+  const spec = { consistency: "Consistent", minInSyncReplicas: 1 };
+  return observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } });
+}
+
+test("a consistent table is sent from level 3 on, with the managers' default of replicas", () => {
+  expect(plan(observeConsistent("2"))).toMatchObject({
+    desired: undefined,
+    unfinished: {
+      reason: "WaitingForFeatureLevel",
+      message: expect.stringMatching(/^spec.consistency needs feature level 3/),
+    },
+  });
+  expect(plan(observeConsistent("2", "2")).unfinished).toMatchObject({
+    kind: "Fail",
+    message: expect.stringMatching(/^spec.consistency: .* holds the cluster at 2/),
+  });
+  expect(plan(observeConsistent("3")).desired?.spec).toMatchObject({ consistency: "Consistent", replicas: null });
+});
+
+test("a change of mode and a lost majority are reasons of conditions, and one event each", () => {
+  let observation = observeConsistent("3");
+  const { desired } = plan(observation);
+  const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+  const look = (over: Partial<TableReply>) => {
+    const known = { name: "orders", ...desired, replicas: 3, slots, isReady: true, notes: [], ...over } as TableReply;
+    const now: TableObservation = {
+      ...observation,
+      manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+    };
+    const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
+    observation = { ...now, live: { ...now.live, status } };
+    const reasons = ["Ready", "Available"].map((name) => status.conditions?.find(({ type }) => type === name)?.reason);
+    return [...reasons, ...newsOfTable(now.live.status, status).map(({ type, reason }) => `${type} ${reason}`)];
+  };
+  const lost = { isReady: false, slots: { ...slots, withLeader: 0, underReplicated: 64, withoutMajority: 64 } };
+  // While the nodes start for the first time, a missing majority is no incident.
+  expect(look(lost)).toEqual(["WaitingForLeaders", "WaitingForLeaders"]);
+  look({});
+  expect(look({ presentConsistency: "Asynchronous" })).toEqual([
+    "ChangingConsistency",
+    "AllSlotsLed",
+    "Normal ChangingConsistency",
+  ]);
+  expect(look(lost)).toEqual(["MajorityLost", "MajorityLost", "Warning MajorityLost"]);
+  expect(look(lost)).toEqual(["MajorityLost", "MajorityLost"]);
+  expect(look({})).toEqual(["Ready", "AllSlotsLed", "Normal MajorityRestored", "Normal Ready"]);
+});
+
 test("another count of moving slots is no news, but the begin and the end of moves are", () => {
   let observation = observeTable();
   const { desired } = plan(observation);
@@ -287,7 +343,7 @@ test("a new cluster at level 1 is told of a table that needs level 2, and an upg
   const isTold = (maxFeatureLevel: number | undefined, replicas: number) => {
     const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
     const nodes = [{ replicas } as NodeReply];
-    const view = { clusterId: CLUSTER_ID, tables: [], nodes: [], takesLevelTwo: takesLevelTwo({ status, nodes }) };
+    const view = { clusterId: CLUSTER_ID, tables: [], nodes: [], acceptedLevel: acceptedLevelOf({ status, nodes }) };
     return plan(observeTable({ leaders: "Together" }, { manager: { kind: "Leads", ...view } })).desired !== undefined;
   };
   expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);

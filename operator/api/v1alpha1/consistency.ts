@@ -1,0 +1,26 @@
+/** What `consistency: Consistent` asks of a table's spec, and the words for the states of such a table. Pure. */
+
+import type { SlotCounts, TableReply } from "../../../node/meta/manager-api.ts";
+
+/** The feature level that brought consistent tables. */
+export const CONSISTENT_LEVEL = 3;
+/** The fewest replicas of which a majority is left when one is down. */
+export const DEFAULT_CONSISTENT_REPLICAS = 3;
+
+export const TWO_REPLICAS_FAULT =
+  "a consistent table cannot have two replicas, because the loss of either would take its majority. Use 3, or leave it out";
+
+/** Undefined while every slot has its majority. */
+export function describeLostMajority({ total, withoutMajority = 0 }: SlotCounts): string | undefined {
+  if (withoutMajority === 0) return undefined;
+  return (
+    `${withoutMajority} of ${total} slots have lost the majority of their replicas and are not served. ` +
+    "Bring the missing nodes back. If their data is gone for good, use `pika failover --accept-data-loss`"
+  );
+}
+
+/** Undefined unless the table is changing its mode. */
+export function describeModeChange({ spec, presentConsistency }: TableReply): string | undefined {
+  if (presentConsistency === undefined) return undefined;
+  return `the table is changing from ${presentConsistency} to ${spec.consistency}`;
+}
