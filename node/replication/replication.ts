@@ -121,10 +121,11 @@ export class Replication {
 
   /** Replicas that may lack what they have acknowledged. A voter has synced all that counted, unless it was restored. */
   listSuspects(): ReplicaId[] {
-    const { consensus, suspects } = this;
-    if (!consensus.isInUse) return suspects.list();
+    const { consensus } = this;
+    const suspects = this.suspects.list();
+    if (suspects.length === 0) return consensus.listAbstaining();
     const consistent = new Set([...this.#deps.host.all()].flatMap((log) => (log.isConsistent ? [log.replica] : [])));
-    return [...suspects.list().filter((replica) => !consistent.has(replica)), ...consensus.listAbstaining()];
+    return [...suspects.filter((replica) => !consistent.has(replica)), ...consensus.listAbstaining()];
   }
 
   /** For the links that this node dials. */
