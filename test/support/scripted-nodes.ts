@@ -3,7 +3,7 @@
 import { present } from "../../node/base/assert.ts";
 import { nextTurn } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
-import type { NodeId, TableId } from "../../node/meta/ids.ts";
+import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
 import { BOUND_MS, isBarred } from "../../node/meta/lease-rules.ts";
 import {
   type ClusterSpec,
@@ -24,6 +24,7 @@ import type { Pulse } from "../../operator/manager/node-pulse.ts";
 import { MetadataKeys } from "../../operator/manager/store/keys.ts";
 import { registerRequest, tableSpec } from "./cluster-states.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
+import { ScriptedElections } from "./scripted-elections.ts";
 import { CLUSTER, nodeIdOf } from "./topology-arbitrary.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
@@ -49,6 +50,8 @@ class ScriptedNode {
   roomBytes: number | undefined;
   machine: string | undefined;
   kept: ClusterState | undefined;
+  /** The replicas that it lists as suspect. */
+  readonly restored = new Set<ReplicaId>();
   readonly cutFrom = new Set<ScriptedNode>();
   readonly heardMs = new Map<NodeId | undefined, number>();
   readonly grantedMs = new Map<NodeId, number>();
@@ -61,6 +64,12 @@ class ScriptedNode {
 export class ScriptedNodes {
   keysPerSlot = 0;
   readonly clock = new VirtualClock();
+  readonly elections = new ScriptedElections((id) =>
+    present(
+      this.#nodes.find(({ nodeId }) => nodeId === id),
+      "a node",
+    ),
+  );
   slotBytes = 0;
   /** Runs after each step of time. */
   check = (): void => {};
@@ -173,8 +182,10 @@ export class ScriptedNodes {
       await store.commit({ compares: [], writes: entries.map(({ key, value }) => ({ kind: "put", key, value })) });
       await this.elect();
       for (const [number, node] of this.#nodes.entries()) {
-        const replicas = this.#positions(node, [...later.assignments.values()].flat());
-        await this.session.register(registerRequest(number, { maxFeatureLevel: 2, knownEpoch: later.epoch, replicas }));
+        const replicas = this.#positions(node, later);
+        await this.session.register(
+          registerRequest(number, { maxFeatureLevel: this.#level, knownEpoch: later.epoch, replicas }),
+        );
       }
       await this.session.tellTopology({ topology: encodeTopology(toTopology(later, [])) });
     };
@@ -237,6 +248,7 @@ export class ScriptedNodes {
     }
     if (!node.reachesManager) return;
     if (node.writesTopology) node.kept = state;
+    this.elections.step(state);
     const { nodeId, startId, kept } = node;
     const isRefused = (id: NodeId) =>
       isBarred(kept?.settings.leases, id) || kept?.nodes.get(id)?.node.state === "retired";
@@ -245,6 +257,7 @@ export class ScriptedNodes {
       ...{ nodeId, startId, knownEpoch: state.epoch, keptEpoch: kept?.epoch, isReady: !node.isStarting, isFull: true },
       machine: node.machine,
       positions: this.#positions(node),
+      suspectReplicas: [...node.restored],
       load: {
         opsPerSecond: 0,
         connectedClients: 0,
@@ -265,7 +278,9 @@ export class ScriptedNodes {
         .filter(isRefused)
         .map((id) => [id, Math.max(0, (node.grantedMs.get(id) ?? 0) + BOUND_MS - nowMs)]),
     });
-    const marked = slotsLedBy(state, nodeId).filter(({ slot }) => node.stepsDown && slot.successor !== undefined);
+    const marked = slotsLedBy(state, nodeId).filter(
+      ({ slot }) => node.stepsDown && slot.successor !== undefined && slot.consensus === undefined,
+    );
     if (marked.length === 0) return;
     await this.session.leadership.noteSteppedDown({
       nodeId,
@@ -279,20 +294,21 @@ export class ScriptedNodes {
     return [...byTable].map(([table, { length }]) => [table, length * this.keysPerSlot, length * this.slotBytes]);
   }
 
-  #positions(node: ScriptedNode, slots = this.slots): ReplicaPosition[] {
-    return slots.flatMap((slot) => {
-      const leader = leaderNodeOf(slot);
+  #positions(node: ScriptedNode, state = this.state): ReplicaPosition[] {
+    return findSlots(state, () => true).flatMap((placed) => {
+      const { slot } = placed;
+      const election = slot.consensus === undefined ? undefined : this.elections.of(placed);
+      const leader = election === undefined ? leaderNodeOf(slot) : election.leader?.node;
       const following = node.heardMs.get(leader) === this.clock.monotonicMs() ? REPLICA_IN_SYNC : REPLICA_ORPHANED;
-      const state = leader === node.nodeId ? REPLICA_IN_SYNC : (node.followerState ?? following);
+      const role = leader === node.nodeId ? REPLICA_IN_SYNC : (node.followerState ?? following);
       const own = slot.replicas.filter((replica) => replica.node === node.nodeId);
-      return own.map(
-        ({ id, isLearner }): ReplicaPosition => [
-          id,
-          slot.term,
-          node.index,
-          isLearner && node.copying ? REPLICA_COPYING : node.isStarting ? REPLICA_CATCHING_UP : state,
-        ],
-      );
+      return own.map(({ id, isLearner }): ReplicaPosition => {
+        const term = election?.term ?? slot.term;
+        const shown = isLearner && node.copying ? REPLICA_COPYING : node.isStarting ? REPLICA_CATCHING_UP : role;
+        return election?.leader?.id === id
+          ? [id, term, node.index, shown, election.elected]
+          : [id, term, node.index, shown];
+      });
     });
   }
 }
