@@ -107,11 +107,15 @@ function observeConsensus(observe: (name: string, help: string, read: () => numb
     "consensus groups with a voter here that knows no live leader",
     () => now().leaderlessCount,
   );
-  observe("consensus_elections_total", "elections that this node started", () => now().electionCount);
-  observe("consensus_elections_won_total", "elections that this node won", () => now().wonCount);
+  observe(
+    "consensus_elections_total",
+    "elections that this node started, except for hand-overs",
+    () => now().electionCount,
+  );
+  observe("consensus_elections_won_total", "elections that this node won, including hand-overs", () => now().wonCount);
   observe(
     "consensus_step_downs_total",
-    "times that this node stopped leading a consensus group",
+    "times that this node lost the leadership of a group without a hand-over",
     () => now().stepDownCount,
   );
   observe(

@@ -264,7 +264,7 @@ const CHANGED: readonly (readonly [what: string, resource: Resource, from: Spec,
     TABLES,
     table({ replicas: 2 }),
     table({ consistency: "Consistent", replicas: 2 }),
-    "a consistent table cannot have two replicas",
+    "spec.replicas must be 1 or at least 3",
   ],
   [
     "a consistent table keeps minInSyncReplicas",

@@ -8,7 +8,7 @@ export const CONSISTENT_LEVEL = 3;
 export const DEFAULT_CONSISTENT_REPLICAS = 3;
 
 export const TWO_REPLICAS_FAULT =
-  "a consistent table cannot have two replicas, because the loss of either would take its majority. Use 3, or leave it out";
+  "must be 1 or at least 3 in a consistent table: a majority of two is both, so the loss of either would stop the table";
 
 /** Undefined while every slot has its majority. */
 export function describeLostMajority({ total, withoutMajority = 0 }: SlotCounts): string | undefined {

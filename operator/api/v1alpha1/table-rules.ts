@@ -42,7 +42,7 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   },
   {
     rule: `!${IS_CONSISTENT} || !has(self.replicas) || self.replicas != 2`,
-    message: `spec.replicas is 2; ${TWO_REPLICAS_FAULT}`,
+    message: `spec.replicas ${TWO_REPLICAS_FAULT}`,
   },
   {
     rule: `!${ofOld(IS_CONSISTENT)} || ${LEADERS} == ${ofOld(LEADERS)}`,

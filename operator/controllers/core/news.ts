@@ -60,9 +60,9 @@ function newsOfMajority(before: Told | undefined, after: Told): News[] {
   return wasLost
     ? [
         {
+          ...news,
           type: "Normal",
           reason: "MajorityRestored",
-          ...news,
           message: "every slot has a majority of its replicas again",
         },
       ]

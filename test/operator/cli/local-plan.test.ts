@@ -98,7 +98,7 @@ describe("planLocalCluster", () => {
     ],
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, consistency: Consistent, replicas: 2}"),
-      "spec.replicas: is 2; a consistent table cannot have two replicas, because",
+      "spec.replicas: is 2; must be 1 or at least 3 in a consistent table: a majority of two is both",
     ],
     [
       cluster("{nodes: {replicas: 2}}") + table("{clusterRef: {name: demo}, consistency: Consistent}"),

@@ -99,7 +99,7 @@ spec:
                 - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : (has(self.consistency) && self.consistency == 'Consistent') ? 3 : 2)"
                   message: spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2, or to 3 in a consistent table
                 - rule: "!(has(self.consistency) && self.consistency == 'Consistent') || !has(self.replicas) || self.replicas != 2"
-                  message: spec.replicas is 2; a consistent table cannot have two replicas, because the loss of either would take its majority. Use 3, or leave it out
+                  message: "spec.replicas must be 1 or at least 3 in a consistent table: a majority of two is both, so the loss of either would stop the table"
                 - rule: "!(has(oldSelf.consistency) && oldSelf.consistency == 'Consistent') || (has(self.leaders) ? self.leaders : 'Spread') == (has(oldSelf.leaders) ? oldSelf.leaders : 'Spread')"
                   message: "spec.leaders cannot be changed in a consistent table: set spec.consistency to Asynchronous, wait until the table is Ready, and then change it"
               properties:
