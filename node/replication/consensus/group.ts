@@ -99,10 +99,13 @@ export class Group {
     // A table that becomes asynchronous keeps its leader, and is ended by `stop`.
     if (electorate === undefined && this.#electorate?.mark === "leaving") return;
     this.#electorate = electorate;
-    if (electorate !== undefined && this.#isVoter) this.led?.useElectorate(electorate);
-    else if (this.led !== undefined) {
-      this.led.end(false);
-      this.#ending = { reason: "this replica does not vote any more" };
+    const { led } = this;
+    // The voters of a later term could turn old acknowledgements into a majority.
+    if (electorate !== undefined && this.#isVoter && electorate.term <= (led?.term ?? 0))
+      led?.useElectorate(electorate);
+    else if (led !== undefined) {
+      led.end(false);
+      this.#ending = { reason: "the topology has a later term, or this replica does not vote any more" };
     }
     this.look();
   }
