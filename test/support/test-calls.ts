@@ -22,7 +22,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
       find: () => undefined,
       leading: () => [],
       endTurn: () => undefined,
-      lease: { isHeld: true },
+      lease: { isHeld: true, nowMs: () => 0 },
       changes: new KeyChanges(),
       onServing: () => () => {},
     },

@@ -8,13 +8,13 @@ import { waitFor } from "../../support/wait-for.ts";
 
 let nodes: LinkedNodes;
 let leader: LinkedNode;
-let followers: LinkedNode[];
+let followers: [LinkedNode, LinkedNode];
 let clients: ListeningClient[];
 
 beforeEach(async () => {
   nodes = await new LinkedNodes({ slots: 4, cacheBytes: 8 * 1024 * 1024, isConsistent: true }).start();
   leader = await nodes.elected();
-  followers = [0, 1, 2].map((index) => nodes.node(index)).filter((node) => node !== leader);
+  followers = [0, 1, 2].map((index) => nodes.node(index)).filter((node) => node !== leader) as typeof followers;
   clients = [];
 });
 
@@ -52,9 +52,8 @@ async function executed(send: () => unknown): Promise<void> {
 }
 
 it("holds writes, reads and errors at every node until one follower has synced, and no other table", async () => {
-  const [writer, local, forwarded, wrong] = await Promise.all(
-    [leader, leader, followers[0], followers[1]].map((node) => connect(node)),
-  );
+  const [writer, local] = [await connect(leader), await connect(leader)];
+  const [forwarded, wrong] = [await connect(followers[0]), await connect(followers[1])];
   const all = [writer, local, forwarded, wrong];
   holdSyncs();
   await executed(() => writer.call("set k v"));

@@ -1,4 +1,5 @@
 import fc from "fast-check";
+import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import {
   commitsCodec,
   leadingCodec,
@@ -10,11 +11,11 @@ import {
 } from "../../../node/wire/consensus.ts";
 import { anyU16, anyU32, anyU64, describeCodec } from "../../support/codec-suite.ts";
 
-const GROUP = { table: 1, slot: 3, term: 4 };
+const GROUP = { table: tableId(1), slot: 3, term: 4 };
 const GROUP_HEX = "00000001 0003 0000000000000004";
-const anyGroup = { table: anyU32, slot: anyU16, term: anyU64 };
+const anyGroup = { table: anyU32 as fc.Arbitrary<TableId>, slot: anyU16, term: anyU64 };
 const anyPlace = fc.record({ segment: anyU64, offset: anyU64 });
-const few = (item) => fc.array(fc.record(item), { maxLength: 5 });
+const few = <T>(item: { [K in keyof T]: fc.Arbitrary<T[K]> }) => fc.array(fc.record<T>(item), { maxLength: 5 });
 
 describeCodec({
   name: "vote ask",

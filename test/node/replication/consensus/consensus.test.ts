@@ -1,6 +1,7 @@
 /** Elections between whole nodes that have no manager. The simulation (test/sim) has the faults. */
 
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { REPLICA_SETTLED } from "../../../../node/meta/manager-api.ts";
 import { type LinkedNode, LinkedNodes } from "../../../support/linked-nodes.ts";
@@ -41,7 +42,7 @@ it("elects another leader when one stops, and every node routes to it", async ()
 });
 
 it("steps down without a majority, and raises no term alone", { timeout: 60_000 }, async () => {
-  const replica = leader.plane.replicas.find(tableId(1), 0);
+  const replica = present(leader.plane.replicas.find(tableId(1), 0), "a replica");
   const { term } = replica;
   for (const node of others) await nodes.stopNode(node);
   await waitFor(() => consensusOf(leader).statistics().leaderlessCount === 1, { what: "the leader to step down" });
@@ -50,7 +51,8 @@ it("steps down without a majority, and raises no term alone", { timeout: 60_000 
 });
 
 it("reports its voters as established, and only the leader reports anything", async () => {
-  const standingOf = (node: LinkedNode) => consensusOf(node).standingOf(node.plane.executors.find(tableId(1), 3));
+  const standingOf = (node: LinkedNode) =>
+    consensusOf(node).standingOf(present(node.plane.executors.find(tableId(1), 3), "a replica"));
   await waitFor(() => standingOf(leader) === REPLICA_SETTLED, { what: "established voters" });
   expect(others.map(standingOf)).toEqual([undefined, undefined]);
 });

@@ -1,19 +1,23 @@
 import { expect, it } from "vitest";
+import type { NodeId } from "../../../../node/meta/ids.ts";
 import { LogWitness } from "../../../../node/replication/consensus/log-witness.ts";
+import type { LogMark } from "../../../../node/wire/consensus.ts";
 
-const place = (offset) => ({ segment: 1, offset });
-const mark = (start, recovered, durable) => ({
+const place = (offset: number) => ({ segment: 1, offset });
+const mark = (start: number, recovered: number, durable: number) => ({
   start,
   recovered: place(recovered),
   durable: place(durable),
   isAware: false,
 });
 
-function witnessOf(...marks) {
-  const sent = [];
+function witnessOf(...marks: LogMark[]) {
+  const sent: string[] = [];
+  const peer = "a" as NodeId;
+  const send = (name: string) => void sent.push(name);
   const witness = new LogWitness({ recovered: place(0), durable: place(0) }, 1);
-  for (const one of marks) witness.take({ peer: "a", send: (name) => sent.push(name) }, one);
-  return { isTrusted: witness.trusts("a"), sent };
+  for (const one of marks) witness.take({ peer, send, sendUrgent: send, isOpen: true, hasBulkRoom: true }, one);
+  return { isTrusted: witness.trusts(peer), sent };
 }
 
 it("trusts a process that has recovered all that the last one had synced", () => {

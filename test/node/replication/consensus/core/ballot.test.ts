@@ -1,15 +1,18 @@
 import { expect, it } from "vitest";
+import type { NodeId } from "../../../../../node/meta/ids.ts";
 import { findBestLogs, isWon, needsSnapshot } from "../../../../../node/replication/consensus/core/ballot.ts";
+import type { Electorate } from "../../../../../node/replication/consensus/core/electorate.ts";
+import type { VoterLog } from "../../../../../node/wire/consensus.ts";
 
-const log = (term, index, firstIndex = 1) => ({
+const log = (term: number, index: number, firstIndex = 1) => ({
   replica: 1,
   firstIndex,
   commitIndex: 0,
   last: { term, index, crc: 0 },
 });
-const votes = (byNode) => new Map(Object.entries(byNode));
-const ON = { majority: 2, mark: "on", leader: "c", term: 1001 };
-const JOINING = { ...ON, mark: "joining" };
+const votes = (byNode: Record<string, VoterLog[]>) => new Map(Object.entries(byNode)) as Map<NodeId, VoterLog[]>;
+const ON = { majority: 2, mark: "on", leader: "c", term: 1001 } as Electorate;
+const JOINING: Electorate = { ...ON, mark: "joining" };
 
 it("is won by a majority", () => {
   expect(isWon(ON, votes({ a: [log(1, 1)] }))).toBe(false);
@@ -29,6 +32,6 @@ it("takes each slot's best log by term before length, and the candidate's own of
 });
 
 it("knows when a better log no longer reaches back to the candidate's", () => {
-  expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 5)] }), "a")).toBe(false);
-  expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 6)] }), "a")).toBe(true);
+  expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 5)] }), "a" as NodeId)).toBe(false);
+  expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 6)] }), "a" as NodeId)).toBe(true);
 });

@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import type { GroupLink } from "../../../../../node/binlog/group-link.ts";
 import { findLastWhole } from "../../../../../node/replication/consensus/core/broken-links.ts";
 
-const tail = (commitIndex, terms, links = {}) => ({
+const tail = (commitIndex: number, terms: number[], links: Record<number, [number, number, number]> = {}) => ({
   commitIndex,
   terms,
   links: Object.entries(links).map(([index, [slot, term, to]]) => ({
@@ -29,20 +30,24 @@ it("leaves the longest prefix of the table's history that the logs have", () => 
   const anyHistory = fc.array(fc.nat(3), { maxLength: 40 });
   fc.assert(
     fc.property(anyHistory, fc.array(fc.nat(12), { minLength: 4, maxLength: 4 }), (slots, survivors) => {
-      const tails = survivors.map(() => ({ commitIndex: 0, terms: [], links: [] }));
-      const counts = [0, 0, 0, 0];
-      const expected = [0, 0, 0, 0];
-      let isWhole = true;
-      let previous = { slot: slots[0], term: 1, index: 0 };
-      for (const slot of slots) {
-        const index = ++counts[slot];
-        isWhole &&= index <= survivors[slot];
-        if (isWhole) expected[slot] = index;
-        if (index <= survivors[slot]) tails[slot].terms.push(1);
-        if (index <= survivors[slot] && previous.slot !== slot) tails[slot].links.push({ index, to: previous });
-        previous = { slot, term: 1, index };
-      }
-      expect(findLastWhole(tails)).toEqual(expected);
+      const history = slots.map((slot, i) => ({
+        slot,
+        term: 1,
+        index: slots.slice(0, i + 1).filter((one) => one === slot).length,
+      }));
+      const isKept = ({ slot, index }: GroupLink) => index <= (survivors[slot] ?? 0);
+      const tails = survivors.map((_, slot) => {
+        const kept = history.filter((entry) => entry.slot === slot && isKept(entry));
+        const links = kept.flatMap((entry) => {
+          const to = history[history.indexOf(entry) - 1];
+          return to === undefined || to.slot === slot ? [] : [{ index: entry.index, to }];
+        });
+        return { commitIndex: 0, terms: kept.map(({ term }) => term), links };
+      });
+      const prefix = history.filter((_, i) => history.slice(0, i + 1).every(isKept));
+      expect(findLastWhole(tails)).toEqual(
+        survivors.map((_, slot) => prefix.filter((one) => one.slot === slot).length),
+      );
     }),
   );
 });

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { CommitQueue } from "../../../../../node/replication/consensus/core/commit-queue.ts";
 
-function queueOf(...turns) {
+function queueOf(...turns: [slot: number, index: number][][]) {
   const queue = new CommitQueue();
-  const settled = [];
+  const settled: [turn: number, isKept: boolean][] = [];
   for (const [turn, entries] of turns.entries()) {
     for (const [slot, index] of entries) queue.add({ slot, index }, 10, () => turn);
     queue.seal();
