@@ -14,6 +14,8 @@ export interface Fault {
   readonly hits: readonly (keyof Victims)[];
   /** Some slots may take no writes until it ends. During any other fault all must come back. */
   readonly mayBlock?: true;
+  /** Consistent tables must come back even so. */
+  readonly sparesMajorities?: true;
   /** No table may lose a write. */
   readonly isLossless?: true;
   begin(cluster: ChaosCluster, victims: Victims): Promise<void> | void;
@@ -103,7 +105,18 @@ export const FAULTS = {
     // A slot whose leader has just stepped down for the even spread waits for a manager.
     mayBlock: true,
     isLossless: true,
+    sparesMajorities: true,
     begin: (cluster) => cluster.end([...cluster.managers, ...cluster.etcds], "SIGKILL"),
+  },
+  "control-node": {
+    what: "all managers and etcd killed, then a node",
+    hits: ["node"],
+    mayBlock: true,
+    sparesMajorities: true,
+    begin: async (cluster, { node }) => {
+      await cluster.end([...cluster.managers, ...cluster.etcds], "SIGKILL");
+      await cluster.end([node], "SIGKILL");
+    },
   },
 } as const satisfies Record<string, Fault>;
 

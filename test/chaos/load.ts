@@ -80,9 +80,11 @@ export class Load {
   }
 
   /** Waits until every client, except those of these nodes, has sent another write and has it acknowledged. */
-  async whenServed(except: readonly string[] = []): Promise<void> {
+  async whenServed(except: readonly string[] = [], onlyTables?: readonly string[]): Promise<void> {
     const sinceMs = clock.monotonicMs();
-    const clients = this.#options.clients.filter(({ node }) => !except.includes(node));
+    const clients = this.#options.clients.filter(
+      ({ node, table }) => !except.includes(node) && onlyTables?.includes(table) !== false,
+    );
     await patiently(() => {
       const waiting = clients.filter((client) => (this.#writtenMs.get(client) ?? 0) < sinceMs);
       if (waiting.length > 0) throw new Error(waiting.map(({ key, node }) => `${key} at ${node}`).join(", "));

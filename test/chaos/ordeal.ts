@@ -4,11 +4,13 @@ import { inspect } from "node:util";
 import { present } from "../../node/base/assert.ts";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
+import type { TableSpec } from "../../node/meta/manager-api.ts";
 import { compareReplicas } from "../support/stored-digests.ts";
 import { ChaosCluster, patiently } from "./chaos-cluster.ts";
 import { FAULTS, type Fault, type FaultName } from "./faults.ts";
 import { describeErrors, findAnomalies, findLongestPauseMs } from "./history.ts";
 import { keysOf, Load, withConnection } from "./load.ts";
+import { checkHistories, type ListHistory } from "./porcupine.ts";
 import { endSealed, readSealedInput } from "./sealed.ts";
 import { type Episode, type Findings, findViolations, formatEpisodes, seenByOthers } from "./verdict.ts";
 
@@ -18,13 +20,12 @@ export interface OrdealOptions {
   readonly faults: readonly FaultName[];
   /** No fault begins after this time. 0: each fault once, and briefly. */
   readonly minutes: number;
+  /** The program of porcupine.ts. With it, two consistent tables take the place of the one with `minInSyncReplicas`. */
+  readonly checker?: string;
 }
 
 const SLOTS = 8;
-const TABLES = {
-  default: { slots: SLOTS, replicas: 2 },
-  guarded: { slots: SLOTS, replicas: 3, minInSyncReplicas: 1 },
-};
+const CONSISTENT = { slots: SLOTS, replicas: 3, consistency: "Consistent" } as const;
 const PACE_MS = 100;
 /** Longer than the detection of a node and than a manager's lease. */
 const LONGEST_FAULT_MS = 6000;
@@ -34,6 +35,11 @@ const INTERRUPTED_SHARE = 0.3;
 const SHOWN_VIOLATIONS = 20;
 
 const options = readSealedInput<OrdealOptions>();
+/** The tables that may lose nothing. */
+const GUARDED: Readonly<Record<string, Partial<TableSpec>>> = options.checker
+  ? { spread: CONSISTENT, together: { ...CONSISTENT, leaders: "Together" } }
+  : { guarded: { slots: SLOTS, replicas: 3, minInSyncReplicas: 1 } };
+const TABLES: typeof GUARDED = { default: { slots: SLOTS, replicas: 2 }, ...GUARDED };
 const isBrief = options.minutes === 0;
 const clock = new SystemClock();
 const random = new Prng(options.seed);
@@ -69,6 +75,7 @@ async function suffer(fault: Fault): Promise<Episode> {
   await fault.begin(cluster, victims);
   await delay(clock, lengthMs);
   if (!fault.mayBlock && !isInterrupted) await load.whenServed(hit);
+  if (fault.sparesMajorities && options.checker && !isInterrupted) await load.whenServed(hit, Object.keys(GUARDED));
   await cluster.heal();
   await load.whenServed();
   await cluster.whenWhole();
@@ -80,7 +87,7 @@ async function suffer(fault: Fault): Promise<Episode> {
 
 /** Reads a list, once all its followers have all of it. */
 function readList({ table, key }: (typeof lists)[number]): Promise<number[]> {
-  const followerCount = TABLES[table as keyof typeof TABLES].replicas - 1;
+  const followerCount = present(TABLES[table]?.replicas, "a number of replicas") - 1;
   const read = () =>
     withConnection(cluster, { node: "node-0", table }, async (redis) => {
       await redis.set(`{${key}} end`, "");
@@ -90,12 +97,37 @@ function readList({ table, key }: (typeof lists)[number]): Promise<number[]> {
   return patiently(read, `the followers of ${key}`);
 }
 
-async function examine(episodes: readonly Episode[]): Promise<Findings> {
-  const histories = Map.groupBy(load.operations, ({ key }) => key);
-  const judged = lists.map(async (list) => findAnomalies(histories.get(list.key) ?? [], await readList(list)));
-  const anomalies = (await Promise.all(judged)).flat();
+type TableHistory = ListHistory & { readonly table: string };
+
+function readHistories(): Promise<TableHistory[]> {
+  const byKey = Map.groupBy(load.operations, ({ key }) => key);
+  return Promise.all(
+    lists.map(async (one) => ({ table: one.table, operations: byKey.get(one.key) ?? [], list: await readList(one) })),
+  );
+}
+
+/** Reports porcupine's verdict on each table. It must pass the consistent ones, and fail each list that has lost a write. */
+function checkLinearizability(checker: string, histories: readonly TableHistory[]): string[] {
+  return [...Map.groupBy(histories, ({ table }) => table)].flatMap(([table, its]) => {
+    const verdicts = checkHistories(checker, its);
+    const counts = [...Map.groupBy(verdicts, String)].map(([verdict, all]) => `${all.length} ${verdict}`);
+    report.push(
+      `porcupine on the lists of ${table} (${TABLES[table]?.consistency ?? "Asynchronous"}): ${counts.join(", ")}`,
+    );
+    return its.flatMap(({ operations, list }, slot) => {
+      const isOk = verdicts[slot] === "Ok";
+      if (table in GUARDED) return isOk ? [] : `not linearizable: slot ${slot} of ${table} is ${verdicts[slot]}`;
+      return isOk && findAnomalies(operations, list).length > 0
+        ? `porcupine missed an anomaly in slot ${slot} of ${table}`
+        : [];
+    });
+  });
+}
+
+function examine(episodes: readonly Episode[], histories: readonly ListHistory[]): Findings {
+  const anomalies = histories.flatMap(({ operations, list }) => findAnomalies(operations, list));
   const setAside = new Set(cluster.readLostWrites().map(([, , value]) => Number(value)));
-  return { episodes, anomalies, setAside, guardedKeys: keysOf("guarded", SLOTS) };
+  return { episodes, anomalies, setAside, guardedKeys: Object.keys(GUARDED).flatMap((table) => keysOf(table, SLOTS)) };
 }
 
 /** Ends the nodes and compares their disks. */
@@ -118,9 +150,11 @@ try {
   await load.stop();
   // Until here the moves that follow a drain have run on into the next faults.
   await cluster.whenAtRest();
-  const findings = await examine(episodes);
+  const histories = await readHistories();
+  const findings = examine(episodes, histories);
   report.push(formatEpisodes(findings));
   violations = [...findViolations(findings), ...(await findDifferingReplicas())];
+  if (options.checker) violations.push(...checkLinearizability(options.checker, histories));
   if (violations.length === 0) await cluster.remove();
 } catch (error) {
   violations.push(inspect(error), `the managers say: ${JSON.stringify(await cluster.client.status().catch(String))}`);

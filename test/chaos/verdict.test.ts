@@ -18,7 +18,7 @@ test("an ordinary table may lose what a failed node has set aside", () => {
 
 test.each<[string, Partial<Findings>]>([
   ["lost and in no lost-writes file", { setAside: new Set() }],
-  ["lost despite minInSyncReplicas", { guardedKeys: ["k"] }],
+  ["lost though it waited for followers", { guardedKeys: ["k"] }],
   ["lost though no node failed", { episodes: [{ ...episode, fault: FAULTS.stop }] }],
   ["stale", { anomalies: [{ kind: "stale", operation }] }],
 ])("a write that is %s fails the run", (why, change) => {

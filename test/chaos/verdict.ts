@@ -25,7 +25,7 @@ export function findViolations({ episodes, anomalies, guardedKeys, setAside }: F
   const faults = faultsOf(episodes);
   const explain = ({ kind, operation }: Anomaly) => {
     if (kind !== "lost") return kind;
-    if (guardedKeys.includes(operation.key)) return "lost despite minInSyncReplicas";
+    if (guardedKeys.includes(operation.key)) return "lost though it waited for followers";
     if (!faults.has(operation) || faults.get(operation)?.isLossless) return "lost though no node failed";
     return setAside.has(operation.value) ? undefined : "lost and in no lost-writes file";
   };
