@@ -15,7 +15,7 @@ export function describeLostMajority({ total, withoutMajority = 0 }: SlotCounts)
   if (withoutMajority === 0) return undefined;
   return (
     `${withoutMajority} of ${total} slots have lost the majority of their replicas and are not served. ` +
-    "Bring the missing nodes back. If their data is gone for good, use `pika failover --accept-data-loss`"
+    "Bring the missing nodes back. If their data is gone for good, `pika failover --accept-data-loss` continues with the surviving replicas"
   );
 }
 
