@@ -13,6 +13,9 @@ interface Mutant {
   readonly story?: string;
 }
 
+const LOSS = /^(lost (write|commit)|changed commit|vanished read|stale read)/;
+const TORN = /^(half a transaction|broken pipeline|vanished read)/;
+
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "skip-failover-fence": {
     file: "operator/manager/core/failover.ts",
@@ -93,6 +96,97 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     edits: [["!hasGroupEnd(bytes, view, end)", "false"]],
     foundBy: /^half a transaction/,
     story: "transactions",
+  },
+  "count-appended-entry": {
+    file: "node/replication/consensus/led-group.ts",
+    edits: [
+      ["this.#logOf(slot).durableIndex >= index ? 1 : 0", "1"],
+      ["?.track.durableIndex ?? 0) >= index", "?.track.appendedIndex ?? 0) >= index"],
+    ],
+    foundBy: LOSS,
+    story: "consistent/slowSyncs",
+  },
+  "count-learner": {
+    file: "node/replication/consensus/led-group.ts",
+    edits: [
+      [
+        "return count >= this.#electorate.majority;",
+        "return 1 + [...(this.#world.leader.followersOf(this.#logOf(slot))?.values() ?? [])].filter(({ track }) => track.durableIndex >= index).length >= this.#electorate.majority;",
+      ],
+    ],
+    foundBy: LOSS,
+    story: "consistent/onlyLearner",
+  },
+  "commit-old-term": {
+    file: "node/replication/consensus/log-gathering.ts",
+    edits: [["Math.min(best[i]?.commitIndex ?? 0, log.last.index)", "log.last.index"]],
+    foundBy: LOSS,
+    story: "consistent/unopenedTerm",
+  },
+  "commit-slot-by-slot": {
+    file: "node/replication/consensus/led-group.ts",
+    edits: [
+      [
+        "return count >= this.#electorate.majority;",
+        "if (count >= this.#electorate.majority) this.#logOf(slot).commit(index); return count >= this.#electorate.majority;",
+      ],
+    ],
+    foundBy: /^(half a transaction|broken pipeline|(lost|changed) commit)/,
+    story: "consistent/tornTurns",
+  },
+  "flush-past-commit": {
+    file: "node/engine/flusher.ts",
+    edits: [["this.#deps.commitIndexOf?.(space) ?? ", ""]],
+    foundBy: /^past the commit/,
+    story: "consistent/noMajority",
+  },
+  "not-hold-read": {
+    file: "node/calls/reply-gate.ts",
+    edits: [["if (claim === NO_CLAIM) return undefined;", "if (claim % 2 === 0) return undefined;"]],
+    foundBy: /^(vanished read|stale read|lost write)/,
+    story: "consistent/cut",
+  },
+  "omit-expiry-noop": {
+    file: "node/shard/leaderships.ts",
+    edits: [["if (expiredMs > 0) {", "if (false) {"]],
+    foundBy: /^revived key/,
+    story: "consistent/expiry",
+  },
+  "promise-within-grant": {
+    file: "node/replication/consensus/group.ts",
+    edits: [["return isReleased ? this.#startBoundMs : Math.max(untilMs, this.#startBoundMs);", "return 0;"]],
+    foundBy: /^stale read/,
+    story: "consistent/hiddenLeader",
+  },
+  "read-by-node-lease": {
+    file: "node/replication/consensus/led-group.ts",
+    edits: [["if (nowMs < this.#grantedUntilMs) return true;", "if (this.#world.host.lease.isHeld) return true;"]],
+    foundBy: /^stale read/,
+    story: "consistent/hiddenLeader",
+  },
+  "ask-old-voters": {
+    file: "node/replication/consensus/group.ts",
+    edits: [["electorate.epoch > ask.epoch && electorate.fingerprint !== ask.fingerprint", "false"]],
+    foundBy: LOSS,
+    story: "consistent/outdatedVoters",
+  },
+  "keep-broken-ring": {
+    file: "node/replication/consensus/log-gathering.ts",
+    edits: [["if (logs.length > 1) await cutBrokenLinks(logs);", ""]],
+    foundBy: TORN,
+    story: "consistent/tornTurns",
+  },
+  "omit-dependency": {
+    file: "node/replication/consensus/led-group.ts",
+    edits: [["this.queue.isCommitted || this.#lastEntry?.slot === slot ?", "true ?"]],
+    foundBy: TORN,
+    story: "consistent/tornTurns",
+  },
+  "skip-fetch": {
+    file: "node/replication/consensus/log-gathering.ts",
+    edits: [["from.node !== self", "false"]],
+    foundBy: LOSS,
+    story: "consistent/tornTails",
   },
 };
 

@@ -123,7 +123,9 @@ export class ConsistentCluster extends Cluster {
     for (const [table, slots] of this.newest?.assignments ?? []) {
       for (const [index, slot] of slots.entries()) {
         if (slot.consensus !== undefined || this.leaderOf(slot) !== undefined) continue;
-        const path = `/v1/tables/${this.newest?.tables.get(table)?.name}/slots/${index}/failover`;
+        const isLost = slot.replicas.every(({ node, isLearner }) => isLearner || this.machineOf(node) === undefined);
+        const verb = isLost ? "accept-loss" : `slots/${index}/failover`;
+        const path = `/v1/tables/${this.newest?.tables.get(table)?.name}/${verb}`;
         this.managers.order("POST", path, { acceptsDataLoss: true });
       }
     }

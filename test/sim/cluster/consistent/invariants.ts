@@ -25,7 +25,8 @@ interface Committed {
 /** What was last seen of a replica in one process. */
 interface Seen {
   commitIndex: number;
-  text: string;
+  term: number;
+  role: string;
 }
 
 /** The slots of the table under test. */
@@ -67,9 +68,12 @@ export class ConsistentInvariants {
       const table = this.newest?.assignments.keys().next().value;
       for (const replica of host.all()) {
         if (replica.table !== table) continue;
-        const last = seen.get(replica) ?? { commitIndex: 0, text: "" };
-        if (!seen.has(replica)) onReplica(replica);
-        seen.set(replica, last);
+        let last = seen.get(replica);
+        if (last === undefined) {
+          last = { commitIndex: 0, term: 0, role: "" };
+          seen.set(replica, last);
+          onReplica(replica);
+        }
         this.#checkRole(node, replica, last);
         this.#checkLog(replica);
         this.#checkCommit(node, replica, last);
@@ -114,10 +118,11 @@ export class ConsistentInvariants {
   }
 
   #checkRole(node: NodeProcess, replica: SlotReplica, seen: Seen): void {
-    const { slot, term, role, shard } = replica;
-    const text = `${node.machine.host} ${shard.isLeading ? "serves" : `is ${role} of`} slot ${slot} in term ${term}`;
-    if (text === seen.text) return;
-    seen.text = text;
+    const { slot, term, shard } = replica;
+    const role = shard.isLeading ? "ready leader" : replica.role;
+    if (role === seen.role && term === seen.term) return;
+    Object.assign(seen, { role, term });
+    const text = `${node.machine.host} is ${role} of slot ${slot} in term ${term}`;
     this.#world.note(text, { ...replica.last, commit: shard.commitIndex });
     if (!shard.isLeading) return;
     const place = `${slot} ${shard.log.leadTerm}`;

@@ -5,8 +5,9 @@ import { votersOf } from "../../../../node/meta/voters.ts";
 import { DETECTION_MS } from "../cluster.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
+import { MANAGER_HOSTS } from "../managers.ts";
 import type { SimulatedWorld } from "../world.ts";
-import { BESIDE, type Exchange, isSuccess } from "./clients.ts";
+import { type Exchange, isSuccess } from "./clients.ts";
 import type { ConsistentCluster, ConsistentShape } from "./cluster.ts";
 import { CONSISTENT_FAULTS } from "./faults.ts";
 
@@ -56,6 +57,11 @@ function votersOfFirst(cluster: ConsistentCluster): [Machine, Machine, Machine] 
 
 function nodeOn({ node }: Machine): NodeProcess {
   return present(node, "a running node");
+}
+
+/** Cuts only the direction from the one machine to the others. */
+function cutLinks(cluster: ConsistentCluster, [from, others]: [Machine, Machine[]], durationMs: number): void {
+  for (const { host } of others) cluster.repairAfter(durationMs, cluster.network.cut(from.host, host));
 }
 
 async function inflict(
@@ -185,10 +191,6 @@ async function lostMajority(cluster: ConsistentCluster): Promise<void> {
     cluster.managers.order("POST", `/v1/nodes/${id}/failover`, { acceptsDataLoss: true });
     await world.pass(500);
   }
-  for (const table of ["default", BESIDE]) {
-    cluster.managers.order("POST", `/v1/tables/${table}/accept-loss`, { acceptsDataLoss: true });
-    await world.pass(500);
-  }
   await cluster.finish();
 }
 
@@ -208,18 +210,54 @@ async function expiry(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A leader is cut off and does not know it yet, while its clients go on reading. */
+/** A leader is cut off from its followers and the managers, and does not know it yet. Its clients go on reading. */
 async function hiddenLeader(cluster: ConsistentCluster): Promise<void> {
+  const { world, users, network } = cluster;
+  const [leader, ...followers] = votersOfFirst(cluster);
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await world.pass(50 + world.random.nextBelow(150));
+  cutLinks(cluster, [leader, followers], 3000);
+  for (const follower of followers) cutLinks(cluster, [follower, [leader]], 3000);
+  FAULTS.cutFromManagers(cluster, leader, 3000);
+  // A follower whose link breaks has lost its leader at once.
+  const isBreaking = world.pick([true, true, false]);
+  for (const socket of network.sockets)
+    if (isBreaking && socket.dialledHost === leader.host && followers.some(({ host }) => host === socket.owner.host))
+      socket.reset();
+  for (let ms = 0; ms < 2500; ms += 50) {
+    users.read(nodeOn(leader), 0);
+    users.write(nodeOn(world.pick(followers)), 0);
+    await world.pass(50);
+  }
+  await cluster.finish();
+}
+
+/** All machines lose their power right after a reply, while their disks are slow to sync. */
+async function slowSyncs(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  for (const machine of cluster.machines) machine.maxDiskMs = 200;
+  await world.pass(300);
+  await awaitReply(cluster, users.write(nodeOn(pickLeader(cluster)), 0));
+  for (const machine of cluster.machines) {
+    FAULTS.powerCut(cluster, machine, world.pick([20, 1500]));
+    machine.maxDiskMs = 5;
+  }
+  await cluster.finish();
+}
+
+/** A leader dies with entries that only it has, wins again, and dies before its new term is open. */
+async function unopenedTerm(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const [leader, ...followers] = votersOfFirst(cluster);
-  await inflict(cluster, world.pick(["cutFromPeers", "isolate", "oneWayCut"]), { machine: leader, durationMs: 3000 });
-  // A follower that starts again, or whose link breaks, has lost its leader at once.
-  for (const machine of followers)
-    await inflict(cluster, world.pick(["kill", "resetLinks"]), { machine, durationMs: 1 });
-  for (let ms = 0; ms < 2500; ms += 40) {
-    for (const node of cluster.serving) users[node.machine === leader ? "read" : "write"](node, 0);
-    await world.pass(40);
-  }
+  cutLinks(cluster, [leader, followers], 40);
+  users.write(nodeOn(leader), 0);
+  await world.pass(30);
+  FAULTS.powerCut(cluster, leader, 20);
+  for (const machine of followers) FAULTS.kill(cluster, machine, 60);
+  await world.pass(ELECTED_MS, () => cluster.electedOf(0) !== undefined);
+  await world.pass(world.random.nextFloat() * 3);
+  FAULTS.powerCut(cluster, cluster.electedOf(0) ?? leader, 2500);
+  await world.pass(2500);
   await cluster.finish();
 }
 
@@ -235,6 +273,70 @@ async function tornTails(cluster: ConsistentCluster): Promise<void> {
     await world.pass(3000, () => isEager && cluster.electedOf(0) !== undefined);
     await world.pass(world.random.nextBelow(8));
   }
+  await cluster.finish();
+}
+
+/** A leader's power fails while a turn that wrote several slots is on its way to the followers. */
+async function tornTurns(cluster: ConsistentCluster): Promise<void> {
+  const { world, network, users, shape } = cluster;
+  network.splitsWrites = true;
+  cluster.sendCommandsEvery(500);
+  for (let count = 0; count < 4; count++) {
+    const machine = pickLeader(cluster);
+    const node = cluster.serving.find((one) => one.machine === machine);
+    for (let sent = 0; node !== undefined && sent < 4; sent++)
+      users[world.pick(["transact", "pipeline", "copy"] as const)](node, world.random.nextBelow(shape.slots));
+    await world.pass(world.random.nextFloat() * 2);
+    // The leader may still hear that a part of the turn has arrived.
+    cutLinks(cluster, [machine, cluster.machines], 40);
+    await world.pass(world.pick([0, 30, 30]));
+    world.note(`FAULT powerCut ${machine.host}`);
+    FAULTS.powerCut(cluster, machine, world.pick([20, 1500]));
+    await world.pass(2200);
+  }
+  await cluster.finish();
+}
+
+/** A leader reaches only a learner, and dies. What only these two have was never committed. */
+async function onlyLearner(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  cluster.putTable(4);
+  await world.pass(10_000, () => cluster.slots[0]?.replicas.length === 4);
+  await world.pass(3);
+  await inflict(cluster, "killManagers", { durationMs: 4000 });
+  await world.pass(500);
+  const [leader, ...followers] = votersOfFirst(cluster);
+  cutLinks(cluster, [leader, followers], 3000);
+  users.write(nodeOn(leader), 0);
+  await world.pass(50);
+  await inflict(cluster, "powerCut", { machine: leader, durationMs: 3000 });
+  await world.pass(3000);
+  await cluster.finish();
+}
+
+/** Two voters are cut off one after the other and replaced. Together they are a majority of voters that are long outdated. */
+async function outdatedVoters(cluster: ConsistentCluster): Promise<void> {
+  const { world, network } = cluster;
+  const [, first, second] = votersOfFirst(cluster);
+  const votes = ({ id }: Machine) => votersOf(present(cluster.slots[0], "a slot")).some(({ node }) => node === id);
+  const outside = [
+    ...cluster.machines.filter((one) => one !== first && one !== second).map(({ host }) => host),
+    ...MANAGER_HOSTS,
+  ];
+  const cutOff = ({ host }: Machine) => {
+    for (const other of outside)
+      for (const heal of [network.cut(host, other), network.cut(other, host)])
+        cluster.repairAfter(UNTIL_THE_END_MS, heal);
+  };
+  cluster.sendCommandsEvery(200);
+  cluster.putTable(5);
+  await world.pass(world.pick([0, 200]));
+  await inflict(cluster, "cutFromManagers", { machine: first });
+  await world.pass(10_000, () => cluster.machines.every(votes));
+  await world.pass(500);
+  cutOff(first);
+  cutOff(second);
+  await world.pass(ELECTED_MS);
   await cluster.finish();
 }
 
@@ -295,7 +397,10 @@ const STORIES: Readonly<Record<string, Story>> = {
   noMajority,
   expiry,
   hiddenLeader,
+  slowSyncs,
+  unopenedTerm,
   tornTails,
+  tornTurns,
   handOver: planned("handOver", "failOver", "stop"),
   move: planned("drain", "join", "changeReplicas"),
   wipe: only("lostDisk"),
@@ -303,9 +408,19 @@ const STORIES: Readonly<Record<string, Story>> = {
   restoreUndeclared: only("restoreUndeclared"),
   lostMajority,
   modes: changingModes([]),
+  onlyLearner,
+  outdatedVoters,
   movesAmidFaults,
   modesAmidFaults: changingModes([...NODE_FAULTS, ...LINK_FAULTS, ...MANAGER_FAULTS]),
   storm,
+};
+
+/** What a story needs of its cluster. The seed chooses the rest. */
+const NEEDED_SHAPES: Readonly<Record<string, Partial<ConsistentShape>>> = {
+  tornTurns: { leaders: "Together", slots: 4 },
+  hiddenLeader: { nodes: 5 },
+  onlyLearner: { nodes: 4 },
+  outdatedVoters: { nodes: 5, leaders: "Together" },
 };
 
 export const LADDER: readonly string[] = Object.keys(STORIES).map((name) => `${FAMILY}/${name}`);
@@ -331,6 +446,7 @@ export function chooseConsistentScenario(
       slots: world.pick([2, 2, 4]),
       fsync: world.pick(["always", "everysec", "no"] as const),
       consistency: name.startsWith("modes") ? world.pick(["Asynchronous", "Consistent"] as const) : "Consistent",
+      ...NEEDED_SHAPES[name],
     },
   };
 }
