@@ -86,12 +86,12 @@ differential: redis-tools ## compare random commands of all families with redis-
 	$(NODE) test/differential/run.ts
 
 .PHONY: chaos
-chaos: test-tools ## put five nodes, three managers and etcd through faults under load: MINUTES=10 (needs root)
-	$(NODE) test/chaos/run.ts --minutes $(or $(MINUTES),10)
+chaos: test-tools ## put five nodes, three managers and etcd through faults under load: MINUTES=10 CONSISTENT=1 (needs root)
+	$(NODE) test/chaos/run.ts --minutes $(or $(MINUTES),10) $(if $(CONSISTENT),--consistent)
 
 .PHONY: apps
-apps: install ## run real clients and frameworks against three nodes and kill the leader: APPS="celery rq" (needs their languages)
-	$(NODE) test/apps/run.ts $(APPS)
+apps: install ## run real clients and frameworks against three nodes and kill the leader: APPS="celery rq" CONSISTENT=1 (needs their languages)
+	$(NODE) test/apps/run.ts $(if $(CONSISTENT),--consistent) $(APPS)
 
 .PHONY: build
 build: install ## bundle the program into dist/ for the image and the npm package

@@ -3,7 +3,7 @@
  * killed while each of them has a write in flight.
  * `node test/apps/run.ts celery rq` runs only these. `--redis` takes a redis-server instead, `--install` only installs, and
  * `--verbose` also prints the output of those that pass. An application's connections go to the nodes in turn. Each application
- * begins at another node, and `--first 1` and `--first 2` shift that node.
+ * begins at another node, and `--first 1` and `--first 2` shift that node. `--consistent` makes the table consistent.
  */
 
 import { parseArgs } from "node:util";
@@ -26,6 +26,7 @@ const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
   options: {
     redis: { type: "boolean", default: false },
+    consistent: { type: "boolean", default: false },
     install: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
     first: { type: "string", default: "0" },
@@ -146,7 +147,7 @@ async function removeAll(servers: Servers): Promise<void> {
 const installed = installAll(choose());
 if (!options.install) {
   if (installed.length > 0) {
-    const servers = options.redis ? new OneRedis() : await ThreeNodes.create();
+    const servers = options.redis ? new OneRedis() : await ThreeNodes.create(options.consistent);
     for (const signal of ["SIGINT", "SIGTERM"]) {
       process.once(signal, () => void removeAll(servers).finally(() => process.exit(1)));
     }

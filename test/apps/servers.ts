@@ -21,7 +21,7 @@ export interface Servers {
 
 const NODE_COUNT = 3;
 
-const MANIFEST = `apiVersion: pika.io/v1alpha1
+const manifestOf = (isConsistent: boolean) => `apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata: { name: apps }
 spec:
@@ -36,25 +36,27 @@ stringData: { password: no-application-knows-it }
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: { name: default }
-spec: { clusterRef: { name: apps }, slots: 64, replicas: 2, leaders: Together }
+spec: { clusterRef: { name: apps }, slots: 64, ${isConsistent ? "consistency: Consistent" : "replicas: 2"}, leaders: Together }
 `;
 
 export class ThreeNodes implements Servers {
   readonly #cluster: LocalClusterProcess;
   readonly #ports: readonly number[];
+  readonly #manifest: string;
   #leader = -1;
 
-  private constructor(cluster: LocalClusterProcess) {
+  private constructor(cluster: LocalClusterProcess, manifest: string) {
+    this.#manifest = manifest;
     this.#cluster = cluster;
     this.#ports = Array.from({ length: NODE_COUNT }, (_, node) => cluster.clientPort(node));
   }
 
-  static async create(): Promise<ThreeNodes> {
-    return new ThreeNodes(await LocalClusterProcess.create("apps", NODE_COUNT));
+  static async create(isConsistent: boolean): Promise<ThreeNodes> {
+    return new ThreeNodes(await LocalClusterProcess.create("apps", NODE_COUNT), manifestOf(isConsistent));
   }
 
   async start(): Promise<readonly number[]> {
-    const { code, stderr } = await this.#cluster.up(this.#cluster.write("apps.yaml", MANIFEST));
+    const { code, stderr } = await this.#cluster.up(this.#cluster.write("apps.yaml", this.#manifest));
     if (code !== 0) throw new Error(`pika up failed: ${stderr}`);
     await this.#cluster.ready();
     // Without its supervisor the killed node stays away, so only a failover lets the applications go on.

@@ -22,6 +22,7 @@ export interface ClusterShape {
   readonly memory?: string | undefined;
   readonly maxClients?: number;
   readonly leaders?: "Together";
+  readonly consistency?: "Consistent";
 }
 
 const manifestOf = (shape: ClusterShape) => `apiVersion: pika.io/v1alpha1
@@ -42,7 +43,7 @@ spec:
     name: bench
   slots: ${shape.slotCount}
   replicas: ${shape.replicaCount}
-${shape.leaders ? `  leaders: ${shape.leaders}\n` : ""}`;
+${shape.leaders ? `  leaders: ${shape.leaders}\n` : ""}${shape.consistency ? `  consistency: ${shape.consistency}\n` : ""}`;
 
 const execute = promisify(execFile);
 const START_DEADLINE_MS = 120_000;
@@ -79,15 +80,16 @@ export class BenchCluster {
     }));
   }
 
-  /** Of two nodes, the one that leads the first slot, and the other one. */
+  /** The node that leads the first slot, and another one. */
   async roles(): Promise<{ readonly leader: ClusterNode; readonly other: ClusterNode }> {
     const [first, second] = this.nodes;
-    if (!first || !second) throw new Error("the cluster has not two nodes");
+    if (!first || !second) throw new Error("the cluster has fewer than two nodes");
     const client = await RespClient.connect(first.port);
     const slots = (await client.call("CLUSTER", "SLOTS")) as unknown as [number, number, [string, number]][];
     client.close();
     const port = Number(slots[0]?.[2][1]);
-    return port === first.port ? { leader: first, other: second } : { leader: second, other: first };
+    const leader = this.nodes.find((node) => node.port === port) ?? second;
+    return { leader, other: leader === first ? second : first };
   }
 
   /** The caller closes it. */

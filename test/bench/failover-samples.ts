@@ -10,16 +10,19 @@ import { FAULTS, type Fault } from "../chaos/faults.ts";
 import { describeErrors, findLongestPauseMs, type Operation } from "../chaos/history.ts";
 import { keysOf, Load, withConnection } from "../chaos/load.ts";
 import { endSealed, readSealedInput } from "../chaos/sealed.ts";
+import type { FailoverOptions } from "./failover.ts";
 import { verdictOf } from "./judgement.ts";
 import { percentileOf, spreadOf } from "./statistics.ts";
 
+const { rounds, isConsistent } = readSealedInput<FailoverOptions>();
+const REPLICAS = isConsistent ? 3 : 2;
 const SLOTS = 64;
 const WRITERS = 4;
 const PACE_MS = 2;
 /** A fault begins at a random moment within this time, so that the samples do not fall in step with the grants. */
 const JITTER_MS = 150;
 const KEYS = keysOf("default", SLOTS);
-const METHOD = `Three nodes, three managers and three members of etcd with default settings, and a table of ${SLOTS} slots × 2. ${WRITERS} clients of another node
+const METHOD = `Three nodes, three managers and three members of etcd with default settings, and a table of ${SLOTS} slots × ${REPLICAS}. ${WRITERS} clients of another node
 write to ${WRITERS} of the victim's slots, each ${PACE_MS} ms after its last reply. A sample is the longest time between two acknowledged writes of one slot
 during one fault, or one update of all nodes. A lost machine carries a node, a manager and a member of etcd, and falls silent.
 Floor and goal are for the p99, which is the longest sample where there are fewer than 100.`;
@@ -33,11 +36,10 @@ interface Row {
   readonly sample: () => Promise<Operation[][]>;
 }
 
-const { rounds } = readSealedInput<{ rounds: number }>();
 const clock = new SystemClock();
 const cluster = new ChaosCluster({
   nodeCount: 3,
-  tables: { default: { slots: SLOTS, replicas: 2 } },
+  tables: { default: { slots: SLOTS, replicas: REPLICAS, consistency: isConsistent ? "Consistent" : "Asynchronous" } },
   hasSmallDisks: false,
 });
 
@@ -113,6 +115,7 @@ const lines = [
   "| fault | samples | median ms | p99 ms | longest ms | error replies | floor | goal | reaches |",
   "|---|---|---|---|---|---|---|---|---|",
 ];
-for (const row of ROWS) lines.push(await measure(row));
+for (const row of isConsistent ? ROWS.slice(0, 1) : ROWS) lines.push(await measure(row));
 await cluster.remove();
-endSealed(`${METHOD}\n\n${lines.join("\n")}`, 0);
+const CONSISTENT_METHOD = `The pause of writes is measured as in [Failover and hand-over](#failover-and-hand-over), with ${SLOTS} consistent slots.`;
+endSealed(`${isConsistent ? CONSISTENT_METHOD : METHOD}\n\n${lines.join("\n")}`, 0);

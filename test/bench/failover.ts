@@ -3,8 +3,14 @@
 import { join } from "node:path";
 import { runSealed } from "../chaos/sealed.ts";
 
-export async function benchFailover({ rounds }: { readonly rounds: number }): Promise<string> {
-  const { code, output } = await runSealed(join(import.meta.dirname, "failover-samples.ts"), { rounds });
+export interface FailoverOptions {
+  readonly rounds: number;
+  /** The table is consistent, and the only fault is a kill. */
+  readonly isConsistent?: boolean;
+}
+
+export async function benchFailover({ rounds, isConsistent }: FailoverOptions): Promise<string> {
+  const { code, output } = await runSealed(join(import.meta.dirname, "failover-samples.ts"), { rounds, isConsistent });
   if (code !== 0) throw new Error("the benchmark of failovers did not come to its end");
   return output;
 }

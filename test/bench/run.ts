@@ -15,6 +15,7 @@ import { canLimitMemory } from "../support/memory-group.ts";
 import { canRun } from "../support/not-run.ts";
 import { benchBeyondMemory, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/beyond-memory.ts";
 import { benchCollections } from "./collections-over-network.ts";
+import { benchConsistent } from "./consistent.ts";
 import { benchEmptySlots } from "./empty-slots.ts";
 import { benchFailover } from "./failover.ts";
 import { benchFamilies } from "./families.ts";
@@ -78,6 +79,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "slow-reads": ["Slow reads", benchSlowReads],
   restart: ["Restart after a kill", benchRestart],
   failover: ["Failover and hand-over", benchFailover],
+  consistent: ["Consistent tables", benchConsistent],
   moves: ["Moving a slot", benchMoves],
   "large-move": ["Moving a slot of 50 GB", (options) => benchLargeMove(options.isQuick ? 1e9 : 50e9)],
   memory: ["Memory", benchMemory],

@@ -2,7 +2,7 @@
  * `make demo-kube`: the product on a whole Kubernetes, as a user meets it, with clients that write all the time. Prints
  * what they saw at each step and fails where a promise is broken; `--write` puts the table into docs/benchmarks.md.
  * It uses the test cluster, or the one that KUBECONFIG names (test/kube/stage.ts). There it keeps to two namespaces that it
- * deletes at the end, and leaves machines and disks alone. All traffic is between its own pods. Takes about five minutes.
+ * deletes at the end, and leaves machines and disks alone. All traffic is between its own pods. Takes about six minutes.
  */
 
 import { setTimeout as pass } from "node:timers/promises";
@@ -59,7 +59,34 @@ class Demo {
     if (this.#stage.cluster) await this.#disturbMachines(this.#stage.cluster);
     await this.#scale(5);
     await this.#scale(3);
+    await this.#loaded("the table becomes consistent", PLANNED, async () => {
+      const patch = JSON.stringify({ spec: { consistency: "Consistent" } });
+      await place.kubectl(["patch", "pikatable/default", "--type=merge", "-p", patch]);
+      await this.#ready();
+      await this.#allLead();
+    });
+    if (this.#stage.cluster) await this.#loseMachineWithoutManagers(this.#stage.cluster);
     await this.#readBack();
+  }
+
+  /** The replicas of the consistent table must replace the machine's leaders by themselves. */
+  async #loseMachineWithoutManagers(cluster: Cluster): Promise<void> {
+    const place = this.#place;
+    const lost = await this.#chooseMachine();
+    const managers = (await place.pods("manager")).map(({ metadata }) => metadata.name);
+    const machines = (await cluster.kubectl("get", "nodes", "-o", "name")).trim().split("\n");
+    const name = `all managers are stopped, then a machine with leaders is lost for ${AWAY_MS / 1000} s`;
+    await this.#loaded(name, LOST_MACHINE, () =>
+      this.#outlive([...new Set([...managers, ...lost.pods])], async () => {
+        // The managers' next pods find no machine until the end of the step.
+        await cluster.kubectl("cordon", ...machines);
+        await place.kubectl(["delete", "pod", ...managers]);
+        await cluster.loseNode(lost.name);
+        await pass(AWAY_MS);
+        await cluster.reviveNode(lost.name);
+        await cluster.kubectl("uncordon", ...machines);
+      }),
+    );
   }
 
   /** The step lasts until every node holds its share and leads slots. */

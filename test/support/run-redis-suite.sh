@@ -6,6 +6,7 @@
 #   test/support/run-redis-suite.sh SOURCE_TREE [FILE …]      e.g. … ~/redis-7.0.15 unit/type/zset
 #
 # NODE=leader, follower or other (the default: a node that holds nothing of the table) is the node that is asked.
+# CONSISTENT=1 makes the table consistent. All three nodes then hold it, and NODE is follower by default.
 # OUT=folder keeps the logs there (default: a new temporary folder); SERVERS="stock", "ours" or both.
 # Needs tclsh and redis-server. Each file gets at most RUN_SECONDS, and a fresh server if the one before was cut short.
 set -u
@@ -17,6 +18,12 @@ mkdir "$tree/src"; ln -s "$(command -v redis-cli)" "$(command -v redis-benchmark
 root=$(cd "$(dirname "$0")/../.." && pwd)
 OUT=${OUT:-$(mktemp -d)}
 SERVERS=${SERVERS:-stock ours}
+manifest=$root/examples/quickstart.yaml
+if [ -n "${CONSISTENT:-}" ]; then
+  [ "${NODE:=follower}" != other ] || { echo "every node holds a consistent table: NODE must be leader or follower" >&2; exit 2; }
+  sed 's/^  leaders: Together$/&\n  consistency: Consistent/' "$manifest" > "$tree/consistent.yaml"
+  manifest=$tree/consistent.yaml
+fi
 NODE=${NODE:-other}
 RUN_SECONDS=${RUN_SECONDS:-240}
 TAGS="-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -needs:pfdebug"
@@ -50,7 +57,7 @@ start_server() { # KIND
   if [ "$1" = stock ]; then
     redis-server --port "$base" --bind 127.0.0.1 --dir "$directory" --save "" --enable-debug-command yes > "$log" 2>&1 &
   else
-    "$root/bin/pika" up -f "$root/examples/quickstart.yaml" --data-dir "$directory" --port-base "$base" > "$log" 2>&1 &
+    "$root/bin/pika" up -f "$manifest" --data-dir "$directory" --port-base "$base" > "$log" 2>&1 &
   fi
   server_pid=$!
   for attempt in $(seq 600); do
