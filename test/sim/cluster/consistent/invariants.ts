@@ -30,7 +30,7 @@ interface Seen {
 }
 
 /** The slots of the table under test. */
-export function slotsIn(topology: Topology | undefined): readonly SlotAssignment[] {
+function slotsIn(topology: Topology | undefined): readonly SlotAssignment[] {
   return topology?.assignments.values().next().value ?? [];
 }
 
