@@ -107,6 +107,12 @@ export class ConsistentCluster extends Cluster {
         this.world.note(`${machine.host} slot ${slot}`, { role, term, last, ...indexes, epoch: machine.kept?.epoch });
       }
     }
+    for (const [table, slots] of this.newest?.assignments ?? []) {
+      for (const { replicas, ...slot } of slots) {
+        const placed = replicas.map((one) => ({ ...one, node: this.machineOf(one.node)?.host ?? "gone" }));
+        this.world.note(`table ${table}`, { ...slot, replicas: placed });
+      }
+    }
     const { session } = this.managers;
     if (session?.state)
       this.world.note("manager", { notes: session.leadership.notes(session.state), moves: session.mover.summary });
