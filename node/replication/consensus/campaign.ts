@@ -6,6 +6,7 @@
 import type { NodeId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica-log.ts";
 import type { VoteAnswer, VoterLog } from "../../wire/consensus.ts";
+import type { Channel } from "../channel.ts";
 import { findBestLogs, isWon, needsSnapshot, type Votes } from "./core/ballot.ts";
 import { type Electorate, type GroupName, hasReplicas } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
@@ -71,13 +72,14 @@ export class Campaign {
     this.#round?.end();
   }
 
-  take(node: NodeId, ballot: number, { term, logs }: VoteAnswer): void {
+  take(channel: Channel, ballot: number, { term, logs }: VoteAnswer): void {
+    const node = channel.peer as NodeId;
     const round = this.#round;
     const { electorate } = this.candidacy;
     if (round?.ballot !== ballot || !round.awaited.delete(node)) return;
     this.seenTerm = Math.max(this.seenTerm, term);
     const isVoter = electorate.voters.some((voter) => voter.node === node && hasReplicas(voter, logs));
-    if (isVoter && this.#world.witness.trusts(node)) round.votes.set(node, logs);
+    if (isVoter && this.#world.witness.trusts(channel)) round.votes.set(node, logs);
     if (isWon(electorate, round.votes) || round.awaited.size === 0) round.end();
   }
 

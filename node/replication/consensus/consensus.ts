@@ -102,7 +102,7 @@ export class Consensus {
   readonly dialled = {
     handlers: {
       voteAnswer: (channel: Channel, id: number, answer: VoteAnswer): void =>
-        this.#find(answer)?.campaign?.take(channel.peer as NodeId, id, answer),
+        this.#find(answer)?.campaign?.take(channel, id, answer),
       leading: (channel: Channel, _id: number, message: Leading): void => {
         if (this.#world.dialled.has(channel)) this.#world.claims.take(channel.peer as NodeId, message);
         this.#startRounds();

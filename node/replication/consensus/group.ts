@@ -248,9 +248,9 @@ export class Group {
 
   async #answer({ channel, ballot, ask }: Ask): Promise<void> {
     const node = channel.peer as NodeId;
-    if (this.campaign !== undefined && this.#mayPromise(node, ask) && this.#givesWay(node, ask))
+    if (this.campaign !== undefined && this.#mayPromise(channel, ask) && this.#givesWay(node, ask))
       await this.#endCampaign();
-    let isGiven = this.campaign === undefined && this.#mayPromise(node, ask);
+    let isGiven = this.campaign === undefined && this.#mayPromise(channel, ask);
     if (isGiven) this.#timing.noteVote(ask.isBinding);
     if (isGiven && ask.isBinding) {
       await this.#first.promise(ask.term, ask.replica as ReplicaId).catch((error: unknown) => {
@@ -269,7 +269,7 @@ export class Group {
   }
 
   /** Whether it counts itself a voter does not matter: the candidate may know a newer topology. */
-  #mayPromise(candidate: NodeId, ask: VoteAsk): boolean {
+  #mayPromise(channel: Channel, ask: VoteAsk): boolean {
     const { clock, dialled, witness } = this.#world;
     const electorate = this.#electorate;
     if (electorate === undefined || electorate.mark === "leaving" || this.#abstains) return false;
@@ -277,7 +277,7 @@ export class Group {
     if (clock.monotonicMs() < this.#boundUntilMs) return false;
     if (electorate.epoch > ask.epoch && electorate.fingerprint !== ask.fingerprint) return false;
     // It could not follow a leader that it cannot dial.
-    if (dialled.to(candidate) === undefined || !witness.trusts(candidate)) return false;
+    if (dialled.to(channel.peer as NodeId) === undefined || !witness.trusts(channel)) return false;
     return ask.term > this.#term;
   }
 

@@ -9,14 +9,24 @@ import type { LogHistory } from "../../shard/log-history.ts";
 import type { LogMark } from "../../wire/consensus.ts";
 import type { Channel } from "../channel.ts";
 
+/** A mark of an ended process may still be on its way, so the last few processes of a node are remembered. */
+const MAX_PROCESSES = 4;
+
+interface Witnessed {
+  /** The highest place that a trusted process has had durable. */
+  durable: LogMark["durable"];
+  /** Whether each process is trusted, by its start. */
+  readonly processes: Map<number, boolean>;
+}
+
 export class LogWitness {
   /** A peer has told this process that its log went back. */
   isAware = false;
   readonly #history: Pick<LogHistory, "recovered" | "durable">;
   readonly #start: number;
-  readonly #marks = new Map<NodeId, LogMark>();
+  readonly #nodes = new Map<NodeId, Witnessed>();
   readonly #told = new WeakMap<Channel, LogMark["durable"]>();
-  readonly #distrusted = new Set<NodeId>();
+  readonly #distrusted = new WeakSet<Channel>();
 
   /** @param start a whole number that differs from those of this node's earlier processes. */
   constructor(history: Pick<LogHistory, "recovered" | "durable">, start: number) {
@@ -34,16 +44,27 @@ export class LogWitness {
 
   take(channel: Channel, mark: LogMark): void {
     const node = channel.peer as NodeId;
-    const known = this.#marks.get(node);
-    const isSameProcess = known?.start === mark.start;
-    if (known !== undefined && !isSameProcess && isBehind(known.durable, mark.recovered)) this.#distrusted.add(node);
-    if (mark.isAware) this.#distrusted.delete(node);
-    if (!isSameProcess || isBehind(mark.durable, known.durable)) this.#marks.set(node, mark);
-    if (this.#distrusted.has(node)) channel.send("logLost", 0, {});
+    const known = this.#nodes.get(node) ?? { durable: mark.recovered, processes: new Map<number, boolean>() };
+    const { processes } = known;
+    this.#nodes.set(node, known);
+    if (!processes.has(mark.start)) processes.set(mark.start, !isBehind(known.durable, mark.recovered));
+    if (mark.isAware && !processes.get(mark.start)) {
+      processes.set(mark.start, true);
+      known.durable = mark.durable;
+    }
+    if (processes.get(mark.start)) {
+      if (isBehind(mark.durable, known.durable)) known.durable = mark.durable;
+      this.#distrusted.delete(channel);
+    } else {
+      this.#distrusted.add(channel);
+      channel.send("logLost", 0, {});
+    }
+    for (const start of [...processes.keys()].slice(0, -MAX_PROCESSES)) processes.delete(start);
   }
 
-  trusts(node: NodeId): boolean {
-    return !this.#distrusted.has(node);
+  /** Whether the votes of the process at the other end count. */
+  trusts(channel: Channel): boolean {
+    return !this.#distrusted.has(channel);
   }
 
   /** The peer has said that this node's log went back, and this node has acted on it. */

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { LogWitness } from "../../../../node/replication/consensus/log-witness.ts";
 import type { LogMark } from "../../../../node/wire/consensus.ts";
@@ -11,13 +12,17 @@ const mark = (start: number, recovered: number, durable: number) => ({
   isAware: false,
 });
 
+/** Each process has its own link. Says what became of that of the last mark. */
 function witnessOf(...marks: LogMark[]) {
-  const sent: string[] = [];
-  const peer = "a" as NodeId;
-  const send = (name: string) => void sent.push(name);
   const witness = new LogWitness({ recovered: place(0), durable: place(0) }, 1);
-  for (const one of marks) witness.take({ peer, send, sendUrgent: send, isOpen: true, hasBulkRoom: true }, one);
-  return { isTrusted: witness.trusts(peer), sent };
+  const links = [0, 1, 2, 3].map(() => {
+    const sent: string[] = [];
+    const send = (name: string) => void sent.push(name);
+    return { peer: "a" as NodeId, send, sendUrgent: send, isOpen: true, hasBulkRoom: true, sent };
+  });
+  const linkOf = (one: LogMark | undefined) => present(links[one?.start ?? 0], "a link");
+  for (const one of marks) witness.take(linkOf(one), one);
+  return { isTrusted: witness.trusts(linkOf(marks.at(-1))), sent: linkOf(marks.at(-1)).sent };
 }
 
 it("trusts a process that has recovered all that the last one had synced", () => {
@@ -28,8 +33,15 @@ it("tells a process that has recovered less, also if an older mark came late by 
   expect(witnessOf(mark(1, 0, 90), mark(1, 0, 50), mark(2, 60, 95))).toEqual({ isTrusted: false, sent: ["logLost"] });
 });
 
-it("distrusts the node through its restarts until it knows of its loss", () => {
-  const restored = [mark(1, 0, 90), mark(2, 60, 95), mark(3, 95, 99)];
+it("is not misled by a late mark of a process that has ended", () => {
+  const marks = [mark(1, 0, 50), mark(2, 90, 95), mark(1, 0, 90), mark(2, 90, 99)];
+  expect(witnessOf(...marks)).toEqual({ isTrusted: true, sent: [] });
+});
+
+it("trusts a restored process once it knows of its loss, and measures the next one by that", () => {
+  const restored = [mark(1, 0, 90), mark(2, 60, 65), mark(2, 60, 95)];
   expect(witnessOf(...restored).isTrusted).toBe(false);
-  expect(witnessOf(...restored, { ...mark(3, 95, 99), isAware: true }).isTrusted).toBe(true);
+  const aware = [mark(1, 0, 90), mark(2, 60, 65), { ...mark(2, 60, 70), isAware: true }];
+  expect(witnessOf(...aware).isTrusted).toBe(true);
+  expect(witnessOf(...aware, mark(3, 70, 75)).isTrusted).toBe(true);
 });
