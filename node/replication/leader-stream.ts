@@ -47,6 +47,7 @@ export class LeaderStream {
   readonly #options: LeaderStreamOptions;
   #windowBytes = 0;
   #canResume = false;
+  #openedAtIndex = 0;
   #sender: SnapshotSender | undefined;
   #isClosed = false;
   /**
@@ -82,6 +83,7 @@ export class LeaderStream {
     const { log, track } = this.#options;
     this.#windowBytes = message.windowBytes;
     this.#canResume = message.canResume;
+    this.#openedAtIndex = message.last.index;
     if (message.wantsSnapshot) {
       this.#copy("diverged");
       return;
@@ -238,6 +240,7 @@ export class LeaderStream {
   #copy(cause: SnapshotCause): void {
     const { channel, id, log, track, term, snapshots, onProgress } = this.#options;
     const learner = this.#options.learner?.isStill() ? this.#options.learner : undefined;
+    const lastIndex = Math.max(this.#openedAtIndex, track.mode === "streaming" ? track.sentIndex : 0);
     track.become("copying");
     const sender = new SnapshotSender(log, {
       channel,
@@ -245,6 +248,7 @@ export class LeaderStream {
       term,
       cause,
       canResume: this.#canResume,
+      lastIndex,
       throttle: learner?.throttle,
     });
     this.#sender = sender;

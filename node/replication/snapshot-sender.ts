@@ -36,6 +36,8 @@ export interface SnapshotTarget {
   readonly term: number;
   readonly cause: SnapshotCause;
   readonly canResume: boolean;
+  /** Where the follower's log ends. */
+  readonly lastIndex?: number;
   /** Given for a learner. */
   readonly throttle: CopyThrottle | undefined;
 }
@@ -95,7 +97,7 @@ export class SnapshotSender {
     const { channel, stream } = this.#target;
     let source: SnapshotSource | undefined;
     try {
-      source = await this.#log.openSnapshot();
+      source = await this.#log.openSnapshot(this.#target.lastIndex);
       onPosition(source.position.index);
       const isSent = await this.#send(source);
       return isSent ? source.position.index : undefined;

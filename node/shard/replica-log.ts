@@ -214,7 +214,11 @@ export interface ReplicaLog extends ConsistentLog {
   readonly sizeBytes: number;
   /** Why the disk cannot take so much more of a copy without harm to clients; undefined if it can. */
   refuseCopy(sizeBytes: number): string | undefined;
-  openSnapshot(): Promise<SnapshotSource>;
+  /**
+   * @param receiverIndex where the receiver's log ends. If a consistent table's database has more, it is sent as it is.
+   * A flush would wait for a commit, and that may need the receiver.
+   */
+  openSnapshot(receiverIndex?: number): Promise<SnapshotSource>;
   /** @param signal makes long calls of the sink reject with its reason. The sink may be suspended then. */
   installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
   /** Whether an interrupted copy has left something that the next one can resume from. */

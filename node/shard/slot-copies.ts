@@ -54,8 +54,11 @@ export class EngineSlotCopies implements SlotCopies {
   }
 
   /** @throws OperatingError StoreFull, when what is dirty cannot be flushed. */
-  open(shard: SlotShard): Promise<SnapshotSource> {
-    return this.#freeze(shard, (snapshot, record) => {
+  async open(shard: SlotShard, receiverIndex: number): Promise<SnapshotSource> {
+    const { engine } = this.#deps;
+    const space = spaceOf(engine, shard);
+    if (!shard.isConsistent || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
+    return await this.#freeze(shard, (snapshot, record) => {
       const iterator = record && this.#deps.store.iterate(generationRange(record.generation), snapshot);
       return new OutgoingCopy(iterator, record);
     });
@@ -86,19 +89,20 @@ export class EngineSlotCopies implements SlotCopies {
   }
 
   /** @throws OperatingError StoreFull, as `open`. */
-  openStored(shard: SlotShard): Promise<StoredSlot> {
+  async openStored(shard: SlotShard): Promise<StoredSlot> {
     const { engine, store } = this.#deps;
-    const { hashKey } = spaceOf(engine, shard);
-    return this.#freeze(shard, (snapshot, record) => StoredSlot.open(store, { snapshot, record, hashKey }));
+    const space = spaceOf(engine, shard);
+    const { hashKey } = space;
+    await engine.flusher.flush(space);
+    return await this.#freeze(shard, (snapshot, record) => StoredSlot.open(store, { snapshot, record, hashKey }));
   }
 
-  /** Flushes the slot, and lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */
+  /** Lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */
   async #freeze<T>(
     shard: SlotShard,
     open: (snapshot: StoreSnapshot, record: SlotRecord | undefined) => T | Promise<T>,
   ): Promise<T> {
-    const { engine, store } = this.#deps;
-    await engine.flusher.flush(spaceOf(engine, shard));
+    const { store } = this.#deps;
     const snapshot = store.snapshot();
     try {
       const pin = store.pin(snapshot);

@@ -46,7 +46,7 @@ import type { SlotShard } from "./slot-shard.ts";
 /** Reads and replaces the data of a slot as a whole. */
 export interface SlotCopies {
   refuse(sizeBytes: number): string | undefined;
-  open(shard: SlotShard): Promise<SnapshotSource>;
+  open(shard: SlotShard, receiverIndex: number): Promise<SnapshotSource>;
   install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
   hasPartial(shard: SlotShard): boolean;
   dropPartial(shard: SlotShard): void;
@@ -346,8 +346,8 @@ export class SlotReplica implements ReplicaLog {
     return this.#deps.copies.refuse(sizeBytes);
   }
 
-  openSnapshot(): Promise<SnapshotSource> {
-    return this.#deps.copies.open(this.shard);
+  openSnapshot(receiverIndex = Number.POSITIVE_INFINITY): Promise<SnapshotSource> {
+    return this.#deps.copies.open(this.shard, receiverIndex);
   }
 
   get hasPartialCopy(): boolean {
