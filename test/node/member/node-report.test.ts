@@ -43,7 +43,7 @@ test.each([
   async (status, state) => {
     const { plane } = await ReplicaMachine.withReplicas(1);
     const following = () => [{ replica: 1, isInSync: false, keepsUp: true, ...status }];
-    const sources = { plane: () => plane, peering: () => ({ following }), featureLevel: () => 2 };
+    const sources = { plane: () => plane, peering: () => ({ following, replication: {} }), featureLevel: () => 2 };
     expect([...new NodeReporter(sources as unknown as ReportSources).positions()]).toEqual([[1, 0, 0, state]]);
   },
 );
