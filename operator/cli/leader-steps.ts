@@ -1,4 +1,4 @@
-/** `pika failover` and `pika handover`: a person changes who leads. Both fail if a slot stays where it was. */
+/** `pika failover` and `pika handover`: a person changes who leads. Both fail if a slot stays where it was, unless a failover has replaced the lost majorities. */
 
 import { delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
@@ -18,15 +18,22 @@ interface FailoverOptions {
 /** @throws OperatingError `SlotsLeft` with the manager's reason, or the client's error. */
 export async function runFailover(source: LeaderStepSource, options: FailoverOptions, deps: StepDeps): Promise<void> {
   const { target, acceptsDataLoss } = options;
-  const { moved, left, reason } = await untilAnswered(deps, async () => {
+  const { moved, left, reason, majorities } = await untilAnswered(deps, async () => {
     const to = options.to === undefined ? undefined : (await source.node(options.to)).id;
     const { epoch } = await source.status();
     return await source.failOver(target, { expectedEpoch: epoch, to, acceptsDataLoss });
   });
   const what = (count: number) =>
     "node" in target ? `${formatCount(count, "slot")} of ${target.node}` : `slot ${target.table}/${target.slot}`;
-  if (moved > 0) deps.output.line(`${what(moved)} got a new leader`);
-  if (left > 0) throw new OperatingError("SlotsLeft", `${what(left)} got no new leader: ${reason}`);
+  const replaced = majorities?.replaced ?? 0;
+  if (replaced > 0)
+    deps.output.line(`the lost majority of ${what(replaced)} was replaced: acknowledged writes may be lost`);
+  if (moved > replaced) deps.output.line(`${what(moved - replaced)} got a new leader`);
+  if (left > 0) {
+    const text = `${what(left)} got no new leader: ${reason}`;
+    if (replaced === 0 || majorities?.left !== 0) throw new OperatingError("SlotsLeft", text);
+    deps.output.line(`warning: ${text}`);
+  }
   if (moved === 0)
     deps.output.line(
       `${"node" in target && !options.to ? "the node leads no slot" : "no slot has to move"}: nothing was changed`,

@@ -13,10 +13,11 @@ import { recordElections } from "./core/elected.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { lacksMajority, listMarkedTables } from "./core/majorities.ts";
 import { isChangingMode, planModes } from "./core/mode-change.ts";
-import { leaderNodeOf } from "./core/slot-changes.ts";
+import { leaderNodeOf, type PlacedSlot } from "./core/slot-changes.ts";
 import { planVoters } from "./core/voter-changes.ts";
 import { type Ages, trackAges, VoterGate } from "./core/voter-gate.ts";
 import type { Incidents } from "./incidents.ts";
+import { LeaderFailures } from "./leader-failures.ts";
 
 export interface ConsensusKeeperDeps {
   readonly clock: Clock;
@@ -37,15 +38,18 @@ export class ConsensusKeeper {
   /** Slots that have elected a leader in place of another, apart from hand-overs. */
   electionCount = 0;
   readonly #deps: ConsensusKeeperDeps;
+  readonly #failures: LeaderFailures;
   #ages: Ages = new Map();
   #withoutMajority = new Set<TableId>();
 
   constructor(deps: ConsensusKeeperDeps) {
     this.#deps = deps;
+    this.#failures = new LeaderFailures(deps.viewOf);
   }
 
   /** Takes each state as it is committed or read. */
   follow(state: ClusterState): void {
+    this.#failures.follow(state);
     for (const [table, { slots: before }] of this.#ages) {
       const slots = state.assignments.get(table);
       if (slots !== undefined && slots !== before) this.#tell(state, table, before);
@@ -113,26 +117,42 @@ export class ConsensusKeeper {
     const slots = state.assignments.get(id) ?? [];
     const [from, to] = [before, slots].map((all) => all[0]?.consensus ?? "off");
     if (from !== to) logger.info({ table, from, to }, "a table is changing its consistency");
-    const deposed: (NodeId | undefined)[] = [];
+    const elections: PlacedSlot[] = [];
     let replacedCount = 0;
     for (const [index, slot] of slots.entries()) {
       const old = before[index];
       if (old === undefined || slot.term <= old.term || slot.consensus === undefined) continue;
       if (slot.acceptsLoss) replacedCount++;
       else if (old.successor !== undefined && old.successor === slot.replicas[slot.leader]?.id) onHandedOver();
-      else if (old.consensus !== "joining" && old.term !== FIRST_TERM && !old.acceptsLoss) {
-        this.electionCount++;
-        if (leaderNodeOf(old) !== leaderNodeOf(slot)) deposed.push(leaderNodeOf(old));
-      }
+      else if (old.consensus !== "joining" && old.term !== FIRST_TERM && !old.acceptsLoss)
+        elections.push({ table: id, index, slot: old });
     }
     if (replacedCount > 0) {
       logger.warn({ table, slots: replacedCount }, "a lost majority was replaced, and data loss accepted");
       incidents.noteReplacedMajority(table, replacedCount);
     }
-    for (const [leader, { length }] of Map.groupBy(deposed, (node) => node)) {
+    if (elections.length > 0) this.#tellElections(state, table, elections);
+  }
+
+  /** @param elections the slots as they were before. */
+  #tellElections(state: ClusterState, table: string, elections: readonly PlacedSlot[]): void {
+    const { logger, incidents } = this.#deps;
+    this.electionCount += elections.length;
+    const hasFailed = this.#failures.judge(state);
+    const failovers = elections.filter((before) => {
+      const slot = state.assignments.get(before.table)?.[before.index];
+      const winner = slot && leaderNodeOf(slot);
+      return winner !== undefined && hasFailed(before, winner);
+    });
+    const otherCount = elections.length - failovers.length;
+    if (otherCount > 0) {
+      logger.info({ table, slots: otherCount }, "replicas have held an election");
+      incidents.noteElection(table, otherCount);
+    }
+    for (const [leader, { length }] of Map.groupBy(failovers, ({ slot }) => leaderNodeOf(slot))) {
       const node = (leader && state.nodes.get(leader)?.node.name) ?? "a former node";
       logger.warn({ table, node, slots: length }, "replicas have elected new leaders in place of a node");
-      incidents.noteElections({ table, node, slots: length });
+      incidents.noteElectedFailover({ table, node, slots: length });
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Failovers, lost majorities and lost writes of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
+ * Failovers, elections, lost majorities and lost writes of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
  * In memory only: the next manager knows no earlier failover, and hears of lost writes from the nodes again.
  */
 
@@ -10,6 +10,9 @@ import type { Failover } from "./leadership.ts";
 const TOLD_FOR_MS = 3600 * 1000;
 /** So many fit into the message of a condition. */
 const MAX_INCIDENTS = 10;
+/** Elections have a limit of their own, so that they displace no failover. */
+const MAX_ELECTIONS = 3;
+const ELECTION = "Election";
 
 export class Incidents {
   failoverCount = 0;
@@ -34,7 +37,12 @@ export class Incidents {
     this.#addNow("Failover", `followers took over ${slots} slots of ${node.name}; ${loss}`);
   }
 
-  noteElections({
+  /** An election that is not known to follow a failure. */
+  noteElection(table: string, slots: number): void {
+    this.#addNow(ELECTION, `${slots} slots of table ${table} held an election`);
+  }
+
+  noteElectedFailover({
     table,
     node,
     slots,
@@ -75,8 +83,10 @@ export class Incidents {
   #add(kind: Incident["kind"], atMs: number, what: string): void {
     const text = `${new Date(atMs).toISOString()} ${what}`;
     if (this.#incidents.some((known) => known.text === text)) return;
-    this.#incidents = [...this.#incidents, { kind, atMs, text }]
-      .toSorted((a, b) => a.atMs - b.atMs)
-      .slice(-MAX_INCIDENTS);
+    const all = [...this.#incidents, { kind, atMs, text }].toSorted((a, b) => a.atMs - b.atMs);
+    const isElection = kind === ELECTION;
+    const rivals = all.filter((one) => (one.kind === ELECTION) === isElection);
+    const displaced = rivals.slice(0, -(isElection ? MAX_ELECTIONS : MAX_INCIDENTS));
+    this.#incidents = all.filter((one) => !displaced.includes(one));
   }
 }

@@ -38,6 +38,7 @@ export class ScriptedElections {
   readonly established = new Map<string, string>();
   readonly #groups = new Map<string, Leadership>();
   readonly #nodeOf: (node: NodeId) => Elector;
+  #deposed: NodeId | undefined;
 
   constructor(nodeOf: (node: NodeId) => Elector) {
     this.#nodeOf = nodeOf;
@@ -46,6 +47,11 @@ export class ScriptedElections {
   of({ table, index, slot }: PlacedSlot): Leadership {
     const known = this.#groups.get(`${table}/${index}`);
     return known !== undefined && known.term >= slot.term ? known : { term: slot.term };
+  }
+
+  /** At the next step, another voter wins each slot that this node leads, although the node is up. */
+  depose(node: NodeId): void {
+    this.#deposed = node;
   }
 
   step(state: ClusterState): void {
@@ -66,6 +72,7 @@ export class ScriptedElections {
       if (isSettled) this.established.set(`${table}/${index}`, nameVoters(own));
       this.#groups.set(`${table}/${index}`, { term, leader, elected: isSettled ? REPLICA_SETTLED : REPLICA_ELECTED });
     }
+    this.#deposed = undefined;
   }
 
   #elect(placed: PlacedSlot): Leadership {
@@ -76,6 +83,7 @@ export class ScriptedElections {
     if (up.length < majorityOf(votersOf(slot).length)) return { term };
     const mayElect = this.isElecting && slot.consensus !== "leaving";
     if (leader !== undefined && findUp(leader.id)) {
+      if (leader.node === this.#deposed) return { term: term + 1, leader: up.find(({ id }) => id !== leader.id) };
       const successor = mayElect && this.#nodeOf(leader.node).stepsDown ? findUp(slot.successor) : undefined;
       return successor === undefined || successor.id === leader.id
         ? { term, leader }

@@ -271,7 +271,8 @@ export class ScriptedNodes {
       peers: others.map((other) => {
         const heardAgoMs = nowMs - (node.heardMs.get(other.nodeId) ?? 0);
         const isMissed = heardAgoMs >= (state.settings.leases?.detectionMs ?? 2000);
-        return { node: other.nodeId, isReachable: other.pulse !== "gone", silentMs: 0, heardAgoMs, isMissed };
+        const heard = node.heardMs.has(other.nodeId) && { heardAgoMs };
+        return { node: other.nodeId, isReachable: other.pulse !== "gone", silentMs: 0, ...heard, isMissed };
       }),
       promises: others
         .map((other) => other.nodeId)

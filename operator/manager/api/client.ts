@@ -11,9 +11,7 @@ import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
 import { fixedTls, type TlsMaterial } from "../../../node/base/tls-credentials.ts";
 import {
-  type FailoverReply,
   type FailoverRequest,
-  failoverReplySchema,
   type HandOverReply,
   type HandOverRequest,
   handOverReplySchema,
@@ -51,6 +49,7 @@ import {
 import type { Topology } from "../../../node/meta/topology.ts";
 import { decodeTopology } from "../../../node/meta/topology-codec.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/verify-api.ts";
+import { type FailoverReport, failoverReportSchema } from "./failover-reply.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
@@ -123,9 +122,9 @@ export class ManagerClient {
   failOver(
     target: { readonly node: string } | { readonly table: string; readonly slot: number },
     body: FailoverRequest,
-  ): Promise<FailoverReply> {
+  ): Promise<FailoverReport> {
     const path = "node" in target ? nodePath(target.node) : `${tablePath(target.table)}/slots/${target.slot}`;
-    return this.#ask({ method: "POST", path: `${path}/failover`, body }, failoverReplySchema);
+    return this.#ask({ method: "POST", path: `${path}/failover`, body }, failoverReportSchema);
   }
 
   async topology(): Promise<Topology> {

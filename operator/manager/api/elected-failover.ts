@@ -6,25 +6,28 @@
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
 import type { ClusterState, Observations } from "../core/cluster-state.ts";
 import { explainStuck } from "../core/consensus-notes.ts";
 import { type FailoverView, isMeant, type Replacement } from "../core/failover.ts";
 import { nameSuccessors } from "../core/hand-overs.ts";
 import { cannotElect, replaceMajorities } from "../core/lost-majority.ts";
-import { hasElectedLeader } from "../core/majorities.ts";
+import { hasElectedLeader, TERM_LEAP } from "../core/majorities.ts";
 import { findSlots, leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
 import { replicaOn } from "../core/together.ts";
 import { isTroubled } from "../core/witnesses.ts";
 import type { LeaderSession } from "../leader-session.ts";
+import type { FailoverReport } from "./failover-reply.ts";
 
-export type FailoverOutcome = Pick<FailoverReply, "moved" | "left" | "reason">;
+export type FailoverOutcome = Pick<FailoverReport, "moved" | "left" | "reason" | "majorities">;
 
 const LOOK_MS = 25;
 
 export class ElectedFailover {
-  /** As they were when the caller asked: those that the node leads, and those of its slots that cannot elect a leader. */
+  /** As they were when the caller asked: those that the node must give up, and those of its slots that cannot elect a leader. */
   readonly slots: readonly PlacedSlot[];
+  /** The caller accepts a loss, and a majority is missing. A node that can be reached then keeps the slots that it leads. */
+  readonly isRecovery: boolean;
+  readonly #stuck: readonly PlacedSlot[];
   readonly #session: LeaderSession;
   readonly #wish: Replacement;
 
@@ -33,10 +36,13 @@ export class ElectedFailover {
     this.#wish = wish;
     const view = session.leadership.viewOf(state);
     const { node, to } = wish;
-    this.slots = findSlots(state, (slot) => {
+    const meant = findSlots(state, (slot) => {
       if (slot.consensus === undefined || replicaOn(slot, node) === undefined) return false;
       return cannotElect(slot, view) || (leaderNodeOf(slot) === node && to !== node);
     }).filter((placed) => isMeant(state, wish, placed));
+    this.#stuck = meant.filter(({ slot }) => cannotElect(slot, view));
+    this.isRecovery = wish.acceptsLoss === true && this.#stuck.length > 0;
+    this.slots = this.isRecovery && view.isAlive(node) && !view.isAbsent(node) ? this.#stuck : meant;
   }
 
   /** The change that the request makes at once. */
@@ -59,12 +65,21 @@ export class ElectedFailover {
       const isHopeless = left.every(({ slot }) => cannotElect(slot, view));
       if (isHopeless || session.clock.monotonicMs() >= untilMs) {
         const reason = left.length === 0 ? undefined : this.#explain(state, left);
-        return { moved: this.slots.length - left.length, left: left.length, reason };
+        const majorities = this.isRecovery ? this.#countMajorities(state) : undefined;
+        return { moved: this.slots.length - left.length, left: left.length, reason, majorities };
       }
       // Right after another change of leaders, followers have not reported their new streams yet.
       if (this.#ask(state) !== state) await session.step((current) => ({ ok: true, state: this.#ask(current) }));
       await delay(session.clock, LOOK_MS);
     }
+  }
+
+  /** A slot whose voters came back in time has elected by itself, and is in neither count. */
+  #countMajorities(state: ClusterState): FailoverOutcome["majorities"] {
+    const replaced = this.#stuck.filter(
+      ({ table, index, slot }) => (state.assignments.get(table)?.[index]?.term ?? 0) >= slot.term + TERM_LEAP,
+    );
+    return { replaced: replaced.length, left: this.#listLeft(state, this.#stuck).length };
   }
 
   #ask(state: ClusterState): ClusterState {
@@ -74,8 +89,8 @@ export class ElectedFailover {
   }
 
   /** The slots, as they are now, that have no new leadership yet. */
-  #listLeft(state: ClusterState): PlacedSlot[] {
-    return this.slots.flatMap(({ table, index, slot: before }) => {
+  #listLeft(state: ClusterState, slots = this.slots): PlacedSlot[] {
+    return slots.flatMap(({ table, index, slot: before }) => {
       const slot = state.assignments.get(table)?.[index];
       if (slot === undefined) return [];
       const wasReplaced = slot.acceptsLoss === true || slot.replicas !== before.replicas;

@@ -26,6 +26,7 @@ import type { LeaderSession } from "../leader-session.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { ElectedFailover, type FailoverOutcome } from "./elected-failover.ts";
+import type { FailoverReport } from "./failover-reply.ts";
 
 /** How long a caller waits for a failover. It is below the time for which clients wait for a reply. */
 const FAILOVER_WAIT_MS = 3000;
@@ -91,7 +92,7 @@ export async function answerSlotFailover(
   return await failOver(question, { node, only: { table: table.id, index } }, request);
 }
 
-/** A leader that can be reached hands over, and loses nothing. Any other is replaced. */
+/** A leader that can be reached hands over and loses nothing, unless the request is about a lost majority. Any other is replaced. */
 async function failOver(
   { session, state }: Question,
   target: Replacement,
@@ -108,23 +109,27 @@ async function failOver(
     return answer({ clusterId: state.clusterId, epoch: state.epoch, moved: 0, left: 0 } satisfies FailoverReply);
   }
   const elected = new ElectedFailover(session, state, wish);
+  const asyncWish = isThere && elected.isRecovery ? { ...wish, to: wish.node } : wish;
   const stale = await session.step(
     (current) =>
       epochFault(current, request.expectedEpoch) ?? {
         ok: true,
-        state: elected.begin(isThere ? askLeader(current, wish, view) : current),
+        state: elected.begin(isThere ? askLeader(current, asyncWish, view) : current),
       },
   );
   if (stale !== undefined) return fault(stale.code, stale.message);
   const untilMs = session.clock.monotonicMs() + FAILOVER_WAIT_MS;
-  const chosen = isThere ? elected.slots.flatMap(({ slot }) => slot.replicas) : [];
+  const isChosen = isThere && (!elected.isRecovery || wish.to !== undefined);
+  const chosen = isChosen ? elected.slots.flatMap(({ slot }) => slot.replicas) : [];
   for (const { id } of chosen) leadership.leaveAlone(id, CHOSEN_MS);
-  const outcomes = [await replaceLeader(session, wish, { state, view, isThere })];
+  const outcomes = [await replaceLeader(session, asyncWish, { state, view, isThere })];
   if (elected.slots.length > 0) outcomes.push(await elected.finish(untilMs));
   const { clusterId, epoch } = session.state ?? state;
   const sum = (field: "moved" | "left") => outcomes.reduce((total, outcome) => total + outcome[field], 0);
   const reason = [...new Set(outcomes.flatMap((outcome) => outcome.reason ?? []))].join("; ");
-  const reply: FailoverReply = { clusterId, epoch, moved: sum("moved"), left: sum("left"), ...(reason && { reason }) };
+  const majorities = outcomes.at(-1)?.majorities;
+  const details = { ...(reason && { reason }), ...(majorities && { majorities }) };
+  const reply: FailoverReport = { clusterId, epoch, moved: sum("moved"), left: sum("left"), ...details };
   return answer(reply);
 }
 

@@ -43,6 +43,17 @@ test("failover asks again with the newest epoch", async () => {
   expect(said).toEqual({ text: "slot t/3 got a new leader\n", error: "" });
 });
 
+test("failover succeeds once the lost majorities are replaced, and reports the other slots", async () => {
+  const reply = { moved: 9, left: 2, reason: "why", majorities: { replaced: 8, left: 0 } };
+  expect(await run("failover a --accept-data-loss", reply)).toMatchObject({
+    text:
+      "the lost majority of 8 slots of a was replaced: acknowledged writes may be lost\n" +
+      "1 slot of a got a new leader\n" +
+      "warning: 2 slots of a got no new leader: why\n",
+    error: "",
+  });
+});
+
 test("handover waits until the node leads nothing, and can be undone", async () => {
   expect(await run("handover a", { pending: 2, kept: 0 }, { pending: 0, kept: 0 })).toMatchObject({
     text: expect.stringContaining("it leads no slot"),
@@ -54,6 +65,7 @@ test("handover waits until the node leads nothing, and can be undone", async () 
 
 test.each<[string, object | string, string]>([
   ["failover a", { moved: 1, left: 2, reason: "why" }, "2 slots of a got no new leader: why"],
+  ["failover a --accept-data-loss", { moved: 1, left: 2, reason: "why", majorities: { replaced: 1, left: 2 } }, "why"],
   ["failover a", "EpochChanged", "EpochChanged"],
   ["failover t/x", {}, "a slot such as orders/3"],
   ["handover a", { pending: 1, kept: 0 }, "a still leads 1 slot: 1 will go once"],

@@ -283,6 +283,93 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
   });
 });
 
+describe("a failover that accepts a loss", () => {
+  const add = async (play: ScriptedNodes, name: string, table: Partial<TableSpec>) => {
+    await play.session.putTable(name, { owner: "o", generation: 1, spec: tableSpec({ slots: 6, ...table }) });
+    await play.pass(2000);
+  };
+
+  test.each<[string, Partial<TableSpec>]>([
+    ["consistent", CONSISTENT],
+    ["asynchronous", {}],
+    ["unreplicated", { replicas: 1 }],
+  ])("leaves a running node its healthy %s slots when it replaces a majority", async (_, healthy) => {
+    const play = await start(3);
+    for (const number of [0, 1]) restore(play, number);
+    await add(play, "u", healthy);
+    const before = play.slots.slice(16);
+    expect(before.map(leaderNodeOf)).toContain(nodeIdOf(0));
+    const reply = await failOver(play, 0, ACCEPTED);
+    await play.pass(1000);
+    expect(play.slots.slice(16)).toEqual(before);
+    expect(reply).toMatchObject({ moved: 16, left: 0, majorities: { replaced: 16, left: 0 } });
+  });
+
+  test("counts the majorities apart from the other slots of a dead node", async () => {
+    const play = await start(3);
+    await add(play, "u", { replicas: 1 });
+    setPulse(play, "gone", [0, 1]);
+    await play.pass(10_000);
+    expect(await failOver(play, 0, ACCEPTED)).toMatchObject({
+      moved: 16,
+      left: 2,
+      majorities: { replaced: 16, left: 0 },
+    });
+  });
+
+  test("is a hand-over while no majority is missing", async () => {
+    const play = await start(3);
+    const reply = await failOver(play, 0, ACCEPTED);
+    expect([reply, play.leads[0]]).toEqual([{ ...reply, moved: 6, left: 0, majorities: undefined }, 0]);
+  });
+});
+
+describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
+  const kindsOf = (play: ScriptedNodes) => [...new Set(play.session.incidents.recent.map(({ kind }) => kind))];
+  const restart = async (play: ScriptedNodes, number: number) => {
+    await play.restart(number);
+    Object.assign(play.node(number), { isStarting: false, pulse: "running" }).heardMs.clear();
+  };
+
+  test.each([
+    ["the same manager", false],
+    ["a new manager", true],
+  ])("is no failover after a restart of all nodes under %s", async (_, isNew) => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0, 1, 2]);
+    await play.pass(500);
+    if (isNew) await play.elect();
+    for (const number of [1, 2]) await restart(play, number);
+    await play.pass(500);
+    expect([play.leads[0], kindsOf(play)]).toEqual([0, ["Election"]]);
+  });
+
+  test.each<[string, number[], string]>([
+    ["no failover if no node has failed", [], "Election"],
+    ["no failover if all nodes are back from a restart", [0, 1, 2], "Election"],
+    ["a failover if only the leader is back from a restart", [0], "Failover"],
+  ])("is %s", async (_, restarted, kind) => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    for (const number of restarted) await restart(play, number);
+    play.elections.depose(nodeIdOf(0));
+    await play.pass(500);
+    expect([play.leads[0], kindsOf(play)]).toEqual([0, [kind]]);
+  });
+
+  test("is a failover if the leader fails together with the manager, and later elections do not displace it", async () => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0]);
+    await play.elect();
+    await play.pass(500);
+    expect(kindsOf(play)).toEqual(["Failover"]);
+    for (let round = 0; round < 12; round++) {
+      play.elections.depose(nodeIdOf(1 + (round % 2)));
+      await play.pass(200);
+    }
+    expect(kindsOf(play)).toEqual(["Failover", "Election"]);
+  });
+});
+
 test("the executor commits no change of voters that the gate forbids", async () => {
   const play = await start(5, { ...CONSISTENT, replicas: 5 });
   const { slots } = play;
