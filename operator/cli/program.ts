@@ -386,7 +386,9 @@ function addAcceptLoss(program: Command, deps: ProgramDeps): void {
   addClusterOptions(
     program
       .command("accept-loss")
-      .description("recreate a table's lost slots as empty slots")
+      .description(
+        "recreate a table's lost slots as empty slots, and replace the majorities that no node can bring back",
+      )
       .argument("<table>")
       .addOption(clusterName()),
   ).action((table: string, flags: ClusterFlags & { readonly cluster?: string }) =>
