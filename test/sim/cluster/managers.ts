@@ -148,9 +148,10 @@ export class Managers {
   async #answer({ host, manager }: { host: string; manager: SimulatedManager }, request: Request): Promise<ApiReply> {
     if (manager.isLeading) {
       const session = present(manager.session, "a leader's session");
+      const body = request.body && JSON.parse(request.body);
       if (request.path === "/v1/nodes/heartbeat")
-        this.#heartbeats.push({ nodeId: JSON.parse(request.body ?? "").nodeId, atMs: this.#world.nowMs, session });
-      return await runRoute(session, request);
+        this.#heartbeats.push({ nodeId: body.nodeId, atMs: this.#world.nowMs, session });
+      return await runRoute(session, request, body);
     }
     const to = manager.leaderUrl?.slice(SCHEME.length) ?? host;
     const noLeader = fault("NoLeader", "no manager leads");
@@ -161,7 +162,7 @@ export class Managers {
   }
 }
 
-async function runRoute(session: LeaderSession, request: Request): Promise<ApiReply> {
+async function runRoute(session: LeaderSession, request: Request, body: unknown): Promise<ApiReply> {
   const [path = "", query] = request.path.split("?");
   const match = matchRoute(request.method, path);
   const { state, clock } = session;
@@ -170,10 +171,7 @@ async function runRoute(session: LeaderSession, request: Request): Promise<ApiRe
   try {
     const reply = await match.route.run(
       { session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs(), params: match.params, signal },
-      {
-        query: query && Object.fromEntries(new URLSearchParams(query)),
-        body: request.body && JSON.parse(request.body),
-      },
+      { query: query && Object.fromEntries(new URLSearchParams(query)), body },
     );
     if (reply.status === 400) throw new Error(`bad request: ${path} ${JSON.stringify(reply.body)}`);
     return reply;
