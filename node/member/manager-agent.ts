@@ -288,15 +288,16 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   #changedPositions(isFull: boolean): ReplicaPosition[] {
-    const before = isFull ? undefined : this.#sent;
-    // Until the answer nobody knows what the manager has of those that changed. They are left out, like dropped replicas.
-    this.#sent = new Map();
+    if (isFull) this.#sent.clear();
     const changed: ReplicaPosition[] = [];
+    const same: ReplicaPosition[] = [];
     for (const position of this.#deps.report.positions()) {
-      const sent = before?.get(position[0]);
+      const sent = this.#sent.get(position[0]);
       if (sent?.length !== position.length || sent.some((value, i) => value !== position[i])) changed.push(position);
-      else this.#sent.set(position[0], sent);
+      else same.push(sent);
     }
+    // Until the answer nobody knows what the manager has of those that changed. They are left out, like dropped replicas.
+    if (same.length < this.#sent.size) this.#sent = new Map(same.map((position) => [position[0], position]));
     return changed;
   }
 

@@ -68,17 +68,13 @@ export class NodeReporter implements NodeReport {
   *positions(): Iterable<ReplicaPosition> {
     const plane = this.#sources.plane();
     if (plane === undefined) return;
-    const states = new Map(
-      this.#sources
-        .peering()
-        ?.following()
-        .map((one) => [one.replica, this.#stateOf(one)]),
-    );
-    const consensus = this.#sources.peering()?.replication.consensus;
-    for (const { replica, role, term, last, shard } of plane.replicas.all()) {
+    const { consensus, follower } = this.#sources.peering()?.replication ?? {};
+    for (const log of plane.replicas.all()) {
+      const { replica, role, term, last, shard } = log;
       // A replica that is being dropped has no id any more, and the manager would refuse the whole report.
       if (replica === 0) continue;
-      const shown = role === "leader" ? REPLICA_IN_SYNC : (states.get(replica) ?? REPLICA_CATCHING_UP);
+      const isCurrent = role === "leader" || follower?.isCurrent(log);
+      const shown = isCurrent ? REPLICA_IN_SYNC : this.#stateOf(follower?.statusOf(log));
       // A leader begins its log with an entry without commands (ReplicaLog.begin). While that is all, it reports an empty
       // log, so that the manager knows that a follower which never connected lacks nothing.
       const isUnwritten = last.index === 1 && shard.isServing && shard.recordCount === 0;
@@ -88,7 +84,8 @@ export class NodeReporter implements NodeReport {
     }
   }
 
-  #stateOf(status: FollowingStatus): number {
+  #stateOf(status: FollowingStatus | undefined): number {
+    if (status === undefined) return REPLICA_CATCHING_UP;
     const { state, isInSync, keepsUp, leader, wholeMs, unledSinceMs } = status;
     if (status.isTorn && state !== "copying") return REPLICA_CATCHING_UP;
     if (isInSync || (keepsUp && this.#sources.featureLevel() >= FAILOVER_LEVEL)) {

@@ -227,29 +227,39 @@ export class ReplicationFollower {
 
   /** Every replica that follows. */
   statuses(): FollowingStatus[] {
-    const statuses: FollowingStatus[] = [];
-    for (const { node, followed } of this.#peers.values()) {
-      for (const stream of followed.values()) {
-        const { table, slot, replica } = stream.log;
-        const { state, isInSync, keepsUp, isLearner, lagEntries, unledSinceMs } = stream;
-        const wholeMs = this.#wholeMs.get(stream.log) ?? Number.NEGATIVE_INFINITY;
-        statuses.push({
-          table,
-          slot,
-          replica,
-          leader: node,
-          state,
-          isInSync,
-          keepsUp,
-          isLearner,
-          isTorn: this.gate.isTorn(stream.log),
-          lagEntries,
-          wholeMs,
-          unledSinceMs,
-        });
-      }
-    }
-    return statuses;
+    return [...this.#peers.values()].flatMap(({ node, followed }) =>
+      Array.from(followed.values(), (stream) => this.#describe(stream, node)),
+    );
+  }
+
+  /** Undefined if the replica does not follow. */
+  statusOf(log: ReplicaLog): FollowingStatus | undefined {
+    const stream = this.streamOf(log.table, log.slot);
+    return stream?.log === log ? this.#describe(stream, this.leaderOf(log.table, log.slot) as NodeId) : undefined;
+  }
+
+  /** Whether the replica has executed all that its leader is known to have. It allocates nothing, unlike `statusOf`. */
+  isCurrent(log: ReplicaLog): boolean {
+    const stream = this.streamOf(log.table, log.slot);
+    return stream?.log === log && stream.isInSync && stream.lagEntries === 0 && !this.gate.isTorn(log);
+  }
+
+  #describe(stream: FollowerStream, leader: NodeId): FollowingStatus {
+    const { log, state, isInSync, keepsUp, isLearner, lagEntries, unledSinceMs } = stream;
+    return {
+      table: log.table,
+      slot: log.slot,
+      replica: log.replica,
+      leader,
+      state,
+      isInSync,
+      keepsUp,
+      isLearner,
+      isTorn: this.gate.isTorn(log),
+      lagEntries,
+      wholeMs: this.#wholeMs.get(log) ?? Number.NEGATIVE_INFINITY,
+      unledSinceMs,
+    };
   }
 
   /** The learners that have begun their copies, or have failed to. */

@@ -238,10 +238,18 @@ export class LedGroup implements Leadership {
 
   #isGranted(nowMs: number): boolean {
     if (nowMs < this.#grantedUntilMs) return true;
-    const untilMs = this.#others.flatMap((voter) => this.#grantOf(voter)?.untilMs ?? []).sort((a, b) => b - a);
-    this.#grantedUntilMs =
-      [Number.POSITIVE_INFINITY, ...untilMs][this.#electorate.majority - 1] ?? Number.NEGATIVE_INFINITY;
-    return nowMs < this.#grantedUntilMs;
+    // Every idle group comes here twice a second, so nothing is allocated. The first grant to run out ends the result.
+    let lackingCount = this.#electorate.majority - 1;
+    let untilMs = Number.POSITIVE_INFINITY;
+    for (const voter of this.#others) {
+      if (lackingCount === 0) break;
+      const grant = this.#grantOf(voter);
+      if (grant === undefined || grant.untilMs <= nowMs) continue;
+      untilMs = Math.min(untilMs, grant.untilMs);
+      lackingCount--;
+    }
+    if (lackingCount === 0) this.#grantedUntilMs = untilMs;
+    return lackingCount === 0;
   }
 
   /** A stream that has just opened need not wait for the next round. */

@@ -42,8 +42,8 @@ test.each([
   "a replica that keeps up is in sync, unless it is torn, or a learner with much to execute: %o",
   async (status, state) => {
     const { plane } = await ReplicaMachine.withReplicas(1);
-    const following = () => [{ replica: 1, isInSync: false, keepsUp: true, ...status }];
-    const sources = { plane: () => plane, peering: () => ({ following, replication: {} }), featureLevel: () => 2 };
+    const follower = { isCurrent: () => false, statusOf: () => ({ isInSync: false, keepsUp: true, ...status }) };
+    const sources = { plane: () => plane, peering: () => ({ replication: { follower } }), featureLevel: () => 2 };
     expect([...new NodeReporter(sources as unknown as ReportSources).positions()]).toEqual([[1, 0, 0, state]]);
   },
 );
