@@ -4,9 +4,14 @@ import { readFileSync } from "node:fs";
 import { registerHooks } from "node:module";
 import { present } from "../../../node/base/assert.ts";
 
-interface Mutant {
+interface Patch {
   readonly file: string;
   readonly edits: readonly (readonly [right: string, wrong: string])[];
+}
+
+interface Mutant extends Patch {
+  /** For a bug that the product guards against in two files. */
+  readonly also?: Patch;
   /** The checks that count as finding it. A mutant that only crashes proves nothing. */
   readonly foundBy: RegExp;
   /** The story in which it is looked for, where that is not one of the usual ones. */
@@ -152,6 +157,27 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^revived key/,
     story: "consistent/expiry",
   },
+  "forget-promise": {
+    file: "node/binlog/recovery.ts",
+    edits: [
+      ["this.#raftStates.set(state);", ";"],
+      ["this.#raftStates.set(decodeRaftState(body));", ";"],
+    ],
+    foundBy: /^forgotten promise/,
+    story: "consistent/deathAtPromise",
+  },
+  "promise-before-sync": {
+    file: "node/shard/slot-replica.ts",
+    edits: [["if (shards.failedTurnCount === failedTurnCount) await node.log.syncer.sync();", ""]],
+    foundBy: /^forgotten promise/,
+    story: "consistent/deathAtPromise",
+  },
+  "promise-term-twice": {
+    file: "node/replication/consensus/group.ts",
+    edits: [["return ask.term > this.#term;", "return ask.term >= this.#term;"]],
+    foundBy: /^two promises/,
+    story: "consistent/deathAtPromise",
+  },
   "promise-within-grant": {
     file: "node/replication/consensus/group.ts",
     edits: [["return isReleased ? this.#startBoundMs : Math.max(untilMs, this.#startBoundMs);", "return 0;"]],
@@ -170,6 +196,22 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: LOSS,
     story: "consistent/outdatedVoters",
   },
+  "overlap-voter-changes": {
+    file: "operator/manager/core/voter-gate.ts",
+    edits: [[" && this.isSettled({ table, index, slot })", ""]],
+    foundBy: LOSS,
+    story: "consistent/unawareVoters",
+  },
+  "change-two-voters": {
+    file: "operator/manager/core/voter-gate.ts",
+    edits: [["changeCount > 1 || ", ""]],
+    also: {
+      file: "operator/manager/core/voter-changes.ts",
+      edits: [["withVote(node, true)", "(slot) => grown.reduce((next, one) => withVote(one, true)(next), slot)"]],
+    },
+    foundBy: /^voters/,
+    story: "consistent/unawareVoters",
+  },
   "keep-broken-ring": {
     file: "node/replication/consensus/log-gathering.ts",
     edits: [["if (logs.length > 1) await cutBrokenLinks(logs);", ""]],
@@ -182,6 +224,12 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: TORN,
     story: "consistent/tornTurns",
   },
+  "omit-read-slot": {
+    file: "node/binlog/group-writer.ts",
+    edits: [["writer.appendDependency(members[0].log, stamp);", ";"]],
+    foundBy: /^vanished read/,
+    story: "consistent/tornCopy",
+  },
   "skip-fetch": {
     file: "node/replication/consensus/log-gathering.ts",
     edits: [["from.node !== self", "false"]],
@@ -190,21 +238,33 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
 };
 
-/** @throws unless each of the mutant's patterns is in its file exactly once. */
-export function mutate(name: string): { readonly url: string; readonly source: string } {
-  const { file, edits } = present(MUTANTS[name], `a mutant named ${name}`);
-  const url = new URL(`../../../${file}`, import.meta.url);
-  let source = readFileSync(url, "utf8");
-  for (const [right, wrong] of edits) {
-    const parts = source.split(right);
-    if (parts.length !== 2)
-      throw new Error(`mutant ${name}: ${file} has "${right}" ${parts.length - 1} times, not once`);
-    source = parts.join(wrong);
+/**
+ * The mutant's sources, by URL.
+ * @throws unless each of its patterns is in its file exactly once.
+ */
+export function mutate(name: string): ReadonlyMap<string, string> {
+  const mutant = present(MUTANTS[name], `a mutant named ${name}`);
+  const sources = new Map<string, string>();
+  for (const { file, edits } of mutant.also ? [mutant, mutant.also] : [mutant]) {
+    const url = new URL(`../../../${file}`, import.meta.url);
+    let source = readFileSync(url, "utf8");
+    for (const [right, wrong] of edits) {
+      const parts = source.split(right);
+      if (parts.length !== 2)
+        throw new Error(`mutant ${name}: ${file} has "${right}" ${parts.length - 1} times, not once`);
+      source = parts.join(wrong);
+    }
+    sources.set(url.href, source);
   }
-  return { url: url.href, source };
+  return sources;
 }
 
 export function plant(name: string): void {
-  const { url, source } = mutate(name);
-  registerHooks({ load: (loaded, context, next) => ({ ...next(loaded, context), ...(loaded === url && { source }) }) });
+  const sources = mutate(name);
+  registerHooks({
+    load: (url, context, next) => {
+      const source = sources.get(url);
+      return { ...next(url, context), ...(source !== undefined && { source }) };
+    },
+  });
 }

@@ -4,14 +4,17 @@
  * 2. An entry that any replica counts as committed is the same in every replica that does, and every later leader has it.
  * 3. One process leads a slot in a term, and a term and an index name one entry.
  * 4. An epoch changes at most one voter of a slot, and all slots of a table have the same mark.
- * 5. The rules of `History` and `ReplicaWatch` hold.
+ * 5. A replica promises a term to one candidate, and its term never falls below that, even after a restart.
+ * 6. The rules of `History` and `ReplicaWatch` hold.
  */
 
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
 import { votersOf } from "../../../../node/meta/voters.ts";
+import type { Promised } from "../../../../node/shard/replica-log.ts";
 import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
 import { History } from "../../../support/simulated-managers.ts";
-import type { NodeProcess } from "../machine.ts";
+import type { TestDisk } from "../../../support/test-data-plane.ts";
+import type { Machine, NodeProcess } from "../machine.ts";
 import type { SimulatedWorld } from "../world.ts";
 
 interface Committed {
@@ -39,6 +42,7 @@ export class ConsistentInvariants {
   newest: Topology | undefined;
   /** Why the table may have lost data within its promises. From then on, nothing is checked that a loss would break. */
   excuse: string | undefined;
+  readonly promiseCounts = new Map<Machine, number>();
   readonly #world: SimulatedWorld;
   readonly #history = new History();
   /** By slot and index. */
@@ -46,6 +50,8 @@ export class ConsistentInvariants {
   /** By slot and term. */
   readonly #leaders = new Map<string, NodeProcess>();
   readonly #entries = new Map<number, number>();
+  /** The last promise of each replica, by disk and replica id. A restored volume is another disk, and may have forgotten it. */
+  readonly #promises = new Map<TestDisk, Map<number, Promised>>();
 
   constructor(world: SimulatedWorld) {
     this.#world = world;
@@ -57,7 +63,9 @@ export class ConsistentInvariants {
 
   /** @param onReplica is called once for each replica of the table. */
   watch(node: NodeProcess, onReplica: (replica: SlotReplica) => void): void {
-    const { host, watch } = node.machine.data;
+    const { host, watch, disk } = node.machine.data;
+    const promises = this.#promises.get(disk) ?? new Map<number, Promised>();
+    this.#promises.set(disk, promises);
     const seen = new Map<SlotReplica, Seen>();
     let known = node.machine.kept;
     node.process.afterEvent = () => {
@@ -72,8 +80,12 @@ export class ConsistentInvariants {
         if (last === undefined) {
           last = { commitIndex: 0, term: 0, role: "" };
           seen.set(replica, last);
+          this.#watchPromises(node, replica, promises);
           onReplica(replica);
         }
+        const promisedTerm = promises.get(replica.replica)?.term ?? 0;
+        if (replica.term < promisedTerm)
+          this.#world.fail(`forgotten promise: ${node.machine.host}, slot ${replica.slot}, term ${promisedTerm}`);
         this.#checkRole(node, replica, last);
         this.#checkLog(replica);
         this.#checkCommit(node, replica, last);
@@ -115,6 +127,27 @@ export class ConsistentInvariants {
     const changedCount = idsOf(earlier).symmetricDifference(idsOf(slot)).size;
     if (changedCount > 0) this.#world.count("changes of voters");
     if (changedCount > epochCount) this.#world.fail(`voters: ${changedCount} change in epoch ${this.newest?.epoch}`);
+  }
+
+  /** A promise counts from the moment at which the replica may report it to the candidate. */
+  #watchPromises({ machine }: NodeProcess, replica: SlotReplica, promises: Map<number, Promised>): void {
+    const promise = replica.promise.bind(replica);
+    const take = (made: Promised): void => {
+      const last = promises.get(replica.replica) ?? made;
+      if (last.term === made.term && last.vote !== made.vote)
+        this.#world.fail(`two promises: ${machine.host}, slot ${replica.slot}, term ${made.term}`);
+      if (made.term >= last.term) promises.set(replica.replica, made);
+      this.promiseCounts.set(machine, (this.promiseCounts.get(machine) ?? 0) + 1);
+    };
+    replica.promise = (term, vote) => {
+      const kept = promise(term, vote);
+      if (replica.isConsistent)
+        kept.then(
+          () => take({ term, vote }),
+          () => undefined,
+        );
+      return kept;
+    };
   }
 
   #checkRole(node: NodeProcess, replica: SlotReplica, seen: Seen): void {

@@ -261,6 +261,24 @@ async function unopenedTerm(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
+/** Right after a voter has promised a term, it or its candidate dies. No log has an entry of that term yet. */
+async function deathAtPromise(cluster: ConsistentCluster): Promise<void> {
+  const { world, checks } = cluster;
+  cluster.sendCommandsEvery(200);
+  for (let count = 0; count < 2; count++) {
+    const [leader, ...followers] = votersOfFirst(cluster);
+    const [voter, victim] = [world.pick(followers), world.pick(followers)];
+    await inflict(cluster, "kill", { machine: leader, durationMs: world.pick([300, 1500]) });
+    const before = checks.promiseCounts.get(voter);
+    await world.pass(ELECTED_MS, () => checks.promiseCounts.get(voter) !== before);
+    const name = world.pick(["kill", "powerCut"] as const);
+    world.note(`FAULT ${name} ${victim.host}`);
+    FAULTS[name](cluster, victim, 20);
+    await cluster.converge();
+  }
+  await cluster.finish();
+}
+
 /** Leaders die one after the other with entries that only some followers have, in some slots. */
 async function tornTails(cluster: ConsistentCluster): Promise<void> {
   const { world, network } = cluster;
@@ -297,6 +315,28 @@ async function tornTurns(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
+/** A leader's power fails while a write and a copy of its key are in flight. Nothing overwrites the copy later. */
+async function tornCopy(cluster: ConsistentCluster): Promise<void> {
+  const { world, network, users } = cluster;
+  network.splitsWrites = true;
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  for (const source of cluster.slots.keys()) {
+    await cluster.converge();
+    const machine = pickLeader(cluster);
+    // Slots are sent in the order of their first writes, so the copy can arrive without its source.
+    for (const slot of cluster.slots.keys()) if (slot !== source) users.write(nodeOn(machine), slot);
+    users.write(nodeOn(machine), source);
+    users.copy(nodeOn(machine), source);
+    await world.pass(0.1 + world.random.nextFloat());
+    cutLinks(cluster, [machine, cluster.machines], 40);
+    await world.pass(30);
+    world.note(`FAULT powerCut ${machine.host}`);
+    FAULTS.powerCut(cluster, machine, 1500);
+    await world.pass(1500);
+  }
+  await cluster.finish();
+}
+
 /** A leader reaches only a learner, and dies. What only these two have was never committed. */
 async function onlyLearner(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
@@ -314,28 +354,49 @@ async function onlyLearner(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
+/** Until the faults stop, these machines reach only each other. */
+function cutOff(cluster: ConsistentCluster, machines: readonly Machine[]): void {
+  const others = cluster.machines.filter((one) => !machines.includes(one)).map(({ host }) => host);
+  for (const { host } of machines)
+    for (const other of [...others, ...MANAGER_HOSTS])
+      for (const heal of [cluster.network.cut(host, other), cluster.network.cut(other, host)])
+        cluster.repairAfter(UNTIL_THE_END_MS, heal);
+}
+
+function areAllVoters({ slots, machines }: ConsistentCluster): boolean {
+  return votersOf(present(slots[0], "a slot")).length === machines.length;
+}
+
+/**
+ * Two of three voters never hear that there are to be five, and are then cut off. They can elect a leader, so the other three
+ * nodes must not commit.
+ */
+async function unawareVoters(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const [leader, ...followers] = votersOfFirst(cluster);
+  cluster.sendCommandsEvery(200);
+  cluster.putTable(5);
+  await world.pass(10_000, () => cluster.slots[0]?.replicas.length !== 3);
+  for (const machine of followers) await inflict(cluster, "cutFromManagers", { machine });
+  await world.pass(3000, () => areAllVoters(cluster));
+  await world.pass(world.random.nextBelow(200));
+  cutOff(cluster, followers);
+  users.write(nodeOn(leader), 0);
+  await world.pass(ELECTED_MS);
+  await cluster.finish();
+}
+
 /** Two voters are cut off one after the other and replaced. Together they are a majority of voters that are long outdated. */
 async function outdatedVoters(cluster: ConsistentCluster): Promise<void> {
-  const { world, network } = cluster;
+  const { world } = cluster;
   const [, first, second] = votersOfFirst(cluster);
-  const votes = ({ id }: Machine) => votersOf(present(cluster.slots[0], "a slot")).some(({ node }) => node === id);
-  const outside = [
-    ...cluster.machines.filter((one) => one !== first && one !== second).map(({ host }) => host),
-    ...MANAGER_HOSTS,
-  ];
-  const cutOff = ({ host }: Machine) => {
-    for (const other of outside)
-      for (const heal of [network.cut(host, other), network.cut(other, host)])
-        cluster.repairAfter(UNTIL_THE_END_MS, heal);
-  };
   cluster.sendCommandsEvery(200);
   cluster.putTable(5);
   await world.pass(world.pick([0, 200]));
   await inflict(cluster, "cutFromManagers", { machine: first });
-  await world.pass(10_000, () => cluster.machines.every(votes));
+  await world.pass(10_000, () => areAllVoters(cluster));
   await world.pass(500);
-  cutOff(first);
-  cutOff(second);
+  cutOff(cluster, [first, second]);
   await world.pass(ELECTED_MS);
   await cluster.finish();
 }
@@ -399,8 +460,10 @@ const STORIES: Readonly<Record<string, Story>> = {
   hiddenLeader,
   slowSyncs,
   unopenedTerm,
+  deathAtPromise,
   tornTails,
   tornTurns,
+  tornCopy,
   handOver: planned("handOver", "failOver", "stop"),
   move: planned("drain", "join", "changeReplicas"),
   wipe: only("lostDisk"),
@@ -410,6 +473,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   modes: changingModes([]),
   onlyLearner,
   outdatedVoters,
+  unawareVoters,
   movesAmidFaults,
   modesAmidFaults: changingModes([...NODE_FAULTS, ...LINK_FAULTS, ...MANAGER_FAULTS]),
   storm,
@@ -418,9 +482,11 @@ const STORIES: Readonly<Record<string, Story>> = {
 /** What a story needs of its cluster. The seed chooses the rest. */
 const NEEDED_SHAPES: Readonly<Record<string, Partial<ConsistentShape>>> = {
   tornTurns: { leaders: "Together", slots: 4 },
+  tornCopy: { leaders: "Together", slots: 2 },
   hiddenLeader: { nodes: 5 },
   onlyLearner: { nodes: 4 },
   outdatedVoters: { nodes: 5, leaders: "Together" },
+  unawareVoters: { nodes: 5, leaders: "Together" },
 };
 
 export const LADDER: readonly string[] = Object.keys(STORIES).map((name) => `${FAMILY}/${name}`);
