@@ -4,6 +4,7 @@ import { present } from "../../../node/base/assert.ts";
 import { every, type Timer } from "../../../node/base/clock.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
+import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
 import { tableSpec } from "../../support/cluster-states.ts";
 import { Clients, type Command, hasSucceeded } from "./clients.ts";
@@ -238,9 +239,8 @@ export class Cluster {
       for (const replica of data.host.all()) {
         openCount++;
         node?.process.soon(async () => {
-          await replica.applyAll();
-          const place = `slot ${replica.table}/${replica.slot} at index ${replica.applied.index}`;
-          const digest = await replica.digest();
+          const { index, digest } = await digestAtRest(replica);
+          const place = `slot ${replica.table}/${replica.slot} at index ${index}`;
           if ((digests.get(place) ?? digest) !== digest) this.world.fail(`replicas differ: ${place}`);
           digests.set(place, digest);
           openCount--;
@@ -291,5 +291,15 @@ export class Cluster {
     const limitMs = wasWatched ? watchedMs : DETECTION_MS + UNWATCHED_WINDOW_MS;
     if (lastMs - atMs > limitMs)
       this.world.fail(`lost write: ${text}, ${Math.round(lastMs - atMs)} ms before its leader's last one`);
+  }
+}
+
+/** A digest flushes first, and an entry for an expiry can arrive meanwhile. It would then not be the digest of its index. */
+async function digestAtRest(replica: SlotReplica): Promise<{ index: number; digest: string }> {
+  for (;;) {
+    await replica.applyAll();
+    const { index } = replica.applied;
+    const digest = await replica.digest();
+    if (replica.applied.index === index) return { index, digest };
   }
 }
