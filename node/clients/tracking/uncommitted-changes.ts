@@ -4,12 +4,18 @@
  */
 
 import type { Calls } from "../../calls/calls.ts";
+import type { Turn } from "../../calls/turn.ts";
 import type { TableId } from "../../meta/ids.ts";
+
+interface Batch {
+  /** The buffer of the turn in which the changes were made. */
+  readonly turn: Turn["reply"];
+  readonly due: (() => void)[];
+}
 
 export class UncommittedChanges {
   readonly #calls: Pick<Calls, "tables" | "turn">;
-  /** Of the present turn. */
-  readonly #due = new Map<TableId, (() => void)[]>();
+  readonly #batches = new Map<TableId, Batch>();
 
   constructor(calls: Pick<Calls, "tables" | "turn">) {
     this.#calls = calls;
@@ -21,20 +27,23 @@ export class UncommittedChanges {
 
   /** `tell` is called also if the commit fails, since the next leader may have the change. */
   add(table: TableId, tell: () => void): void {
-    const known = this.#due.get(table);
-    if (known !== undefined) {
-      known.push(tell);
+    const { turn } = this.#calls;
+    const known = this.#batches.get(table);
+    if (known?.turn === turn.reply) {
+      known.due.push(tell);
       return;
     }
-    const due = [tell];
-    const { turn } = this.#calls;
-    this.#due.set(table, due);
-    // One turn later, so that it is held behind all replies of this one.
-    turn.atEnd(() => {
-      this.#due.delete(table);
-      turn.whenCommitted(table, () => {
-        for (const one of due) one();
-      });
+    const batch: Batch = { turn: turn.reply, due: [tell] };
+    const tellAll = (): void => {
+      for (const one of batch.due) one();
+    };
+    this.#batches.set(table, batch);
+    turn.join({
+      onTurnEnd: (_reply, _error, lapse) => {
+        if (this.#batches.get(table) === batch) this.#batches.delete(table);
+        // Behind all replies of the turn, but with the same commit: a writer must not be answered a turn earlier.
+        turn.atEnd(() => (lapse === undefined ? tellAll() : lapse.gate.holdForTable(table, tellAll)));
+      },
     });
   }
 }
