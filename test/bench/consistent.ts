@@ -1,4 +1,4 @@
-/** What a consistent table costs: rates against an asynchronous table, the CPU of idle slots, and the pause at a leader's death. */
+/** What a consistent table costs: rates against an asynchronous table, and the pause at a leader's death. */
 
 import { findSealLack } from "../chaos/sealed.ts";
 import { hasEtcd } from "../support/etcd.ts";
@@ -8,7 +8,7 @@ import { benchFailover } from "./failover.ts";
 import { formatJudgement, type Judged } from "./judgement.ts";
 import { type BenchmarkResult, runRedisBenchmark } from "./redis-benchmark.ts";
 import { RespClient } from "./resp-client.ts";
-import { cpuSecondsOf, findFreePorts, pause } from "./server-process.ts";
+import { findFreePorts, pause } from "./server-process.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
 
 interface Options {
@@ -28,7 +28,6 @@ interface Load {
 }
 
 const SHAPE = { nodeCount: 3, replicaCount: 3, slotCount: 1 };
-const IDLE_SLOTS = 1024;
 const WRITERS = 4;
 const WRITER_PACE_MS = 2;
 const LOADS: readonly Load[] = [
@@ -42,22 +41,17 @@ The writers are ${WRITERS} more connections, which each send a SET ${WRITER_PACE
 export async function benchConsistent(options: Options): Promise<string> {
   const plain = new BenchCluster(SHAPE);
   const consistent = new BenchCluster({ ...SHAPE, consistency: "Consistent" });
-  const idle = new BenchCluster({ ...SHAPE, consistency: "Consistent", slotCount: IDLE_SLOTS });
   const judged: Judged[] = [];
   const lines = ["| load | thousand/s | p99 ms |", "|---|---|---|"];
   try {
-    for (const cluster of [plain, idle]) await cluster.start(await findFreePorts(50));
-    const idleCost = await measureIdle([idle, plain], options);
-    await idle.stop();
-    await consistent.start(await findFreePorts(50));
+    for (const cluster of [plain, consistent]) await cluster.start(await findFreePorts(50));
     for (const load of LOADS) {
       const { line, row } = await compare([consistent, plain], load, options);
       lines.push(line);
       judged.push(row);
     }
-    judged.push(idleCost);
   } finally {
-    for (const cluster of [plain, consistent, idle]) await cluster.remove();
+    for (const cluster of [plain, consistent]) await cluster.remove();
   }
   const parts = [METHOD, lines.join("\n"), formatJudgement(judged)];
   if (hasEtcd() && canRun("the benchmark of elections", findSealLack()))
@@ -114,22 +108,4 @@ async function sample(cluster: BenchCluster, load: Load, requests: number): Prom
   });
   const [result] = await Promise.all([measured, ...writers]);
   return result;
-}
-
-/** Both clusters are measured over the same seconds. The first round lets them come to rest. */
-async function measureIdle(
-  [idle, plain]: readonly [BenchCluster, BenchCluster],
-  { rounds, isQuick }: Options,
-): Promise<Judged> {
-  const seconds = isQuick ? 2 : 10;
-  const cpuOf = ({ nodes }: BenchCluster) => nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0) / nodes.length;
-  const percents: number[] = [];
-  for (let round = 0; round <= rounds; round++) {
-    const before = cpuOf(idle) - cpuOf(plain);
-    await pause(1000 * seconds);
-    percents.push((100 * (cpuOf(idle) - cpuOf(plain) - before)) / seconds);
-  }
-  const spread = spreadOf(percents.slice(1));
-  const what = `${IDLE_SLOTS} idle consistent slots, % of a core for each node`;
-  return { what, value: spread.median, text: formatSpread(spread, 1), floor: 2, goal: 0.2, isCost: true };
 }

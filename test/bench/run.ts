@@ -21,6 +21,7 @@ import { benchFailover } from "./failover.ts";
 import { benchFamilies } from "./families.ts";
 import { benchForwarded } from "./forwarded.ts";
 import { benchForwardedTls } from "./forwarded-tls.ts";
+import { benchIdleSlots } from "./idle-slots.ts";
 import { judgeBesideRedis, judgeLimit } from "./judge-rows.ts";
 import { type Judged, printJudgement } from "./judgement.ts";
 import { benchLargeMove } from "./large-move.ts";
@@ -80,6 +81,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   restart: ["Restart after a kill", benchRestart],
   failover: ["Failover and hand-over", benchFailover],
   consistent: ["Consistent tables", benchConsistent],
+  "idle-slots": ["Idle consistent slots", benchIdleSlots],
   moves: ["Moving a slot", benchMoves],
   "large-move": ["Moving a slot of 50 GB", (options) => benchLargeMove(options.isQuick ? 1e9 : 50e9)],
   memory: ["Memory", benchMemory],

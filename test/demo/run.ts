@@ -2,7 +2,7 @@
  * `make demo-kube`: the product on a whole Kubernetes, as a user meets it, with clients that write all the time. Prints
  * what they saw at each step and fails where a promise is broken; `--write` puts the table into docs/benchmarks.md.
  * It uses the test cluster, or the one that KUBECONFIG names (test/kube/stage.ts). There it keeps to two namespaces that it
- * deletes at the end, and leaves machines and disks alone. All traffic is between its own pods. Takes about six minutes.
+ * deletes at the end, and leaves machines and disks alone. All traffic is between its own pods. Takes about eight minutes.
  */
 
 import { setTimeout as pass } from "node:timers/promises";
