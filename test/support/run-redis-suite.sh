@@ -25,6 +25,8 @@ if [ -n "${CONSISTENT:-}" ]; then
   manifest=$tree/consistent.yaml
 fi
 NODE=${NODE:-other}
+# The suite sends one write at a time, and a consistent table syncs each.
+[ -z "${CONSISTENT:-}" ] || : "${RUN_SECONDS:=900}"
 RUN_SECONDS=${RUN_SECONDS:-240}
 TAGS="-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -needs:pfdebug"
 FILES=${*:-$(sed -n '/^set ::all_tests {/,/^}/s/^ \+//p' "$tree/tests/test_helper.tcl")}
