@@ -21,6 +21,8 @@ export class LogHistory {
     this.#files = files;
     this.#directory = directory;
     this.#isMarked = files.list(directory).includes(NAME);
+    // `touch` does not sync, and a node that lost the file to a power cut would vote again.
+    if (this.#isMarked) files.syncDirectory(directory);
   }
 
   /** Where the log ended at this start. */
