@@ -179,10 +179,13 @@ export class RunningMoves {
     const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
+    // A leader whose log has only its opening entry reports index 0 once it serves, and 1 before.
+    const hasIndex = ({ id }: Replica) =>
+      id === slot.replicas[slot.leader]?.id || (view.positionOf(id)?.index ?? 0) >= index;
     // A node that is absent or barred may have died since its last report.
     const hasAll = (replica: Replica) =>
       isInSyncNow(slot, replica, view) &&
-      (view.positionOf(replica.id)?.index ?? 0) >= index &&
+      hasIndex(replica) &&
       !view.isAbsent(replica.node) &&
       !isBarred(state.settings.leases, replica.node);
     const whole = slot.replicas

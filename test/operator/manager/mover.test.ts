@@ -57,6 +57,18 @@ describe("the declared state", () => {
     expect(play.state).toBe(state);
   });
 
+  test("a replica goes although the leader of its empty slot reports index 1 and then 0", async () => {
+    const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
+    const leader = play.node(play.leads.indexOf(1));
+    leader.index = 1;
+    await declare(play, { slots: 1, replicas: 1 });
+    await play.pass(1100);
+    expect(play.slots[0]?.move).toBeDefined();
+    leader.index = 0;
+    await play.pass(5000);
+    expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([leader.nodeId]);
+  });
+
   test("a replica that is to go and has taken the lead from a relieved node says what it waits for", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = `demo-nodes-${play.leads.indexOf(1)}`;
