@@ -62,6 +62,11 @@ export const failoverReplySchema = z.object({
   left: countSchema,
   /** Why some are left, and what to do. */
   reason: z.string().optional(),
+  /**
+   * Present if the caller accepts a loss and slots of consistent tables could not elect a leader.
+   * `replaced` is a part of `moved`, and `left` is a part of the reply's `left`.
+   */
+  majorities: z.object({ replaced: countSchema, left: countSchema }).optional(),
 });
 export type FailoverReply = z.infer<typeof failoverReplySchema>;
 

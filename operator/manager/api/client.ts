@@ -11,7 +11,9 @@ import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
 import { fixedTls, type TlsMaterial } from "../../../node/base/tls-credentials.ts";
 import {
+  type FailoverReply,
   type FailoverRequest,
+  failoverReplySchema,
   type HandOverReply,
   type HandOverRequest,
   handOverReplySchema,
@@ -49,7 +51,6 @@ import {
 import type { Topology } from "../../../node/meta/topology.ts";
 import { decodeTopology } from "../../../node/meta/topology-codec.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/verify-api.ts";
-import { type FailoverReport, failoverReportSchema } from "./failover-reply.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
@@ -122,9 +123,9 @@ export class ManagerClient {
   failOver(
     target: { readonly node: string } | { readonly table: string; readonly slot: number },
     body: FailoverRequest,
-  ): Promise<FailoverReport> {
+  ): Promise<FailoverReply> {
     const path = "node" in target ? nodePath(target.node) : `${tablePath(target.table)}/slots/${target.slot}`;
-    return this.#ask({ method: "POST", path: `${path}/failover`, body }, failoverReportSchema);
+    return this.#ask({ method: "POST", path: `${path}/failover`, body }, failoverReplySchema);
   }
 
   async topology(): Promise<Topology> {

@@ -6,6 +6,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
+import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
 import type { ClusterState, Observations } from "../core/cluster-state.ts";
 import { explainStuck } from "../core/consensus-notes.ts";
 import { type FailoverView, isMeant, type Replacement } from "../core/failover.ts";
@@ -16,9 +17,8 @@ import { findSlots, leaderNodeOf, type PlacedSlot } from "../core/slot-changes.t
 import { replicaOn } from "../core/together.ts";
 import { isTroubled } from "../core/witnesses.ts";
 import type { LeaderSession } from "../leader-session.ts";
-import type { FailoverReport } from "./failover-reply.ts";
 
-export type FailoverOutcome = Pick<FailoverReport, "moved" | "left" | "reason" | "majorities">;
+export type FailoverOutcome = Pick<FailoverReply, "moved" | "left" | "reason" | "majorities">;
 
 const LOOK_MS = 25;
 

@@ -26,7 +26,6 @@ import type { LeaderSession } from "../leader-session.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { ElectedFailover, type FailoverOutcome } from "./elected-failover.ts";
-import type { FailoverReport } from "./failover-reply.ts";
 
 /** How long a caller waits for a failover. It is below the time for which clients wait for a reply. */
 const FAILOVER_WAIT_MS = 3000;
@@ -129,7 +128,7 @@ async function failOver(
   const reason = [...new Set(outcomes.flatMap((outcome) => outcome.reason ?? []))].join("; ");
   const majorities = outcomes.at(-1)?.majorities;
   const details = { ...(reason && { reason }), ...(majorities && { majorities }) };
-  const reply: FailoverReport = { clusterId, epoch, moved: sum("moved"), left: sum("left"), ...details };
+  const reply: FailoverReply = { clusterId, epoch, moved: sum("moved"), left: sum("left"), ...details };
   return answer(reply);
 }
 

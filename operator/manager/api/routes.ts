@@ -7,6 +7,7 @@ import { z } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import {
   changedReplySchema,
+  failoverReplySchema,
   failoverRequestSchema,
   grantReplySchema,
   grantRequestSchema,
@@ -59,7 +60,6 @@ import {
   type Question,
 } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
-import { failoverReportSchema } from "./failover-reply.ts";
 import { answerHandOver, answerNodeFailover, answerSlotFailover } from "./leadership-steps.ts";
 import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "./move-steps.ts";
 import { answerDrain, answerRetire } from "./node-steps.ts";
@@ -293,7 +293,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/nodes/{node}/failover",
     summary: "Followers take over the slots that a node leads.",
     body: failoverRequestSchema,
-    reply: failoverReportSchema,
+    reply: failoverReplySchema,
     run: (call, _query, body) => answerNodeFailover(call, call.params.node ?? "", body),
   }),
   route({
@@ -301,7 +301,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}/slots/{slot}/failover",
     summary: "A follower takes over one slot.",
     body: failoverRequestSchema,
-    reply: failoverReportSchema,
+    reply: failoverReplySchema,
     run: (call, _query, body) => answerSlotFailover(call, call.params, body),
   }),
   route({
