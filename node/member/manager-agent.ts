@@ -62,7 +62,7 @@ export interface NodeReport {
   /** What the manager plans and watches moves by. */
   moves?(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies">;
   /** See HeartbeatRequest. */
-  suspects?(): Pick<HeartbeatRequest, "suspectReplicas">;
+  blockedReplicas?(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms">;
   /** Whether clients are served. */
   isReady(): boolean;
 }
@@ -256,7 +256,7 @@ export class ManagerAgent implements Service, TopologySource {
       positions,
       load: report.load(),
       ...report.moves?.(isFull),
-      ...report.suspects?.(),
+      ...report.blockedReplicas?.(),
       peers: [...report.peers()],
       keptEpoch: kept?.epoch ?? 0,
       promises: report.promises(kept),

@@ -104,9 +104,11 @@ export class NodeReporter implements NodeReport {
     return this.#sources.peering()?.replication.granter.promises(kept) ?? [];
   }
 
-  suspects(): Pick<HeartbeatRequest, "suspectReplicas"> {
-    const suspectReplicas = this.#sources.peering()?.replication.listSuspects() ?? [];
-    return suspectReplicas.length > 0 ? { suspectReplicas } : {};
+  blockedReplicas(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms"> {
+    const replication = this.#sources.peering()?.replication;
+    const suspectReplicas = replication?.listSuspects() ?? [];
+    const usedTerms = replication?.candidacies.listUsedTerms() ?? [];
+    return { ...(suspectReplicas.length > 0 && { suspectReplicas }), ...(usedTerms.length > 0 && { usedTerms }) };
   }
 
   moves(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies"> {

@@ -136,6 +136,10 @@ export type PeerReport = z.infer<typeof peerReportSchema>;
 
 const secretIdsSchema = z.array(z.string().regex(/^[0-9a-f]{16}$/)).max(2);
 
+/** `[replica id, the term that it was given, the highest term that it has seen on any replica]`. */
+const usedTermSchema = z.tuple([replicaIdSchema, countSchema, countSchema]);
+export type UsedTerm = z.infer<typeof usedTermSchema>;
+
 export const heartbeatRequestSchema = z.object({
   nodeId: nodeIdSchema,
   startId: startIdSchema,
@@ -164,6 +168,8 @@ export const heartbeatRequestSchema = z.object({
     .optional(),
   /** Replicas that may have lost acknowledged entries when the machine went down, and have not caught up since. */
   suspectReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
+  /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
+  usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
   /** Of all slots that it leads and that have data or load. Sent with every full report, and every few seconds. */
   slotLoads: z.array(slotLoadSchema).max(MAX_POSITIONS).optional(),
   /** The copies that it is taking, or has failed to take. */

@@ -13,10 +13,11 @@ import type { Clock, Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId, ReplicaId } from "../meta/ids.ts";
+import type { UsedTerm } from "../meta/manager-api.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { AskedSlot, Standing } from "../wire/positions.ts";
 import { slotKey } from "./channel.ts";
-import { decideCandidacy } from "./core/candidacy.ts";
+import { decideCandidacy, highestTermOf } from "./core/candidacy.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";
 import type { ReplicationFollower } from "./follower.ts";
 import type { PositionAsker } from "./position-asker.ts";
@@ -114,6 +115,14 @@ export class Candidacies {
   termOf(replica: ReplicaId): number | undefined {
     const candidate = this.#byReplica.get(replica);
     return candidate?.state === "mayLead" ? candidate.term : undefined;
+  }
+
+  /** The candidates that need a newer term from a manager. The wait leaves time for a topology that is already in flight. */
+  listUsedTerms(): UsedTerm[] {
+    const nowMs = this.#deps.clock.monotonicMs();
+    return [...this.#candidates.values()]
+      .filter(({ state, needsAll, untilMs }) => state === "yielded" && !needsAll && nowMs >= untilMs)
+      .map(({ log, term, others }) => [log.replica, term, highestTermOf(log.term, others)]);
   }
 
   /** Ends the candidacies of all others. Resolves when nothing of them touches a log any more. */

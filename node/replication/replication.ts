@@ -60,6 +60,7 @@ export class Replication {
   readonly grants: GrantAsker;
   readonly granter: Granter;
   readonly suspects: SuspectReplicas;
+  readonly candidacies: Candidacies;
   readonly consensus: Consensus;
   readonly #deps: ReplicationDeps;
   readonly #asker: PositionAsker;
@@ -101,6 +102,7 @@ export class Replication {
     this.leader = leader;
     this.follower = follower;
     this.grants = grants;
+    this.candidacies = candidacies;
     this.granter = new Granter(source, clock);
     this.suspects = new SuspectReplicas({ ...deps, follower });
     this.#asker = asker;

@@ -28,7 +28,13 @@ import { acceptLoss } from "./core/lost-slots.ts";
 import type { StepFault, StepResult } from "./core/node-steps.ts";
 import { beginNumbers } from "./core/numbers.ts";
 import { planState } from "./core/plan.ts";
-import { judgeRegistration, type RegistrationVerdict, raiseTerms, recordStart } from "./core/registration.ts";
+import {
+  judgeRegistration,
+  type RegistrationVerdict,
+  raiseTerms,
+  recordStart,
+  replaceUsedTerms,
+} from "./core/registration.ts";
 import { isWhole, judgeLeading, type TableLoad } from "./core/status.ts";
 import { isTroubled } from "./core/witnesses.ts";
 import { Executor } from "./executor.ts";
@@ -312,6 +318,7 @@ export class LeaderSession {
     if (isMember) this.incidents.noteHeartbeat(record.node.name, request);
     const hasCopied = isMember && this.mover.noteHeartbeat(request, nowMs);
     if ((hasCopied || hasElections) && this.#restMs < TICK_MS) void this.plan();
+    if (isMember) this.#replaceUsedTerms(request);
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) this.leadership.lookSoon();
     const grantMs =
@@ -327,6 +334,14 @@ export class LeaderSession {
       leaderUrl: this.options.selfUrl,
     };
     return answer(reply);
+  }
+
+  /** A failed write needs no retry here: the next heartbeat repeats the report. */
+  #replaceUsedTerms({ nodeId, usedTerms }: HeartbeatRequest): void {
+    if (usedTerms === undefined) return;
+    this.#executor
+      .mutate((state) => replaceUsedTerms(state, nodeId, usedTerms))
+      .catch((error: unknown) => this.#deps.logger.warn({ reason: messageOf(error) }, "could not store new terms"));
   }
 
   #noteServed({ nodeId, startId }: HeartbeatRequest, nowMs: number): void {

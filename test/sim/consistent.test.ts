@@ -25,3 +25,11 @@ test(`consistent tables stay linearizable in every story, from seed ${first} on`
     ]),
   );
 });
+
+test("an asynchronous leader that was restored into a used term gets a new one", {
+  timeout: hangLimitMs(),
+}, async () => {
+  const [result] = await Array.fromAsync(runJob({ first: 12_838, count: 1, story: FAMILY }));
+  expect(result).toMatchObject({ counts: { "fault restore": 2 } });
+  expect(result?.failure).toBeUndefined();
+});

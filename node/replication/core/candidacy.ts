@@ -59,8 +59,7 @@ const WAIT: CandidateStep = { kind: "wait" };
 
 export function decideCandidacy(view: CandidateView): CandidateStep {
   const { term, needsAll, seenTerm, others } = view;
-  let highestTerm = seenTerm;
-  for (const { standing } of others) highestTerm = Math.max(highestTerm, lastSeenTerm(standing));
+  const highestTerm = highestTermOf(seenTerm, others);
   if (needsAll) {
     const isRefused = others.some(({ standing }) => standing !== undefined && lastSeenTerm(standing) > term);
     if (isRefused || seenTerm >= term || others.some((other) => refusesTerm(other, term))) {
@@ -73,6 +72,11 @@ export function decideCandidacy(view: CandidateView): CandidateStep {
   if (best !== undefined && best.last.term >= term) return { kind: "yield" };
   if (best !== undefined) return { kind: "fetch", node: best.node };
   return seenTerm >= term ? { kind: "yield" } : { kind: "lead" };
+}
+
+/** The highest term that the candidate or any replica that answered has seen. */
+export function highestTermOf(seenTerm: number, others: readonly Pick<OtherReplica, "standing">[]): number {
+  return Math.max(seenTerm, ...others.map(({ standing }) => lastSeenTerm(standing)));
 }
 
 function hasHeardEnough(view: CandidateView): boolean {

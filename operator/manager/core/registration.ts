@@ -7,7 +7,7 @@
 import { hostPort } from "../../../node/base/host-port.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
-import type { RegisterRequest } from "../../../node/meta/manager-api.ts";
+import type { RegisterRequest, UsedTerm } from "../../../node/meta/manager-api.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "./cluster-state.ts";
@@ -95,6 +95,23 @@ export function raiseTerms(state: ClusterState, request: RegisterRequest): Clust
     }
   }
   return { ...state, assignments };
+}
+
+/** Gives new terms to the node's leaders that found their terms in use. A report about an earlier term changes nothing. */
+export function replaceUsedTerms(state: ClusterState, node: NodeId, usedTerms: readonly UsedTerm[]): ClusterState {
+  const given = new Map<ReplicaId, number>(usedTerms.map(([id, term]) => [id, term]));
+  const seen = new Map<ReplicaId, number>(usedTerms.map(([id, , highest]) => [id, highest]));
+  const isUsed = (slot: SlotAssignment) => {
+    const leader = slot.replicas[slot.leader];
+    return leader !== undefined && leadsSlot(slot, node) && given.get(leader.id) === slot.term;
+  };
+  let { assignments } = state;
+  for (const [table, slots] of state.assignments) {
+    if (!slots.some(isUsed)) continue;
+    const raised = slots.map((slot) => (isUsed(slot) ? withNewTerm(slot, seen) : slot));
+    assignments = withEntry(assignments, table, raised);
+  }
+  return assignments === state.assignments ? state : { ...state, assignments };
 }
 
 /** An elected leader gets its terms from its voters. */

@@ -3,7 +3,12 @@ import { MAX_NODES } from "../../../../node/meta/schemas.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology.ts";
 import type { ClusterState } from "../../../../operator/manager/core/cluster-state.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
-import { judgeRegistration, raiseTerms, recordStart } from "../../../../operator/manager/core/registration.ts";
+import {
+  judgeRegistration,
+  raiseTerms,
+  recordStart,
+  replaceUsedTerms,
+} from "../../../../operator/manager/core/registration.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "../../../support/cluster-states.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
@@ -31,6 +36,17 @@ describe("registration", () => {
     // Recorded last: whoever dies in between gives new terms again.
     expect(raiseTerms(raised, request)).not.toBe(raised);
     expect(raiseTerms(recordStart(raised, request), request).assignments).toBe(raised.assignments);
+  });
+
+  test("a leader whose term is in use gets one above the highest that it has seen, once", () => {
+    const index = slotsOf(state).findIndex((slot) => leads(slot, 0));
+    const slot = slotsOf(state)[index];
+    const leader = slot?.replicas[slot.leader];
+    if (slot === undefined || leader === undefined) throw new Error("node 0 leads something");
+    const raised = replaceUsedTerms(state, nodeIdOf(0), [[leader.id, slot.term, 7]]);
+    expect(slotsOf(raised)).toEqual(slotsOf(state).with(index, { ...slot, term: 8 }));
+    expect(replaceUsedTerms(raised, nodeIdOf(0), [[leader.id, slot.term, 7]])).toBe(raised);
+    expect(replaceUsedTerms(state, nodeIdOf(1), [[leader.id, slot.term, 7]])).toBe(state);
   });
 
   test("a node that moved keeps its id and replicas", () => {
