@@ -240,7 +240,8 @@ export class LeaderStream {
   #copy(cause: SnapshotCause): void {
     const { channel, id, log, track, term, snapshots, onProgress } = this.#options;
     const learner = this.#options.learner?.isStill() ? this.#options.learner : undefined;
-    const lastIndex = Math.max(this.#openedAtIndex, track.mode === "streaming" ? track.sentIndex : 0);
+    // Unless it was streaming, the follower's last entry may differ from ours, so a snapshot at that index is progress.
+    const lastIndex = track.mode === "streaming" ? track.sentIndex : Math.max(0, this.#openedAtIndex - 1);
     track.become("copying");
     const sender = new SnapshotSender(log, {
       channel,

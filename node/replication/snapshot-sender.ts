@@ -36,7 +36,7 @@ export interface SnapshotTarget {
   readonly term: number;
   readonly cause: SnapshotCause;
   readonly canResume: boolean;
-  /** Where the follower's log ends. */
+  /** The index that a snapshot must pass to be of use to the follower. */
   readonly lastIndex?: number;
   /** Given for a learner. */
   readonly throttle: CopyThrottle | undefined;

@@ -215,7 +215,7 @@ export interface ReplicaLog extends ConsistentLog {
   /** Why the disk cannot take so much more of a copy without harm to clients; undefined if it can. */
   refuseCopy(sizeBytes: number): string | undefined;
   /**
-   * @param receiverIndex where the receiver's log ends. If a consistent table's database has more, it is sent as it is.
+   * @param receiverIndex the index that the snapshot must pass. If a consistent table's database has more, it is sent as it is.
    * A flush would wait for a commit, and that may need the receiver.
    */
   openSnapshot(receiverIndex?: number): Promise<SnapshotSource>;
