@@ -14,6 +14,7 @@ COPY package.json package-lock.json ./
 COPY bin/install-rocksdb.mjs bin/
 RUN npm ci --no-audit --no-fund --loglevel=error && test -x node_modules/node/bin/node
 COPY tsconfig.json rolldown.config.ts ./
+COPY backup backup
 COPY bin bin
 COPY node node
 COPY operator operator

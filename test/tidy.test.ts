@@ -22,6 +22,7 @@ const DATA = [...FORMATS, "node/engine", "node/binlog", "node/datatypes", "node/
 const SCRIPTS = ["node/lua", "node/scripts"];
 const PLANE = [...DATA, "node/data-plane.ts"];
 const SERVING = [...PLANE, "node/peers", "node/replication", "node/calls", "node/clients", "node/options"];
+const ARCHIVE = [...FORMATS, "node/binlog", "backup/store", "backup/archive"];
 
 /** What each part of the program may import, itself excepted. Type imports count. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
@@ -83,7 +84,21 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/controllers",
     "operator/cli",
   ],
-  bin: ["node/base", "node/limits", "node/options", "node/program", "operator", "operator/cli"],
+  "backup/store": ["node/base"],
+  "backup/archive": [...FORMATS, "node/binlog", "backup/store"],
+  "backup/archiver": [...ARCHIVE, "node/peers", "operator", "operator/api", "operator/manager"],
+  "backup/rdb": [...DATA, "operator/cli"],
+  "backup/restore": [...ARCHIVE, ...PLANE, ...SCRIPTS, "node/options", "node/storage", "operator/cli"],
+  "backup/cli": [...ARCHIVE, "operator/cli"],
+  bin: [
+    "node/base",
+    "node/limits",
+    "node/options",
+    "node/program",
+    "operator",
+    "operator/cli",
+    ...["store", "archiver", "rdb", "restore", "cli"].map((folder) => `backup/${folder}`),
+  ],
 };
 
 /** Parts that are pure: no clock, timers, randomness, Node modules, logs or metrics. So is every `core/`. */
@@ -123,7 +138,7 @@ const ROOTS = ["bin/pika.ts", "node/node.ts"];
 const MAX_LINES = 800;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 
-const sources = readSources(["node", "operator", "bin"]);
+const sources = readSources(["node", "operator", "backup", "bin"]);
 const tests = readSources(["test"]);
 /** What may use test support: the tests, and the configuration that runs them. */
 const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
@@ -379,7 +394,7 @@ describe("documents", () => {
       const linked = [...text.matchAll(/\]\(([^)#:]+)(?:#[^)]*)?\)/g)].map((match) =>
         join(dirname(path), match[1] ?? ""),
       );
-      const quoted = [...text.matchAll(/`((?:bin|charts|crds|docs|examples|node|operator|test)\/[\w./-]*)`/g)];
+      const quoted = [...text.matchAll(/`((?:backup|bin|charts|crds|docs|examples|node|operator|test)\/[\w./-]*)`/g)];
       return [...linked, ...quoted.map((match) => match[1] ?? "")]
         .map((named) => named.replace(/\/$/, ""))
         .filter((named) => !folders.has(named))

@@ -60,6 +60,8 @@ export const topologyTableSchema = z.object({
   passwordHashes: passwordHashesSchema,
   minInSyncReplicas: minInSyncSchema.optional(),
   leaders: z.literal("Together").optional(),
+  isArchived: z.literal(true).optional(),
+  isRestoring: z.literal(true).optional(),
 }) satisfies z.ZodType<TopologyTable>;
 
 /** 16,384 slots × 15 replicas of the longest form, in base64. */

@@ -46,6 +46,10 @@ export interface TopologyTable {
   readonly minInSyncReplicas?: number | undefined;
   /** All slots are to have the same nodes and one leader. Absent: they are spread. */
   readonly leaders?: "Together" | undefined;
+  /** An archiver reads its log, so every replica keeps the log for it. */
+  readonly isArchived?: true | undefined;
+  /** A restore is filling it, and other clients are refused. */
+  readonly isRestoring?: true | undefined;
 }
 
 export interface Replica {

@@ -1,0 +1,81 @@
+/**
+ * The key of every object of an archive (docs/formats/archive.md). Numbers are padded, so keys sort by time.
+ *
+ *   <cluster>/backups/<name>.json
+ *   <cluster>/<table id>-<hash seed>/table.json
+ *   <cluster>/<table id>-<hash seed>/base/<slot>/<time>-<run>/<part>
+ *   <cluster>/<table id>-<hash seed>/base/<slot>/<time>-<run>/done.json
+ *   <cluster>/<table id>-<hash seed>/log/<time>-<run>
+ *
+ * The hash seed tells two tables apart that got one id, which restored metadata can cause. Folders end with `/`.
+ */
+
+/** Names a log object or a base copy. */
+export interface Stamp {
+  readonly timeMs: number;
+  /** 16 hex digits that each archiver process draws at its start, so that two never write one key. */
+  readonly run: string;
+}
+
+const TIME_DIGITS = 14;
+const STAMP = /^(\d{14})-([0-9a-f]{16})$/;
+
+function padded(value: number, digits: number): string {
+  return String(value).padStart(digits, "0");
+}
+
+function stampName({ timeMs, run }: Stamp): string {
+  return `${padded(timeMs, TIME_DIGITS)}-${run}`;
+}
+
+/** The stamp of a log object's key, or undefined for a file that is not ours. */
+export function parseStamp(key: string): Stamp | undefined {
+  const match = STAMP.exec(key.slice(key.lastIndexOf("/") + 1));
+  return match === null ? undefined : { timeMs: Number(match[1]), run: match[2] as string };
+}
+
+export function namedBackupsFolder(clusterId: string): string {
+  return `${clusterId}/backups/`;
+}
+
+export function namedBackupKey(clusterId: string, name: string): string {
+  return `${namedBackupsFolder(clusterId)}${name}.json`;
+}
+
+export function tableFolder(clusterId: string, table: { readonly id: number; readonly hashSeed: string }): string {
+  return `${clusterId}/${table.id}-${table.hashSeed}/`;
+}
+
+export function tableKey(table: string): string {
+  return `${table}table.json`;
+}
+
+export function logFolder(table: string): string {
+  return `${table}log/`;
+}
+
+export function logKey(table: string, stamp: Stamp): string {
+  return `${logFolder(table)}${stampName(stamp)}`;
+}
+
+/** Sorts before the keys of all log objects of `timeMs` and later. */
+export function logKeyBefore(table: string, timeMs: number): string {
+  return `${logFolder(table)}${padded(timeMs, TIME_DIGITS)}`;
+}
+
+export function basesFolder(table: string): string {
+  return `${table}base/`;
+}
+
+/** `stamp.timeMs` is the time of the copy: the earliest moment that it can restore. */
+export function baseFolder(table: string, slot: number, stamp: Stamp): string {
+  return `${basesFolder(table)}${padded(slot, 5)}/${stampName(stamp)}/`;
+}
+
+export function basePartKey(base: string, part: number): string {
+  return `${base}${padded(part, 6)}`;
+}
+
+export function baseDoneKey(base: string): string {
+  return `${base}done.json`;
+}

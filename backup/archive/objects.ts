@@ -1,0 +1,178 @@
+/**
+ * What the archive's objects contain (docs/formats/archive.md): three JSON documents, log objects and the parts of base
+ * copies. container.ts wraps them, and names.ts has their keys. Every decoder throws `ArchiveDamaged` for bad bytes.
+ */
+
+import { z } from "zod";
+import { ByteReader } from "../../node/base/byte-reader.ts";
+import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { codeOf, messageOf } from "../../node/base/errors.ts";
+import { backupNameSchema } from "../../node/meta/backup-api.ts";
+import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
+import {
+  clusterIdSchema,
+  consistencySchema,
+  countSchema,
+  MAX_TABLES,
+  replicaCountSchema,
+  slotCountSchema,
+  tableIdSchema,
+  tableNameSchema,
+} from "../../node/meta/schemas.ts";
+import { POSITION } from "../../node/wire/binlog-sync.ts";
+import { type Layout, list, record, U16, U32, U64, type ValueOf } from "../../node/wire/layout.ts";
+import type { SnapshotEntry } from "../../node/wire/snapshot.ts";
+import { damagedObject, packContainer, type StoredObject, unpackBody, unpackHeader } from "./container.ts";
+
+/** table.json. The log replays only with this id, slot count and hash seed. The other fields are for people. */
+export const archivedTableSchema = z.object({
+  clusterId: clusterIdSchema,
+  id: tableIdSchema,
+  name: tableNameSchema,
+  slots: slotCountSchema,
+  hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
+  replicas: replicaCountSchema,
+  consistency: consistencySchema,
+  leaders: z.enum(["Spread", "Together"]),
+});
+export type ArchivedTable = z.infer<typeof archivedTableSchema>;
+
+const keyCounts = { keyCount: countSchema, expiringCount: countSchema };
+
+/** done.json of a base copy. */
+export const baseCopySchema = z.object({
+  slot: countSchema,
+  /** The earliest moment that the copy can restore. */
+  timeMs: countSchema,
+  /** Log objects up to this time hold nothing that follows `position`. */
+  logAfterMs: countSchema,
+  /** Parts are numbered from 0. An empty slot has none. */
+  partCount: countSchema,
+  entryCount: countSchema,
+  /** Of all keys and values, and of the parts as they are stored. */
+  sizeBytes: countSchema,
+  storedBytes: countSchema,
+  // The other fields are those of the snapshot's SnapshotBegin.
+  position: z.object({ term: countSchema, index: countSchema, crc: countSchema }),
+  nowMs: countSchema,
+  ...keyCounts,
+  termEnds: z.array(z.object({ term: countSchema, index: countSchema })).optional(),
+  databases: z
+    .object({
+      nextKeyspace: countSchema,
+      states: z.array(z.object({ keyspace: countSchema, ...keyCounts })).length(INTERNAL_DATABASE + 1),
+    })
+    .optional(),
+});
+export type BaseCopy = z.infer<typeof baseCopySchema>;
+
+/** backups/<name>.json. */
+export const namedBackupSchema = z.object({
+  /** Of the request, which tells a repeated request from another one with the same name. */
+  id: z.string().max(64),
+  name: backupNameSchema,
+  timeMs: countSchema,
+  /** What the newest base copies of its tables take in the store. */
+  sizeBytes: countSchema,
+  /** `log` is the key of the log object from which a restore of that table starts. */
+  tables: z.array(z.object({ name: tableNameSchema, folder: z.string(), log: z.string() })).max(MAX_TABLES),
+});
+export type NamedBackup = z.infer<typeof namedBackupSchema>;
+
+const SLOT_CHECKPOINT = record({
+  /** The last archived entry. */
+  position: POSITION,
+  /** The archive has all the slot's entries up to this time. */
+  timeMs: U64,
+  /** The time of the first base copy from which the log leads to `position` without a gap. 0 while there is none. */
+  sinceMs: U64,
+  /** The newest such copy, or all 0. */
+  base: record({ timeMs: U64, index: U64, sizeBytes: U64, storedBytes: U64 }),
+});
+export type SlotCheckpoint = ValueOf<typeof SLOT_CHECKPOINT>;
+
+/** Consecutive entries of one slot and one term, which is that of `last`. `previous` is the entry before the first. */
+const RUN = record({ slot: U16, previous: POSITION, last: POSITION, firstMs: U64, lastMs: U64, sizeBytes: U64 });
+export type LogRun = ValueOf<typeof RUN>;
+
+const LOG_HEADER = record({
+  /** The spans that can be restored, both ends included, oldest first. */
+  windows: list(record({ fromMs: U64, untilMs: U64 })),
+  /** Entries archived since the newest round of base copies began. */
+  logBytes: U64,
+  /** By slot. */
+  slots: list(SLOT_CHECKPOINT),
+  /** The body has their entries in this order. Those of one slot are in the order in which they were fetched. */
+  runs: list(RUN),
+});
+export type LogHeader = ValueOf<typeof LOG_HEADER>;
+
+const PART_HEADER = record({ slot: U16, timeMs: U64, part: U32, entryCount: U64 });
+export type PartHeader = ValueOf<typeof PART_HEADER>;
+
+/** The bytes that precede each entry in a run: its length. They count in the run's `sizeBytes`. */
+export const ENTRY_PREFIX_BYTES = 4;
+
+function encode<T>(layout: Layout<T>, value: T): Buffer {
+  const out = new ByteWriter();
+  layout.write(out, value);
+  return out.written();
+}
+
+function readerOf({ key, bytes }: StoredObject): ByteReader {
+  return new ByteReader((problem) => damagedObject(key, `it has ${problem}`), bytes);
+}
+
+function decode<T>(layout: Layout<T>, plain: StoredObject): T {
+  const input = readerOf(plain);
+  try {
+    const value = layout.read(input);
+    input.finish();
+    return value;
+  } catch (error) {
+    throw codeOf(error) === "ArchiveDamaged" ? error : damagedObject(plain.key, messageOf(error));
+  }
+}
+
+/** @param body the entries of `header.runs`, each as a u32 length and a body of docs/formats/binlog.md. */
+export function packLog(header: LogHeader, body: Buffer): Promise<Buffer> {
+  return packContainer("log", encode(LOG_HEADER, header), body);
+}
+
+/** Needs the object only up to `headerEndOf`. */
+export async function unpackLogHeader(object: StoredObject): Promise<LogHeader> {
+  return decode(LOG_HEADER, { key: object.key, bytes: await unpackHeader("log", object) });
+}
+
+/** The header, and the bytes of each of its runs. */
+export async function unpackLog(object: StoredObject): Promise<{ header: LogHeader; runs: Buffer[] }> {
+  const header = await unpackLogHeader(object);
+  const input = readerOf({ key: object.key, bytes: await unpackBody("log", object) });
+  const runs = header.runs.map(({ sizeBytes }) => input.raw(sizeBytes));
+  input.finish();
+  return { header, runs };
+}
+
+/** The entries in the bytes of one run, as views. */
+export function* entriesOfRun(run: StoredObject): Generator<Buffer> {
+  const input = readerOf(run);
+  while (input.remaining > 0) yield input.raw(input.u32());
+}
+
+/** @param body keys and values in turn, each behind its length as a varint. */
+export function packPart(header: PartHeader, body: Buffer): Promise<Buffer> {
+  return packContainer("part", encode(PART_HEADER, header), body);
+}
+
+/** The entries are views, and can be walked once. */
+export async function unpackPart(
+  object: StoredObject,
+): Promise<{ header: PartHeader; entries: Generator<SnapshotEntry> }> {
+  const header = decode(PART_HEADER, { key: object.key, bytes: await unpackHeader("part", object) });
+  const input = readerOf({ key: object.key, bytes: await unpackBody("part", object) });
+  function* entries(): Generator<SnapshotEntry> {
+    for (let i = 0; i < header.entryCount; i++) yield { key: input.bytes(), value: input.bytes() };
+    input.finish();
+  }
+  return { header, entries: entries() };
+}

@@ -1,0 +1,39 @@
+/**
+ * The port to where an archive is kept: a bucket or a directory. Keys are relative to the archive's URL, with `/` between
+ * their parts. An object appears whole or not at all, and is durable once `put` has resolved.
+ * Every method rejects with an OperatingError that names the store, the cause and the remedy, or with the signal's reason.
+ */
+
+export interface StoreLocation {
+  /** `s3://bucket/prefix` or `file:///directory`. */
+  readonly url: string;
+  /** Of an S3 server other than AWS. This and the next two are "" where they are not set. */
+  readonly endpoint: string;
+  readonly region: string;
+  /** PEM file with the CA certificates that verify the endpoint. */
+  readonly caFile: string;
+}
+
+export interface ListedObject {
+  readonly key: string;
+  readonly sizeBytes: number;
+}
+
+export interface StoreCall {
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ObjectStore {
+  /** The URL, for messages. */
+  readonly label: string;
+  put(key: string, bytes: Buffer, call?: StoreCall): Promise<void>;
+  /** The object, or its first `maxBytes`. Undefined if there is no such object. */
+  get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined>;
+  /** All objects below `folder`, which is "" or ends with `/`, by ascending key. `after` skips keys up to and with it. */
+  list(folder: string, call?: StoreCall & { readonly after?: string }): AsyncIterable<ListedObject>;
+  /** The names of the folders directly in `folder`, without slashes, in ascending order. */
+  listFolders(folder: string, call?: StoreCall): Promise<string[]>;
+  /** Succeeds also if there is no such object. */
+  delete(key: string, call?: StoreCall): Promise<void>;
+  close(): void;
+}
