@@ -1,5 +1,6 @@
 /**
- * What the archiver and a restore report to the manager, and what the manager answers (docs/formats/metadata.md).
+ * Backup in the manager's API: desired state, named backups, status, and the reports of the archiver and of a restore
+ * (docs/formats/metadata.md, "Backup and restore").
  * Times are milliseconds since 1970.
  */
 
@@ -78,6 +79,8 @@ export const wantedBackupSchema = z.object({
   tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
   /** Retention keeps a held backup, however old it is. */
   isHeld: z.boolean(),
+  /** The moment of one that was ready before. It must not be taken again. */
+  timeMs: countSchema.optional(),
 });
 export type WantedBackup = z.infer<typeof wantedBackupSchema>;
 
@@ -85,6 +88,8 @@ export const backupReportReplySchema = z.object({
   epoch: countSchema,
   /** All that are pending or held. Absent while the manager cannot know them all, and nothing is pruned then. */
   wanted: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
+  /** Given instead of `wanted`: those that the manager knows so far, so that they are taken meanwhile. */
+  wantedSoFar: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
 });
 export type BackupReportReply = z.infer<typeof backupReportReplySchema>;
 
@@ -105,3 +110,87 @@ export const restoreProgressSchema = z.object({
   problem: problemSchema.optional(),
 });
 export type RestoreProgress = z.infer<typeof restoreProgressSchema>;
+
+/** The field `backup` of the cluster's desired state. */
+export const backupSpecSchema = z.object({
+  /** Absent: all tables. */
+  tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
+  /** The owner declares held backups. Nothing is pruned until it has declared them to the manager that leads now. */
+  expectsHeld: z.literal(true).optional(),
+});
+export type BackupSpec = z.infer<typeof backupSpecSchema>;
+
+/** The caller draws `id`, so a repeated request is the same backup. */
+export const backupRequestSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true });
+export type BackupRequest = z.infer<typeof backupRequestSchema>;
+
+/** All held backups. One that is missing is released. */
+export const holdBackupsRequestSchema = z.object({ backups: z.array(backupRequestSchema).max(MAX_NAMED_BACKUPS) });
+
+export const namedBackupSchema = z.object({
+  ...wantedBackupSchema.shape,
+  ...namedBackupStateSchema.shape,
+  requestedMs: countSchema,
+  /** When it became ready or failed. */
+  finishedMs: countSchema.optional(),
+});
+export type NamedBackup = z.infer<typeof namedBackupSchema>;
+
+export const namedBackupsReplySchema = z.object({
+  /** Oldest first. */
+  backups: z.array(namedBackupSchema).max(MAX_NAMED_BACKUPS),
+  /** False while this manager waits for the owner to declare the held backups. */
+  isHeldKnown: z.boolean(),
+});
+export type NamedBackupsReply = z.infer<typeof namedBackupsReplySchema>;
+
+export const backupStatusSchema = z.object({
+  /**
+   * - `starting`: it waits for the feature level, the archiver's first report or a first base copy.
+   * - `unknown`: this manager was just elected and has no report yet. Readers keep what they knew.
+   */
+  health: z.enum(["healthy", "starting", "failing", "unknown"]),
+  /** The most urgent one. Absent only if it is healthy. */
+  problem: problemSchema.optional(),
+  url: z.string().optional(),
+  /** Every archived table with a window can be restored to any moment of this span. */
+  restorableFromMs: countSchema.optional(),
+  restorableUntilMs: countSchema.optional(),
+  /** The oldest of the tables' `lastBaseCopyMs`. */
+  lastBaseCopyMs: countSchema.optional(),
+  /** Archiver processes that have reported in the last seconds. */
+  archiverCount: countSchema,
+  /** When the last report arrived. */
+  reportedMs: countSchema.optional(),
+  /** The archived tables. `problem` is the archiver's or the manager's. */
+  tables: z.array(tableBackupSchema).max(MAX_TABLES),
+  /** For people: all problems, lost spans, a second archiver, paused retention. */
+  notes: z.array(z.string()),
+});
+export type BackupStatus = z.infer<typeof backupStatusSchema>;
+
+/** Of a table that is closed for a restore, or whose restore has finished. */
+export const restoreStatusSchema = z.object({
+  state: z.enum(["restoring", "restored"]),
+  /** The last report; its `problem` says why the restore has stopped. Absent until the first one. */
+  progress: restoreProgressSchema.optional(),
+  reportedMs: countSchema.optional(),
+  finishedMs: countSchema.optional(),
+});
+export type RestoreStatus = z.infer<typeof restoreStatusSchema>;
+
+/** A PKRESTORE command as a node relays it. */
+export const restoreStepSchema = z.object({
+  table: tableIdSchema,
+  action: z.enum(["begin", "report", "end", "abort", "state"]),
+  /** With `report` and `end`. */
+  progress: restoreProgressSchema.optional(),
+});
+export type RestoreStep = z.infer<typeof restoreStepSchema>;
+
+export const restoreStepReplySchema = z.object({
+  state: z.enum(["none", "restoring", "restored"]),
+  /** Whether all live nodes have the topology with this state. If not, the node repeats the step. */
+  isApplied: z.boolean(),
+});
+export type RestoreStepReply = z.infer<typeof restoreStepReplySchema>;

@@ -5,6 +5,7 @@
  */
 
 import { z } from "zod";
+import { backupSpecSchema, backupStatusSchema, restoreStatusSchema } from "./backup-api.ts";
 import { diskReportSchema } from "./disk-report.ts";
 import { engineReportSchema } from "./engine-report.ts";
 import { machineSchema, machineZonesSchema, replicaSpreadSchema } from "./machines-api.ts";
@@ -229,6 +230,8 @@ export const clusterSpecSchema = z.object({
   placement: clusterPlacementSchema.optional(),
   /** Absent: none is known. Placement uses them from feature level 3 on. */
   machineZones: machineZonesSchema.optional(),
+  /** Absent: no table is archived. It takes effect at feature level 3. */
+  backup: backupSpecSchema.optional(),
 });
 export type ClusterSpec = z.infer<typeof clusterSpecSchema>;
 
@@ -256,6 +259,8 @@ export const tableSpecSchema = z.object({
   /** Absent: Spread, and anywhere. Anything else needs feature level 2. */
   leaders: z.enum(["Spread", "Together"]).optional(),
   placement: tablePlacementSchema.optional(),
+  /** The table is created closed to clients, until a restore ends. It needs feature level 3. */
+  restore: z.literal(true).optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
 
@@ -308,6 +313,8 @@ export const tableReplySchema = z.object({
   presentConsistency: consistencySchema.optional(),
   /** Given once a table with a `placement` is placed: its replicas on nodes that this does not allow. */
   misplaced: countSchema.optional(),
+  /** Absent if no restore has begun. `isReady` is about the slots, and can be true during a restore. */
+  restore: restoreStatusSchema.optional(),
   /** For people: what is being waited for, what will not happen by itself. */
   notes: z.array(z.string()),
   ...settlingSchema,
@@ -395,6 +402,8 @@ export const statusReplySchema = z.object({
   moves: moveSummarySchema.optional(),
   /** Absent while no node reports a machine. */
   spread: replicaSpreadSchema.optional(),
+  /** Absent unless the desired state has `backup`. It has no effect on `isReady`. */
+  backup: backupStatusSchema.optional(),
   /** The latest of the last hour. */
   incidents: z.array(incidentSchema).optional(),
   /** Why the metadata store takes no writes; absent while it does. */

@@ -11,6 +11,16 @@ import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
 import { fixedTls, type TlsMaterial } from "../../../node/base/tls-credentials.ts";
 import {
+  type BackupReport,
+  type BackupReportReply,
+  type BackupRequest,
+  backupReportReplySchema,
+  type NamedBackup,
+  type NamedBackupsReply,
+  namedBackupSchema,
+  namedBackupsReplySchema,
+} from "../../../node/meta/backup-api.ts";
+import {
   type FailoverReply,
   type FailoverRequest,
   failoverReplySchema,
@@ -58,6 +68,13 @@ export interface ManagerClientOptions extends CallerOptions {
   readonly timeoutMs?: number;
   /** PEM texts, for managers with TLS: their authority, and what they are shown. Absent: plain HTTP. */
   readonly tls?: TlsMaterial;
+}
+
+interface ApiCall {
+  readonly method: string;
+  readonly path: string;
+  readonly body?: object;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A manager that hangs must not keep a person waiting: another one is asked after this. A failover is answered within three. */
@@ -188,14 +205,31 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path, body: request }, replaceMemberReplySchema);
   }
 
+  /** The archiver's report, once a second. */
+  reportBackup(body: BackupReport, signal?: AbortSignal): Promise<BackupReportReply> {
+    return this.#ask({ method: "POST", path: "/v1/backup/report", body, signal }, backupReportReplySchema);
+  }
+
+  /** Requests a named backup that is not held. The same `id` again returns its present state. */
+  createBackup(body: BackupRequest): Promise<NamedBackup> {
+    return this.#ask({ method: "POST", path: "/v1/backups", body }, namedBackupSchema);
+  }
+
+  /** The named backups that are pending, held or recently finished. */
+  backups(): Promise<NamedBackupsReply> {
+    return this.#ask({ method: "GET", path: "/v1/backups" }, namedBackupsReplySchema);
+  }
+
+  /** Declares all held backups, and releases the others. */
+  holdBackups(backups: readonly BackupRequest[]): Promise<NamedBackupsReply> {
+    return this.#ask({ method: "PUT", path: "/v1/backups/held", body: { backups } }, namedBackupsReplySchema);
+  }
+
   close(): void {
     this.#caller.close();
   }
 
-  async #ask<T>(
-    { method, path, body }: { readonly method: string; readonly path: string; readonly body?: object },
-    schema: z.ZodType<T>,
-  ): Promise<T> {
+  async #ask<T>({ method, path, body, signal }: ApiCall, schema: z.ZodType<T>): Promise<T> {
     const { managers } = this.#options;
     let failure: unknown;
     let refusal: HttpReply | undefined;
@@ -208,6 +242,7 @@ export class ManagerClient {
           path,
           body: body && JSON.stringify(body),
           timeoutMs: this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
+          ...(signal && { signal }),
         });
         if (reply.status === 503) {
           refusal = reply;
@@ -216,7 +251,7 @@ export class ManagerClient {
         this.#preferred = index;
         return readReply(reply, schema);
       } catch (error) {
-        if (!(error instanceof OperatingError && error.code === "HttpFailed")) throw error;
+        if (!(error instanceof OperatingError && error.code === "HttpFailed") || signal?.aborted) throw error;
         failure = error;
       }
     }
