@@ -6,6 +6,8 @@
 import { z } from "zod";
 import { listMap } from "./fields.ts";
 
+export const dateTime = z.iso.datetime().meta({ format: "date-time" });
+
 export const conditions = z
   .array(
     z

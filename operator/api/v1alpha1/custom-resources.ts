@@ -7,6 +7,7 @@ import type { z } from "zod";
 import { type StructuralSchema, toStructuralSchema } from "../structural-schema.ts";
 import { CLUSTER_ROOT_RULES } from "./cluster-rules.ts";
 import { API_GROUP, type ValidationRule } from "./fields.ts";
+import { BACKUP_ROOT_RULES, namedBackupSpec, namedBackupStatus } from "./pika-backup.ts";
 import { clusterSpec } from "./pika-cluster.ts";
 import { clusterStatus } from "./pika-cluster-status.ts";
 import { tableSpec } from "./pika-table.ts";
@@ -100,6 +101,20 @@ const PIKA_CLUSTER: Resource = {
       priority: 1,
     },
     { name: "Bytes", type: "string", jsonPath: ".status.storageSize", description: "Disk use.", priority: 1 },
+    {
+      name: "Backup",
+      type: "string",
+      jsonPath: '.status.conditions[?(@.type=="BackupHealthy")].reason',
+      description: "Reason of the BackupHealthy condition.",
+      priority: 1,
+    },
+    {
+      name: "Restorable",
+      type: "date",
+      jsonPath: ".status.backup.restorableUntil",
+      description: "Age of the latest moment that can be restored.",
+      priority: 1,
+    },
     MESSAGE,
   ],
 };
@@ -136,13 +151,40 @@ const PIKA_TABLE: Resource = {
     AGE,
     // Behind the others: scripts count the columns that were there before.
     { name: "Status", type: "string", jsonPath: ready("reason"), description: "Reason of the Ready condition." },
+    {
+      name: "Restored",
+      type: "integer",
+      jsonPath: ".status.restore.percent",
+      description: "Percentage of spec.restore that is done.",
+      priority: 1,
+    },
+    MESSAGE,
+  ],
+};
+
+const PIKA_BACKUP: Resource = {
+  kind: "PikaBackup",
+  plural: "pikabackups",
+  shortName: "pkb",
+  description: "A named moment in the archive of a Pika cluster. Retention keeps it while this object exists.",
+  spec: namedBackupSpec,
+  status: namedBackupStatus,
+  rules: BACKUP_ROOT_RULES,
+  selectableFields: [".spec.clusterRef.name"],
+  columns: [
+    { name: "Ready", type: "string", jsonPath: ready("status"), description: "Status of the Ready condition." },
+    { name: "Status", type: "string", jsonPath: ready("reason"), description: "Reason of the Ready condition." },
+    { name: "Cluster", type: "string", jsonPath: ".spec.clusterRef.name", description: "Its PikaCluster." },
+    { name: "Time", type: "string", jsonPath: ".status.time", description: "The moment that it restores." },
+    { name: "Size", type: "string", jsonPath: ".status.size", description: "Bytes in the archive, rounded." },
+    AGE,
     MESSAGE,
   ],
 };
 
 /** All definitions, in the order in which they are installed. */
 export function customResourceDefinitions(): readonly CustomResourceDefinition[] {
-  return [define(PIKA_CLUSTER), define(PIKA_TABLE)];
+  return [define(PIKA_CLUSTER), define(PIKA_TABLE), define(PIKA_BACKUP)];
 }
 
 function define(resource: Resource): CustomResourceDefinition {

@@ -1,11 +1,12 @@
 /**
- * Reads manifests as a user writes them: YAML, several documents a file, PikaCluster, PikaTable and Secret.
+ * Reads manifests as a user writes them: YAML, several documents a file, PikaCluster, PikaTable, PikaBackup and Secret.
  * Every problem is told with file, line, column, field and what is allowed; all problems at once, not only the first.
  * Pure: gets texts, reads no files.
  */
 
 import { type Document, LineCounter, parseAllDocuments } from "yaml";
 import { z } from "zod";
+import { type PikaBackup, pikaBackup } from "./pika-backup.ts";
 import { type PikaCluster, pikaCluster } from "./pika-cluster.ts";
 import { nameOfTable, type PikaTable, pikaTable } from "./pika-table.ts";
 import { type Secret, secret } from "./secret.ts";
@@ -36,6 +37,7 @@ export interface Located<T> {
 export interface Manifest {
   readonly clusters: readonly Located<PikaCluster>[];
   readonly tables: readonly Located<PikaTable>[];
+  readonly backups: readonly Located<PikaBackup>[];
   readonly secrets: readonly Located<Secret>[];
   readonly problems: readonly ManifestProblem[];
 }
@@ -50,6 +52,7 @@ export function formatProblem(problem: ManifestProblem): string {
 export function readManifest(files: readonly ManifestFile[]): Manifest {
   const clusters: Located<PikaCluster>[] = [];
   const tables: Located<PikaTable>[] = [];
+  const backups: Located<PikaBackup>[] = [];
   const secrets: Located<Secret>[] = [];
   const problems: ManifestProblem[] = [];
   for (const file of files) {
@@ -69,16 +72,21 @@ export function readManifest(files: readonly ManifestFile[]): Manifest {
         case "PikaTable":
           decode({ schema: pikaTable, plain, place, into: tables, problems });
           break;
+        case "PikaBackup":
+          decode({ schema: pikaBackup, plain, place, into: backups, problems });
+          break;
         case "Secret":
           decode({ schema: secret, plain, place, into: secrets, problems });
           break;
         default:
-          problems.push(locate(place, ["kind"], `${describeKind(plain)}must be PikaCluster, PikaTable or Secret`));
+          problems.push(
+            locate(place, ["kind"], `${describeKind(plain)}must be PikaCluster, PikaTable, PikaBackup or Secret`),
+          );
       }
     }
   }
   problems.push(...findConflicts(clusters, tables));
-  return { clusters, tables, secrets, problems };
+  return { clusters, tables, backups, secrets, problems };
 }
 
 interface Place {

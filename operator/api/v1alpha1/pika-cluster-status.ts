@@ -1,7 +1,7 @@
 /** `status` of a PikaCluster: what the operator saw last. Holds what changes by events; rates are metrics. */
 
 import { z } from "zod";
-import { conditions, slotCounts, usageTime } from "./conditions.ts";
+import { conditions, dateTime, slotCounts, usageTime } from "./conditions.ts";
 import { listMap } from "./fields.ts";
 
 export const MAX_ZONES = 16;
@@ -121,6 +121,18 @@ export const clusterStatus = z
       })
       .optional()
       .describe("The cluster's certificates."),
+    backup: z
+      .strictObject({
+        restorableFrom: dateTime
+          .optional()
+          .describe("The earliest moment to which all archived tables can be restored."),
+        restorableUntil: dateTime
+          .optional()
+          .describe("The latest such moment. It is updated once a minute, so the archive is usually further."),
+        lastBaseCopyTime: dateTime.optional().describe("Every archived slot has a base copy of this time or later."),
+      })
+      .optional()
+      .describe("What the archive can restore. `pika backup list` shows it for each table."),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
+import { backupSpec } from "./backup.ts";
 import { CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster-rules.ts";
 import {
   API_VERSION,
@@ -302,6 +303,7 @@ export const clusterSpec = z
     service: service.prefault({}),
     placement: placement.prefault({}),
     failover: failover.prefault({}),
+    backup: backupSpec.optional(),
     update: update.prefault({}),
     networkPolicy: networkPolicy.prefault({}),
     monitoring: monitoring.prefault({}),

@@ -1,7 +1,7 @@
 /** `status` of a PikaTable: what the operator saw last. */
 
 import { z } from "zod";
-import { conditions, slotCounts, usageTime } from "./conditions.ts";
+import { conditions, dateTime, slotCounts, usageTime } from "./conditions.ts";
 
 export const tableStatus = z
   .strictObject({
@@ -31,6 +31,21 @@ export const tableStatus = z
       .strictObject({ name: z.string().max(253).optional().describe("Name of the Secret.") })
       .optional()
       .describe("The connection Secret, once it exists. Service Binding controllers read this field."),
+    restore: z
+      .strictObject({
+        phase: z
+          .enum(["Pending", "Running", "Failing", "Completed"])
+          .optional()
+          .describe("How far the restore is. A failing one is retried, and the condition Ready has the cause."),
+        time: dateTime.optional().describe("The moment that is restored, once the restore has found it."),
+        percent: z.int().min(0).max(100).optional().describe("Percentage done."),
+        keys: z.int().min(0).meta({ format: "int64" }).optional().describe("Number of keys written."),
+        bytesPerSecond: z.int().min(0).meta({ format: "int64" }).optional().describe("Rate of a running restore."),
+        secondsLeft: z.int().min(0).optional().describe("Estimated time until a running restore completes."),
+        completionTime: dateTime.optional().describe("When the restore completed. It never runs again after that."),
+      })
+      .optional()
+      .describe("Progress of spec.restore."),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { restoreSpec } from "./backup.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   API_VERSION,
@@ -115,6 +116,7 @@ export const tableSpec = z
       .describe(
         "Restricts the table to nodes that both lists allow. Replicas move when this changes. Needs feature level 2.",
       ),
+    restore: restoreSpec.optional(),
     deletionPolicy: z
       .enum(["Retain", "Delete"])
       .default("Retain")

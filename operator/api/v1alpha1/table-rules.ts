@@ -51,6 +51,30 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   },
 ];
 
+/** The fields that say what is restored. The others say how, and can always be corrected. */
+const RESTORED_FIELDS = ["url", "table", "time", "backup", "clusterID"];
+const HAS_RESTORE_STATUS = "has(oldSelf.status) && has(oldSelf.status.restore)";
+const KEEPS_SOURCE = RESTORED_FIELDS.map((field) => `self.spec.restore.${field}`)
+  .map((path) => `(has(${path}) ? has(${ofOld(path)}) && ${path} == ${ofOld(path)} : !has(${ofOld(path)}))`)
+  .join(" && ");
+
+const RESTORE_RULES: readonly ValidationRule[] = [
+  {
+    rule: "!has(self.spec.restore) || has(oldSelf.spec.restore)",
+    message: "spec.restore can be set only when the PikaTable is created: restore into a new table",
+  },
+  {
+    rule: `has(self.spec.restore) || !has(oldSelf.spec.restore) || (${HAS_RESTORE_STATUS} && has(oldSelf.status.restore.completionTime))`,
+    message:
+      "spec.restore cannot be removed before the restore has completed: to give it up, set spec.deletionPolicy to Delete and delete the PikaTable",
+  },
+  {
+    rule: `!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(${HAS_RESTORE_STATUS} && has(oldSelf.status.restore.time)) || (${KEEPS_SOURCE})`,
+    message:
+      "url, table, time, backup and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table",
+  },
+];
+
 export const TABLE_ROOT_RULES: readonly ValidationRule[] = [
   RESOURCE_NAME_RULE,
   cannotChange("tableName", `(${TABLE_NAME}) == (${ofOld(TABLE_NAME)})`),
@@ -58,4 +82,5 @@ export const TABLE_ROOT_RULES: readonly ValidationRule[] = [
     rule: "self.metadata.name != 'admin' || (has(self.spec.tableName) && self.spec.tableName != '')",
     message: "a table may not be called 'admin', which is the administrator: set another name or spec.tableName",
   },
+  ...RESTORE_RULES,
 ];
