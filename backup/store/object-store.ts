@@ -23,15 +23,22 @@ export interface StoreCall {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface ListCall extends StoreCall {
+  /** Skips the keys up to and with this one. */
+  readonly after?: string;
+  /** How many objects to fetch at a time, for a caller that will stop early. The listing is the same. */
+  readonly pageSize?: number;
+}
+
 export interface ObjectStore {
   /** The URL, for messages. */
   readonly label: string;
   put(key: string, bytes: Buffer, call?: StoreCall): Promise<void>;
   /** The object, or its first `maxBytes`. Undefined if there is no such object. */
   get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined>;
-  /** All objects below `folder`, which is "" or ends with `/`, by ascending key. `after` skips keys up to and with it. */
-  list(folder: string, call?: StoreCall & { readonly after?: string }): AsyncIterable<ListedObject>;
-  /** The names of the folders directly in `folder`, without slashes, in ascending order. */
+  /** All objects below `folder`, which is "" or ends with `/`, by ascending key. */
+  list(folder: string, call?: ListCall): AsyncIterable<ListedObject>;
+  /** The names of the folders directly in `folder`, without slashes, in ascending order. A folder may be empty. */
   listFolders(folder: string, call?: StoreCall): Promise<string[]>;
   /** Succeeds also if there is no such object. */
   delete(key: string, call?: StoreCall): Promise<void>;

@@ -1,0 +1,111 @@
+/**
+ * Finds a table's log objects and reads their headers. A store lists only forwards, and a week of log has 300,000
+ * objects, so the end is found by bisection over the times in the keys. Files that are not log objects are skipped.
+ */
+
+import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../store/object-store.ts";
+import { headerEndOf } from "./container.ts";
+import { logFolder, logKey, logKeyBefore, parseStamp } from "./names.ts";
+import { type LogHeader, unpackLogHeader } from "./objects.ts";
+
+/** Enough for the header of a table with some hundred slots. */
+const FIRST_READ_BYTES = 16 * 1024;
+/** A busy table has 150 objects in this time. */
+const SPAN_MS = 300_000;
+const SPAN_GROWTH = 4;
+/** A backward listing takes longer spans until one has so many objects. */
+const FULL_SPAN_OBJECTS = 4000;
+const MAX_TIME_MS = 10 ** 14 - 1;
+
+export interface ListedLog extends ListedObject {
+  readonly timeMs: number;
+}
+
+/**
+ * Reads only the object's beginning. Undefined if there is no such object.
+ * @throws OperatingError ArchiveDamaged or ArchiveTooNew.
+ */
+export async function readLogHeader(store: ObjectStore, key: string, call?: StoreCall): Promise<LogHeader | undefined> {
+  let bytes = await store.get(key, { ...call, maxBytes: FIRST_READ_BYTES });
+  if (bytes === undefined) return undefined;
+  const maxBytes = headerEndOf("log", { key, bytes });
+  if (maxBytes > bytes.length) bytes = await store.get(key, { ...call, maxBytes });
+  return bytes === undefined ? undefined : unpackLogHeader({ key, bytes });
+}
+
+/** The log objects of the table in this folder, oldest first. */
+export async function* listLogs(store: ObjectStore, table: string, call?: ListCall): AsyncGenerator<ListedLog> {
+  for await (const object of store.list(logFolder(table), call)) {
+    const stamp = parseStamp(object.key);
+    if (stamp !== undefined && logKey(table, stamp) === object.key) yield { ...object, timeMs: stamp.timeMs };
+  }
+}
+
+/** The time of the first log object at `fromMs` or later. */
+async function firstTime(
+  store: ObjectStore,
+  table: string,
+  { fromMs, signal }: StoreCall & { readonly fromMs: number },
+): Promise<number | undefined> {
+  if (fromMs > MAX_TIME_MS) return undefined;
+  for await (const { timeMs } of listLogs(store, table, { after: logKeyBefore(table, fromMs), pageSize: 2, signal })) {
+    return timeMs;
+  }
+  return undefined;
+}
+
+/** The time of a log object that is at most SPAN_MS older than the newest. */
+async function findEnd(
+  store: ObjectStore,
+  table: string,
+  { oldestMs, signal }: StoreCall & { readonly oldestMs: number },
+): Promise<number> {
+  let foundMs = oldestMs;
+  let emptyFromMs = Number.POSITIVE_INFINITY;
+  for (let stepMs = SPAN_MS; emptyFromMs - foundMs > SPAN_MS; stepMs *= SPAN_GROWTH ** 2) {
+    const fromMs = Math.min(foundMs + stepMs, Math.floor((foundMs + emptyFromMs) / 2));
+    const timeMs = await firstTime(store, table, { fromMs, signal });
+    if (timeMs === undefined) emptyFromMs = fromMs;
+    else foundMs = timeMs;
+  }
+  return foundMs;
+}
+
+/** The log objects up to and with the key `from`, or all of them, newest first. */
+export async function* listLogsBackwards(
+  store: ObjectStore,
+  table: string,
+  { from, signal }: StoreCall & { readonly from?: string } = {},
+): AsyncGenerator<ListedLog> {
+  const oldestMs = await firstTime(store, table, { fromMs: 0, signal });
+  if (oldestMs === undefined) return;
+  let last = from;
+  let startMs = parseStamp(from ?? "")?.timeMs ?? (await findEnd(store, table, { oldestMs, signal }));
+  for (let spanMs = SPAN_MS; ; ) {
+    startMs = Math.max(startMs - spanMs, 0);
+    const after = logKeyBefore(table, startMs);
+    const span: ListedLog[] = [];
+    for await (const log of listLogs(store, table, { after, signal })) {
+      if (last !== undefined && log.key > last) break;
+      span.push(log);
+    }
+    yield* span.reverse();
+    if (startMs <= oldestMs) return;
+    if (span.length < FULL_SPAN_OBJECTS) spanMs *= SPAN_GROWTH;
+    last = after;
+  }
+}
+
+/** The keys of the `count` newest log objects, newest first. */
+export async function newestLogKeys(
+  store: ObjectStore,
+  table: string,
+  { count, signal }: StoreCall & { readonly count: number },
+): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const { key } of listLogsBackwards(store, table, { signal })) {
+    if (keys.length < count) keys.push(key);
+    if (keys.length >= count) break;
+  }
+  return keys;
+}

@@ -1,0 +1,75 @@
+/**
+ * Checks the options that locate an archive, and takes its URL apart. An error never repeats a URL, because someone may
+ * have put a secret into it.
+ */
+
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { OperatingError } from "../../node/base/errors.ts";
+import type { StoreLocation } from "./object-store.ts";
+
+export interface BucketAddress {
+  readonly kind: "s3";
+  readonly bucket: string;
+  /** "" or ends with `/`. */
+  readonly prefix: string;
+}
+
+export type StoreAddress = BucketAddress | { readonly kind: "file"; readonly directory: string };
+
+/** Wider than the rule of AWS, which other servers and old buckets do not follow. */
+const BUCKET = /^[A-Za-z0-9][\w.-]{1,254}$/;
+const NO_CREDENTIALS = "must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead";
+
+function badUrl(problem: string): OperatingError {
+  return new OperatingError("BadStoreUrl", `the archive's URL ${problem}`);
+}
+
+function parseDirectory(url: string): StoreAddress {
+  const remedy = "write file:///directory, with three slashes and an absolute path";
+  if (!/^file:\/\/(localhost)?\//.test(url)) throw badUrl(`has no absolute path; ${remedy}`);
+  try {
+    return { kind: "file", directory: resolve(fileURLToPath(url)) };
+  } catch {
+    throw badUrl(`is not a valid file URL; ${remedy}, and %25 for a percent sign`);
+  }
+}
+
+function parseBucket(url: string): BucketAddress {
+  const [bucket = "", ...path] = url.slice("s3://".length).split("/");
+  if (!BUCKET.test(bucket)) {
+    throw badUrl(
+      url.includes("@")
+        ? NO_CREDENTIALS
+        : "has no valid bucket name; write s3://bucket/prefix, and give a server as the endpoint",
+    );
+  }
+  const parts = path.filter((part) => part !== "");
+  if (parts.some((part) => part === "." || part === ".."))
+    throw badUrl("has '.' or '..' in its prefix; remove that part");
+  return { kind: "s3", bucket, prefix: parts.map((part) => `${part}/`).join("") };
+}
+
+function checkEndpoint(endpoint: string): void {
+  const refuse = (problem: string) => new OperatingError("BadStoreEndpoint", `the archive's endpoint ${problem}`);
+  if (endpoint.includes("@")) throw refuse(NO_CREDENTIALS);
+  if (!/^https?:\/\/[^?#\s]+$/i.test(endpoint) || !URL.canParse(endpoint)) {
+    throw refuse("is not the URL of a server; write https://host or http://host:port");
+  }
+}
+
+/** @throws OperatingError BadStoreUrl, BadStoreEndpoint or BadStoreRegion. */
+export function parseStoreAddress({ url, endpoint, region, caFile }: StoreLocation): StoreAddress {
+  if (url === "") throw badUrl("is missing; give --url s3://bucket/prefix or --url file:///directory");
+  if (/[?#\p{Cc}]/u.test(url)) throw badUrl("must not contain '?', '#' or control characters; remove them");
+  if (url.startsWith("file:")) {
+    if (endpoint + region + caFile !== "") throw badUrl("names a directory; remove the endpoint, region and CA file");
+    return parseDirectory(url);
+  }
+  if (!url.startsWith("s3://")) throw badUrl("must be s3://bucket/prefix or file:///directory");
+  if (endpoint !== "") checkEndpoint(endpoint);
+  if (!/^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)?$/i.test(region)) {
+    throw new OperatingError("BadStoreRegion", "the archive's region is not valid; give a name such as eu-central-1");
+  }
+  return parseBucket(url);
+}
