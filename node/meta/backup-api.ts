@@ -153,7 +153,7 @@ export const backupStatusSchema = z.object({
   /** The most urgent one. Absent only if it is healthy. */
   problem: problemSchema.optional(),
   url: z.string().optional(),
-  /** Every archived table with a window can be restored to any moment of this span. */
+  /** The overlap of the tables' newest windows. A table that was created within it does not shorten it. */
   restorableFromMs: countSchema.optional(),
   restorableUntilMs: countSchema.optional(),
   /** The oldest of the tables' `lastBaseCopyMs`. */

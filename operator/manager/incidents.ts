@@ -1,5 +1,5 @@
 /**
- * Failovers, elections, lost majorities and lost writes of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
+ * Failovers, elections, lost majorities, lost writes and gaps in the backup of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
  * In memory only: the next manager knows no earlier failover, and hears of lost writes from the nodes again.
  */
 
@@ -10,9 +10,11 @@ import type { Failover } from "./leadership.ts";
 const TOLD_FOR_MS = 3600 * 1000;
 /** So many fit into the message of a condition. */
 const MAX_INCIDENTS = 10;
-/** Elections have a limit of their own, so that they displace no failover. */
-const MAX_ELECTIONS = 3;
 const ELECTION = "Election";
+const BACKUP_GAP = "BackupGap";
+/** Each of these kinds has a limit of its own, so that it displaces no failover. */
+const MINOR_KINDS: ReadonlySet<string> = new Set([ELECTION, BACKUP_GAP]);
+const MAX_OF_MINOR_KIND = 3;
 
 export class Incidents {
   failoverCount = 0;
@@ -76,6 +78,11 @@ export class Incidents {
     );
   }
 
+  /** @param endMs when the table became restorable again. Every report repeats it. */
+  noteBackupGap(endMs: number, what: string): void {
+    if (Math.abs(this.#clock.wallMs() - endMs) < TOLD_FOR_MS) this.#add(BACKUP_GAP, endMs, what);
+  }
+
   #addNow(kind: Incident["kind"], what: string): void {
     this.#add(kind, Math.round(this.#clock.wallMs()), what);
   }
@@ -84,9 +91,9 @@ export class Incidents {
     const text = `${new Date(atMs).toISOString()} ${what}`;
     if (this.#incidents.some((known) => known.text === text)) return;
     const all = [...this.#incidents, { kind, atMs, text }].toSorted((a, b) => a.atMs - b.atMs);
-    const isElection = kind === ELECTION;
-    const rivals = all.filter((one) => (one.kind === ELECTION) === isElection);
-    const displaced = rivals.slice(0, -(isElection ? MAX_ELECTIONS : MAX_INCIDENTS));
+    const isMinor = MINOR_KINDS.has(kind);
+    const rivals = all.filter((one) => (isMinor ? one.kind === kind : !MINOR_KINDS.has(one.kind)));
+    const displaced = rivals.slice(0, -(isMinor ? MAX_OF_MINOR_KIND : MAX_INCIDENTS));
     this.#incidents = all.filter((one) => !displaced.includes(one));
   }
 }

@@ -21,6 +21,7 @@ import type {
   TellTopologyRequest,
 } from "../../node/meta/manager-api.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
+import { BackupBook } from "./backup-book.ts";
 import { ConsensusKeeper } from "./consensus-keeper.ts";
 import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
@@ -48,6 +49,7 @@ import { LevelRaiser } from "./level-raiser.ts";
 import { MemberReplacer } from "./member-replacer.ts";
 import { Mover } from "./mover.ts";
 import type { TakePulse } from "./node-pulse.ts";
+import { Rebuilder } from "./rebuilder.ts";
 import { Setbacks } from "./setbacks.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
@@ -111,11 +113,13 @@ export class LeaderSession {
   readonly setbacks = new Setbacks();
   readonly members: MemberReplacer;
   readonly found: FoundTopologies;
+  readonly rebuilder: Rebuilder;
   readonly leadership: Leadership;
   readonly consensus: ConsensusKeeper;
   readonly mover: Mover;
   readonly incidents: Incidents;
   readonly verifyRelay: VerifyRelay;
+  readonly backups: BackupBook;
   /** What is observed, as the status shows it. */
   readonly shown: HandOverGrace;
   readonly clock: Clock;
@@ -135,6 +139,7 @@ export class LeaderSession {
   constructor(options: SessionOptions, deps: SessionDeps) {
     this.options = options;
     this.verifyRelay = new VerifyRelay(deps.clock);
+    this.backups = new BackupBook(deps.clock);
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
     this.clock = deps.clock;
@@ -161,6 +166,12 @@ export class LeaderSession {
       heartbeats: this.heartbeats,
       patienceMs: this.#longestSilenceMs,
       isSettling: () => this.unheard.length > 0,
+    });
+    this.rebuilder = new Rebuilder({
+      ...deps,
+      executor: this.#executor,
+      heartbeats: this.heartbeats,
+      isEarly: () => deps.clock.monotonicMs() - this.#hearsSinceMs < this.#longestSilenceMs,
     });
     this.leadership = new Leadership({
       ...deps,
@@ -192,9 +203,9 @@ export class LeaderSession {
     return this.#executor.state;
   }
 
-  /** Reads or makes the cluster, and begins to plan. */
-  async load(clusterId: ClusterId): Promise<void> {
-    const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs() });
+  /** Reads or makes the cluster, and begins to plan. @param isRebuilding an empty store is filled from the nodes. */
+  async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
+    const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
     // Of managers of 0.1.0, whose epoch may be another topology's, too: with the next one all nodes are sent the whole. A store that
     // takes no writes now has it with its first change.
     if (gaps.epochs.length === 0 && nodes.size > 0)
@@ -234,6 +245,7 @@ export class LeaderSession {
   get settlingReason(): string | undefined {
     const { state } = this;
     if (state === undefined) return undefined;
+    if (this.rebuilder.isRunning) return this.rebuilder.reason;
     const count = this.unheard.length;
     const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired").length;
     if (count > 0)
@@ -255,6 +267,8 @@ export class LeaderSession {
 
   /** Asked again before it is answered, as by a node that waits no longer, it is the same registration. */
   register(request: RegisterRequest): Promise<ApiReply> {
+    const refusal = this.rebuilder.refuseRegistration(request);
+    if (refusal !== undefined) return Promise.resolve(refusal);
     const key = `${request.nodeId} ${request.startId}`;
     const registering =
       this.#registering.get(key) ?? this.#register(request).finally(() => this.#registering.delete(key));
@@ -321,8 +335,8 @@ export class LeaderSession {
     if (isMember) this.#replaceUsedTerms(request);
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) this.leadership.lookSoon();
-    const grantMs =
-      isMember && state.settings.leases === undefined && this.#deps.isLeading() ? this.options.grantMs : 0;
+    const hasGrants = state.settings.leases === undefined && !this.rebuilder.isRunning;
+    const grantMs = isMember && hasGrants && this.#deps.isLeading() ? this.options.grantMs : 0;
     if (grantMs > 0) this.heartbeats.grant(request.nodeId, grantMs, nowMs);
     const reply: HeartbeatReply = {
       epoch: state.epoch,
@@ -352,6 +366,7 @@ export class LeaderSession {
 
   /** A node tells a topology that is newer than the metadata. */
   async tellTopology(request: TellTopologyRequest): Promise<ApiReply> {
+    if (this.rebuilder.isRunning) return this.rebuilder.offer(request, this.#loaded.clusterId);
     const reply = await this.found.take(request);
     await this.plan();
     return reply;
@@ -388,6 +403,11 @@ export class LeaderSession {
     return refusal ? fault(refusal.code, refusal.message) : answer({ clusterId, epoch });
   }
 
+  /** Commits a change that needs no plan after it. Resolves with the committed state. */
+  change(change: (state: ClusterState) => ClusterState): Promise<ClusterState> {
+    return this.#executor.mutate(change);
+  }
+
   /** Does one imperative step; why it was refused, if it was. */
   async step(change: (state: ClusterState) => StepResult): Promise<StepFault | undefined> {
     let result: StepResult | undefined;
@@ -408,10 +428,11 @@ export class LeaderSession {
   async plan(): Promise<void> {
     const { clock } = this.#deps;
     try {
+      if (this.rebuilder.isRunning) return await this.rebuilder.advance();
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
-        const located = this.mover.machines.record(this.#level.raise(state, startMs));
+        const located = this.mover.machines.record(this.backups.plan(this.#level.raise(state, startMs)));
         const elected = this.consensus.plan(state, located, isSettled);
         const placed = planState(this.leadership.plan(elected, isSettled), {
           ...this.observed,
@@ -461,6 +482,7 @@ export class LeaderSession {
   #publish(state: ClusterState): void {
     this.shown.follow(state);
     this.consensus.follow(state);
+    this.backups.follow(state);
     this.feed.publish(toTopology(state, this.#deps.managerUrls()));
   }
 

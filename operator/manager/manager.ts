@@ -2,7 +2,7 @@
  * One manager process: it registers, campaigns, serves the API, and leads while it is elected.
  * Data are in the metadata store only; a manager can be killed at any moment and another goes on.
  * Refuses to work on the metadata of another cluster than the expected one, and to create a new cluster where one is
- * expected (its metadata are lost, and are not recreated).
+ * expected. Lost metadata is rebuilt from the nodes only on request (rebuilder.ts).
  */
 
 import { hostname } from "node:os";
@@ -21,6 +21,7 @@ import { type ClusterId, parseClusterId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { countAllNodes, countAllSlots } from "./api/answers.ts";
 import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
+import { observeBackup } from "./backup-metrics.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
 import { observeFailovers } from "./failover-metrics.ts";
@@ -50,6 +51,8 @@ export interface ManagerOptions {
   readonly clusterId?: string;
   /** The id that the cluster gets where there is none yet, and must have otherwise; absent: a random one. */
   readonly newClusterId?: string;
+  /** As `clusterId`, but an empty store is rebuilt from the nodes of this cluster. It overrides the other two. */
+  readonly rebuildClusterId?: string;
   readonly programVersion: string;
   /** Whole seconds; 5,000 when absent. */
   readonly leaseTtlMs?: number;
@@ -108,7 +111,7 @@ export class Manager implements Service {
     if (options.secrets.length === 0 || options.secrets.includes("")) {
       throw new OperatingError("InvalidOption", "a manager needs the cluster's secret, and it must not be empty");
     }
-    for (const name of ["clusterId", "newClusterId"] as const) {
+    for (const name of ["clusterId", "newClusterId", "rebuildClusterId"] as const) {
       const id = options[name];
       if (id === undefined || parseClusterId(id) !== undefined) continue;
       throw new OperatingError("InvalidOption", `${name} is ${id}; it must be 32 lower-case hex digits`);
@@ -246,15 +249,15 @@ export class Manager implements Service {
 
   /** Asked at the start and again at each election: the metadata may be exchanged meanwhile. */
   async #checkCluster(): Promise<void> {
-    const { clusterId, newClusterId, prefix } = this.#options;
+    const { clusterId, newClusterId, rebuildClusterId, prefix } = this.#options;
     const settings = await this.#deps.store.get(this.#keys.settings);
     // This throws if the cluster is at a feature level that this program does not know.
     if (settings !== undefined) decodeRecord("settings", settings);
-    const expected = clusterId ?? newClusterId;
+    const expected = rebuildClusterId ?? clusterId ?? newClusterId;
     if (expected === undefined) return;
     const entry = await this.#deps.store.get(this.#keys.cluster);
     if (entry === undefined) {
-      if (clusterId === undefined) return;
+      if (clusterId === undefined || rebuildClusterId !== undefined) return;
       throw new OperatingError("MetadataLost", metadataLostText(prefix, expected));
     }
     const found = decodeRecord("cluster", entry).clusterId;
@@ -311,7 +314,9 @@ export class Manager implements Service {
     for (;;) {
       try {
         await this.#checkCluster();
-        await session.load((this.#options.newClusterId ?? randomHex(16)) as ClusterId);
+        const { rebuildClusterId, newClusterId } = this.#options;
+        const clusterId = (rebuildClusterId ?? newClusterId ?? randomHex(16)) as ClusterId;
+        await session.load(clusterId, rebuildClusterId === undefined ? undefined : true);
         this.#noteLeader();
         return;
       } catch (error) {
@@ -373,6 +378,7 @@ export class Manager implements Service {
     );
     this.#observeCounts();
     observeFailovers(metrics, () => this.#session);
+    observeBackup(metrics, () => this.#session);
   }
 
   /** What only the manager that leads can count; 0 of the others. */

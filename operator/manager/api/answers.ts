@@ -1,5 +1,6 @@
 /** The questions that the API answers, from a leader's session: status, nodes, tables, restart safety. */
 
+import type { RestoreStatus } from "../../../node/meta/backup-api.ts";
 import { engineOf } from "../../../node/meta/engine-report.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
@@ -58,7 +59,14 @@ function tableOf(question: Question, record: TableRecord, loads = question.sessi
   for (const { table, text } of session.mover.summary?.obstacles ?? []) {
     if (table === described.name) described.notes.push(text.replace(`table ${table}: `, ""));
   }
-  return { ...described, ...settling(session.settlingReason !== undefined) };
+  const restore = session.backups.restoreOf(record);
+  if (restore?.state === "restoring") described.notes.push(describeRestore(restore));
+  return { ...described, ...(restore && { restore }), ...settling(session.settlingReason !== undefined) };
+}
+
+function describeRestore({ progress }: RestoreStatus): string {
+  const closed = "is closed to clients until its restore ends";
+  return progress?.problem === undefined ? closed : `${closed}; the restore has stopped: ${progress.problem.message}`;
 }
 
 function allTables(question: Question): TableReply[] {
@@ -250,6 +258,7 @@ export function answerStatus(question: Question): ApiReply {
     failoverObstacles,
     moves: session.mover.summary,
     spread: describeSpread(session.mover.machines.overlay(state)),
+    backup: session.backups.status(state),
     incidents: session.incidents.recent,
     ...(session.storeFault === undefined ? {} : { storeFault: session.storeFault }),
     ...(writeFaults.length > 0 && { writeFaults }),

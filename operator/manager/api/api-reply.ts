@@ -28,6 +28,7 @@ const FAULT_STATUS = {
   NotDraining: 409,
   HoldsReplicas: 409,
   MoveRefused: 409,
+  RestoreRefused: 409,
   BodyTooLarge: 413,
   MemberPending: 409,
   MemberRefused: 409,

@@ -6,6 +6,16 @@
 import { z } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import {
+  backupReportReplySchema,
+  backupReportSchema,
+  backupRequestSchema,
+  holdBackupsRequestSchema,
+  namedBackupSchema,
+  namedBackupsReplySchema,
+  restoreStepReplySchema,
+  restoreStepSchema,
+} from "../../../node/meta/backup-api.ts";
+import {
   changedReplySchema,
   failoverReplySchema,
   failoverRequestSchema,
@@ -60,9 +70,11 @@ import {
   type Question,
 } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { answerBackupReport, answerBackups, answerCreateBackup, answerHoldBackups } from "./backup-steps.ts";
 import { answerHandOver, answerNodeFailover, answerSlotFailover } from "./leadership-steps.ts";
 import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "./move-steps.ts";
 import { answerDrain, answerRetire } from "./node-steps.ts";
+import { answerRestoreStep } from "./restore-steps.ts";
 import { answerVerifyPoll, answerVerifyStep } from "./verify-steps.ts";
 
 /** One call, checked: the path's parameters and the decoded query and body. */
@@ -359,6 +371,45 @@ export const ROUTES: readonly Route[] = [
       session.verifyRelay.noteResult(body);
       return answer({});
     },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/backup/report",
+    summary: "The archiver reports what can be restored, and learns which named backups are wanted.",
+    body: backupReportSchema,
+    reply: backupReportReplySchema,
+    run: (call, _query, body) => answerBackupReport(call, body),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/backups",
+    summary: "The named backups that are pending, held or recently finished.",
+    reply: namedBackupsReplySchema,
+    run: answerBackups,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/backups",
+    summary: "Requests a named backup. The same id again returns its state.",
+    body: backupRequestSchema,
+    reply: namedBackupSchema,
+    run: (call, _query, body) => answerCreateBackup(call, body),
+  }),
+  route({
+    method: "PUT",
+    path: "/v1/backups/held",
+    summary: "Declares all named backups that retention must keep, and releases the others.",
+    body: holdBackupsRequestSchema,
+    reply: namedBackupsReplySchema,
+    run: (call, _query, body) => answerHoldBackups(call, body.backups),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/restore",
+    summary: "A node relays a PKRESTORE command, which closes or opens a table or reports a restore's progress.",
+    body: restoreStepSchema,
+    reply: restoreStepReplySchema,
+    run: (call, _query, body) => answerRestoreStep(call, body),
   }),
 ];
 

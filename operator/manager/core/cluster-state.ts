@@ -4,6 +4,7 @@
  * by identity. `nodes`, `tables` and `assignments` hold the very objects of the topology.
  */
 
+import type { NamedBackup, RestoreProgress } from "../../../node/meta/backup-api.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
@@ -46,6 +47,18 @@ export interface TableRecord extends Intent {
   readonly createdMs: number;
   /** The first epoch whose topology has its present passwords. */
   readonly credentialsEpoch?: number | undefined;
+  readonly restore?: RestoreRecord | undefined;
+}
+
+/** What is stored of a table's restores (backup-marks.ts). */
+interface RestoreRecord {
+  /** A restore has ended, so `spec.restore` closes the table no more. */
+  readonly isFinished?: true | undefined;
+  /** Absent if that was only inferred from the nodes' topology. */
+  readonly finishedMs?: number | undefined;
+  /** The report of a failure, or of the end. */
+  readonly progress?: RestoreProgress | undefined;
+  readonly reportedMs?: number | undefined;
 }
 
 export interface Settings {
@@ -58,6 +71,8 @@ export interface Settings {
   /** From feature level 2 on. */
   readonly leases?: LeaseRules | undefined;
   readonly moves?: MoveSettings | undefined;
+  /** The store was empty, and the nodes' topology is not stored yet (rebuild.ts). */
+  readonly isRebuilding?: true | undefined;
 }
 
 /** Names what is declared: the cluster's spec, a table's spec, or whether a node is drained. */
@@ -88,6 +103,8 @@ export interface ClusterState {
   readonly assignments: ReadonlyMap<TableId, readonly SlotAssignment[]>;
   /** Epochs and table ids that these metadata never gave. */
   readonly gaps: Gaps;
+  /** Requests for named backups, by id. Absent: none. */
+  readonly backups?: ReadonlyMap<string, NamedBackup>;
 }
 
 /** What the manager hears from nodes, held in memory only. */

@@ -15,6 +15,7 @@ import {
 } from "../../../node/meta/manager-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/consistency.ts";
+import { acceptRestoreSpec, markTables } from "./backup-marks.ts";
 import {
   type ClusterState,
   findTable,
@@ -140,6 +141,11 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   if (fault) return { ok: false, fault };
   const fixed = changeFault(state, current, spec);
   if (fixed) return fixed;
+  const accepted = acceptRestoreSpec(state, current, spec);
+  if (accepted === undefined) {
+    const message = `table ${name} exists already, and restore can be set only when a table is created: restore into a new table`;
+    return refuse("Immutable", message, "spec.restore");
+  }
   const isAsBefore = isSameData(spec.passwordHashes, current.table.passwordHashes);
   // An equal one stays the same object: nodes need not hear of it.
   const isSeenAlike =
@@ -158,7 +164,8 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
         minInSyncReplicas,
         leaders,
       };
-  const isSameWish = owner === current.owner && generation === current.generation;
+  const isSameWish =
+    owner === current.owner && generation === current.generation && spec.restore === current.spec.restore;
   const isPlacedAlike =
     spec.replicas === current.spec.replicas &&
     spec.consistency === current.spec.consistency &&
@@ -167,7 +174,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
   if (isSameWish && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
-  const record: TableRecord = { ...current, owner, generation, spec, table, credentialsEpoch };
+  const record: TableRecord = { ...accepted, owner, generation, spec, table, credentialsEpoch };
   const full = wantedReplicas(record, 1) > current.table.replicas ? roomFault(state, record) : undefined;
   if (full) return { ok: false, fault: full };
   return {
@@ -225,7 +232,7 @@ function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: Pu
   const replicas = wantedReplicas(record, defaultReplicas(state));
   const counters = { ...state.counters, nextTableId: id + 1 };
   const tables = withEntry(state.tables, id, { ...record, table: { ...record.table, replicas } });
-  return { ok: true, state: { ...state, counters, tables } };
+  return { ok: true, state: markTables({ ...state, counters, tables }) };
 }
 
 /** Takes a table away; its data go with it. */

@@ -4,6 +4,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
 import type { TableSpec } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { CONSISTENT_LEVEL } from "../../api/v1alpha1/consistency.ts";
@@ -16,6 +17,7 @@ export interface FieldLevel {
 }
 
 const TABLE_FIELDS: readonly (FieldLevel & { readonly isUsed: (spec: TableSpec) => boolean })[] = [
+  { field: "restore", level: BACKUP_LEVEL, isUsed: (spec) => spec.restore === true },
   { field: "consistency", level: CONSISTENT_LEVEL, isUsed: (spec) => spec.consistency === "Consistent" },
   { field: "minInSyncReplicas", level: FAILOVER_LEVEL, isUsed: (spec) => Boolean(spec.minInSyncReplicas) },
   { field: "leaders", level: FAILOVER_LEVEL, isUsed: (spec) => spec.leaders === "Together" },

@@ -57,6 +57,13 @@ export class MetadataKeys {
   assignmentChange(id: TableId, index: number): string {
     return `${this.assignment(id)}/${index}`;
   }
+  /** Requests for named backups, from feature level 3 on. */
+  get backups(): string {
+    return `${this.#prefix}/backups/`;
+  }
+  backup(id: string): string {
+    return `${this.backups}${id}`;
+  }
   /** Manager addresses, each under its manager's lease. */
   get managers(): string {
     return `${this.#prefix}/managers/`;

@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { namedBackupSchema, restoreStatusSchema } from "../../../node/meta/backup-api.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import { machineSchema } from "../../../node/meta/machines-api.ts";
@@ -42,6 +43,7 @@ const RECORDS = {
     configEpoch: countSchema.optional(),
     credentialsEpoch: countSchema.optional(),
     leases: leaseRulesSchema.optional(),
+    isRebuilding: z.literal(true).optional(),
     moves: z
       .object({
         wish: z.enum(["rebalance", "cancel"]).optional(),
@@ -66,7 +68,12 @@ const RECORDS = {
     credentialsEpoch: countSchema.optional(),
     table: topologyTableSchema as z.ZodType<TopologyTable>,
     spec: tableSpecSchema,
+    restore: restoreStatusSchema
+      .omit({ state: true })
+      .extend({ isFinished: z.literal(true).optional() })
+      .optional(),
   }),
+  backup: namedBackupSchema,
   member: z.object({ volumeId: startIdSchema, removedId: z.string(), addedId: z.string() }),
   manager: z.object({
     id: startIdSchema,
@@ -140,6 +147,7 @@ export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[
   const gaps = byKey.get(keys.gaps);
   const nodes = new Map(all("node", keys.nodes).map((record) => [record.node.id, record]));
   const tables = new Map(all("table", keys.tables).map((record) => [record.table.id, record]));
+  const backups = new Map(all("backup", keys.backups).map((record) => [record.id, record]));
   const assignments = new Map<TableId, readonly SlotAssignment[]>();
   const appended = new Map<TableId, Appended>();
   for (const id of tables.keys()) {
@@ -157,6 +165,7 @@ export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[
     tables,
     assignments,
     ...(appended.size > 0 && { appended }),
+    ...(backups.size > 0 && { backups }),
     gaps: gaps === undefined ? NO_GAPS : decodeRecord("gaps", gaps),
   };
 }

@@ -86,6 +86,7 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
   }
   yield* nodeChanges(current, next, keys);
   yield* tableChanges(current, next, keys);
+  if (next.backups !== current.backups) yield* backupChanges(current, next, keys);
   for (const [id, slots] of next.assignments) {
     if (current.assignments.get(id) === slots) continue;
     const { writes, appended } = writeAssignment(current, { id, slots }, keys);
@@ -147,6 +148,30 @@ function* tableChanges(current: StoredState, next: ClusterState, keys: MetadataK
       ],
       isVisible: true,
       apply: (state) => withAppended(withoutTable(state, id), id, undefined),
+    };
+  }
+}
+
+/** Removals come first, so that no state has more requests than the limit. */
+function* backupChanges(current: StoredState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
+  for (const id of current.backups?.keys() ?? []) {
+    if (next.backups?.has(id)) continue;
+    yield {
+      writes: [{ kind: "delete", key: keys.backup(id) }],
+      isVisible: false,
+      apply: ({ backups: before, ...state }) => {
+        const backups = new Map(before);
+        backups.delete(id);
+        return backups.size === 0 ? state : { ...state, backups };
+      },
+    };
+  }
+  for (const [id, record] of next.backups ?? []) {
+    if (current.backups?.get(id) === record) continue;
+    yield {
+      writes: [put(keys.backup(id), encodeRecord("backup", record))],
+      isVisible: false,
+      apply: (state) => ({ ...state, backups: new Map(state.backups).set(id, record) }),
     };
   }
 }

@@ -1,0 +1,43 @@
+/** The calls of the archiver and about named backups (node/meta/backup-api.ts). */
+
+import type { BackupReport, BackupRequest, NamedBackupsReply } from "../../../node/meta/backup-api.ts";
+import { describeLostSpan, listLostSpans } from "../core/backup-status.ts";
+import type { ClusterState } from "../core/cluster-state.ts";
+import { addBackup, type BackupRefusal, findLevelProblem, findRefusal, holdBackups } from "../core/named-backups.ts";
+import type { Question } from "./answers.ts";
+import { type ApiReply, answer, fault } from "./api-reply.ts";
+
+/** It writes nothing, so it is answered while the metadata store is down. The next plan records finished backups. */
+export function answerBackupReport({ session, state }: Question, report: BackupReport): ApiReply {
+  for (const table of report.tables) {
+    const span = listLostSpans(table).at(-1);
+    if (span !== undefined) session.incidents.noteBackupGap(span.untilMs, describeLostSpan(table.name, span));
+  }
+  return answer(session.backups.noteReport(report, state));
+}
+
+export function answerBackups({ session, state }: Pick<Question, "session" | "state">): ApiReply {
+  const { backups } = session;
+  const reply: NamedBackupsReply = { backups: backups.listBackups(state), isHeldKnown: backups.isHeldKnown(state) };
+  return answer(reply);
+}
+
+export async function answerCreateBackup({ session, wallMs }: Question, request: BackupRequest): Promise<ApiReply> {
+  let refusal: BackupRefusal | undefined;
+  const state = await session.change((current): ClusterState => {
+    refusal = findRefusal(current, request);
+    return refusal === undefined ? addBackup(current, request, Math.round(wallMs)) : current;
+  });
+  if (refusal !== undefined) return fault(refusal.code, refusal.message, refusal.path);
+  const created = session.backups.listBackups(state).find(({ id }) => id === request.id);
+  return created === undefined ? fault("Busy", "the request was not stored; try again") : answer(created);
+}
+
+export async function answerHoldBackups(question: Question, held: readonly BackupRequest[]): Promise<ApiReply> {
+  const { session, wallMs } = question;
+  const tooLow = findLevelProblem(question.state);
+  if (tooLow !== undefined) return fault("NotSupported", tooLow.message);
+  const state = await session.change((current) => holdBackups(current, held, Math.round(wallMs)));
+  session.backups.noteHeldDeclared();
+  return answerBackups({ session, state });
+}

@@ -1,0 +1,103 @@
+/** The PKRESTORE commands that nodes relay (node/meta/backup-api.ts). Each may be repeated. */
+
+import { delay } from "../../../node/base/clock.ts";
+import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../../node/meta/backup-api.ts";
+import {
+  abortRestore,
+  awaitsRestore,
+  beginRestore,
+  endRestore,
+  noteRestoreReport,
+  restoreStateOf,
+  withRestoreStep,
+} from "../core/backup-marks.ts";
+import { memberIds, type TableRecord } from "../core/cluster-state.ts";
+import { countSlots } from "../core/status.ts";
+import type { NodeObservation } from "../heartbeats.ts";
+import type { Question } from "./answers.ts";
+import { type ApiReply, answer, fault } from "./api-reply.ts";
+
+type WaitingCall = Question & { readonly signal: AbortSignal };
+
+/** A step waits at most twice so long for heartbeats. */
+const NODE_WAIT_MS = 1500;
+const POLL_MS = 25;
+
+export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): Promise<ApiReply> {
+  const { session, state } = call;
+  const record = state.tables.get(step.table);
+  if (record === undefined) return fault("NotFound", "the table was deleted");
+  if (state.settings.featureLevel < BACKUP_LEVEL)
+    return fault("NotSupported", `closing a table for a restore needs feature level ${BACKUP_LEVEL}`);
+  const refusal = await findRefusal(call, record, step);
+  if (refusal !== undefined) return refusal;
+  if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
+  const change = changeOf(step, Math.round(call.wallMs));
+  const next = change ? await session.change((current) => withRestoreStep(current, step.table, change)) : state;
+  const changed = next.tables.get(step.table);
+  if (changed === undefined) return fault("NotFound", "the table was deleted");
+  const isSeenByNodes = step.action !== "report" && step.action !== "state";
+  const isApplied = !isSeenByNodes || (await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= next.epoch));
+  const reply: RestoreStepReply = { state: restoreStateOf(changed), isApplied };
+  return answer(reply);
+}
+
+function changeOf(
+  { action, progress }: RestoreStep,
+  nowMs: number,
+): ((record: TableRecord) => TableRecord) | undefined {
+  switch (action) {
+    case "begin":
+      return beginRestore;
+    case "report":
+      return progress && ((record) => noteRestoreReport(record, progress, nowMs));
+    case "end":
+      return (record) => endRestore(record, progress, nowMs);
+    case "abort":
+      return abortRestore;
+    case "state":
+      return undefined;
+  }
+}
+
+async function findRefusal(call: WaitingCall, record: TableRecord, step: RestoreStep): Promise<ApiReply | undefined> {
+  const { name, isRestoring } = record.table;
+  if (step.action === "begin" && !isRestoring) return await refuseIfFilled(call, record);
+  if (step.action === "end" && restoreStateOf(record) === "none")
+    return fault("RestoreRefused", `no restore of table ${name} has begun`);
+  if (step.action === "end" && step.progress?.problem !== undefined)
+    return fault("RestoreRefused", "a restore with a problem cannot end: send it with PKRESTORE REPORT");
+  if (step.action !== "abort" || !awaitsRestore(record)) return undefined;
+  const remedy = "it opens when its restore ends; to give that up, delete the table";
+  return fault("RestoreRefused", `table ${name} was created with spec.restore, so ${remedy}`);
+}
+
+/** It counts with heartbeats that arrive after the call, so that it knows of a write or a FLUSHALL just before. */
+async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promise<ApiReply | undefined> {
+  const { session } = call;
+  const isFresh = await waitForNodes(call, ({ lastHeardMs }) => lastHeardMs > call.nowMs);
+  const state = session.state ?? call.state;
+  const record = state.tables.get(table.id);
+  if (record === undefined || record.table.isRestoring) return undefined;
+  const keys = session.loads().get(table.id)?.keys ?? 0;
+  if (isFresh && keys > 0)
+    return fault("RestoreRefused", `table ${table.name} has keys, about ${keys}: restore into a new or empty table`);
+  if (isFresh && countSlots(state, record, session.observed).withLeader === table.slots) return undefined;
+  return fault("ManagerSettling", `not all slots of table ${table.name} have reported whether they have keys`);
+}
+
+/** Whether all live nodes came to meet the condition in time. */
+async function waitForNodes(
+  { session, state, signal }: WaitingCall,
+  isMet: (heard: NodeObservation) => boolean,
+): Promise<boolean> {
+  const { clock, heartbeats, observed } = session;
+  const untilMs = clock.monotonicMs() + NODE_WAIT_MS;
+  for (;;) {
+    const live = memberIds(session.state ?? state).filter((node) => observed.isAlive(node));
+    const isDone = live.flatMap((node) => heartbeats.of(node) ?? []).every(isMet);
+    if (isDone && session.settlingReason === undefined) return true;
+    if (clock.monotonicMs() >= untilMs || signal.aborted) return false;
+    await delay(clock, POLL_MS);
+  }
+}
