@@ -18,6 +18,7 @@ import { type DatabaseKey, nameOf } from "../meta/databases.ts";
 import { slotOf } from "../meta/slot.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import { shapeNamed } from "./command-shape.ts";
+import { RESTORING } from "./refusals.ts";
 import { type Reply, render } from "./replies.ts";
 import type { CommandCall } from "./slot-call.ts";
 
@@ -286,9 +287,10 @@ export function tellRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void 
 }
 
 /** The reply of a blocked command that is let go without being served. */
-export function releaseReply({ shape, protocol }: CommandCall, how: "timeout" | "error"): Buffer {
+export function releaseReply({ shape, protocol }: CommandCall, how: "timeout" | "error" | "restoring"): Buffer {
   return render(protocol, (reply) => {
     if (how === "error") reply.error(UNBLOCKED);
+    else if (how === "restoring") reply.error(RESTORING);
     else if (shape.command.replyTimeout) shape.command.replyTimeout(reply);
     else reply.nilArray();
   });

@@ -192,7 +192,7 @@ export class OpenCall implements AskedCall {
   }
 
   /** Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply. */
-  unblock(how: "timeout" | "error" | "silently"): void {
+  unblock(how: "timeout" | "error" | "restoring" | "silently"): void {
     const blocking = this.#blocking;
     if (blocking === undefined || !this.isBlocked || blocking.released !== undefined) return;
     blocking.released = how === "silently" ? HANDED_BACK : [releaseReply(this.call as CommandCall, how)];

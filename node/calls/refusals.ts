@@ -17,6 +17,8 @@ export const UNCOMMITTED_WRITE =
   "ERR outcome unknown: the command was executed, but a majority of the replicas has not confirmed it; check the result before you retry";
 export const UNCOMMITTED_READ = "TRYAGAIN a majority of the replicas has not confirmed the read";
 
+export const RESTORING = "LOADING this table is being restored from a backup, and opens when the restore has ended";
+
 export const NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
 
 /** The RESP bytes of an error reply. */

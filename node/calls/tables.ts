@@ -32,6 +32,8 @@ export class TableView {
   isConsistent = false;
   /** The cluster's feature level. */
   featureLevel = 1;
+  /** Only the connections of a restore may use its data. */
+  isRestoring = false;
   /** False once the table was deleted. */
   exists = true;
 
@@ -71,12 +73,14 @@ export class Tables {
     this.#lockedCount = 0;
     for (const view of [this.#none, ...this.#byId.values()]) {
       view.exists = topology.tables.has(view.id);
+      view.isRestoring = false;
       view.featureLevel = topology.featureLevel;
     }
     for (const table of topology.tables.values()) {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, table.slots);
       view.passwordHashes = table.passwordHashes;
       view.isRedirecting = table.clientRouting === "Redirect";
+      view.isRestoring = table.isRestoring === true;
       view.wantsTogether = table.leaders === "Together";
       view.isTogether = isTogether(topology, table.id);
       view.isConsistent = isConsistent(topology, table.id);

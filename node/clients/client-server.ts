@@ -31,6 +31,7 @@ import {
 } from "./parameters.ts";
 import { ClientPause } from "./pause.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
+import { RestoreGate } from "./restore-gate.ts";
 import { Saves, type SaveTarget } from "./saves.ts";
 import { createCommandDirectory } from "./script-directory.ts";
 import type { ClientSession, SessionServices } from "./session.ts";
@@ -95,6 +96,7 @@ export class ClientServer implements Service {
   readonly observers: Observers;
   readonly pubsub: PubSub;
   readonly tls: ClientTls;
+  readonly restoreGate: RestoreGate;
   readonly #listener: Listener;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
@@ -110,6 +112,7 @@ export class ClientServer implements Service {
       hints.note(reply, client, plan?.command.name ?? client.lastCommand);
     calls.tables.onUpdate(() => this.statistics.keepTables((table) => calls.tables.get(table)?.exists !== false));
     this.clients = new ClientList(clock, pause, { log, idsFrom: options.idsFrom ?? 0 });
+    this.restoreGate = new RestoreGate({ clock, tables: calls.tables, clients: this.clients });
     const { clientBytes, limitBytes } = options.memory ?? NO_MEMORY_LIMIT;
     const observers = new Observers({ clock, calls, clients: this.clients, clientBytes });
     this.observers = observers;
@@ -206,6 +209,7 @@ export class ClientServer implements Service {
       monitorOf: (session) => this.observers.monitors.viewOf(session),
       clusterOf: (session) => createClusterView(calls, () => session.access.table),
       scriptsOf: (session) => createSessionScripts(calls.scripting, clock, () => session.access.table),
+      restoreOf: (session) => this.restoreGate.viewOf(session),
       nodeOf: (session) => createNodeControl(session, { clock, info, saves, node, calls, statistics, plans }),
     };
     return services;

@@ -14,6 +14,8 @@ export class CommandPlan {
   /** Undefined for a command of the connection. */
   readonly shape: CommandShape | undefined;
   readonly isWrite: boolean;
+  /** Reads or writes the table's keys or functions, so it is refused during a restore. */
+  readonly usesData: boolean;
   /** Held by CLIENT PAUSE WRITE. */
   readonly isPausedAsWrite: boolean;
   /** Allowed while a connection of RESP2 has subscriptions. */
@@ -41,6 +43,7 @@ export class CommandPlan {
     this.command = command;
     this.shape = command.scope === "data" ? new CommandShape(command) : undefined;
     this.isWrite = has("write");
+    this.usesData = command.scope === "data" || SESSION_READERS.has(command.name);
     this.isPausedAsWrite = this.isWrite || PAUSED_AS_WRITES.has(command.name);
     this.isForSubscribers = FOR_SUBSCRIBERS.test(command.name);
     this.isNoAuth = has("noauth");
@@ -64,6 +67,7 @@ export class CommandPlan {
 
 /** Redis holds these too, because it may pass them on to replicas. */
 const PAUSED_AS_WRITES = new Set(["publish", "spublish", "pfcount"]);
+const SESSION_READERS = new Set(["watch", "cluster|countkeysinslot", "cluster|getkeysinslot", "function|stats"]);
 const FOR_SUBSCRIBERS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 const WAITING = new Set(["wait", "debug|sleep"]);
 const TRANSACTION_CONTROL = new Set(["exec", "discard", "multi", "watch", "quit", "reset"]);

@@ -10,7 +10,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { CommandShape } from "../calls/command-shape.ts";
-import { errorReply, execAbortText, failureText, movedText, noTableText } from "../calls/refusals.ts";
+import { errorReply, execAbortText, failureText, movedText, noTableText, RESTORING } from "../calls/refusals.ts";
 import { render } from "../calls/replies.ts";
 import type { RunningScripts } from "../calls/scripts/running-scripts.ts";
 import {
@@ -38,6 +38,7 @@ import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import { peekPipeline } from "./pipeline-peek.ts";
 import type { PendingReply } from "./reply-queue.ts";
+import { isShutOut } from "./restore-gate.ts";
 import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
 import { hangUpWhenSpread } from "./spread-meanwhile.ts";
 import type { AwaitedCommand, Statistics } from "./statistics.ts";
@@ -112,6 +113,7 @@ export class Dispatcher {
       const code = plan.isExec ? "EXECABORT Transaction discarded because of:" : "ERR";
       return this.#refuse(client, `${code} Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
     }
+    if (session.access.table.isRestoring && isShutOut(session, plan)) return this.#refuseAny(client, argv, RESTORING);
     const busy = this.#running.isAny ? this.#scripts.refusalWhileBusy(session.access.table, found) : undefined;
     // The script may be this client's own, and what it has sent behind that runs afterwards.
     if (busy !== undefined) return client.queue.isEmpty ? this.#refuseAny(client, argv, busy) : "whenEmpty";

@@ -5,10 +5,11 @@
  */
 
 import type { Lane } from "../calls/lane.ts";
-import { DEFAULT_TABLE, type Tables } from "../calls/tables.ts";
+import { DEFAULT_TABLE, type Tables, type TableView } from "../calls/tables.ts";
 import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../resp/limits.ts";
 import type { Protocol } from "../resp/reply.ts";
 import { Access, isRefusal } from "./access.ts";
+import type { SessionRestore } from "./commands/restore-port.ts";
 import type { SessionScripts } from "./commands/scripting-port.ts";
 import type {
   ClientDirectory,
@@ -47,6 +48,7 @@ export interface SessionServices {
   readonly monitorOf: (session: ClientSession) => SessionMonitor;
   readonly clusterOf: (session: ClientSession) => ClusterView;
   readonly scriptsOf: (session: ClientSession) => SessionScripts;
+  readonly restoreOf: (session: ClientSession) => SessionRestore;
   readonly nodeOf: (session: ClientSession) => NodeControl;
 }
 
@@ -79,6 +81,8 @@ export class ClientSession implements Session {
   missCount = 0;
   isSubscribed = false;
   isNoEvict = false;
+  /** The table that PKRESTORE BEGIN has let it into. */
+  restoredTable: TableView | undefined;
   readonly #services: SessionServices;
   #subscriber: Subscriber | undefined;
   #visitor: Visitor | undefined;
@@ -152,6 +156,10 @@ export class ClientSession implements Session {
 
   get scripts(): SessionScripts {
     return this.#services.scriptsOf(this);
+  }
+
+  get restore(): SessionRestore {
+    return this.#services.restoreOf(this);
   }
 
   get node(): NodeControl {
@@ -233,6 +241,7 @@ export class ClientSession implements Session {
     this.replyMode = "on";
     this.#modeAfterSkip = "on";
     this.isNoEvict = false;
+    this.restoredTable = undefined;
   }
 
   /** Lets go of what others hold for the connection. */

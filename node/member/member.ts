@@ -15,6 +15,7 @@ import type { Calls } from "../calls/calls.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
+import { restoreStepReplySchema } from "../meta/backup-api.ts";
 import { makeEngineReport } from "../meta/engine-report.ts";
 import type { ClusterId, NodeId } from "../meta/ids.ts";
 import type { StorageReport } from "../meta/storage-engine.ts";
@@ -37,6 +38,9 @@ import { VerifyAgent } from "./verify/verify-agent.ts";
 const ROLES_WAIT_MS = 10_000;
 /** How long a node is not ready for replicas that are not back: a leader that is gone must not hold up a restart. */
 const REPLICAS_WAIT_MS = 20_000;
+
+/** The manager waits up to 3 s for heartbeats before it answers a step of a restore. */
+const RESTORE_STEP_TIMEOUT_MS = 5000;
 
 /** What shows that this process belongs to the cluster. */
 interface MemberProof {
@@ -164,6 +168,9 @@ export class Member {
     );
     this.#peering = peering;
     const server = this.#node.createServer({ plane, source: routes, calls });
+    server.restoreGate.useManagers((body) =>
+      agent.ask("POST", "/v1/restore", { schema: restoreStepReplySchema, body, timeoutMs: RESTORE_STEP_TIMEOUT_MS }),
+    );
     const set = server.config.set.bind(server.config);
     await this.#node.run(new LiveOptions(this.#options, { source: agent, set, log: this.#node.log }));
     // Not before: a copy of a living node's data would take that node's links from it.

@@ -68,6 +68,7 @@ const LISTED: Readonly<Partial<Record<Category, readonly string[]>>> = {
     "scanx",
     "pkscanrange",
     "pkrscanrange",
+    ...["begin", "report", "end", "abort"].map((name) => `pkrestore|${name}`),
   ],
   list: SORTS,
   set: SORTS,

@@ -13,6 +13,7 @@ import { memoryCommands } from "./memory-report.ts";
 import { moduleCommands } from "./modules.ts";
 import { objectHelpCommands } from "./object-help.ts";
 import { pubsubCommands } from "./pubsub.ts";
+import { restoreCommands } from "./restore.ts";
 import { scriptingCommands } from "./scripting.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
@@ -38,4 +39,5 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...memoryCommands,
   ...moduleCommands,
   ...scriptingCommands,
+  ...restoreCommands,
 ];

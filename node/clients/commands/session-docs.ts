@@ -168,4 +168,12 @@ export const SESSION_COMMAND_DOCS = {
   "xgroup|help": "5.0.0 | O(1) | Lists the subcommands.",
   "xinfo|help": "5.0.0 | O(1) | Lists the subcommands.",
   "object|help": "6.2.0 | O(1) | Describes the subcommands of OBJECT.",
+
+  "pkrestore|begin":
+    "1.0.0 | O(1) | Pika's: closes an empty table to other clients for a restore, and lets this connection in.",
+  "pkrestore|report": "1.0.0 | O(1) | Pika's: reports the progress or the failure of a restore.",
+  "pkrestore|end": "1.0.0 | O(1) | Pika's: records that a restore has finished, and opens the table.",
+  "pkrestore|abort": "1.0.0 | O(1) | Pika's: opens a table that PKRESTORE BEGIN has closed.",
+  "pkrestore|state": "1.0.0 | O(1) | Pika's: returns none, restoring or restored.",
+  "pkrestore|help": "1.0.0 | O(1) | Lists the subcommands.",
 } as const satisfies Record<string, CommandDocs>;

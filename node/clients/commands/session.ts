@@ -11,6 +11,7 @@ import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { SessionPubSub } from "./pubsub-port.ts";
+import type { SessionRestore } from "./restore-port.ts";
 import type { SessionScripts } from "./scripting-port.ts";
 import type { SessionMonitor, SessionTracking } from "./tracking-port.ts";
 
@@ -241,6 +242,7 @@ export interface Session {
   isReadOnly: boolean;
   readonly node: NodeControl;
   readonly scripts: SessionScripts;
+  readonly restore: SessionRestore;
   /**
    * AUTH: undefined when the password is right, else the error. `user` is a table's name or `admin`; undefined: the table
    * `default`.

@@ -1,0 +1,11 @@
+/** The part of the port Session that PKRESTORE uses. Implemented by clients/restore-gate.ts. */
+
+import type { RestoreProgress, RestoreStep, RestoreStepReply } from "../../meta/backup-api.ts";
+
+export interface SessionRestore {
+  /** Runs a step on the connection's table. Resolves with the table's state afterwards, or with the text of an error reply. */
+  run(
+    action: RestoreStep["action"],
+    progress?: RestoreProgress,
+  ): Promise<Pick<RestoreStepReply, "state"> | { readonly error: string }>;
+}

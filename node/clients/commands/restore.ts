@@ -1,0 +1,44 @@
+/** PKRESTORE, with which `pika restore` closes the connection's table to other clients, reports progress and opens it again. */
+
+import { decodeJson } from "../../base/decode.ts";
+import { type RestoreProgress, type RestoreStep, restoreProgressSchema } from "../../meta/backup-api.ts";
+import { answerHelp } from "./help-reply.ts";
+import type { Session } from "./session.ts";
+import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";
+
+const MAX_PROGRESS_BYTES = 16 * 1024;
+const FLAGS = ["nomulti", ...ANY_TIME] as const;
+
+function runStep(session: Session, action: RestoreStep["action"], progress?: RestoreProgress): ReturnType<Execute> {
+  return session.restore.run(action, progress).then((result) => (reply) => {
+    if ("error" in result) reply.error(result.error);
+    else reply.simple(action === "state" ? result.state : "OK");
+  });
+}
+
+function withProgress(action: "report" | "end"): Execute {
+  return (session, argv, reply) => {
+    if (argv.lengthOf(2) > MAX_PROGRESS_BYTES)
+      return reply.error(`ERR the progress is longer than ${MAX_PROGRESS_BYTES} bytes`);
+    const progress = decodeJson(restoreProgressSchema, argv.view(2).toString("utf8"));
+    if (progress.ok) return runStep(session, action, progress.value);
+    return reply.error(`ERR invalid progress${progress.path && `, ${progress.path}`}: ${progress.message}`);
+  };
+}
+
+const restoreHelp = answerHelp("PKRESTORE", [
+  ["BEGIN", "Close the table to other clients if it has no keys, and let this connection in."],
+  ["REPORT <json>", "Report progress or a failure for the status."],
+  ["END <json>", "Record that the restore has finished, and open the table."],
+  ["ABORT", "Open a table that BEGIN has closed."],
+  ["STATE", "Return none, restoring or restored."],
+]);
+
+export const restoreCommands = defineSessionCommands("server", [
+  ["pkrestore|begin", 2, FLAGS, (session) => runStep(session, "begin")],
+  ["pkrestore|report", 3, FLAGS, withProgress("report")],
+  ["pkrestore|end", 3, FLAGS, withProgress("end")],
+  ["pkrestore|abort", 2, FLAGS, (session) => runStep(session, "abort")],
+  ["pkrestore|state", 2, FLAGS, (session) => runStep(session, "state")],
+  ["pkrestore|help", 2, ANY_TIME, restoreHelp],
+]);
