@@ -47,6 +47,12 @@ export const managerOptions = {
     pattern: /^([0-9a-f]{32})?$/,
     help: "id of the cluster to create in an empty store; a store that is not empty must contain it",
   },
+  rebuildClusterId: {
+    kind: "text",
+    default: "",
+    pattern: /^([0-9a-f]{32})?$/,
+    help: "id of the cluster whose nodes rebuild the metadata if the store is empty; overrides --cluster-id and --new-cluster-id",
+  },
   secretFile: { kind: "text", default: "", help: "file with the cluster's secrets, one per line, at most two" },
   innerTlsDir: {
     kind: "text",

@@ -59,6 +59,7 @@ export async function runManager(
       ...(options.announceUrl === "" ? {} : { announceUrl: options.announceUrl }),
       ...(options.clusterId === "" ? {} : { clusterId: options.clusterId }),
       ...(options.newClusterId === "" ? {} : { newClusterId: options.newClusterId }),
+      ...(options.rebuildClusterId === "" ? {} : { rebuildClusterId: options.rebuildClusterId }),
     },
     {
       store,

@@ -63,9 +63,13 @@ export class Executor {
 
   /**
    * Reads everything, or makes the cluster where there is none.
-   * @param make the id and time of a cluster that must be made.
+   * @param make the id and time of a cluster that must be made, and whether the nodes have its metadata.
    */
-  load(make: { readonly clusterId: ClusterId; readonly nowMs: number }): Promise<ClusterState> {
+  load(make: {
+    readonly clusterId: ClusterId;
+    readonly nowMs: number;
+    readonly isRebuilding?: true | undefined;
+  }): Promise<ClusterState> {
     return this.#enqueue(async () => {
       const { store, keys } = this.#options;
       if ((await store.get(keys.cluster)) === undefined) {
@@ -80,7 +84,11 @@ export class Executor {
             },
             { kind: "put", key: keys.epoch, value: encodeRecord("epoch", { epoch: state.epoch }) },
             { kind: "put", key: keys.counters, value: encodeRecord("counters", state.counters) },
-            { kind: "put", key: keys.settings, value: encodeSettings(state.settings) },
+            {
+              kind: "put",
+              key: keys.settings,
+              value: encodeSettings({ ...state.settings, isRebuilding: make.isRebuilding }),
+            },
           ],
         });
         if (!isMade.isCommitted) throw deposed();

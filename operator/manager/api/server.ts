@@ -308,12 +308,18 @@ export class ApiServer implements Service {
     const session = this.#deps.session();
     const state = session?.state;
     if (session === undefined || state === undefined) return await this.#passOn(request);
-    if (identity.cluster !== UNKNOWN && identity.cluster !== state.clusterId) {
+    const query = Object.fromEntries(new URLSearchParams((incoming.url ?? "").slice(path.length)));
+    const cluster = identity.cluster === UNKNOWN || identity.cluster === state.clusterId ? undefined : identity.cluster;
+    const refusal = session.rebuilder.refuseCall(`${match.route.method} ${match.route.path}`, {
+      cluster,
+      from: query.from,
+    });
+    if (refusal !== undefined) return refusal;
+    if (cluster !== undefined) {
       return fault("WrongCluster", `this is cluster ${state.clusterId}, the caller belongs to ${identity.cluster}`);
     }
     const json = match.route.body === undefined ? NO_BODY : parseJsonBody(body);
     if (!json.ok) return fault("BadRequest", json.message, "");
-    const query = Object.fromEntries(new URLSearchParams((incoming.url ?? "").slice(path.length)));
     const { clock } = this.#deps;
     const question = { session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs() };
     try {

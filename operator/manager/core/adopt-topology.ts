@@ -21,6 +21,7 @@ import { type NodeId, type TableId, tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../node/meta/schemas.ts";
 import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
+import { withFoundMarks } from "./backup-marks.ts";
 import {
   type ClusterState,
   findTable,
@@ -173,7 +174,7 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
     // Who wished it before the nodes were heard meant this one.
     tables.delete(namesake.table.id);
     const { id, hashSeed } = table;
-    tables.set(id, { ...namesake, table: { ...namesake.table, id, hashSeed } });
+    tables.set(id, withFoundMarks({ ...namesake, table: { ...namesake.table, id, hashSeed } }, table));
   } else tables.set(table.id, foundRecord({ ...table, name: lostNameOf(table) }, found, input));
   const assignments = slots === undefined ? state.assignments : withEntry(state.assignments, table.id, slots);
   return { ...state, tables, assignments };
@@ -213,7 +214,7 @@ function renewTable(
 ): ClusterState {
   const { found, input } = finding;
   const isWished = input.wasWished(own.table.name) || (own.credentialsEpoch ?? 0) > found.epoch;
-  const record = isWished ? own : withWish(own, table, found);
+  const record = withFoundMarks(isWished ? own : withWish(own, table, found), table);
   const tables = record === own ? state.tables : withEntry(state.tables, table.id, record);
   const theirs = found.assignments.get(table.id);
   if (theirs === undefined) return { ...state, tables };

@@ -10,7 +10,7 @@ export function wrongClusterText(prefix: string, found: string, expected: string
 }
 
 export function metadataLostText(prefix: string, expected: string): string {
-  return `the metadata under ${prefix} are gone, but cluster ${expected} is expected there; restore the store from a backup, or name the one that has them`;
+  return `the metadata under ${prefix} are gone, but cluster ${expected} is expected there; restore the store from a backup, name the one that has them, or rebuild them from the nodes (docs/operations/restore.md#all-metadata-is-lost)`;
 }
 
 const WORDS: readonly (readonly [StoreRefusal, RegExp])[] = [
