@@ -7,6 +7,7 @@ import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { archiverOptions } from "../backup/archiver/archiver-options.ts";
 import { SystemClock } from "../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
 import { installNameResolver } from "../node/base/lookup-hook.ts";
@@ -15,9 +16,10 @@ import { measurePlace } from "../node/base/place.ts";
 import { memoryBudget } from "../node/limits/memory.ts";
 import { openFileBudget } from "../node/limits/open-files.ts";
 import { nodeOptions } from "../node/options/node-options.ts";
+import type { ManagerAccess } from "../operator/cli/cluster-flags.ts";
 import { Output } from "../operator/cli/output.ts";
-import { createProgram, type ManagerAccess } from "../operator/cli/program.ts";
-import type { ChildProcess, Launch } from "../operator/cli/supervisor.ts";
+import { createProgram, type ProcessVerb } from "../operator/cli/program.ts";
+import type { ChildProcess, Launch, Variables } from "../operator/cli/supervisor.ts";
 import { connectManagers } from "../operator/connect-managers.ts";
 import { etcdMemberOptions } from "../operator/etcd-member-options.ts";
 import { managerOptions } from "../operator/manager-options.ts";
@@ -37,19 +39,27 @@ function readVersion(): string {
 }
 
 /** This program again, with the flags of Node that it runs with. */
-function spawnSelf(args: readonly string[], logFile: string) {
+function spawnSelf(args: readonly string[], logFile: string, env?: NodeJS.ProcessEnv) {
   const log = openSync(logFile, "a");
   const program = [...process.execArgv, process.argv[1] ?? join(ROOT, "bin/pika-start.ts")];
   try {
-    return spawn(process.execPath, [...program, ...args], { stdio: ["ignore", log, log], detached: true });
+    return spawn(process.execPath, [...program, ...args], { stdio: ["ignore", log, log], detached: true, env });
   } finally {
     closeSync(log);
   }
 }
 
-function launch(logFile: string): Launch {
+function changeVariables(environment: NodeJS.ProcessEnv, variables: Variables): NodeJS.ProcessEnv {
+  for (const [name, value] of Object.entries(variables)) {
+    if (value === undefined) delete environment[name];
+    else environment[name] = value;
+  }
+  return environment;
+}
+
+function launch(logFile: string, environment: NodeJS.ProcessEnv): Launch {
   return (spec): ChildProcess => {
-    const child = spawnSelf(spec.args, logFile);
+    const child = spawnSelf(spec.args, logFile, changeVariables({ ...environment }, spec.variables ?? {}));
     const exited = new Promise<{ code: number | null; signal: string | null }>((resolve) => {
       child.once("exit", (code, signal) => resolve({ code, signal }));
       child.once("error", () => resolve({ code: -1, signal: null }));
@@ -76,20 +86,20 @@ function readProxies(environment: NodeJS.ProcessEnv) {
 
 async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   const version = readVersion();
+  const output = new Output({
+    isTty: process.stdout.isTTY === true,
+    columns: process.stdout.columns ?? 80,
+    write: (text) => process.stdout.write(text),
+  });
+  const verbDeps = { output, clock, random: Math.random, signal };
   const program = createProgram({
+    ...verbDeps,
     version,
-    output: new Output({
-      isTty: process.stdout.isTTY === true,
-      columns: process.stdout.columns ?? 80,
-      write: (text) => process.stdout.write(text),
-    }),
-    clock,
-    random: Math.random,
     environment,
     setExitCode: (code) => {
       process.exitCode = code;
     },
-    launch,
+    launch: (logFile) => launch(logFile, environment),
     detach,
     connect,
     connectManagers: connect,
@@ -99,67 +109,80 @@ async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promis
     },
     nodeOptions,
     hashPassword: (password) => createHash("sha256").update(password).digest("hex"),
-    signal,
     onReload: (reload) => {
       process.on("SIGHUP", reload);
       // Who supervises a cluster goes on without a reader: a pipe that ends first, a terminal that is closed.
       process.stdout.off("error", endWithoutOutput).on("error", () => {});
     },
-    processes: [
-      {
-        name: "manager",
-        summary: PROCESS_SUMMARIES.manager,
-        options: managerOptions,
-        run: async (layers, signal) => {
-          const { runManager } = await import("../operator/manager-process.ts");
-          const noProxy = readProxies(environment).NO_PROXY;
-          await runManager(readOptions(managerOptions, layers), { signal, programVersion: version, noProxy });
-        },
-      },
-      {
-        name: "node",
-        summary: PROCESS_SUMMARIES.node,
-        options: optionsHere(),
-        run: async (layers, signal) => {
-          const { runNode } = await import("../node/program/run-node.ts");
-          const { tuneProcess } = await import("../node/program/process-tuning.ts");
-          const options = readOptions(nodeOptions, layers);
-          tuneProcess(new SystemClock(), options.memoryBytes || measurePlace().memoryBytes);
-          const poolThreads = Number.parseInt(environment.UV_THREADPOOL_SIZE ?? "", 10) || undefined;
-          await runNode(options, { signal, programVersion: version, poolThreads });
-        },
-      },
-      {
-        name: "etcd-member",
-        summary: PROCESS_SUMMARIES["etcd-member"],
-        options: etcdMemberOptions,
-        endsByItself: true,
-        run: async (layers, signal) => {
-          const { runEtcdMember } = await import("../operator/etcd-member-process.ts");
-          await runEtcdMember(readOptions(etcdMemberOptions, layers), { signal, environment });
-        },
-      },
-      {
-        name: "operator",
-        summary: PROCESS_SUMMARIES.operator,
-        options: operatorOptions,
-        run: async (layers, signal) => {
-          const { runOperator } = await import("../operator/operator-process.ts");
-          await runOperator(readOptions(operatorOptions, layers), {
-            signal,
-            programVersion: version,
-            nodeOptions,
-            apiServer: {
-              host: environment.KUBERNETES_SERVICE_HOST ?? "",
-              port: environment.KUBERNETES_SERVICE_PORT ?? "443",
-            },
-            proxies: readProxies(environment),
-          });
-        },
-      },
-    ],
+    setVariables: (variables) => changeVariables(environment, variables),
+    processes: listProcesses(version, environment),
   });
   await program.parseAsync(process.argv);
+}
+
+function listProcesses(version: string, environment: NodeJS.ProcessEnv): ProcessVerb[] {
+  return [
+    {
+      name: "manager",
+      summary: PROCESS_SUMMARIES.manager,
+      options: managerOptions,
+      run: async (layers, signal) => {
+        const { runManager } = await import("../operator/manager-process.ts");
+        const noProxy = readProxies(environment).NO_PROXY;
+        await runManager(readOptions(managerOptions, layers), { signal, programVersion: version, noProxy });
+      },
+    },
+    {
+      name: "node",
+      summary: PROCESS_SUMMARIES.node,
+      options: optionsHere(),
+      run: async (layers, signal) => {
+        const { runNode } = await import("../node/program/run-node.ts");
+        const { tuneProcess } = await import("../node/program/process-tuning.ts");
+        const options = readOptions(nodeOptions, layers);
+        tuneProcess(new SystemClock(), options.memoryBytes || measurePlace().memoryBytes);
+        const poolThreads = Number.parseInt(environment.UV_THREADPOOL_SIZE ?? "", 10) || undefined;
+        await runNode(options, { signal, programVersion: version, poolThreads });
+      },
+    },
+    {
+      name: "etcd-member",
+      summary: PROCESS_SUMMARIES["etcd-member"],
+      options: etcdMemberOptions,
+      endsByItself: true,
+      run: async (layers, signal) => {
+        const { runEtcdMember } = await import("../operator/etcd-member-process.ts");
+        await runEtcdMember(readOptions(etcdMemberOptions, layers), { signal, environment });
+      },
+    },
+    {
+      name: "operator",
+      summary: PROCESS_SUMMARIES.operator,
+      options: operatorOptions,
+      run: async (layers, signal) => {
+        const { runOperator } = await import("../operator/operator-process.ts");
+        await runOperator(readOptions(operatorOptions, layers), {
+          signal,
+          programVersion: version,
+          nodeOptions,
+          apiServer: {
+            host: environment.KUBERNETES_SERVICE_HOST ?? "",
+            port: environment.KUBERNETES_SERVICE_PORT ?? "443",
+          },
+          proxies: readProxies(environment),
+        });
+      },
+    },
+    {
+      name: "backup run",
+      summary: PROCESS_SUMMARIES["backup run"],
+      options: archiverOptions,
+      run: async (layers, signal) => {
+        const { runArchiver } = await import("../backup/archiver/archiver-process.ts");
+        await runArchiver(readOptions(archiverOptions, layers), { signal });
+      },
+    },
+  ];
 }
 
 /** The options of a node, with the defaults that the limits of this place leave: what `--help` shows. */
@@ -182,7 +205,7 @@ function endWithoutOutput(error: Error): void {
 }
 
 /**
- * Ends with 0 where all was done, 2 where the command line is wrong, 1 where something failed.
+ * Ends with 0 where all was done, 2 where the command line is wrong, 1 where something failed, or with the code that the verb has set.
  * @param signal aborts when the program is told to end; its reason has the exit code of what is left undone by that.
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
@@ -198,7 +221,7 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
     if (usageCode !== undefined && !signal.aborted) process.exitCode = usageCode === 0 ? 0 : USAGE_ERROR;
     else {
       if (codeOf(error) !== "Stopped") process.stderr.write(`pika: ${messageOf(error)}\n`);
-      process.exitCode = exitCodeOf(signal.reason) ?? 1;
+      process.exitCode = exitCodeOf(signal.reason) ?? process.exitCode ?? 1;
     }
   }
 }

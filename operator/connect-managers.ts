@@ -7,7 +7,7 @@ import { readSecrets } from "../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../node/base/errors.ts";
 import { decodeText } from "../node/base/text-encoding.ts";
 import type { TlsMaterial } from "../node/base/tls-credentials.ts";
-import type { ManagerAccess } from "./cli/program.ts";
+import type { ManagerAccess } from "./cli/cluster-flags.ts";
 import { ManagerClient } from "./manager/api/client.ts";
 
 /** A client of the managers' API for people's commands. */

@@ -5,4 +5,5 @@ export const PROCESS_SUMMARIES = {
   node: "run one node of a cluster, or a standalone node if no managers are given",
   "etcd-member": "init container of a managed etcd pod: configure the member, and replace it if its volume was lost",
   operator: "run the Kubernetes operator, which reconciles PikaClusters and PikaTables",
+  "backup run": "run the archiver, which continuously stores base copies and the log of a cluster's tables",
 } as const;

@@ -9,6 +9,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { isRunning } from "../../node/base/process-mark.ts";
 import { readManifest } from "../api/v1alpha1/manifest.ts";
+import { describeBackups } from "./backup/local-backups.ts";
 import { longestApplyMs } from "./local-cluster.ts";
 import type { LocalPlan } from "./local-plan.ts";
 import { readFiles } from "./manifest-files.ts";
@@ -55,6 +56,7 @@ export async function runApply(
   const plan = planManifest(manifest, { portBase: record.portBase, host: record.host, hasEtcd: true, nodeOptions });
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan, state, applied.deferred)) deps.output.line(line);
+  for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);
 }
 
 function refuseUnbuilt(plan: LocalPlan, record: ClusterRecord): void {
@@ -86,6 +88,12 @@ function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
   const wanted = new Set(plan.tables.map(({ name }) => name));
   for (const { name } of record.tables) {
     if (!wanted.has(name)) lines.push(`table ${name} is not in the manifests: it is kept with its data`);
+  }
+  if (record.heldBackups && !plan.backup)
+    lines.push("spec.backup is not in the manifests: the archiver stops, and the archive is kept");
+  for (const name of record.heldBackups ?? []) {
+    if (plan.backup?.held.every((held) => held.name !== name))
+      lines.push(`PikaBackup ${name} is not in the manifests: it is released, and retention will delete it`);
   }
   return lines;
 }

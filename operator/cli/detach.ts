@@ -6,6 +6,7 @@ import { type Clock, delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { isRunning, markOf } from "../../node/base/process-mark.ts";
+import { describeBackups } from "./backup/local-backups.ts";
 import { longestApplyMs } from "./local-cluster.ts";
 import { readFiles } from "./manifest-files.ts";
 import type { Output } from "./output.ts";
@@ -66,6 +67,7 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
       deps.output.status("");
       for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
       for (const line of describeReady(plan, state, record.deferred)) deps.output.line(line);
+      for (const line of describeBackups(plan, state, record.restoring)) deps.output.line(line);
       deps.output.line(
         `runs in the background (process ${pid}, log ${logFile}); stop it with ${state.commandFor("down")}`,
       );

@@ -54,7 +54,7 @@ export interface LocalClusterDeps extends ScalingDeps {
 
 export interface Progress {
   readonly text: string;
-  /** What is in the way outside of this cluster: the metadata store does not answer, and why. */
+  /** What is in the way outside of this cluster: the metadata store does not answer, or is being rebuilt, and why. */
   readonly fault?: string;
   /** The wait is part of a conversion to another engine, and may take hours. */
   readonly isConverting?: boolean;
@@ -157,7 +157,7 @@ class Patience {
   /** Tells what it waits for, and waits a little. @throws OperatingError `NotReady` with what is missing when the time is over. */
   async wait(missing: string, cause?: unknown, pauseMs = POLL_MS): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const isStoreAway = cause instanceof OperatingError && cause.code === "StoreUnavailable";
+    const isStoreAway = codeOf(cause) === "StoreUnavailable" || codeOf(cause) === "ManagerSettling";
     if (isStoreAway) this.#goOn();
     const { isConverting } = this;
     const isStarting = codeOf(cause) === "ManagerUnavailable" && nowMs - this.#startMs < MANAGER_START_MS;
@@ -212,6 +212,7 @@ export class LocalCluster {
       ...plan.heldLevel,
       ...plan.failover,
       ...plan.placement,
+      ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
     // A new cluster needs the rest of its spec to reach its feature level.
     const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
@@ -409,6 +410,7 @@ export class LocalCluster {
       passwordHashes,
       ...minInSyncOf(table),
       ...tablePlacementOf(table),
+      ...(table.restore && { restore: true }),
     };
   }
 
@@ -477,8 +479,8 @@ function isStarted({ isReady, writeFaults, isSettling, storeFault, nodes, tables
   return isApplied && nodes.ready >= nodes.desired && tables.ready === tables.total;
 }
 
-/** The manager is starting, has no leader, cannot reach its store, or has changed the epoch: asked again until the deadline. */
-const PASSING = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "EpochChanged"]);
+/** The manager is starting, has no leader, cannot reach or rebuilds its store, or has changed the epoch: asked again until the deadline. */
+const PASSING = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling", "EpochChanged"]);
 const STARTING = "waiting for the manager";
 const LEAVING = "waiting for nodes to leave";
 

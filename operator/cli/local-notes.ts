@@ -12,6 +12,7 @@ export function localNotes(state: StateDirectory): string[] {
   const nodes = (record?.nodes ?? []).map((_, index) => `node-${index}`);
   return [
     ...describeDeferred(record?.deferred ?? []),
+    ...(record?.failures ?? []),
     ...exits,
     ...nodes.flatMap((name) => notesOf(name, state.dataOf(name))),
   ];

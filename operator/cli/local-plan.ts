@@ -1,7 +1,7 @@
 /**
  * From manifests to the local processes of one cluster: pure, so that `up` and `apply` decide alike.
  * Locally node i listens on a loopback address: client port base + 21 + 10·i, peer + 1, HTTP + 2; managers on base, base + 1, …
- * (base 9200, so the first node's client port is 9221).
+ * and the archiver on base + 10 (base 9200, so the first node's client port is 9221).
  * Refuses what this release does not do, with the field and the reason; what only means something on Kubernetes
  * (pods, volumes, Services) is named in a notice, never dropped in silence.
  */
@@ -19,6 +19,13 @@ import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.ts";
 import { findPasswordFault, secretValue } from "../api/v1alpha1/secret.ts";
 import { findUnbuiltOfCluster, findUnbuiltOfTable, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
+import {
+  type LocalBackup,
+  type LocalRestore,
+  listIgnoredFields,
+  planBackup,
+  planRestore,
+} from "./backup/backup-plan.ts";
 import { DEFAULT_HOST } from "./local-host.ts";
 import { type LocalTls, planLocalTls } from "./local-tls.ts";
 import { formatCount } from "./output.ts";
@@ -44,6 +51,7 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf> {
   /** "" for none. */
   readonly password: string;
   readonly connectionSecret?: string;
+  readonly restore?: LocalRestore;
 }
 
 export interface LocalPlan {
@@ -66,6 +74,7 @@ export interface LocalPlan {
   readonly placement: ReturnType<typeof clusterPlacementOf>;
   /** Absent where clients have no TLS. */
   readonly tls?: LocalTls;
+  readonly backup?: LocalBackup;
   readonly tables: readonly LocalTable[];
   /** "" for none: as in a Redis without a password, the default table's connections are administrators. */
   readonly adminPassword: string;
@@ -111,12 +120,14 @@ export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions):
   }
   const admin = adminPassword(cluster, manifest);
   const { tls, notice, problem } = planLocalTls(cluster, manifest);
-  problems.push(...[admin.problem, problem].filter((found) => found !== undefined));
+  const { backup, problems: ofBackup } = planBackup(cluster, manifest, options.portBase);
+  problems.push(...[admin.problem, problem].filter((found) => found !== undefined), ...ofBackup);
   if (problems.length > 0) return { ok: false, problems };
   const plan = assemble(cluster.object, tables, { ...options, adminPassword: admin.password });
-  const notices = [...plan.notices, ...doubtsOf(manifest, cluster.object), ...(notice ? [notice] : [])];
+  const ignored = listIgnoredFields(cluster.object, manifest).map(describeIgnored);
+  const notices = [...plan.notices, ...ignored, ...doubtsOf(manifest, cluster.object), ...(notice ? [notice] : [])];
   const secure = tls && { tls, liveConfig: { ...plan.liveConfig, tlsMode: tls.mode } };
-  return { ok: true, plan: { ...plan, ...secure, notices } };
+  return { ok: true, plan: { ...plan, ...secure, ...(backup && { backup }), notices } };
 }
 
 /** Passwords that are taken as they are, and may not be what their writer meant. */
@@ -159,7 +170,7 @@ function assemble(
       `spec.nodes.replicas is ${wantedCount}, and the cluster has ${formatCount(nodeCount, "node")}: ${fate}`,
     );
   }
-  notices.push(...kubernetesOnly(cluster).map((field) => `${field} has no effect outside Kubernetes and is ignored`));
+  notices.push(...kubernetesOnly(cluster).map(describeIgnored));
   return {
     cluster: cluster.metadata.name,
     host: options.host ?? DEFAULT_HOST,
@@ -222,6 +233,10 @@ function refuseUnbuilt(located: Located<PikaCluster>, options: LocalPlanOptions)
     refuse(["nodes", "replicas"], `at most ${MAX_LOCAL_NODES} nodes run on one machine`);
   }
   return problems;
+}
+
+function describeIgnored(field: string): string {
+  return `${field} has no effect outside Kubernetes and is ignored`;
 }
 
 /** Fields that were set and have no meaning for local processes. */
@@ -292,6 +307,8 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   const first = manifest.tables.find(({ object }) => object.spec.connectionSecret === connectionSecret);
   if (connectionSecret && first !== located)
     report(["connectionSecret"], "is already used by another table; choose another name");
+  const { restore, problems: ofRestore } = planRestore(located, cluster, manifest);
+  problems.push(...ofRestore);
   if (problems.length > 0) return { ok: false, problems };
   return {
     ok: true,
@@ -305,6 +322,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ...(isConsistent && { consistency: "Consistent" }),
       ...minInSyncOf(spec),
       ...placed,
+      ...(restore && { restore }),
     },
   };
 }

@@ -15,6 +15,7 @@ export const HIGHEST_BASE = 64_000;
 export async function refuseBusyPorts(plan: LocalPlan, portBase: number): Promise<void> {
   const ports = [
     ...plan.managerPorts,
+    ...(plan.backup ? [plan.backup.httpPort] : []),
     ...[...plan.nodes, ...plan.leaving].flatMap(({ clientPort, peerPort, httpPort }) => [
       clientPort,
       peerPort,

@@ -17,15 +17,21 @@ export function managerUrls({ host, managerPorts }: LocalPlan): string[] {
 /** What `pika` is called with for each process of the plan. */
 export function specifyProcesses(
   plan: LocalPlan,
-  options: { readonly state: StateDirectory; readonly etcd: readonly string[] },
+  options: {
+    readonly state: StateDirectory;
+    readonly etcd: readonly string[];
+    /** Of a cluster that has run before. Its nodes then rebuild an empty store, instead of being refused by a new cluster. */
+    readonly clusterId?: string | undefined;
+  },
 ): ProcessSpec[] {
-  const { state, etcd } = options;
+  const { state, etcd, clusterId } = options;
   const urls = managerUrls(plan).join(",");
   const managers = plan.managerPorts.map((port, index) => {
     const name = `manager-${index}`;
     const store = etcd.length > 0 ? ["--etcd", etcd.join(",")] : ["--data-dir", state.dataOf(name)];
     const flags = ["--host", plan.host, "--port", `${port}`, "--announce-url", `http://${hostPort(plan.host, port)}`];
     const identity = ["--prefix", `/pika/local/${plan.cluster}`, "--secret-file", state.secretFile];
+    if (clusterId !== undefined) identity.push("--rebuild-cluster-id", clusterId);
     return { name, group: MANAGER_GROUP, args: ["manager", ...flags, ...store, ...identity] };
   });
   const all = [...plan.nodes, ...plan.leaving];

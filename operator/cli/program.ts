@@ -1,15 +1,29 @@
 /**
  * The command line: verbs, their options and help (commander). What a verb does is injected or in its own file.
  * Verbs that read or write YAML are loaded when they run, so that the start of a node does not pay for them.
- * Exit codes: 0 done, 1 the verb failed (one message on standard error), 2 wrong usage, 3 an import left keys out.
+ * Exit codes: 0 done, 1 the verb failed (one message on standard error), 2 wrong usage or a restore that cannot succeed,
+ * 3 an import or export left keys out.
  */
 
 import { Command, InvalidArgumentError, Option } from "commander";
-import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { codeOf } from "../../node/base/errors.ts";
 import { environmentName, flagName, type OptionLayer, type OptionTable } from "../../node/base/options.ts";
 import { isEtcdEndpoint } from "../manager/store/etcd-credentials.ts";
 import { type LossSource, runAcceptLoss } from "./accept-loss.ts";
+import { addBackup, addRestore, type BackupFunctions } from "./backup/backup-verbs.ts";
+import type { NamedBackupSource } from "./backup/create-backup.ts";
+import {
+  addClusterOptions,
+  type ClusterFlags,
+  clusterName,
+  collect,
+  dataDir,
+  findManagers,
+  type ManagerAccess,
+  onlyCluster,
+} from "./cluster-flags.ts";
 import { runDown } from "./down.ts";
+import { addExport, type ExportVerbDeps } from "./export-verb.ts";
 import { addImport, type ImportVerbDeps } from "./import-verb.ts";
 import { type LeaderStepSource, runFailover, runHandOver } from "./leader-steps.ts";
 import { DEFAULT_HOST, parseLocalHost } from "./local-host.ts";
@@ -18,13 +32,14 @@ import { HIGHEST_BASE } from "./local-ports.ts";
 import { type MoveStepSource, runCancel, runMove, runRebalance } from "./move-steps.ts";
 import { type NodeStepSource, runDrain, runRetire } from "./node-steps.ts";
 import type { Output } from "./output.ts";
-import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./state-directory.ts";
+import { StateDirectory } from "./state-directory.ts";
 import { runStatus, type StatusSource } from "./status.ts";
 import type { UpDeps } from "./up.ts";
 import type { VerifySource } from "./verify/table-comparison.ts";
 
 /** A long-running process of the program: `pika node`, `pika manager`. */
 export interface ProcessVerb {
+  /** One word, or two where the first names a group of verbs: `backup run`. */
   readonly name: string;
   readonly summary: string;
   readonly options: OptionTable;
@@ -34,14 +49,20 @@ export interface ProcessVerb {
   readonly endsByItself?: boolean;
 }
 
-export interface ProgramDeps extends UpDeps, Pick<ImportVerbDeps, "setExitCode"> {
+export interface ProgramDeps extends UpDeps, ImportVerbDeps, ExportVerbDeps, BackupFunctions {
   readonly version: string;
   readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly processes: readonly ProcessVerb[];
   readonly connectManagers: (
     access: ManagerAccess,
-  ) => StatusSource & NodeStepSource & LossSource & LeaderStepSource & MoveStepSource & VerifySource;
+  ) => StatusSource &
+    NodeStepSource &
+    LossSource &
+    LeaderStepSource &
+    MoveStepSource &
+    VerifySource &
+    NamedBackupSource;
   /** Tells the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
   readonly reportLostWrites: (
     paths: readonly string[],
@@ -73,12 +94,23 @@ export function createProgram(deps: ProgramDeps): Command {
   addRetire(program, deps);
   addAcceptLoss(program, deps);
   addVerify(program, deps);
+  addBackup(program, deps);
+  addRestore(program, deps);
   addImport(program, deps);
+  addExport(program, deps);
   addCrds(program, deps);
   addLostWrites(program, deps);
   for (const verb of deps.processes) addProcess(program, verb, deps);
-  for (const verb of program.commands) verb.showHelpAfterError(`(pika ${verb.name()} --help lists its options)`);
+  pointToHelp(program, "pika");
   return program;
+}
+
+function pointToHelp(group: Command, path: string): void {
+  for (const verb of group.commands) {
+    const name = `${path} ${verb.name()}`;
+    verb.showHelpAfterError(`(${name} --help lists its ${verb.commands.length > 0 ? "commands" : "options"})`);
+    pointToHelp(verb, name);
+  }
 }
 
 function parsePortBase(text: string): number {
@@ -86,12 +118,6 @@ function parsePortBase(text: string): number {
   if (!Number.isInteger(port) || port < 1024 || port > HIGHEST_BASE)
     throw new InvalidArgumentError(`a port from 1024 to ${HIGHEST_BASE} is allowed.`);
   return port;
-}
-
-/** A list is given by commas or by repeating the option. */
-function collect(text: string, previous: readonly string[] = []): readonly string[] {
-  const parts = text.split(",").map((part) => part.trim());
-  return [...previous, ...parts.filter((part) => part !== "")];
 }
 
 function collectEtcd(text: string, previous: readonly string[]): readonly string[] {
@@ -106,10 +132,7 @@ const files = () =>
     "-f, --file <file...>",
     "YAML manifests, with one or more documents each; - reads standard input",
   ).makeOptionMandatory();
-const dataDir = () =>
-  new Option("--data-dir <dir>", "directory for the data of local clusters").default(DEFAULT_DATA_DIR);
 const wait = () => new Option("--wait", "wait until the replicas have moved").default(false);
-const clusterName = () => new Option("--cluster <name>", "name of a local cluster; required if several are running");
 
 interface UpFlags {
   readonly file: string[];
@@ -156,7 +179,7 @@ function addApply(program: Command, deps: ProgramDeps): void {
     .description("apply changed manifests to the running local cluster")
     .addOption(files())
     .addOption(dataDir())
-    .addOption(wait())
+    .option("--wait", "wait until replicas have moved, tables are restored and PikaBackups are ready", false)
     .action(async (flags: { file: string[]; dataDir: string; wait: boolean }) => {
       const { runApply } = await import("./apply.ts");
       await runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait }, deps);
@@ -174,44 +197,8 @@ function addDown(program: Command, deps: ProgramDeps): void {
     );
 }
 
-/** Where managers are, and by what they are known. */
-export interface ManagerAccess {
-  readonly urls: readonly string[];
-  readonly secretFile: string;
-  /** Directory with ca.crt, tls.crt and tls.key, for https: */
-  readonly innerTlsDir?: string;
-  /** File of the authorities, for https: without a certificate of one's own. */
-  readonly caFile?: string;
-}
-
-/** Which cluster is meant. */
-interface ClusterFlags {
-  readonly dataDir: string;
-  readonly manager: string[];
-  readonly secretFile?: string;
-  readonly innerTlsDir?: string;
-  readonly caFile?: string;
-}
-
 interface StatusFlags extends ClusterFlags {
   readonly output: string;
-}
-
-function addClusterOptions(command: Command): Command {
-  return command
-    .addOption(dataDir())
-    .addOption(
-      new Option("--manager <url>", "manager URLs of a cluster that is not local").argParser(collect).default([]),
-    )
-    .option("--secret-file <file>", "file with the cluster's secret; required with --manager")
-    .option(
-      "--inner-tls-dir <dir>",
-      "directory with the internal TLS files ca.crt, tls.crt and tls.key, for --manager https://…",
-    )
-    .option(
-      "--ca-file <file>",
-      "the cluster's CA certificates (PEM), without a client certificate, for --manager https://…",
-    );
 }
 
 function addStatus(program: Command, deps: ProgramDeps): void {
@@ -446,41 +433,10 @@ function addLostWrites(program: Command, deps: ProgramDeps): void {
     );
 }
 
-function findManagers(cluster: string | undefined, flags: ClusterFlags): ManagerAccess {
-  const { innerTlsDir, caFile } = flags;
-  const hasTls = innerTlsDir !== undefined || caFile !== undefined;
-  if (flags.manager.length > 0) {
-    if (flags.secretFile === undefined) throw new OperatingError("MissingOption", "--manager also needs --secret-file");
-    const wrong = flags.manager.find((url) => !url.startsWith(hasTls ? "https://" : "http://"));
-    if (wrong !== undefined) {
-      const remedy = hasTls ? "must begin with https://" : "needs --inner-tls-dir or --ca-file because it is https://";
-      throw new OperatingError("InvalidOption", `--manager ${wrong} ${remedy}`);
-    }
-    return {
-      urls: flags.manager,
-      secretFile: flags.secretFile,
-      ...(innerTlsDir === undefined ? {} : { innerTlsDir }),
-      ...(caFile === undefined ? {} : { caFile }),
-    };
-  }
-  if (hasTls) throw new OperatingError("MissingOption", "--inner-tls-dir and --ca-file require --manager");
-  const state = new StateDirectory(flags.dataDir, cluster ?? onlyCluster(flags.dataDir));
-  const record = state.readRecord();
-  if (!record) throw new OperatingError("NotRunning", `no local cluster ${cluster ?? ""} runs from ${flags.dataDir}`);
-  return { urls: record.managers, secretFile: state.secretFile };
-}
-
-function onlyCluster(directory: string): string {
-  const names = listClusters(directory);
-  const [first] = names;
-  if (first === undefined) throw new OperatingError("NotRunning", `no local cluster runs from ${directory}`);
-  if (names.length > 1)
-    throw new OperatingError("WhichCluster", `several clusters run from ${directory}: name one of ${names.join(", ")}`);
-  return first;
-}
-
 function addProcess(program: Command, verb: ProcessVerb, deps: ProgramDeps): void {
-  const command = program.command(verb.name).description(verb.summary);
+  const [first = "", second] = verb.name.split(" ");
+  const group = program.commands.find((command) => command.name() === first) ?? program;
+  const command = group.command(second ?? first).description(verb.summary);
   for (const [name, spec] of Object.entries(verb.options)) {
     const shown = Array.isArray(spec.default) ? spec.default.join(",") : String(spec.default);
     const option = new Option(

@@ -6,6 +6,7 @@
  *   tls/, tls-trial/, bindings/<name>/  the certificate for clients, the one that `up` made, and connection Secrets
  *   logs/         one file a process
  *   node-<i>/, manager-<i>/  data of the processes
+ *   archiver/, restore-<table>/  the CA certificates of their archive, and a restore's temporary data
  * Refuses to serve two supervisors at once.
  */
 
@@ -42,7 +43,7 @@ const clusterRecord = z.object({
   progress: z.string().optional(),
   /** Nodes are converting their data, which has no deadline. */
   isConverting: z.boolean().optional(),
-  /** While it is ready and replicas still move or nodes leave: how far that is, and what has brought it to a stop. */
+  /** While it is ready and replicas move, nodes leave, or restores and held backups are not finished: how far that is, and what has brought it to a stop. */
   moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
   /** The fields of the manifests that wait for a feature level. */
   deferred: z
@@ -55,6 +56,12 @@ const clusterRecord = z.object({
       }),
     )
     .optional(),
+  /** The names of the PikaBackups in the manifests. */
+  heldBackups: z.array(z.string()).optional(),
+  /** The tables that were closed for a restore when the cluster became ready. */
+  restoring: z.array(z.string()).optional(),
+  /** Why restores have given up. */
+  failures: z.array(z.string()).optional(),
   /** How processes ended that nobody had told to, the last time of each. */
   exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string() })).optional(),
 });

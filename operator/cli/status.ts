@@ -2,6 +2,7 @@
 
 import { formatBytes } from "../../node/base/format-bytes.ts";
 import { hostPort } from "../../node/base/host-port.ts";
+import type { NamedBackupsReply } from "../../node/meta/backup-api.ts";
 import { engineOf } from "../../node/meta/engine-report.ts";
 import { describeMajority } from "../../node/meta/machines-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
@@ -11,6 +12,7 @@ import { findCrowding } from "../api/v1alpha1/crowding.ts";
 import { type DiskFault, findDiskFaults } from "../api/v1alpha1/disk-faults.ts";
 import { findFragility } from "../api/v1alpha1/failover.ts";
 import { describeBlockers, membersOf, recommendEngine } from "../api/v1alpha1/storage-engines.ts";
+import { listBackupLines, printArchive, summarizeBackup } from "./backup/backup-status.ts";
 import { describeMoves } from "./move-wait.ts";
 import { formatCount, type Output } from "./output.ts";
 
@@ -18,6 +20,7 @@ export interface StatusSource {
   status(): Promise<StatusReply>;
   nodes(): Promise<readonly NodeReply[]>;
   tables(): Promise<readonly TableReply[]>;
+  backups(): Promise<NamedBackupsReply>;
 }
 
 /** Asks and prints. @throws the client's OperatingError where no manager answers. */
@@ -31,20 +34,21 @@ export async function runStatus(
   output: Output,
 ): Promise<void> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
+  const backups = status.backup && (await source.backups()).backups;
   const recommendations = recommend(status, nodes);
   if (options.isJson) {
-    output.line(JSON.stringify({ status, nodes, tables, recommendations }, null, 2));
+    output.line(JSON.stringify({ status, nodes, tables, backups, recommendations }, null, 2));
     return;
   }
   const { slots } = status;
-  const disks = findDiskFaults(nodes);
-  const readiness = readinessOf(status, disks);
+  const readiness = readinessOf(status, findDiskFaults(nodes));
   output.line(`cluster   ${status.clusterId}   ${readiness}   epoch ${status.epoch}`);
   output.line(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
   output.line(
     `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
   );
   if (status.moves) output.line(`moves     ${describeMoves(status.moves)}`);
+  if (status.backup) output.line(`backup    ${summarizeBackup(status.backup)}`);
   const effect =
     status.featureLevel < FAILOVER_LEVEL
       ? "no failover yet"
@@ -57,6 +61,22 @@ export async function runStatus(
     ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "CONSISTENCY"],
     tables.map(tableRow),
   );
+  if (status.backup) printArchive(status.backup, backups ?? [], output);
+  for (const line of listBackupLines(status.backup, backups ?? [], tables)) output.line(line);
+  printFindings({ status, nodes, tables }, options.localNotes ?? [], output);
+  for (const text of recommendations) output.line(`recommendation: ${text}`);
+}
+
+function printFindings(
+  {
+    status,
+    nodes,
+    tables,
+  }: { readonly status: StatusReply; readonly nodes: readonly NodeReply[]; readonly tables: readonly TableReply[] },
+  localNotes: readonly string[],
+  output: Output,
+): void {
+  const disks = findDiskFaults(nodes);
   for (const table of tables) {
     const lostMajority = table.isSettling ? undefined : describeLostMajority(table.slots);
     if (lostMajority !== undefined) output.line(`error: ${table.name}: ${lostMajority}`);
@@ -69,7 +89,7 @@ export async function runStatus(
   // Those of the tables are among them.
   const shown = [...obstacles, ...disks.map(({ message }) => message)];
   const notes = status.notes.filter((note) => !shown.includes(note));
-  for (const note of [...notes, ...(options.localNotes ?? [])]) output.line(`note: ${note}`);
+  for (const note of [...notes, ...localNotes]) output.line(`note: ${note}`);
   for (const [cost, its] of Map.groupBy(tables, (table) => findFragility(table)?.message)) {
     if (cost !== undefined) output.line(`risk: ${its.map(({ name }) => name).join(", ")}: ${cost}`);
   }
@@ -81,7 +101,6 @@ export async function runStatus(
     output.line(`risk: ${text} (${formatCount(count, "slot")})`);
   if (status.spread?.majorityMachine) output.line(`risk: ${describeMajority(status.spread.majorityMachine)}`);
   for (const { text } of status.incidents ?? []) output.line(`event: ${text}`);
-  for (const text of recommendations) output.line(`recommendation: ${text}`);
 }
 
 /** The managers do not have `spec.nodes.storage.engine`, but the nodes report the flag that it becomes. */
@@ -147,7 +166,7 @@ function machineOf({ machine = "-", machineZone }: NodeReply): string {
 function tableRow(table: TableReply): string[] {
   return [
     table.name,
-    table.isSettling ? "?" : table.isReady ? "yes" : "no",
+    tableReadinessOf(table),
     `${table.slots.withLeader}/${table.slots.total}`,
     `${table.replicas}`,
     table.spec.passwordHashes.length > 0 ? "yes" : "no",
@@ -157,6 +176,12 @@ function tableRow(table: TableReply): string[] {
     `${table.slots.migrating ?? 0}`,
     modeOf(table),
   ];
+}
+
+function tableReadinessOf({ isSettling, isReady, restore }: TableReply): string {
+  if (isSettling) return "?";
+  if (restore?.state === "restoring") return "restoring";
+  return isReady ? "yes" : "no";
 }
 
 function modeOf({ spec, presentConsistency }: TableReply): string {

@@ -10,6 +10,9 @@ import type { Clock, Timer } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import { describeExit, type ProcessExit } from "./exit-reason.ts";
 
+/** Environment variables. As a change, undefined removes one. */
+export type Variables = Readonly<Record<string, string | undefined>>;
+
 export interface ProcessSpec {
   /** Unique: `node-0`. */
   readonly name: string;
@@ -17,6 +20,10 @@ export interface ProcessSpec {
   readonly group: number;
   /** What the program is called with. A spec with other arguments replaces a running process. */
   readonly args: readonly string[];
+  /** Changes to the environment that it inherits. */
+  readonly variables?: Variables;
+  /** After one of these exit codes it is not started again, and is forgotten. */
+  readonly finalCodes?: readonly number[];
 }
 
 export interface ChildProcess {
@@ -31,6 +38,8 @@ export type Launch = (spec: ProcessSpec) => ChildProcess;
 export interface SupervisorEvents {
   onStart(name: string, pid: number): void;
   onExit(name: string, how: string, restartMs: number): void;
+  /** It has exited with one of its `finalCodes`. */
+  onFinish?(name: string, exit: ProcessExit): void;
 }
 
 export interface SupervisorDeps {
@@ -130,7 +139,11 @@ export class Supervisor {
     this.#deps.events.onStart(managed.spec.name, child.pid);
     void child.exited.then((exit) => {
       managed.child = undefined;
-      if (!managed.ended) this.#startAgain(managed, describeExit(exit));
+      if (managed.ended) return;
+      const { name, finalCodes } = managed.spec;
+      if (!finalCodes?.some((code) => code === exit.code)) return this.#startAgain(managed, describeExit(exit));
+      this.#processes.delete(name);
+      this.#deps.events.onFinish?.(name, exit);
     });
   }
 

@@ -13,10 +13,11 @@ import { HttpClient } from "../../node/base/http-client.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { isRunning, markOf } from "../../node/base/process-mark.ts";
 import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../api/v1alpha1/manifest.ts";
+import { type BackupManagerPort, describeBackups, LocalBackups } from "./backup/local-backups.ts";
 import { type DeferredField, describeDeferred, withoutDeferredTables } from "./deferred-fields.ts";
 import { describeProgress, LocalCluster, type ManagerPort, type Progress, STORE_DEADLINE_MS } from "./local-cluster.ts";
 import { DEFAULT_HOST } from "./local-host.ts";
-import { countLocalMembers } from "./local-members.ts";
+import { countLocalMembers, findLocalClusterId } from "./local-members.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./local-plan.ts";
 import { refuseBusyPorts } from "./local-ports.ts";
 import { managerUrls, specifyProcesses } from "./local-processes.ts";
@@ -25,7 +26,7 @@ import { writeBindings, writeCertificate } from "./local-secrets.ts";
 import { readFiles } from "./manifest-files.ts";
 import type { Output } from "./output.ts";
 import { type ClusterRecord, quote, StateDirectory } from "./state-directory.ts";
-import { type Launch, Supervisor } from "./supervisor.ts";
+import { type Launch, type ProcessSpec, Supervisor } from "./supervisor.ts";
 
 export interface UpOptions {
   readonly files: readonly string[];
@@ -43,7 +44,10 @@ export interface UpDeps {
   readonly random: () => number;
   /** Starts a process of this program whose output goes to the file. */
   readonly launch: (logFile: string) => Launch;
-  readonly connect: (options: { readonly urls: readonly string[]; readonly secretFile: string }) => ManagerPort;
+  readonly connect: (options: {
+    readonly urls: readonly string[];
+    readonly secretFile: string;
+  }) => ManagerPort & BackupManagerPort;
   readonly hashPassword: (password: string) => string;
   /** What `spec.nodes.config` may have. */
   readonly nodeOptions: OptionTable;
@@ -122,8 +126,11 @@ class UpRun {
   readonly #deps: UpDeps;
   readonly #state: StateDirectory;
   readonly #supervisor: Supervisor;
-  readonly #manager: ManagerPort;
+  readonly #manager: ManagerPort & BackupManagerPort;
   readonly #cluster: LocalCluster;
+  readonly #backups: LocalBackups;
+  #clusterId: string | undefined;
+  #restoring: readonly string[] = [];
   #plan: LocalPlan;
   #generation = 1;
   #phase: ClusterRecord["phase"] = "starting";
@@ -145,12 +152,18 @@ class UpRun {
     this.#deps = deps;
     this.#state = state;
     this.#plan = plan;
+    this.#clusterId = findLocalClusterId(state.path);
     this.#supervisor = new Supervisor({
       launch: (spec) => deps.launch(state.logFile(spec.name))(spec),
       clock: deps.clock,
       random: deps.random,
       events: {
         onStart: () => this.#record(),
+        onFinish: (name, exit) => {
+          this.#backups.noteFinish(name, exit);
+          if (exit.code === 0) this.#exits.delete(name);
+          this.#record();
+        },
         onExit: (name, how, restartMs) => {
           this.#exits.set(name, { name, how, at: new Date(deps.clock.wallMs()).toISOString() });
           this.#record();
@@ -167,10 +180,22 @@ class UpRun {
       manager: this.#manager,
       clock: deps.clock,
       hashPassword: deps.hashPassword,
-      specify: (wanted) => specifyProcesses(wanted, { state, etcd: options.etcd }),
+      specify: (wanted) => this.#specify(wanted),
       askReadiness: ({ httpPort }) => askReadiness(this.#http, plan.host, httpPort),
       removeData: (name) => state.removeDataOf(name),
     });
+    const say = (line: string) => deps.output.line(line);
+    this.#backups = new LocalBackups({
+      supervisor: this.#supervisor,
+      manager: this.#manager,
+      state,
+      clock: deps.clock,
+      say,
+    });
+  }
+
+  #specify(plan: LocalPlan): ProcessSpec[] {
+    return specifyProcesses(plan, { state: this.#state, etcd: this.#options.etcd, clusterId: this.#clusterId });
   }
 
   async untilStopped(): Promise<void> {
@@ -223,6 +248,7 @@ class UpRun {
     };
     try {
       await writeCertificate(plan, this.#state, this.#deps.clock.wallMs());
+      await this.#backups.runArchiver(plan);
       signal.throwIfAborted();
       const status = await this.#cluster.apply({
         ...wish,
@@ -230,12 +256,20 @@ class UpRun {
       });
       signal.throwIfAborted();
       this.#deferred = status.deferred;
+      // The managers of a new cluster get its id at their next start.
+      this.#clusterId = status.clusterId;
+      this.#supervisor.ensure(this.#specify(plan).filter(({ args }) => args[0] === "manager"));
+      this.#restoring = await this.#backups.runRestores(plan);
       writeBindings(withoutDeferredTables(plan, status.deferred), this.#state);
       output.status("");
       for (const note of status.notes) output.line(`note: ${note}`);
       for (const line of describeReady(plan, this.#state, status.deferred)) output.line(line);
+      for (const line of describeBackups(plan, this.#state, this.#restoring)) output.line(line);
       noteMoves({ text: "applying" });
-      noteMoves(undefined, (await this.#cluster.settle(plan, noteMoves, signal)).notes);
+      const { notes } = await this.#cluster.settle(plan, noteMoves, signal);
+      await this.#backups.settle(plan, noteMoves, signal);
+      this.#restoring = [];
+      noteMoves(undefined, notes);
     } catch (error) {
       if (signal.aborted) return;
       output.status("");
@@ -281,7 +315,11 @@ class UpRun {
     if (this.#phase === "starting") return;
     try {
       const status = await this.#manager.status();
-      this.#deps.output.status(describeProgress(status));
+      const wait = this.#restoring.length > 0 && this.#moves ? ` · ${this.#moves.text}` : "";
+      const backup = status.backup ? ` · backup ${status.backup.health}` : "";
+      this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
+      // A new leading manager prunes nothing until it has the list. A refusal is in the status of the backup.
+      if (status.backup) await this.#backups.hold(this.#plan).catch(() => undefined);
       if (!this.#deferred.some(({ level }) => level <= status.featureLevel)) return;
       this.#deps.output.line(`the feature level is now ${status.featureLevel}: applying the fields that waited for it`);
       this.#beginApply();
@@ -333,6 +371,9 @@ class UpRun {
       isConverting: this.#isConverting || undefined,
       moves: this.#moves,
       deferred: [...this.#deferred],
+      heldBackups: plan.backup?.held.map(({ name }) => name),
+      restoring: [...this.#restoring],
+      failures: this.#backups.failures,
       exits: [...this.#exits.values()],
     };
   }

@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { StatusReply } from "../../node/meta/manager-api.ts";
+import { ARCHIVER_PORT_OFFSET } from "../../operator/cli/backup/backup-plan.ts";
 import { type ClusterRecord, StateDirectory } from "../../operator/cli/state-directory.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
@@ -72,8 +73,8 @@ export class LocalClusterProcess {
     return this.pika("up", "-f", file, "-d", "--port-base", `${this.portBase}`, ...extra);
   }
 
-  apply(file: string): Promise<CommandResult> {
-    return this.pika("apply", "-f", file);
+  apply(file: string, extra: readonly string[] = []): Promise<CommandResult> {
+    return this.pika("apply", "-f", file, ...extra);
   }
 
   status(...extra: readonly string[]): Promise<CommandResult> {
@@ -106,6 +107,20 @@ export class LocalClusterProcess {
       },
       { timeoutMs, what: "a cluster that is ready" },
     );
+  }
+
+  /** A `file://` URL for `spec.backup`. The directory is removed with the cluster. */
+  get archiveUrl(): string {
+    return `file://${join(this.dataDir, "archive")}`;
+  }
+
+  /** Resolves once every archived table can be restored up to the moment. The processes are `archiver` and `restore-TABLE`. */
+  async restorable(timeMs: number, timeoutMs = 60_000): Promise<void> {
+    const isReached = (backup: StatusReply["backup"]) =>
+      backup !== undefined &&
+      backup.tables.length > 0 &&
+      backup.tables.every(({ windows }) => (windows.at(-1)?.untilMs ?? 0) >= timeMs);
+    await eventually(async () => (await this.ask()).backup, isReached, timeoutMs);
   }
 
   /** Kills a process with SIGKILL; resolves when the supervisor has started it again. */
@@ -181,6 +196,7 @@ export async function findPortBase(nodeCount: number): Promise<number> {
   for (;;) {
     const base = await freeBlock();
     const ports = Array.from({ length: 3 }, (_, index) => base + index);
+    ports.push(base + ARCHIVER_PORT_OFFSET);
     for (let node = 0; node < nodeCount; node++) for (let k = 0; k < 3; k++) ports.push(base + 21 + 10 * node + k);
     if ((await Promise.all(ports.map(isFree))).every(Boolean)) return base;
   }

@@ -3,6 +3,7 @@
  * write-references.ts writes them, a test compares.
  */
 
+import { archiverOptions } from "../../backup/archiver/archiver-options.ts";
 import { InnerTls } from "../../node/base/inner-tls.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { type DescribedMetric, Metrics } from "../../node/base/metrics.ts";
@@ -99,7 +100,9 @@ In a manifest, set a node option under \`spec.nodes.config\` by its name in came
 ## pika node
 ${optionRows(nodeOptions)}
 ## pika manager
-${optionRows(managerOptions)}`;
+${optionRows(managerOptions)}
+## pika backup run
+${optionRows(archiverOptions)}`;
 }
 
 function optionRows(options: OptionTable): string {

@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command as CommandLine } from "commander";
 import { parse } from "yaml";
+import { archiverOptions } from "../../backup/archiver/archiver-options.ts";
 import { type DescribedMetric, Metrics } from "../../node/base/metrics.ts";
 import { environmentName, type OptionTable } from "../../node/base/options.ts";
 import { MANAGER_PROTOCOL_VERSION } from "../../node/base/request-proof.ts";
@@ -24,6 +25,7 @@ import { makeOpenApi } from "../../operator/manager/api/openapi.ts";
 import { encodeRecord } from "../../operator/manager/store/records.ts";
 import { managerOptions } from "../../operator/manager-options.ts";
 import { operatorOptions } from "../../operator/operator-options.ts";
+import { listVerbs, nameOf } from "./reference/cli-page.ts";
 import { conditionLines } from "./surface-conditions.ts";
 import { runningNodeLines } from "./surface-node.ts";
 import { schemaLines } from "./surface-schemas.ts";
@@ -36,6 +38,7 @@ const PROCESSES: Readonly<Record<string, OptionTable>> = {
   manager: managerOptions,
   operator: operatorOptions,
   "etcd-member": etcdMemberOptions,
+  "backup run": archiverOptions,
 };
 
 /** Paths of the HTTP ports that are no part of the manager's API. */
@@ -69,12 +72,12 @@ function commandLines({ name, arity, flags, keys }: Command<never>): readonly st
 function verbLines(): readonly string[] {
   const processes = Object.entries(PROCESSES).map(([name, options]) => ({ name, summary: "", options }));
   const program = createProgram({ version: "", processes } as unknown as ProgramDeps);
-  return program.commands.flatMap((verb: CommandLine) => [
-    `verb ${verb.name()}`,
-    ...verb.registeredArguments.map((argument) => `verb ${verb.name()} takes ${argument.name()}`),
+  return listVerbs(program).flatMap((verb: CommandLine) => [
+    `verb ${nameOf(verb)}`,
+    ...verb.registeredArguments.map((argument) => `verb ${nameOf(verb)} takes ${argument.name()}`),
     ...verb.options.flatMap(({ short, long, argChoices }) => [
-      ...[short, long].flatMap((flag) => (flag ? [`verb ${verb.name()} ${flag}`] : [])),
-      ...(argChoices ?? []).map((choice) => `verb ${verb.name()} ${long} = ${choice}`),
+      ...[short, long].flatMap((flag) => (flag ? [`verb ${nameOf(verb)} ${flag}`] : [])),
+      ...(argChoices ?? []).map((choice) => `verb ${nameOf(verb)} ${long} = ${choice}`),
     ]),
   ]);
 }

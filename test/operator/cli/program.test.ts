@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type OptionLayer, type OptionTable, type OptionValues, readOptions } from "../../../node/base/options.ts";
-import { createProgram, type ManagerAccess } from "../../../operator/cli/program.ts";
+import type { ManagerAccess } from "../../../operator/cli/cluster-flags.ts";
+import { createProgram } from "../../../operator/cli/program.ts";
 
 const options = {
   watchNamespace: { kind: "list", default: [], help: "namespaces" },

@@ -13,6 +13,7 @@ async function print(over: Partial<StatusReply>, node: Partial<NodeReply>, table
     status: async () => status,
     nodes: async () => [memberReply("n", { ...addresses, ...node })],
     tables: async () => tables as unknown as TableReply[],
+    backups: async () => ({ backups: [], isHeldKnown: true }),
   };
   let text = "";
   const write = (more: string) => {

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
+import type { BackupManagerPort } from "../../../operator/cli/backup/local-backups.ts";
 import type { ManagerPort } from "../../../operator/cli/local-cluster.ts";
 import { localNotes } from "../../../operator/cli/local-notes.ts";
 import { Output } from "../../../operator/cli/output.ts";
@@ -41,7 +42,9 @@ async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
   const launched: Launched[] = [];
   const lines: string[] = [];
   const stopping = new AbortController();
-  const manager: ManagerPort = {
+  const manager: ManagerPort & BackupManagerPort = {
+    backups: () => expect.unreachable(),
+    holdBackups: () => expect.unreachable(),
     cluster: async () => ({ generation: 0 }),
     putCluster: async () => undefined,
     nodes: async () => [],

@@ -1,6 +1,7 @@
 /** docs/reference/cli.md: every command of `pika` with its arguments and options, read from the commander program. */
 
 import type { Argument, Command, Option } from "commander";
+import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
@@ -15,10 +16,11 @@ const PROCESS_OPTIONS: Readonly<Record<keyof typeof PROCESS_SUMMARIES, OptionTab
   node: nodeOptions,
   "etcd-member": etcdMemberOptions,
   operator: operatorOptions,
+  "backup run": archiverOptions,
 };
 
 /** These have their options in options.md, together with ranges and environment variables. */
-const IN_OPTIONS_PAGE = ["node", "manager"];
+const IN_OPTIONS_PAGE = ["node", "manager", "backup run"];
 
 export function cliText(): string {
   const processes = Object.entries(PROCESS_OPTIONS).map(([name, options]) => ({
@@ -26,15 +28,16 @@ export function cliText(): string {
     summary: PROCESS_SUMMARIES[name as keyof typeof PROCESS_SUMMARIES],
     options,
   }));
-  const { commands } = createProgram({ version: "", processes } as unknown as ProgramDeps);
+  const commands = listVerbs(createProgram({ version: "", processes } as unknown as ProgramDeps));
   const shared = sharedOptions(commands);
   const overview = commands.map((command) => [
-    `[\`pika ${command.name()}\`](#pika-${command.name()})`,
+    `[\`pika ${nameOf(command)}\`](#${anchorOf(command)})`,
     prose(command.description()),
   ]);
   return `# Command line
 ${GENERATED_NOTE} \`pika COMMAND --help\` prints the same.
-Exit codes: 0 success, 1 failure (with one message on standard error), 2 wrong usage, 3 an incomplete import.
+Exit codes: 0 success, 1 failure (with one message on standard error), 2 wrong usage or a restore that cannot succeed,
+3 an incomplete import or export.
 
 ${table(["command", "what it does"], overview)}
 ## Connection options
@@ -43,6 +46,20 @@ Commands that talk to the managers find a local cluster in \`--data-dir\`. For a
 
 ${optionTable([], shared)}
 ${commands.map((command) => section(command, shared)).join("\n")}`;
+}
+
+/** The commands that do something: those of a group, and not the group itself. */
+export function listVerbs(group: Command): Command[] {
+  return group.commands.flatMap((command) => (command.commands.length > 0 ? listVerbs(command) : [command]));
+}
+
+/** The words after `pika`: `status`, `backup list`. */
+export function nameOf(command: Command): string {
+  return command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
+}
+
+function anchorOf(command: Command): string {
+  return `pika-${nameOf(command).replaceAll(" ", "-")}`;
 }
 
 /** The options that all commands with `--manager` have in common. */
@@ -58,14 +75,14 @@ function connects(command: Command): boolean {
 }
 
 function section(command: Command, shared: readonly Option[]): string {
-  const name = command.name();
+  const name = nameOf(command);
   const summary = prose(command.description());
   const parts = [
     `## pika ${name}\n\`\`\`\npika ${name} ${command.usage()}\n\`\`\`\n${summary.charAt(0).toUpperCase()}${summary.slice(1)}.\n`,
   ];
   const isShared = ({ flags }: Option) => connects(command) && shared.some((option) => option.flags === flags);
   const options = command.options.filter((option) => !isShared(option));
-  if (IN_OPTIONS_PAGE.includes(name)) parts.push(`See [its options](options.md#pika-${name}).\n`);
+  if (IN_OPTIONS_PAGE.includes(name)) parts.push(`See [its options](options.md#${anchorOf(command)}).\n`);
   else if (command.registeredArguments.length + options.length > 0)
     parts.push(optionTable(command.registeredArguments, options));
   if (connects(command)) parts.push("It also takes the [connection options](#connection-options).\n");

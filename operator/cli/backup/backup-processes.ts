@@ -1,0 +1,92 @@
+/** The command lines of a local cluster's archiver and restores, and the files that they read. Credentials go by the environment. */
+
+import { X509Certificate } from "node:crypto";
+import { join } from "node:path";
+import { hostPort } from "../../../node/base/host-port.ts";
+import type { LocalPlan, LocalTable } from "../local-plan.ts";
+import { managerUrls } from "../local-processes.ts";
+import type { StateDirectory } from "../state-directory.ts";
+import type { ProcessSpec } from "../supervisor.ts";
+import type { LocalBackup, LocalRestore, LocalStore } from "./backup-plan.ts";
+
+export const ARCHIVER = "archiver";
+/** Above the nodes', so the archiver is stopped first and can store the last writes. */
+const GROUP = 2;
+/** Done, or failed in a way that another attempt cannot fix. */
+const FINAL_RESTORE_CODES = [0, 2];
+
+export interface BackupProcess extends ProcessSpec {
+  /** PEM text for the file `caFileOf(name)`; "" for none. */
+  readonly ca: string;
+}
+
+export function caFileOf(process: string, state: StateDirectory): string {
+  return join(state.dataOf(process), "ca.crt");
+}
+
+export function restoreProcessOf(table: string): string {
+  return `restore-${table}`;
+}
+
+/** Flags with their values, without those that are not set. */
+function toArgs(flags: Readonly<Record<string, string | number | undefined>>): string[] {
+  return Object.entries(flags).flatMap(([flag, value = ""]) => (value === "" ? [] : [`--${flag}`, `${value}`]));
+}
+
+function storeArgs({ url, endpoint, region, ca }: LocalStore, caFile: string): string[] {
+  return toArgs({ url, endpoint, region, "ca-file": ca && caFile });
+}
+
+export function specifyArchiver(plan: LocalPlan, backup: LocalBackup, state: StateDirectory): BackupProcess {
+  const { store, schedule, retentionDays, httpPort } = backup;
+  const flags = {
+    managers: managerUrls(plan).join(","),
+    "secret-file": state.secretFile,
+    host: plan.host,
+    "http-port": httpPort,
+    schedule,
+    "retention-days": retentionDays,
+  };
+  const args = ["backup", "run", ...storeArgs(store, caFileOf(ARCHIVER, state)), ...toArgs(flags)];
+  return { name: ARCHIVER, group: GROUP, args, variables: store.variables, ca: store.ca };
+}
+
+export function specifyRestore(
+  plan: LocalPlan,
+  target: LocalTable & { readonly restore: LocalRestore },
+  state: StateDirectory,
+): BackupProcess {
+  const { store, table, time, backup, clusterId } = target.restore;
+  const name = restoreProcessOf(target.name);
+  const isTls = plan.tls?.mode === "required";
+  const flags = { table, time, backup, "cluster-id": clusterId, "scratch-dir": state.dataOf(name) };
+  const url = `${isTls ? "rediss" : "redis"}://${target.name}@${hostPort(plan.host, plan.nodes[0]?.clientPort ?? 0)}`;
+  return {
+    name,
+    group: GROUP,
+    args: [
+      "restore",
+      "--once",
+      ...storeArgs(store, caFileOf(name, state)),
+      ...toArgs(flags),
+      ...(isTls ? tlsArgs(plan, state) : []),
+      url,
+    ],
+    variables: { ...store.variables, PIKA_TARGET_PASSWORD: target.password || "any" },
+    finalCodes: FINAL_RESTORE_CODES,
+    ca: store.ca,
+  };
+}
+
+/** A certificate from a Secret is usually issued for a name, and not for the loopback address. */
+function tlsArgs({ tls, host }: LocalPlan, state: StateDirectory): string[] {
+  const fileOf = (name: string) => join(state.tlsDirectory, name);
+  if (tls?.certificate === undefined) return ["--target-ca-file", fileOf("ca.crt")];
+  const certificate = new X509Certificate(tls.certificate.cert);
+  const ownCa = certificate.checkIssued(certificate) ? fileOf("tls.crt") : undefined;
+  const name = /(?:^|, )DNS:([\w.*-]+)/.exec(certificate.subjectAltName ?? "")?.[1]?.replace("*", "pika");
+  return toArgs({
+    "target-ca-file": tls.certificate.ca === "" ? ownCa : fileOf("ca.crt"),
+    "target-tls-server-name": certificate.checkIP(host) === undefined ? name : undefined,
+  });
+}

@@ -1,0 +1,90 @@
+/** The part of `pika status` about backups and restores. */
+
+import { formatBytes } from "../../../node/base/format-bytes.ts";
+import type { BackupStatus, NamedBackup, RestoreStatus, TableBackup } from "../../../node/meta/backup-api.ts";
+import type { TableReply } from "../../../node/meta/manager-api.ts";
+import { formatCount, type Output } from "../output.ts";
+
+/** Older ones are counted; `pika backup list` has them all. */
+const MAX_SHOWN_BACKUPS = 20;
+
+/** As `pika restore --time` takes it. Not rounded, since a rounded end of a window may lie outside it. */
+export function formatTime(timeMs: number | undefined): string {
+  return timeMs === undefined ? "-" : new Date(timeMs).toISOString();
+}
+
+/** One line for the head of the status. */
+export function summarizeBackup({ health, url, restorableFromMs, restorableUntilMs }: BackupStatus): string {
+  const window =
+    restorableUntilMs === undefined
+      ? []
+      : [`restorable from ${formatTime(restorableFromMs)} until ${formatTime(restorableUntilMs)}`];
+  return [health === "unknown" ? "not known yet" : health, ...(url ? [url] : []), ...window].join("   ");
+}
+
+export function printArchive(status: BackupStatus, named: readonly NamedBackup[], output: Output): void {
+  if (status.tables.length > 0) {
+    output.line();
+    output.table(
+      ["ARCHIVED", "RESTORABLE FROM", "UNTIL", "LAST BASE COPY", "COPYING"],
+      status.tables.flatMap(windowRows),
+    );
+  }
+  if (named.length === 0) return;
+  output.line();
+  output.table(["BACKUP", "STATE", "TIME", "SIZE", "HELD", "TABLES"], named.slice(-MAX_SHOWN_BACKUPS).map(namedRow));
+  const hiddenCount = named.length - MAX_SHOWN_BACKUPS;
+  if (hiddenCount > 0) output.line(`and ${formatCount(hiddenCount, "older backup")}: \`pika backup list\` shows all`);
+}
+
+/** A row for each window. The time between two rows is lost. */
+function windowRows({ name, windows, lastBaseCopyMs, copy }: TableBackup): string[][] {
+  const copying = copy ? `${copy.doneSlots}/${copy.totalSlots} slots, ${formatBytes(copy.copiedBytes)}` : "-";
+  const spanOf = (window: TableBackup["windows"][number] | undefined) => [
+    name,
+    formatTime(window?.fromMs),
+    formatTime(window?.untilMs),
+  ];
+  return [...windows.slice(0, -1).map(spanOf), [...spanOf(windows.at(-1)), formatTime(lastBaseCopyMs), copying]];
+}
+
+function namedRow({ name, state, timeMs, sizeBytes, isHeld, tables }: NamedBackup): string[] {
+  const size = sizeBytes === undefined ? "-" : formatBytes(sizeBytes);
+  return [name, state, formatTime(timeMs), size, isHeld ? "yes" : "no", tables?.join(",") ?? "all"];
+}
+
+/** Problems with their remedies, lost spans, and restores. */
+export function listBackupLines(
+  status: BackupStatus | undefined,
+  named: readonly NamedBackup[],
+  tables: readonly Pick<TableReply, "name" | "restore">[],
+): string[] {
+  const lines: string[] = [];
+  const urgent = status?.problem?.message;
+  if (urgent !== undefined) lines.push(`${status?.health === "failing" ? "error" : "note"}: backup: ${urgent}`);
+  for (const note of status?.notes ?? []) if (note !== urgent) lines.push(`note: backup: ${note}`);
+  for (const { name, state, problem } of named) {
+    if (problem) lines.push(`${state === "failed" ? "error" : "note"}: backup ${name}: ${problem.message}`);
+  }
+  for (const { name, restore } of tables) {
+    if (restore === undefined) continue;
+    lines.push(`restore: ${name}: ${describeRestore(restore)}`);
+  }
+  return lines;
+}
+
+export function describeRestore({ state, progress }: RestoreStatus): string {
+  const moment = progress?.timeMs === undefined ? "" : ` to ${formatTime(progress.timeMs)}`;
+  if (state === "restored") return `restored${moment}${progress ? `, ${formatCount(progress.keyCount, "key")}` : ""}`;
+  if (progress === undefined) return "closed to clients, no progress reported yet";
+  const { doneSlots, totalSlots, doneBytes, totalBytes, keyCount, bytesPerSecond, secondsLeft, problem } = progress;
+  const percent = totalBytes === 0 ? 0 : Math.min(99, Math.floor((100 * doneBytes) / totalBytes));
+  if (problem) return `stopped at ${percent}%: ${problem.message}`;
+  const left = secondsLeft === undefined ? "" : `, ${formatSeconds(secondsLeft)} left`;
+  return `${percent}%${moment}, ${doneSlots}/${totalSlots} slots, ${formatCount(keyCount, "key")}, ${formatBytes(bytesPerSecond)}/s${left}`;
+}
+
+function formatSeconds(seconds: number): string {
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3600).toFixed(1)} h`;
+}

@@ -1,0 +1,41 @@
+/** The archive of a local cluster, from the manifests that `pika up` or `pika apply` took last. The cluster need not run. */
+
+import { existsSync, readdirSync } from "node:fs";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { formatProblem, readManifest } from "../../api/v1alpha1/manifest.ts";
+import { readFiles } from "../manifest-files.ts";
+import { StateDirectory } from "../state-directory.ts";
+import { type LocalStore, planBackup } from "./backup-plan.ts";
+import { ARCHIVER, caFileOf } from "./backup-processes.ts";
+
+const GIVE_URL = "name the archive with --url";
+
+/** @throws OperatingError `MissingOption` or `WhichCluster` if that leads to no archive, or to several. */
+export function findLocalArchive(
+  dataDir: string,
+  cluster: string | undefined,
+): LocalStore & { readonly caFile: string } {
+  const known = (existsSync(dataDir) ? readdirSync(dataDir) : []).filter((name) =>
+    existsSync(new StateDirectory(dataDir, name).manifestFile),
+  );
+  const [name, ...others] = known.filter((one) => one === (cluster ?? one));
+  if (name === undefined)
+    throw new OperatingError(
+      "MissingOption",
+      `there is no local cluster ${cluster ? `${cluster} ` : ""}in ${dataDir}: ${GIVE_URL}`,
+    );
+  if (others.length > 0)
+    throw new OperatingError(
+      "WhichCluster",
+      `there are several clusters in ${dataDir}: choose one of ${known.join(", ")} with --cluster, or ${GIVE_URL}`,
+    );
+  const state = new StateDirectory(dataDir, name);
+  const manifest = readManifest(readFiles([state.manifestFile]));
+  const planned = manifest.clusters[0] && planBackup(manifest.clusters[0], manifest, 0);
+  const problems = [...manifest.problems, ...(planned?.problems ?? [])];
+  if (problems.length > 0) throw new OperatingError("InvalidManifest", problems.map(formatProblem).join("\n"));
+  const store = planned?.backup?.store;
+  if (store === undefined)
+    throw new OperatingError("MissingOption", `the local cluster ${name} has no spec.backup: ${GIVE_URL}`);
+  return { ...store, caFile: store.ca && caFileOf(ARCHIVER, state) };
+}

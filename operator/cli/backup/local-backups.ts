@@ -1,0 +1,193 @@
+/**
+ * Keeps a local cluster's archiver, restores and held backups as its plan wants them.
+ * A process whose settings or credentials change is restarted. A restore runs only while the manager says that its table is
+ * closed. After a failure that retrying cannot fix, it waits for the next `pika apply`.
+ */
+
+import { readFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { makeDirectory } from "../../../node/base/directories.ts";
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import type { BackupRequest, NamedBackup, NamedBackupsReply } from "../../../node/meta/backup-api.ts";
+import type { StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type { ProcessExit } from "../exit-reason.ts";
+import type { LocalPlan } from "../local-plan.ts";
+import type { ClusterRecord, StateDirectory } from "../state-directory.ts";
+import type { Supervisor } from "../supervisor.ts";
+import {
+  ARCHIVER,
+  type BackupProcess,
+  caFileOf,
+  restoreProcessOf,
+  specifyArchiver,
+  specifyRestore,
+} from "./backup-processes.ts";
+import { describeRestore } from "./backup-status.ts";
+
+export interface BackupManagerPort {
+  status(): Promise<StatusReply>;
+  tables(): Promise<readonly Pick<TableReply, "name" | "restore">[]>;
+  backups(): Promise<NamedBackupsReply>;
+  holdBackups(backups: readonly BackupRequest[]): Promise<NamedBackupsReply>;
+}
+
+export interface LocalBackupsDeps {
+  readonly supervisor: Supervisor;
+  readonly manager: BackupManagerPort;
+  readonly state: StateDirectory;
+  readonly clock: Clock;
+  readonly say: (line: string) => void;
+}
+
+type Wait = NonNullable<ClusterRecord["moves"]>;
+
+const POLL_MS = 500;
+
+export class LocalBackups {
+  readonly #deps: LocalBackupsDeps;
+  /** What each process was started with. */
+  readonly #started = new Map<string, BackupProcess>();
+  /** Why a restore has given up, by its process. */
+  readonly #failures = new Map<string, string>();
+  #holding: Promise<unknown> = Promise.resolve();
+
+  constructor(deps: LocalBackupsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Sentences for `pika status`. */
+  get failures(): string[] {
+    return [...this.#failures.values()];
+  }
+
+  /** Starts, restarts or stops the archiver. */
+  async runArchiver(plan: LocalPlan): Promise<void> {
+    if (plan.backup) await this.#run(specifyArchiver(plan, plan.backup, this.#deps.state));
+    else await this.#stop(ARCHIVER);
+  }
+
+  /** Starts the restores that are due, also those that had given up, and stops the others. @returns their tables. */
+  async runRestores(plan: LocalPlan): Promise<string[]> {
+    const open = await this.#findRestoring(plan);
+    const due = plan.tables.flatMap(({ restore, ...table }) =>
+      restore && open.some(({ name }) => name === table.name) ? [{ ...table, restore }] : [],
+    );
+    const specs = due.map((table) => specifyRestore(plan, table, this.#deps.state));
+    this.#failures.clear();
+    for (const name of [...this.#started.keys()]) {
+      if (name !== ARCHIVER && !specs.some((spec) => spec.name === name)) await this.#stop(name);
+    }
+    for (const spec of specs) await this.#run(spec);
+    return due.map(({ name }) => name);
+  }
+
+  /** A restore has exited for good. */
+  noteFinish(name: string, { code }: ProcessExit): void {
+    const { state, say } = this.#deps;
+    this.#started.delete(name);
+    if (code === 0) {
+      state.removeDataOf(name);
+      say(`${name} has finished. Log: ${state.logFile(name)}`);
+      return;
+    }
+    const remedy = `fix the cause, and run ${state.commandFor("apply")} to try again`;
+    const failure = `${name} has failed: ${lastErrorIn(state.logFile(name))}; ${remedy}`;
+    this.#failures.set(name, failure);
+    say(`error: ${failure}`);
+  }
+
+  /**
+   * Declares the plan's held backups where the manager has others, or is new and waits for them. Calls run one after the
+   * other, so an older list never replaces a newer one. @returns their states.
+   */
+  hold({ backup }: LocalPlan): Promise<NamedBackup[]> {
+    const { manager } = this.#deps;
+    if (backup === undefined) return Promise.resolve([]);
+    const idsOf = (all: readonly BackupRequest[]) => all.map(({ id }) => id).toSorted();
+    const heldOf = ({ backups }: NamedBackupsReply) => backups.filter(({ isHeld }) => isHeld);
+    const result = this.#holding.then(async () => {
+      const known = await manager.backups();
+      const isSame = known.isHeldKnown && isDeepStrictEqual(idsOf(heldOf(known)), idsOf(backup.held));
+      return heldOf(isSame ? known : await manager.holdBackups(backup.held));
+    });
+    this.#holding = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Resolves when the plan's restores have ended and its held backups are ready. @throws only the signal's reason. */
+  async settle(plan: LocalPlan, tell: (wait: Wait) => void, signal: AbortSignal): Promise<void> {
+    for (; ; await delay(this.#deps.clock, POLL_MS, signal)) {
+      signal.throwIfAborted();
+      const wait = await this.#findWait(plan).catch((error: unknown): Wait => {
+        const text = messageOf(error);
+        return { text, obstacle: codeOf(error) === "NotSupported" ? text : undefined };
+      });
+      if (wait === undefined) return;
+      tell(wait);
+    }
+  }
+
+  async #findWait(plan: LocalPlan): Promise<Wait | undefined> {
+    const restores = (await this.#findRestoring(plan)).flatMap(({ name, restore }) =>
+      restore ? [`restoring ${name}: ${describeRestore(restore)}`] : [],
+    );
+    if (restores.length > 0) return { text: restores.join(" · "), obstacle: this.failures[0] };
+    if (!plan.backup?.held.length) return undefined;
+    const open = (await this.hold(plan)).filter(({ state }) => state !== "ready");
+    const first = open.find(({ state }) => state === "failed") ?? open[0];
+    if (first === undefined) return undefined;
+    const { backup } = await this.#deps.manager.status();
+    const problem = first.problem ?? backup?.problem;
+    const text = `backup ${first.name} ${first.state === "failed" ? "has failed" : "is pending"}${problem ? `: ${problem.message}` : ""}`;
+    return { text, obstacle: first.state === "failed" || backup?.health === "failing" ? text : undefined };
+  }
+
+  async #findRestoring(plan: LocalPlan): ReturnType<BackupManagerPort["tables"]> {
+    const names = new Set(plan.tables.filter(({ restore }) => restore).map(({ name }) => name));
+    if (names.size === 0) return [];
+    return (await this.#deps.manager.tables()).filter(
+      ({ name, restore }) => names.has(name) && restore?.state === "restoring",
+    );
+  }
+
+  async #run(spec: BackupProcess): Promise<void> {
+    const { supervisor, state } = this.#deps;
+    if (isDeepStrictEqual(this.#started.get(spec.name), spec)) return;
+    await this.#stop(spec.name);
+    makeDirectory(state.dataOf(spec.name));
+    if (spec.ca !== "") state.replace(caFileOf(spec.name, state), `${spec.ca}\n`);
+    this.#started.set(spec.name, spec);
+    supervisor.ensure([spec]);
+  }
+
+  async #stop(name: string): Promise<void> {
+    if (this.#started.delete(name)) await this.#deps.supervisor.remove(name);
+  }
+}
+
+/** The message with which the program ended. */
+function lastErrorIn(logFile: string): string {
+  try {
+    const lines = readFileSync(logFile, "utf8").split("\n");
+    return lines.findLast((line) => /^(pika|error): /.test(line))?.replace(/^\w+: /, "") ?? `see ${logFile}`;
+  } catch {
+    return `see ${logFile}`;
+  }
+}
+
+/** What to tell a person once the cluster serves. @param restoring the tables that are still closed. */
+export function describeBackups(
+  { backup }: LocalPlan,
+  state: StateDirectory,
+  restoring: readonly string[] = [],
+): string[] {
+  const status = state.commandFor("status");
+  return [
+    ...(backup ? [`  backup: to ${backup.store.url}; ${status} shows what can be restored`] : []),
+    ...restoring.map(
+      (table) =>
+        `note: table ${table} refuses clients until it is restored; ${status} shows the progress. Log: ${state.logFile(restoreProcessOf(table))}`,
+    ),
+  ];
+}

@@ -1,0 +1,85 @@
+/** The flags that say which cluster a verb means, and the managers that they lead to. */
+
+import { type Command, Option } from "commander";
+import { OperatingError } from "../../node/base/errors.ts";
+import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./state-directory.ts";
+
+/** Where managers are, and by what they are known. */
+export interface ManagerAccess {
+  readonly urls: readonly string[];
+  readonly secretFile: string;
+  /** Directory with ca.crt, tls.crt and tls.key, for https: */
+  readonly innerTlsDir?: string;
+  /** File of the authorities, for https: without a certificate of one's own. */
+  readonly caFile?: string;
+}
+
+/** Which cluster is meant. */
+export interface ClusterFlags {
+  readonly dataDir: string;
+  readonly manager: string[];
+  readonly secretFile?: string;
+  readonly innerTlsDir?: string;
+  readonly caFile?: string;
+}
+
+/** A list is given by commas or by repeating the option. */
+export function collect(text: string, previous: readonly string[] = []): readonly string[] {
+  const parts = text.split(",").map((part) => part.trim());
+  return [...previous, ...parts.filter((part) => part !== "")];
+}
+
+export const dataDir = (): Option =>
+  new Option("--data-dir <dir>", "directory for the data of local clusters").default(DEFAULT_DATA_DIR);
+export const clusterName = (): Option =>
+  new Option("--cluster <name>", "name of a local cluster; required if several are running");
+
+export function addClusterOptions(command: Command): Command {
+  return command
+    .addOption(dataDir())
+    .addOption(
+      new Option("--manager <url>", "manager URLs of a cluster that is not local").argParser(collect).default([]),
+    )
+    .option("--secret-file <file>", "file with the cluster's secret; required with --manager")
+    .option(
+      "--inner-tls-dir <dir>",
+      "directory with the internal TLS files ca.crt, tls.crt and tls.key, for --manager https://…",
+    )
+    .option(
+      "--ca-file <file>",
+      "the cluster's CA certificates (PEM), without a client certificate, for --manager https://…",
+    );
+}
+
+export function findManagers(cluster: string | undefined, flags: ClusterFlags): ManagerAccess {
+  const { innerTlsDir, caFile } = flags;
+  const hasTls = innerTlsDir !== undefined || caFile !== undefined;
+  if (flags.manager.length > 0) {
+    if (flags.secretFile === undefined) throw new OperatingError("MissingOption", "--manager also needs --secret-file");
+    const wrong = flags.manager.find((url) => !url.startsWith(hasTls ? "https://" : "http://"));
+    if (wrong !== undefined) {
+      const remedy = hasTls ? "must begin with https://" : "needs --inner-tls-dir or --ca-file because it is https://";
+      throw new OperatingError("InvalidOption", `--manager ${wrong} ${remedy}`);
+    }
+    return {
+      urls: flags.manager,
+      secretFile: flags.secretFile,
+      ...(innerTlsDir === undefined ? {} : { innerTlsDir }),
+      ...(caFile === undefined ? {} : { caFile }),
+    };
+  }
+  if (hasTls) throw new OperatingError("MissingOption", "--inner-tls-dir and --ca-file require --manager");
+  const state = new StateDirectory(flags.dataDir, cluster ?? onlyCluster(flags.dataDir));
+  const record = state.readRecord();
+  if (!record) throw new OperatingError("NotRunning", `no local cluster ${cluster ?? ""} runs from ${flags.dataDir}`);
+  return { urls: record.managers, secretFile: state.secretFile };
+}
+
+export function onlyCluster(directory: string): string {
+  const names = listClusters(directory);
+  const [first] = names;
+  if (first === undefined) throw new OperatingError("NotRunning", `no local cluster runs from ${directory}`);
+  if (names.length > 1)
+    throw new OperatingError("WhichCluster", `several clusters run from ${directory}: name one of ${names.join(", ")}`);
+  return first;
+}
