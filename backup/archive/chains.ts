@@ -1,0 +1,89 @@
+/**
+ * Finds what restores a moment: a base copy of each slot, and the runs that follow it. It reads only headers and
+ * documents. A damaged or missing object matters only if a chain cannot do without it.
+ */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import { nameSome } from "./catalog.ts";
+import { type Chains, ChainWalk, type StoredBase } from "./core/chain.ts";
+import { formatTime } from "./core/spans.ts";
+import { type ListedBase, listBases, missingObject, orDamage, readBase, SMALL_READS } from "./documents.ts";
+import { listLogsBackwards, readLogHeader } from "./log-reader.ts";
+import type { MomentPlace } from "./moments.ts";
+import type { SlotCheckpoint } from "./objects.ts";
+import { readAhead } from "./read-ahead.ts";
+
+/** A second archiver may have stored entries that follow a base copy this long before the copy's `logAfterMs`. */
+export const LOG_MARGIN_MS = 600_000;
+const MAX_NAMED_DAMAGE = 5;
+
+interface Search extends StoreCall {
+  readonly timeMs: number;
+  /** Collects the keys of damaged objects. */
+  readonly damaged: string[];
+}
+
+function noteDamage({ damaged }: Search, error: OperatingError): void {
+  if (damaged.length < MAX_NAMED_DAMAGE) damaged.push(String(error.data.key));
+}
+
+/** The copies up to the moment, back to the checkpoint's own. The chain passes that one, so it needs no older copy. */
+async function readCandidates(
+  store: ObjectStore,
+  { listed, checkpoint }: { readonly listed: readonly ListedBase[]; readonly checkpoint: SlotCheckpoint },
+  search: Search,
+): Promise<StoredBase[]> {
+  const candidates: StoredBase[] = [];
+  for (const one of listed.filter(({ timeMs }) => timeMs <= search.timeMs).reverse()) {
+    const base = await orDamage(readBase(store, one, { signal: search.signal }));
+    if (base instanceof OperatingError) noteDamage(search, base);
+    if (base instanceof OperatingError || base === undefined) continue;
+    candidates.push(base);
+    if (one.timeMs === checkpoint.base.timeMs && base.copy.position.index === checkpoint.base.index) break;
+  }
+  return candidates;
+}
+
+function brokenChain({ timeMs, damaged }: Search, problem: string): OperatingError {
+  const objects = damaged.length === 0 ? "" : ` (damaged: ${nameSome(damaged)})`;
+  const remedy = "run 'pika backup verify' to see which moments can still be restored";
+  return new OperatingError(
+    "ArchiveDamaged",
+    `${formatTime(timeMs)} cannot be restored: ${problem}${objects}; ${remedy}`,
+  );
+}
+
+/** @throws OperatingError ArchiveDamaged if a chain is broken, ArchiveTooNew, or an error of the store. */
+export async function walkChains(store: ObjectStore, moment: MomentPlace, call: StoreCall = {}): Promise<Chains> {
+  const { folder, timeMs, logKey } = moment;
+  const start = await readLogHeader(store, logKey, call);
+  if (start === undefined) throw missingObject(logKey);
+  const search: Search = { timeMs, signal: call.signal, damaged: [] };
+  const listed = await listBases(store, folder, call);
+  const bases = await Array.fromAsync(
+    readAhead(start.slots.entries(), SMALL_READS, ([slot, checkpoint]) =>
+      readCandidates(store, { listed: listed.get(slot) ?? [], checkpoint }, search),
+    ),
+  );
+  const bare = bases.findIndex((candidates) => candidates.length === 0);
+  if (bare >= 0) throw brokenChain(search, `${folder} has no complete base copy of slot ${bare} up to that time`);
+  const walk = new ChainWalk(
+    start.slots.map(({ position }) => position),
+    bases,
+  );
+  const oldestMs = bases.flat().reduce((least, { copy }) => Math.min(least, copy.logAfterMs), timeMs) - LOG_MARGIN_MS;
+  const headers = readAhead(listLogsBackwards(store, folder, { ...call, from: logKey }), SMALL_READS, async (log) => ({
+    log,
+    header: await orDamage(readLogHeader(store, log.key, call)),
+  }));
+  for await (const { log, header } of headers) {
+    if (header instanceof OperatingError) noteDamage(search, header);
+    else if (header !== undefined) walk.visit(log.key, header);
+    if (walk.open.length === 0 || log.timeMs < oldestMs) break;
+  }
+  const chains = walk.finish();
+  if (chains !== undefined) return chains;
+  const gaps = walk.open.map(({ slot, needed }) => `entry ${needed.index} of slot ${slot}`);
+  throw brokenChain(search, `no log object or base copy in ${folder} has ${nameSome(gaps)}`);
+}

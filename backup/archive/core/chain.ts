@@ -1,0 +1,133 @@
+/**
+ * Follows each slot's log backwards from a checkpoint to a base copy (docs/formats/archive.md). It is given the headers of
+ * log objects, newest first. A run that does not contain the needed position was voided by a failover, or repeats what
+ * a second archiver stored, and is skipped.
+ */
+
+import type { BaseCopy, LogHeader, LogRun, SlotCheckpoint } from "../objects.ts";
+
+export type LogPosition = SlotCheckpoint["position"];
+
+/** A complete base copy. */
+export interface StoredBase {
+  readonly folder: string;
+  readonly copy: BaseCopy;
+}
+
+interface IndexRange {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+}
+
+/** What a log object adds to the chains. A day has 43,000 of them, so it is compact; `countedRuns` expands it. */
+export interface ChainLog {
+  readonly key: string;
+  /** Indexes into the header's runs, ascending. */
+  readonly runs: readonly number[];
+  /** For those of the runs that count only in part. */
+  readonly parts: ReadonlyMap<number, IndexRange> | undefined;
+}
+
+export interface CountedRun extends IndexRange {
+  readonly run: number;
+  readonly slot: number;
+}
+
+export interface Chains {
+  /** These three are by slot. */
+  readonly bases: readonly StoredBase[];
+  readonly ends: readonly LogPosition[];
+  readonly logBytes: readonly number[];
+  /** Oldest first. */
+  readonly logs: readonly ChainLog[];
+  /** Of the base copies and the runs, uncompressed. */
+  readonly totalBytes: number;
+}
+
+export function isSamePosition(a: LogPosition, b: LogPosition): boolean {
+  return a.term === b.term && a.index === b.index && a.crc === b.crc;
+}
+
+export function runContains({ previous, last }: LogRun, position: LogPosition): boolean {
+  if (position.index === last.index) return isSamePosition(position, last);
+  return position.term === last.term && previous.index < position.index && position.index < last.index;
+}
+
+/** Whether the copy lies in the run, before the needed position. */
+export function liesBefore({ copy }: StoredBase, run: LogRun, needed: LogPosition): boolean {
+  return copy.position.index < needed.index && runContains(run, copy.position);
+}
+
+/** The order in which a walk meets copies. */
+export function sortForWalk(bases: readonly StoredBase[]): StoredBase[] {
+  return bases.toSorted((a, b) => b.copy.position.index - a.copy.position.index || b.copy.timeMs - a.copy.timeMs);
+}
+
+/** The runs of a log object that belong to the chains, in the order in which they are applied. */
+export function countedRuns(log: ChainLog, header: LogHeader): CountedRun[] {
+  return log.runs.map((run) => {
+    const { slot, previous, last } = header.runs[run] as LogRun;
+    return { run, slot, firstIndex: previous.index + 1, lastIndex: last.index, ...log.parts?.get(run) };
+  });
+}
+
+interface SlotWalk {
+  readonly candidates: readonly StoredBase[];
+  needed: LogPosition;
+  base: StoredBase | undefined;
+  logBytes: number;
+}
+
+function baseAt(candidates: readonly StoredBase[], position: LogPosition): StoredBase | undefined {
+  return candidates.find(({ copy }) => isSamePosition(copy.position, position));
+}
+
+export class ChainWalk {
+  readonly #ends: readonly LogPosition[];
+  readonly #slots: SlotWalk[];
+  readonly #logs: ChainLog[] = [];
+
+  /** @param bases by slot, the copies that are not after the moment. */
+  constructor(ends: readonly LogPosition[], bases: readonly (readonly StoredBase[])[]) {
+    this.#ends = ends;
+    this.#slots = ends.map((needed, slot) => {
+      const candidates = sortForWalk(bases[slot] ?? []);
+      return { candidates, needed, base: baseAt(candidates, needed), logBytes: 0 };
+    });
+  }
+
+  /** The slots that have not reached a base copy, and the entry that each of them needs next. */
+  get open(): { readonly slot: number; readonly needed: LogPosition }[] {
+    return this.#slots.flatMap(({ base, needed }, slot) => (base === undefined ? [{ slot, needed }] : []));
+  }
+
+  visit(key: string, header: LogHeader): void {
+    const runs: number[] = [];
+    let parts: Map<number, IndexRange> | undefined;
+    for (let at = header.runs.length - 1; at >= 0; at--) {
+      const run = header.runs[at] as LogRun;
+      const walk = this.#slots[run.slot];
+      if (walk === undefined || walk.base !== undefined || !runContains(run, walk.needed)) continue;
+      const { candidates, needed } = walk;
+      const inside = candidates.find((base) => liesBefore(base, run, needed));
+      if (inside !== undefined || needed.index < run.last.index) {
+        parts ??= new Map();
+        parts.set(at, { firstIndex: (inside?.copy.position ?? run.previous).index + 1, lastIndex: needed.index });
+      }
+      runs.push(at);
+      walk.logBytes += run.sizeBytes;
+      walk.needed = run.previous;
+      walk.base = inside ?? baseAt(candidates, run.previous);
+    }
+    if (runs.length > 0) this.#logs.push({ key, runs: runs.toReversed(), parts });
+  }
+
+  /** Undefined while a slot is open. */
+  finish(): Chains | undefined {
+    const bases = this.#slots.flatMap(({ base }) => base ?? []);
+    if (bases.length < this.#slots.length) return undefined;
+    const logBytes = this.#slots.map((walk) => walk.logBytes);
+    const totalBytes = [...logBytes, ...bases.map(({ copy }) => copy.sizeBytes)].reduce((sum, size) => sum + size, 0);
+    return { bases, ends: this.#ends, logBytes, logs: this.#logs.toReversed(), totalBytes };
+  }
+}

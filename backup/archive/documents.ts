@@ -1,0 +1,136 @@
+/** Finds the clusters, tables, base copies and named backups of an archive, and reads their JSON documents. */
+
+import type { ZodType } from "zod";
+import { OperatingError } from "../../node/base/errors.ts";
+import { clusterIdSchema } from "../../node/meta/schemas.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import { damagedObject, type StoredObject, unpackDocument } from "./container.ts";
+import type { StoredBase } from "./core/chain.ts";
+import {
+  baseDoneKey,
+  baseFolder,
+  basesFolder,
+  namedBackupsFolder,
+  parseStamp,
+  tableFolder,
+  tableKey,
+} from "./names.ts";
+import {
+  type ArchivedTable,
+  archivedTableSchema,
+  baseCopySchema,
+  type NamedBackup,
+  namedBackupSchema,
+} from "./objects.ts";
+import { readAhead } from "./read-ahead.ts";
+
+/** How many headers, documents or listings are fetched at once. */
+export const SMALL_READS = 32;
+const TABLE_FOLDER = /^\d+-[0-9a-f]{16}$/;
+
+/** The folder of a base copy, which may be incomplete. */
+export interface ListedBase {
+  readonly slot: number;
+  readonly timeMs: number;
+  readonly folder: string;
+}
+
+export function missingObject(key: string): OperatingError {
+  const remedy = "run 'pika backup verify' to see which moments can still be restored";
+  return new OperatingError("ArchiveDamaged", `the archive's object ${key} is missing; ${remedy}`, {
+    data: { key, problem: "it is missing" },
+  });
+}
+
+/** Gives an ArchiveDamaged error as a value, for callers that go on without the object. Other errors are thrown. */
+export async function orDamage<T>(reading: Promise<T>): Promise<T | OperatingError> {
+  try {
+    return await reading;
+  } catch (error) {
+    if (error instanceof OperatingError && error.code === "ArchiveDamaged") return error;
+    throw error;
+  }
+}
+
+/** @throws OperatingError ArchiveDamaged if it is missing. */
+export async function readObject(store: ObjectStore, key: string, call?: StoreCall): Promise<StoredObject> {
+  const bytes = await store.get(key, call);
+  if (bytes === undefined) throw missingObject(key);
+  return { key, bytes };
+}
+
+async function readDocument<T>(
+  store: ObjectStore,
+  { key, schema }: { readonly key: string; readonly schema: ZodType<T> },
+  call: StoreCall | undefined,
+): Promise<T | undefined> {
+  const bytes = await store.get(key, call);
+  return bytes === undefined ? undefined : unpackDocument(schema, { key, bytes });
+}
+
+export async function listClusters(store: ObjectStore, call?: StoreCall): Promise<string[]> {
+  return (await store.listFolders("", call)).filter((name) => clusterIdSchema.safeParse(name).success);
+}
+
+export async function listTableFolders(store: ObjectStore, clusterId: string, call?: StoreCall): Promise<string[]> {
+  const names = await store.listFolders(`${clusterId}/`, call);
+  return names.filter((name) => TABLE_FOLDER.test(name)).map((name) => `${clusterId}/${name}/`);
+}
+
+/** Like the other readers of documents, it gives undefined for a missing one and throws for a damaged one. */
+export async function readTable(
+  store: ObjectStore,
+  folder: string,
+  call?: StoreCall,
+): Promise<ArchivedTable | undefined> {
+  const key = tableKey(folder);
+  const table = await readDocument(store, { key, schema: archivedTableSchema }, call);
+  if (table !== undefined && tableFolder(table.clusterId, table) !== folder) {
+    throw damagedObject(key, `it belongs in ${tableFolder(table.clusterId, table)}`);
+  }
+  return table;
+}
+
+export async function listNamedBackupKeys(store: ObjectStore, clusterId: string, call?: StoreCall): Promise<string[]> {
+  const folder = namedBackupsFolder(clusterId);
+  const keys: string[] = [];
+  for await (const { key } of store.list(folder, call)) {
+    if (/^[0-9a-z][0-9a-z.-]*\.json$/.test(key.slice(folder.length))) keys.push(key);
+  }
+  return keys;
+}
+
+export function readNamedBackup(store: ObjectStore, key: string, call?: StoreCall): Promise<NamedBackup | undefined> {
+  return readDocument(store, { key, schema: namedBackupSchema }, call);
+}
+
+/** The base copies of the table in this folder: by slot, and each slot's oldest first. It does not list their parts. */
+export async function listBases(
+  store: ObjectStore,
+  table: string,
+  call?: StoreCall,
+): Promise<Map<number, ListedBase[]>> {
+  const names = (await store.listFolders(basesFolder(table), call)).filter((name) => /^\d{5}$/.test(name));
+  const listSlot = async (name: string): Promise<[number, ListedBase[]]> => {
+    const slot = Number(name);
+    const stamps = (await store.listFolders(`${basesFolder(table)}${name}/`, call)).flatMap(
+      (one) => parseStamp(one) ?? [],
+    );
+    return [slot, stamps.map((stamp) => ({ slot, timeMs: stamp.timeMs, folder: baseFolder(table, slot, stamp) }))];
+  };
+  return new Map(await Array.fromAsync(readAhead(names, SMALL_READS, listSlot)));
+}
+
+/** Undefined for a copy that is incomplete: it is being written or deleted, or was abandoned. */
+export async function readBase(
+  store: ObjectStore,
+  listed: ListedBase,
+  call?: StoreCall,
+): Promise<StoredBase | undefined> {
+  const key = baseDoneKey(listed.folder);
+  const copy = await readDocument(store, { key, schema: baseCopySchema }, call);
+  if (copy === undefined) return undefined;
+  if (copy.slot !== listed.slot || copy.timeMs !== listed.timeMs)
+    throw damagedObject(key, "it belongs to another base copy");
+  return { folder: listed.folder, copy };
+}

@@ -1,0 +1,173 @@
+/**
+ * Resolves a table's name and a time, a backup's name or "latest" to the log object from which a restore starts.
+ * Several clusters may have a table of one name, and so may one cluster that deleted a table and created it again. The
+ * moment chooses among them. It never chooses between clusters that both have the moment.
+ */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { backupNameSchema } from "../../node/meta/backup-api.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import { type CatalogTable, type NewestLog, nameSome, readCatalog, readNewestLog, unknownTable } from "./catalog.ts";
+import { covers, formatSpans, formatTime, type Spans } from "./core/spans.ts";
+import { listNamedBackupKeys, missingObject, orDamage, readNamedBackup, readTable, SMALL_READS } from "./documents.ts";
+import { listLogs, readLogHeader } from "./log-reader.ts";
+import { logKeyBefore, namedBackupKey, tableKey } from "./names.ts";
+import type { LogHeader } from "./objects.ts";
+import { readAhead } from "./read-ahead.ts";
+
+export interface MomentQuery {
+  readonly table: string;
+  readonly clusterId?: string | undefined;
+  /** At most one of these two. Neither means the latest moment. */
+  readonly timeMs?: number | undefined;
+  readonly backup?: string | undefined;
+}
+
+/** All that is needed to find the same chains again. */
+export interface MomentPlace {
+  readonly folder: string;
+  readonly timeMs: number;
+  readonly logKey: string;
+}
+
+export interface Moment extends MomentPlace, CatalogTable {
+  /** What the user should know about the choice. */
+  readonly notes: readonly string[];
+}
+
+interface Candidate extends CatalogTable, NewestLog {
+  readonly windows: Spans;
+}
+
+function describe({ table, windows }: Candidate): string {
+  const spans = windows.length === 0 ? "nothing yet" : formatSpans(windows);
+  return `${spans} (cluster ${table.clusterId}, table id ${table.id})`;
+}
+
+function endOf({ windows }: Candidate): number {
+  return windows.at(-1)?.untilMs ?? 0;
+}
+
+function ambiguous(name: string, choices: readonly string[]): OperatingError {
+  const remedy = "choose one with --cluster-id (on Kubernetes, spec.restore.clusterID)";
+  return new OperatingError(
+    "AmbiguousTable",
+    `several clusters have a table ${name}: ${nameSome(choices, "; ")}; ${remedy}`,
+  );
+}
+
+/** The first log object in which a window covers the time. It skips damaged ones, since later ones cover the time too. */
+export async function findCoveringLog(
+  store: ObjectStore,
+  { folder, timeMs }: { readonly folder: string; readonly timeMs: number },
+  call?: StoreCall,
+): Promise<{ readonly key: string; readonly header: LogHeader } | undefined> {
+  const logs = listLogs(store, folder, { ...call, after: logKeyBefore(folder, timeMs) });
+  const read = async ({ key }: { key: string }) => ({ key, header: await orDamage(readLogHeader(store, key, call)) });
+  for await (const { key, header } of readAhead(logs, SMALL_READS, read)) {
+    if (header instanceof OperatingError || header === undefined) continue;
+    if (covers(header.windows, timeMs)) return { key, header };
+  }
+  return undefined;
+}
+
+async function unknownBackup(
+  store: ObjectStore,
+  { name, clusterIds }: { readonly name: string; readonly clusterIds: readonly string[] },
+  call: StoreCall | undefined,
+): Promise<OperatingError> {
+  const keys = await Array.fromAsync(readAhead(clusterIds, SMALL_READS, (id) => listNamedBackupKeys(store, id, call)));
+  const names = keys.flat().map((key) => key.slice(key.lastIndexOf("/") + 1, -".json".length));
+  const others = names.length === 0 ? "it has no named backups, so restore to a time" : `it has ${nameSome(names)}`;
+  return new OperatingError(
+    "BackupNotFound",
+    `the archive ${store.label} has no backup ${JSON.stringify(name)}; ${others}`,
+  );
+}
+
+async function findNamed(
+  store: ObjectStore,
+  { name, tables }: { readonly name: string; readonly tables: readonly CatalogTable[] },
+  call: StoreCall | undefined,
+): Promise<Moment> {
+  const clusterIds = [...new Set(tables.map(({ table }) => table.clusterId))];
+  const read = (id: string) => readNamedBackup(store, namedBackupKey(id, name), call);
+  const found = backupNameSchema.safeParse(name).success
+    ? await Array.fromAsync(readAhead(clusterIds, SMALL_READS, read))
+    : [];
+  const backups = found.filter((backup) => backup !== undefined);
+  if (backups.length === 0) throw await unknownBackup(store, { name, clusterIds }, call);
+  const moments = backups.flatMap(({ timeMs, tables: saved }) =>
+    saved.flatMap(({ folder, log }) =>
+      tables.filter((one) => one.folder === folder).map((one) => ({ ...one, timeMs, logKey: log, notes: [] })),
+    ),
+  );
+  const [moment] = moments;
+  if (moment === undefined) {
+    const others = nameSome(backups.flatMap((backup) => backup.tables.map((table) => table.name)));
+    const text = `the backup ${name} does not include the table ${tables[0]?.table.name}; its tables are ${others || "none"}`;
+    throw new OperatingError("BackupNotFound", text);
+  }
+  if (moments.length === 1) return moment;
+  const choices = moments.map(({ table, timeMs }) => `${name} of ${formatTime(timeMs)} (cluster ${table.clusterId})`);
+  throw ambiguous(moment.table.name, choices);
+}
+
+function choose(candidates: readonly Candidate[], { table: name, timeMs }: MomentQuery): Candidate {
+  const fitting = candidates.filter(({ windows }) =>
+    timeMs === undefined ? windows.length > 0 : covers(windows, timeMs),
+  );
+  if (new Set(fitting.map(({ table }) => table.clusterId)).size > 1) throw ambiguous(name, fitting.map(describe));
+  const [chosen] = fitting.toSorted((a, b) => endOf(b) - endOf(a));
+  // A damaged newest object may have had the moment, or a later "latest".
+  const [damage] = candidates.flatMap((candidate) => candidate.damage);
+  if (chosen !== undefined && (timeMs !== undefined || damage === undefined)) return chosen;
+  const spans = nameSome(candidates.map(describe), "; ");
+  if (damage !== undefined) {
+    const text = `${damage.message}; without that object, table ${name} can be restored to a time in ${spans}`;
+    throw new OperatingError(damage.code, text, { data: damage.data });
+  }
+  if (timeMs === undefined || candidates.every(({ windows }) => windows.length === 0)) {
+    const remedy = "wait for its first base copy, and see 'pika status' if that does not finish";
+    throw new OperatingError("NothingRestorable", `the archive has no restorable moment of table ${name}; ${remedy}`);
+  }
+  const text = `table ${name} cannot be restored to ${formatTime(timeMs)}; choose a time in ${spans}`;
+  throw new OperatingError("TimeOutsideWindow", text, {
+    data: { timeMs, latestMs: Math.max(...candidates.map(endOf)) },
+  });
+}
+
+/**
+ * @throws OperatingError TableNotInArchive, BackupNotFound, AmbiguousTable, TimeOutsideWindow, NothingRestorable,
+ * ArchiveDamaged, ArchiveTooNew, or an error of the store.
+ */
+export async function findMoment(store: ObjectStore, query: MomentQuery, call?: StoreCall): Promise<Moment> {
+  const catalog = await readCatalog(store, { ...call, clusterId: query.clusterId });
+  const tables = catalog.tables.filter(({ table }) => table.name === query.table);
+  if (tables.length === 0) throw unknownTable(store, catalog, query.table);
+  if (query.backup !== undefined) return findNamed(store, { name: query.backup, tables }, call);
+  const candidates = await Array.fromAsync(
+    readAhead(tables, SMALL_READS, async (one): Promise<Candidate> => {
+      const newest = await readNewestLog(store, one.folder, call);
+      return { ...one, ...newest, windows: newest.log?.header.windows ?? [] };
+    }),
+  );
+  const chosen = choose(candidates, query);
+  const { folder, table } = chosen;
+  const timeMs = query.timeMs ?? endOf(chosen);
+  const log = await findCoveringLog(store, { folder, timeMs }, call);
+  if (log === undefined) throw missingObject(chosen.log?.key ?? folder);
+  const others = query.timeMs === undefined ? candidates.filter((one) => one !== chosen && endOf(one) > 0) : [];
+  const notes = [
+    ...others.map((one) => `an earlier table ${table.name} can be restored by its time: ${describe(one)}`),
+    ...catalog.damage.map(({ message }) => message),
+  ];
+  return { folder, table, timeMs, logKey: log.key, notes };
+}
+
+/** The moment that `findMoment` gave earlier. */
+export async function momentAt(store: ObjectStore, place: MomentPlace, call?: StoreCall): Promise<Moment> {
+  const table = await readTable(store, place.folder, call);
+  if (table === undefined) throw missingObject(tableKey(place.folder));
+  return { folder: place.folder, timeMs: place.timeMs, logKey: place.logKey, table, notes: [] };
+}
