@@ -68,6 +68,8 @@ export interface DataPlaneOptions {
   readonly hashKeyOf: (table: TableId) => HashKey | undefined;
   /** Whether a recovered slot has other replicas or is consistent: then its log is replayed once its role is known. */
   readonly hasPeers: (table: TableId, slot: number) => boolean;
+  /** Whether an archiver reads the table's log. */
+  readonly isArchived?: (table: TableId) => boolean;
   /** The feature level of new entries. */
   readonly level: () => number;
 }
@@ -393,7 +395,8 @@ export class DataPlane implements Service {
         log,
         clock,
         fatal,
-        slots: () => host.retention(),
+        slots: () => host.retention(this.#options.isArchived),
+        roomBytes: () => room.roomBytes,
         flush: async ({ table, slot }) => {
           // What a follower has not executed keeps the log, too. Not waited for: more may come all the time.
           const shard = shards.find(table, slot);

@@ -280,6 +280,7 @@ class PikaNode implements RunningNode {
         ...(diskWatermarkBytes === 0 ? {} : { watermarkBytes: diskWatermarkBytes }),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
+        isArchived: (table) => topology()?.tables.get(table)?.isArchived === true,
         level: () => topology()?.featureLevel ?? 1,
       },
       {

@@ -2,6 +2,7 @@
  * Which segments of the log can go. A pure decision: recovery needs what is above each slot's durable applied index,
  * followers what they have not acknowledged, but not beyond a bound of bytes: behind it a follower gets a snapshot.
  * A snapshot in flight is useless without the log that follows it, so that log has a larger bound.
+ * An archive that is behind has the followers' bound, or a lower one on a small or full disk.
  * Only a prefix of the log can go, and never the segment that is being written.
  */
 
@@ -16,6 +17,8 @@ export interface RetentionSlot {
   readonly followersNeedFrom: number;
   /** The lowest index that a follower needs that is being copied; Infinity where none is. */
   readonly copiesNeedFrom: number;
+  /** The lowest index that the archive lacks. Absent in a table that is not archived. */
+  readonly archiveNeedsFrom?: number | undefined;
 }
 
 export interface RetentionLimits {
@@ -23,6 +26,8 @@ export interface RetentionLimits {
   readonly followerBytes: number;
   /** Bytes of log that are kept behind copies of followers at most. */
   readonly copyBytes: number;
+  /** Bytes of log that the disk can spare for the archive. Absent: as many as for followers. */
+  readonly archiveBytes?: number | undefined;
   /** A slot whose unflushed entries keep a segment alive that is this far back is flushed first. */
   readonly pinnedBytes: number;
 }
@@ -44,14 +49,19 @@ export function decideRetention(
   assert(current !== undefined, "a log has a segment");
   const followersKeep = oldestWithin(segments, limits.followerBytes).firstSequence;
   const copiesKeep = oldestWithin(segments, limits.copyBytes).firstSequence;
+  const archiveBytes = Math.min(limits.followerBytes, limits.archiveBytes ?? limits.followerBytes);
+  const archiveKeeps = oldestWithin(segments, archiveBytes).firstSequence;
   const pinnedKeep = oldestWithin(segments, limits.pinnedBytes).firstSequence;
   let keepFrom = current.firstSequence;
   const pins: { readonly log: SlotLog; readonly segment: number }[] = [];
-  for (const { log, durableIndex, followersNeedFrom, copiesNeedFrom } of slots) {
+  for (const { log, durableIndex, followersNeedFrom, copiesNeedFrom, archiveNeedsFrom } of slots) {
     const recovery = oldestHolding(log, durableIndex + 1);
     const followers = oldestHolding(log, followersNeedFrom);
     const copies = oldestHolding(log, copiesNeedFrom);
     keepFrom = Math.min(keepFrom, recovery, Math.max(followers, followersKeep), Math.max(copies, copiesKeep));
+    if (archiveNeedsFrom !== undefined) {
+      keepFrom = Math.min(keepFrom, Math.max(oldestHolding(log, archiveNeedsFrom), archiveKeeps));
+    }
     if (recovery < pinnedKeep) pins.push({ log, segment: recovery });
   }
   pins.sort((a, b) => a.segment - b.segment);

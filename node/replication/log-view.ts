@@ -6,12 +6,16 @@ import type { LogView } from "./core/log-comparison.ts";
 /** Where an entry's body carries the CRC of the entry before it (docs/formats/binlog.md). */
 const PREVIOUS_CRC_OFFSET = 36;
 
+export function previousCrcOf(body: Buffer): number {
+  return body.readUInt32BE(PREVIOUS_CRC_OFFSET);
+}
+
 export function viewLog(log: ReplicaLog): LogView {
   return {
     last: log.last,
     firstIndex: log.firstIndex,
     isConsistent: log.isConsistent,
     positionAt: (index) => log.positionAt(index),
-    previousCrcAt: (index) => log.entriesFrom(index, 1)?.[0]?.readUInt32BE(PREVIOUS_CRC_OFFSET),
+    previousCrcAt: (index) => log.entriesFrom(index, 1)?.map(previousCrcOf)[0],
   };
 }

@@ -9,8 +9,12 @@ import type { NodeId, ReplicaId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
+import { protocolError } from "../wire/protocol-error.ts";
+import type { SnapshotAbort, SnapshotAck } from "../wire/snapshot.ts";
 import { ApplyCalls } from "./apply-calls.ts";
+import { ArchiveSource } from "./archive-source.ts";
 import { Candidacies } from "./candidacies.ts";
+import type { Channel } from "./channel.ts";
 import { Consensus } from "./consensus/consensus.ts";
 import type { ElectedTopology } from "./consensus/elected-topology.ts";
 import { isLearnerIn } from "./core/learners.ts";
@@ -67,6 +71,7 @@ export class Replication {
   readonly #answerer: PositionAnswerer;
   readonly #applies: ApplyCalls;
   readonly #handOvers: HandOvers;
+  readonly #archive: ArchiveSource;
   #led: readonly WantedReplica[] = [];
   #subscriptions: (() => void)[] = [];
   #report: Timer | undefined;
@@ -107,6 +112,7 @@ export class Replication {
     this.suspects = new SuspectReplicas({ ...deps, follower });
     this.#asker = asker;
     this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, isSuspect, onPromised: recheck });
+    this.#archive = new ArchiveSource(shown, () => source.current());
     this.#applies = new ApplyCalls(clock, follower);
     this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
     const consensus = new Consensus({ ...deps, leader, follower, isMissed: (node) => grants.isMissed(node) });
@@ -141,6 +147,9 @@ export class Replication {
         ...this.#asker.handlers,
         ...this.#applies.askerHandlers,
         ...consensus.handlers,
+        archiveEntries: (): void => {
+          throw protocolError("entries for an archiver");
+        },
       },
       listeners: [follower, grants, this.#asker, this.#applies, consensus],
     };
@@ -150,6 +159,8 @@ export class Replication {
   get accepted() {
     const { leader, granter } = this;
     const consensus = this.consensus.accepted;
+    const archive = this.#archive;
+    const senderOn = (channel: Channel) => (archive.copiesOn(channel) ? archive : leader).handlers;
     return {
       handlers: {
         ...leader.handlers,
@@ -157,8 +168,13 @@ export class Replication {
         ...this.#answerer.handlers,
         ...this.#applies.answererHandlers,
         ...consensus.handlers,
+        ...archive.handlers,
+        snapshotAck: (channel: Channel, id: number, ack: SnapshotAck) =>
+          senderOn(channel).snapshotAck(channel, id, ack),
+        snapshotAbort: (channel: Channel, id: number, abort: SnapshotAbort) =>
+          senderOn(channel).snapshotAbort(channel, id, abort),
       },
-      listeners: [leader, consensus],
+      listeners: [leader, consensus, archive],
     };
   }
 

@@ -8,6 +8,8 @@ import type { SlotLog } from "../binlog/log-index.ts";
 import { decideRetention, type RetentionLimits, type RetentionSlot } from "../binlog/retention.ts";
 
 const CHECK_EVERY_MS = 1000;
+/** The archive's share of the space that the log and clients could use. It shrinks as the data grow, so it never fills a disk. */
+const ARCHIVE_SHARE = 1 / 4;
 
 export interface LogKeeperDeps {
   readonly log: Binlog;
@@ -15,6 +17,8 @@ export interface LogKeeperDeps {
   readonly slots: () => Iterable<RetentionSlot>;
   /** Flushes a slot; its failures are the flusher's to report. */
   readonly flush: (log: SlotLog) => Promise<void>;
+  /** What the disk takes before writes are refused. */
+  readonly roomBytes?: () => number;
   readonly fatal: (error: unknown) => void;
 }
 
@@ -43,10 +47,12 @@ export class LogKeeper {
 
   /** One look. */
   async keep(): Promise<void> {
-    const { log, slots, flush } = this.#deps;
+    const { log, slots, flush, roomBytes } = this.#deps;
     const { segments } = log.index;
     if (segments.length < 2) return;
-    const { keepFrom, flushFirst } = decideRetention(segments, slots(), this.limits);
+    const logBytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const archiveBytes = roomBytes && (roomBytes() + logBytes) * ARCHIVE_SHARE;
+    const { keepFrom, flushFirst } = decideRetention(segments, slots(), { ...this.limits, archiveBytes });
     // What later segments say anew (positions, promises) must be durable before the earlier ones go, whatever the policy.
     if (keepFrom !== segments[0]) await log.syncer.sync();
     const droppedCount = await log.dropBefore(keepFrom);

@@ -154,6 +154,11 @@ export interface ReplicaLog extends ConsistentLog {
   /** Grows by the size of each new entry. */
   readonly appendedBytes: number;
 
+  /** Whether it executes clients' commands now. */
+  readonly isServing: boolean;
+  /** While it serves: no entry so far has a later time, and no future one gets an earlier time. */
+  readonly nowMs: number;
+
   /** The last promise made; a replica may have come to know a higher term since. Undefined: none. */
   readonly promised: Promised | undefined;
 
@@ -176,6 +181,8 @@ export interface ReplicaLog extends ConsistentLog {
   /** Resolves when every entry of the log is executed; at a follower of a consistent table, every committed one. */
   applyAll(): Promise<void>;
   setFollowerProgress(progress: FollowerProgress): void;
+  /** The archive has all entries before `fromIndex`. Until this is called, an archived table's whole log counts as needed. */
+  keepForArchive(fromIndex: number): void;
 
   /**
    * Bodies of the entries from `index` on, up to about `maxBytes` (at least one); undefined: the log lacks `index`.

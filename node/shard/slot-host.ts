@@ -179,13 +179,14 @@ export class SlotHost implements ReplicaHost {
   }
 
   /** What each slot needs of the log. */
-  *retention(): Iterable<RetentionSlot> {
+  *retention(isArchived?: (table: TableId) => boolean): Iterable<RetentionSlot> {
     const { engine, shards } = this.#deps;
     for (const shard of shards.all()) {
       const space = engine.slot(shard.table, shard.slot);
       const durableIndex = space ? engine.durableIndex(space) : 0;
       const { log, followersNeedFrom, copiesNeedFrom } = shard;
-      yield { log, durableIndex, followersNeedFrom, copiesNeedFrom };
+      const archiveNeedsFrom = isArchived?.(shard.table) ? shard.archiveNeedsFrom : undefined;
+      yield { log, durableIndex, followersNeedFrom, copiesNeedFrom, archiveNeedsFrom };
     }
     const none = { followersNeedFrom: Number.POSITIVE_INFINITY, copiesNeedFrom: Number.POSITIVE_INFINITY };
     for (const log of this.#closed) yield { log, durableIndex: 0, ...none };

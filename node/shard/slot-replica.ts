@@ -137,6 +137,14 @@ export class SlotReplica implements ReplicaLog {
     return this.#durable.at(this.#deps.node.log.syncer.durable);
   }
 
+  get isServing(): boolean {
+    return this.shard.isServing;
+  }
+
+  get nowMs(): number {
+    return Math.max(this.#deps.node.turnWallMs(), this.shard.state.nowMs);
+  }
+
   get promised(): Promised | undefined {
     const state = this.#deps.node.log.raftStates.find(this.table, this.slot);
     return state && { term: state.term, vote: state.vote as ReplicaId };
@@ -242,6 +250,10 @@ export class SlotReplica implements ReplicaLog {
     this.shard.followersNeedFrom = progress.needFrom;
     this.shard.copiesNeedFrom = progress.copiesNeedFrom;
     this.shard.followersAcknowledged = progress.acknowledged;
+  }
+
+  keepForArchive(fromIndex: number): void {
+    this.shard.archiveNeedsFrom = fromIndex;
   }
 
   entriesFrom(

@@ -62,6 +62,8 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   followersNeedFrom = Number.POSITIVE_INFINITY;
   copiesNeedFrom = Number.POSITIVE_INFINITY;
   followersAcknowledged = Number.POSITIVE_INFINITY;
+  /** See `ReplicaLog.keepForArchive`. */
+  archiveNeedsFrom = 1;
   /** Of a consistent table: no flush, and no replay at a follower, goes beyond it. Infinity in other tables. */
   commitIndex = Number.POSITIVE_INFINITY;
   leadership: Leadership | undefined = undefined;

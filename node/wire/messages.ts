@@ -1,10 +1,11 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x5f migration, 0x60–0x6f topology.
+ * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5c–0x5f archive, 0x60–0x6f topology.
  */
 
 import { applyAskCodec } from "./apply.ts";
+import { archiveCopyCodec, archiveEntriesCodec, archiveFetchCodec, archiveKeepCodec } from "./archive.ts";
 import {
   binlogSyncAckCodec,
   binlogSyncCodec,
@@ -101,6 +102,10 @@ export const MESSAGES = {
   logLost: { type: 0x48, sentBy: "both", codec: emptyCodec },
   snapshotOffer: { type: 0x50, sentBy: "acceptor", codec: snapshotOfferCodec },
   snapshotWants: { type: 0x51, sentBy: "dialer", codec: snapshotWantsCodec },
+  archiveFetch: { type: 0x58, sentBy: "dialer", codec: archiveFetchCodec },
+  archiveEntries: { type: 0x59, sentBy: "acceptor", codec: archiveEntriesCodec },
+  archiveCopy: { type: 0x5a, sentBy: "dialer", codec: archiveCopyCodec },
+  archiveKeep: { type: 0x5b, sentBy: "dialer", codec: archiveKeepCodec },
   busMessage: { type: 0x70, sentBy: "dialer", codec: busMessageCodec },
   busAnswer: { type: 0x71, sentBy: "acceptor", codec: rawCodec },
   busBack: { type: 0x78, sentBy: "acceptor", codec: busMessageCodec },
@@ -119,6 +124,7 @@ const BULK_NAMES: readonly MessageName[] = [
   "snapshotOffer",
   "snapshotEnd",
   "snapshotAbort",
+  "archiveEntries",
 ];
 const IS_BULK = Array.from({ length: 256 }, (_, type) => BULK_NAMES.some((name) => MESSAGES[name].type === type));
 

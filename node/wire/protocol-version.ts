@@ -18,7 +18,11 @@ const HISTORY = [
   },
   { version: 5, change: "LaneWatch, WatchMade; a Forward may carry the marks of a watch" },
   { version: 6, change: "the commands of feature level 2: databases, transactions over slots, scripts, pub/sub" },
-  { version: 7, change: "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables" },
+  {
+    version: 7,
+    change:
+      "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables and of archivers",
+  },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
@@ -37,6 +41,9 @@ export const OUTPUT_LIMIT_VERSION: number = HISTORY[6].version;
 
 /** From this version on a peer knows the messages of consistent tables. */
 export const CONSENSUS_VERSION: number = HISTORY[6].version;
+
+/** From this version on a node serves archivers. */
+export const ARCHIVE_VERSION: number = HISTORY[6].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;

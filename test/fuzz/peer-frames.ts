@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { Argv } from "../../node/base/argv.ts";
 import { ByteWriter } from "../../node/base/byte-writer.ts";
 import { crc32 } from "../../node/base/crc32.ts";
+import type { TableId } from "../../node/meta/ids.ts";
 import { writeRunCommand, writeRunLane } from "../../node/wire/forward-run.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
@@ -147,6 +148,19 @@ const replication = fc.oneof(
   smallId.map((id) => messageFrame("snapshotWants", id, { hasMore: true, isWanted: [true] })),
   smallId.map((id) => messageFrame("snapshotAbort", id, { text: "enough" })),
 );
+const archivedTable = { table: table as fc.Arbitrary<TableId>, hashSeed: fc.constant(Buffer.alloc(8)) };
+const archiving = fc.oneof(
+  fc
+    .record({
+      ...archivedTable,
+      acceptsFollower: fc.boolean(),
+      slots: fc.array(fc.record({ slot, known: fc.array(position, { maxLength: 3 }) }), { maxLength: 3 }),
+    })
+    .map((message) => messageFrame("archiveFetch", 1, message)),
+  fc
+    .tuple(smallId, fc.record({ ...archivedTable, slot, leastIndex: u64 }))
+    .map(([id, message]) => messageFrame("archiveCopy", id, message)),
+);
 /** Frames that are right; what they carry may be anything. */
 export const frame = fc.oneof(
   { weight: 4, arbitrary: forward },
@@ -154,6 +168,7 @@ export const frame = fc.oneof(
   watching,
   grants,
   { weight: 2, arbitrary: replication },
+  archiving,
   fc.constant(messageFrame("ping", 0, {})),
   fc.tuple(u8, smallId, bytes).map(([type, id, payload]) => frameOf(type, id, payload)),
   fc

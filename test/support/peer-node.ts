@@ -44,6 +44,7 @@ export const IGNORED_BY_DIALER = {
   snapshotChunk: ignore,
   snapshotEnd: ignore,
   snapshotOffer: ignore,
+  archiveEntries: ignore,
   snapshotAbort: ignore,
 };
 
@@ -67,6 +68,9 @@ export const IGNORED_BY_ACCEPTOR = {
   snapshotAbort: ignore,
   snapshotAck: ignore,
   snapshotWants: ignore,
+  archiveFetch: ignore,
+  archiveCopy: ignore,
+  archiveKeep: ignore,
 };
 
 export interface PeerNodeOptions {

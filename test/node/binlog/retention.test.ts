@@ -67,3 +67,13 @@ test("slots that pin old segments are named, the oldest first", () => {
   const { flushFirst } = decideRetention(segments, slots, { ...wide, pinnedBytes: 2500 });
   expect(flushFirst.map((log) => log.slot)).toEqual([1, 0]);
 });
+
+test("what the archive lacks stays up to the followers' bound, or what the disk can spare", () => {
+  const slot = { log: slotWith(0, 0, 1, 2, 3), durableIndex: 4, followersNeedFrom: NONE, copiesNeedFrom: NONE };
+  const decide = (archiveNeedsFrom: number, limits: object) =>
+    decideRetention(segments, [{ ...slot, archiveNeedsFrom }], { ...wide, ...limits }).keepFrom;
+  expect(decide(2, {})).toBe(segments[1]);
+  expect(decide(1, { followerBytes: 2500, archiveBytes: 1e9 })).toBe(segments[2]);
+  expect(decide(1, { archiveBytes: 3000 })).toBe(segments[1]);
+  expect(decide(1, { archiveBytes: 0 })).toBe(segments[3]);
+});

@@ -1,0 +1,150 @@
+/**
+ * Serves archivers: log entries on request, and snapshots as base copies (docs/decisions/0038-backup.md).
+ *
+ * Invariants
+ * 1. An archiver is no replica. No reply, commit, flush or election waits for it.
+ * 2. Of a consistent table it gets only committed entries.
+ * 3. Only a serving leader states a slot's time, since a deposed one cannot know that nothing was written since.
+ */
+
+import { codeOf } from "../base/errors.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ArchiveCopy, ArchiveFetch, ArchiveKeep, ArchiveTable, SlotAnswer } from "../wire/archive.ts";
+import type { LogPosition } from "../wire/binlog-sync.ts";
+import { protocolError } from "../wire/protocol-error.ts";
+import type { SnapshotAck } from "../wire/snapshot.ts";
+import type { Channel } from "./channel.ts";
+import { Gate } from "./gate.ts";
+import { previousCrcOf } from "./log-view.ts";
+import type { ReplicaFinder } from "./shown-replicas.ts";
+import { SnapshotSender } from "./snapshot-sender.ts";
+
+/** One answer ends after this many bytes of entries, or after reading this many slots' logs: a few milliseconds of work. */
+const ANSWER_BYTES = 512 * 1024;
+const ANSWER_READS = 64;
+/** An archiver takes two copies from a node at once, and there may be two archivers. */
+const MAX_COPIES = 4;
+const MAX_OPEN_COPIES = 64;
+
+const REFUSED: SlotAnswer = { state: "refused", from: { term: 0, index: 0, crc: 0 }, nowMs: 0, entries: [] };
+const UNKNOWN: SlotAnswer = { ...REFUSED, state: "unknown" };
+
+export class ArchiveSource {
+  readonly #host: ReplicaFinder;
+  readonly #topology: () => Topology | undefined;
+  readonly #copies = new Map<Channel, Map<number, SnapshotSender>>();
+  readonly #gate = new Gate(MAX_COPIES);
+
+  constructor(host: ReplicaFinder, topology: () => Topology | undefined) {
+    this.#host = host;
+    this.#topology = topology;
+  }
+
+  readonly handlers = {
+    archiveFetch: (channel: Channel, id: number, ask: ArchiveFetch): void => this.#answer(channel, id, ask),
+    archiveCopy: (channel: Channel, id: number, ask: ArchiveCopy): void => this.#copy(channel, id, ask),
+    archiveKeep: (_channel: Channel, _id: number, keep: ArchiveKeep): void => {
+      if (!this.#isArchived(keep)) return;
+      for (const { slot, fromIndex } of keep.slots) this.#host.find(keep.table, slot)?.keepForArchive(fromIndex);
+    },
+    snapshotAck: (channel: Channel, id: number, { chunkCount }: SnapshotAck): void => {
+      if (this.#copies.get(channel)?.get(id)?.acknowledged(chunkCount) === false) {
+        throw protocolError("an acknowledgement of chunks that it was not sent");
+      }
+    },
+    snapshotAbort: (channel: Channel, id: number): void => this.#copies.get(channel)?.get(id)?.cancel(),
+  };
+
+  /** Whether the snapshots on this link are base copies. */
+  copiesOn(channel: Channel): boolean {
+    return this.#copies.has(channel);
+  }
+
+  onOpen(): void {}
+
+  onClose(channel: Channel): void {
+    for (const sender of this.#copies.get(channel)?.values() ?? []) sender.cancel();
+    this.#copies.delete(channel);
+  }
+
+  onDrain(channel: Channel): void {
+    for (const sender of this.#copies.get(channel)?.values() ?? []) sender.wake();
+  }
+
+  #isArchived({ table, hashSeed }: ArchiveTable): boolean {
+    const known = this.#topology()?.tables.get(table);
+    return known?.isArchived === true && known.hashSeed === hashSeed.toString("hex");
+  }
+
+  #answer(channel: Channel, id: number, ask: ArchiveFetch): void {
+    if (!channel.isOpen) return;
+    const isArchived = this.#isArchived(ask);
+    const slots: SlotAnswer[] = [];
+    let leftBytes = ANSWER_BYTES;
+    let leftReads = ANSWER_READS;
+    for (const { slot, known } of ask.slots) {
+      const log = isArchived ? this.#host.find(ask.table, slot) : undefined;
+      const mayAnswer = log !== undefined && (log.isServing || (ask.acceptsFollower && log.role === "follower"));
+      const answer = mayAnswer ? readSlot(log, known, leftBytes) : REFUSED;
+      if (answer instanceof Promise) {
+        if (slots.length > 0) break;
+        void answer.then(() => this.#answer(channel, id, ask));
+        return;
+      }
+      slots.push(answer);
+      for (const entry of answer.entries) leftBytes -= entry.length;
+      if (answer.entries.length > 0 || known.length > 1) leftReads--;
+      if (leftBytes <= 0 || leftReads === 0) break;
+    }
+    channel.send("archiveEntries", id, { slots });
+  }
+
+  #copy(channel: Channel, id: number, ask: ArchiveCopy): void {
+    const senders = this.#copies.getOrInsertComputed(channel, () => new Map());
+    if (senders.has(id) || senders.size >= MAX_OPEN_COPIES) throw protocolError("more base copies than are allowed");
+    const log = this.#isArchived(ask) ? this.#host.find(ask.table, ask.slot) : undefined;
+    if (log === undefined || log.role === "recovering" || log.applied.index < ask.leastIndex) {
+      const text = log === undefined ? "the node has no such replica" : "the replica has not caught up";
+      channel.send("snapshotAbort", id, { text });
+      return;
+    }
+    const target = { channel, stream: id, term: log.term, canResume: false, throttle: undefined };
+    const sender = new SnapshotSender(log, { ...target, cause: "emptyFollower" });
+    senders.set(id, sender);
+    void this.#gate.run(() => sender.run(() => {})).finally(() => senders.delete(id));
+  }
+}
+
+/** A promise says that a large entry is being read: ask again when it resolves. */
+function readSlot(log: ReplicaLog, known: readonly LogPosition[], maxBytes: number): SlotAnswer | Promise<void> {
+  const { last } = log;
+  const endIndex = Math.min(last.index, log.commitIndex);
+  const answer = (from: LogPosition, entries: readonly Buffer[]): SlotAnswer => {
+    const { isServing } = log;
+    const isAll = isServing && from.index + entries.length === log.applied.index;
+    return { state: isAll ? "all" : "more", from, nowMs: isServing ? log.nowMs : 0, entries };
+  };
+  try {
+    if (known.length === 0) {
+      const end = log.positionAt(endIndex);
+      return end === undefined ? REFUSED : answer(end, []);
+    }
+    for (const from of known) {
+      if (from.index === last.index && from.crc === last.crc && from.term === last.term) return answer(from, []);
+      if (from.index >= last.index) continue;
+      let loaded: Promise<void> | undefined;
+      const entries = log.entriesFrom(from.index + 1, maxBytes, (loading) => {
+        loaded = loading;
+      });
+      if (entries === undefined) break;
+      const [first] = entries;
+      if (first === undefined) return loaded ?? REFUSED;
+      if (previousCrcOf(first) === from.crc) return answer(from, entries.slice(0, Math.max(0, endIndex - from.index)));
+    }
+    return UNKNOWN;
+  } catch (error) {
+    if (codeOf(error) === "BinlogCorrupt") return UNKNOWN;
+    throw error;
+  }
+}
