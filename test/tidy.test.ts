@@ -86,7 +86,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   ],
   "backup/store": ["node/base"],
   "backup/archive": [...FORMATS, "node/binlog", "backup/store"],
-  "backup/archiver": [...ARCHIVE, "node/peers", "operator", "operator/api", "operator/manager"],
+  "backup/archiver": [...ARCHIVE, "node/peers", "node/replication", "operator/manager"],
   "backup/rdb": [...DATA, "operator/cli"],
   "backup/restore": [...ARCHIVE, ...PLANE, ...SCRIPTS, "node/options", "node/storage", "operator/cli"],
   "backup/cli": [...ARCHIVE, "operator/cli"],

@@ -3,6 +3,7 @@
  * write-references.ts writes them, a test compares.
  */
 
+import { observeArchiver } from "../../backup/archiver/archiver-metrics.ts";
 import { archiverOptions } from "../../backup/archiver/archiver-options.ts";
 import { InnerTls } from "../../node/base/inner-tls.ts";
 import { silentLogger } from "../../node/base/log.ts";
@@ -46,7 +47,12 @@ export function references(): ReadonlyMap<string, string> {
 /** And the one for which a running node is asked, too. */
 export async function surfaceReference(): Promise<readonly [path: string, text: string]> {
   const [node, manager, shared] = [nodeMetrics(), managerMetrics(), innerTlsMetrics()];
-  const metrics = { node: [...node, ...shared], manager: [...manager, ...shared], operator: operatorMetrics() };
+  const metrics = {
+    node: [...node, ...shared],
+    manager: [...manager, ...shared],
+    archiver: [...archiverMetrics(), ...shared],
+    operator: operatorMetrics(),
+  };
   return ["docs/reference/surface.txt", await surfaceText(metrics)];
 }
 
@@ -145,6 +151,7 @@ const METRICS_PORTS = [
     String(PORTS.managerHttp),
     `${managerOptions.port.default} (\`--port\`), HTTPS with \`--inner-tls-dir\`; and \`--metrics-port\` where it is given`,
   ],
+  ["archiver", String(archiverOptions.httpPort.default), `${archiverOptions.httpPort.default} (\`--http-port\`)`],
   ["etcd of a cluster", String(PORTS.etcdHttp), "–"],
   ["operator", String(operatorOptions.httpPort.default), `${operatorOptions.httpPort.default} (\`--http-port\`)`],
 ] as const;
@@ -160,14 +167,16 @@ ${NOTE} Scrape \`/metrics\` on these ports. They use plain HTTP unless the table
 
 ${table(["process", "on Kubernetes", "started by hand"], METRICS_PORTS)}
 On Kubernetes, only the cluster's processes and the operator can reach a manager's port ${PORTS.manager}. etcd exports its own metrics.
-Nodes, managers and the operator also export the metrics of Node.js (memory, CPU, event loop, garbage
-collection), named \`pika_node_…\`, \`pika_manager_…\` and \`pika_operator_…\`.
+All processes also export the metrics of Node.js (memory, CPU, event loop, garbage
+collection), named \`pika_node_…\`, \`pika_manager_…\`, \`pika_archiver_…\` and \`pika_operator_…\`.
 
 ## Node
 ${rowsOf(nodeMetrics())}
 ## Manager
 ${rowsOf(managerMetrics())}
-## Node and manager with \`--inner-tls-dir\`
+## Archiver
+${rowsOf(archiverMetrics())}
+## Node, manager and archiver with \`--inner-tls-dir\`
 ${rowsOf(innerTlsMetrics())}
 ## Operator
 ${rowsOf(operatorMetrics())}`;
@@ -187,6 +196,12 @@ function managerMetrics(): readonly DescribedMetric[] {
   const deps = { metrics, clock: new VirtualClock() } as unknown as ConstructorParameters<typeof Manager>[1];
   const secrets = ["0".repeat(64)];
   new Manager({ host: "", port: 0, prefix: "/pika/x/y", secrets, programVersion: "" }, deps);
+  return metrics.described;
+}
+
+function archiverMetrics(): readonly DescribedMetric[] {
+  const metrics = new Metrics();
+  observeArchiver(metrics, { uploadedBytes: 0, backlogBytes: 0 });
   return metrics.described;
 }
 

@@ -1,0 +1,235 @@
+/**
+ * The archiver of one cluster: follows the topology, runs a TableArchiver for each archived table, reports to the manager,
+ * and applies the retention. Once it has a topology, it keeps archiving while all managers are down.
+ */
+
+import { setMaxListeners } from "node:events";
+import { type Clock, delay } from "../../node/base/clock.ts";
+import type { Logger } from "../../node/base/log.ts";
+import {
+  BACKUP_REPORT_INTERVAL_MS,
+  type BackupReport,
+  type BackupReportReply,
+  type WantedBackup,
+} from "../../node/meta/backup-api.ts";
+import type { Topology } from "../../node/meta/topology.ts";
+import { Gate } from "../../node/replication/gate.ts";
+import { tableFolder } from "../archive/names.ts";
+import { prune } from "../archive/prune.ts";
+import type { ObjectStore } from "../store/object-store.ts";
+import { NamedBackups } from "./named-backups.ts";
+import type { NodeLinks } from "./node-links.ts";
+import { Retrier } from "./retrier.ts";
+import { TableArchiver } from "./table-archiver.ts";
+import type { ArchiverContext } from "./table-context.ts";
+
+/** Together these bound the archiver's buffers, whatever the size of the tables. One value or entry may exceed them. */
+const BACKLOG_BYTES = 32 * 1024 * 1024;
+const MAX_COPIES = 6;
+const MAX_PART_UPLOADS = 4;
+/** How long a table that is no longer archived, or an archiver that stops, may take to store the last entries. */
+const FINISH_MS = 10_000;
+const PRUNE_MS = 3_600_000;
+
+export interface ArchiverOptions {
+  /** See Stamp. */
+  readonly run: string;
+  readonly retentionMs: number;
+  readonly nextCopyMs: ArchiverContext["nextCopyMs"];
+}
+
+export interface ArchiverDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly store: ObjectStore;
+  readonly links: NodeLinks;
+  readonly manager: {
+    topology(): Promise<Topology>;
+    reportBackup(report: BackupReport, signal?: AbortSignal): Promise<BackupReportReply>;
+  };
+  /** Is told each topology before it is used, and dials its nodes. */
+  readonly onTopology: (topology: Topology) => void;
+}
+
+interface RunningTable {
+  readonly archiver: TableArchiver;
+  readonly stop: AbortController;
+  readonly ended: Promise<void>;
+}
+
+export class Archiver {
+  uploadedBytes = 0;
+  readonly #options: ArchiverOptions;
+  readonly #deps: ArchiverDeps;
+  readonly #context: ArchiverContext;
+  readonly #backups: NamedBackups;
+  readonly #reports: Retrier;
+  readonly #pruning: Retrier;
+  /** By folder. One that is stopping stays until it has ended, so that a table never has two. */
+  readonly #tables = new Map<string, RunningTable>();
+  readonly #failed = Promise.withResolvers<never>();
+  #topology: Topology | undefined;
+  /** From the manager's last reply. */
+  #wanted: readonly WantedBackup[] | undefined;
+  #pruneCancel: AbortController | undefined;
+
+  constructor(options: ArchiverOptions, deps: ArchiverDeps) {
+    const { clock, logger, links } = deps;
+    this.#options = options;
+    this.#deps = deps;
+    this.#context = {
+      ...{ clock, logger, links, run: options.run, nextCopyMs: options.nextCopyMs },
+      store: countUploads(deps.store, (sizeBytes) => {
+        this.uploadedBytes += sizeBytes;
+      }),
+      topology: () => this.#topology as Topology,
+      backlog: { sizeBytes: 0, limitBytes: BACKLOG_BYTES },
+      copies: new Gate(MAX_COPIES),
+      partUploads: new Gate(MAX_PART_UPLOADS),
+    };
+    this.#backups = new NamedBackups(this.#context);
+    this.#reports = new Retrier(deps, { during: "report to the manager" });
+    this.#pruning = new Retrier(deps, { during: "retention" });
+  }
+
+  /** What it waits for before it can work. */
+  get unready(): readonly string[] {
+    return this.#topology === undefined ? [this.#reports.problem?.message ?? "waiting for a manager"] : [];
+  }
+
+  get backlogBytes(): number {
+    return this.#context.backlog.sizeBytes;
+  }
+
+  get report(): BackupReport {
+    return {
+      run: this.#options.run,
+      url: this.#deps.store.label,
+      tables: this.#archived().map(({ report }) => report),
+      problem: this.#pruning.problem,
+      backups: this.#backups.report,
+      uploadedBytes: this.uploadedBytes,
+    };
+  }
+
+  /** Archives until the signal aborts, and then stores the last entries. */
+  async run(signal: AbortSignal): Promise<void> {
+    const ended = new AbortController();
+    const running = AbortSignal.any([signal, ended.signal]);
+    setMaxListeners(0, running);
+    try {
+      await Promise.race([this.#followManager(running), this.#applyRetention(running), this.#failed.promise]);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      ended.abort();
+      this.#backups.stop();
+      for (const { stop } of this.#tables.values()) stop.abort();
+      await Promise.all([...this.#tables.values()].map((table) => table.ended));
+    }
+  }
+
+  #archived(): TableArchiver[] {
+    return [...this.#tables.values()].filter(({ stop }) => !stop.signal.aborted).map(({ archiver }) => archiver);
+  }
+
+  async #followManager(signal: AbortSignal): Promise<void> {
+    const { manager, clock, onTopology } = this.#deps;
+    for (;;) {
+      await this.#reports.run(signal, async () => {
+        this.#wanted = undefined;
+        const { epoch, wanted, wantedSoFar } = await manager.reportBackup(this.report, signal);
+        const topology = epoch === this.#topology?.epoch ? this.#topology : await manager.topology();
+        signal.throwIfAborted();
+        if (topology !== this.#topology) onTopology(topology);
+        this.#topology = topology;
+        this.#applyTopology(topology);
+        this.#backups.apply(wanted ?? wantedSoFar ?? [], this.#archived());
+        this.#wanted = wanted;
+      });
+      await delay(clock, BACKUP_REPORT_INTERVAL_MS, signal);
+    }
+  }
+
+  #applyTopology(topology: Topology): void {
+    const { clock, logger } = this.#deps;
+    const tables = [...topology.tables.values()].filter(({ isArchived }) => isArchived);
+    const byFolder = new Map(tables.map((table) => [tableFolder(topology.clusterId, table), table]));
+    for (const [folder, { stop }] of this.#tables) {
+      if (byFolder.has(folder) || stop.signal.aborted) continue;
+      stop.abort();
+      this.#pruneCancel?.abort();
+    }
+    for (const [folder, table] of byFolder) {
+      if (this.#tables.has(folder)) continue;
+      // The retention must not treat it as a table that is no longer archived.
+      this.#pruneCancel?.abort();
+      logger.info({ table: table.name, folder }, "archiving a table");
+      const archiver = new TableArchiver(table, this.#context);
+      const stop = new AbortController();
+      const giveUp = new AbortController();
+      stop.signal.addEventListener("abort", () => clock.after(FINISH_MS, () => giveUp.abort()));
+      const ended = archiver
+        .run({ stop: stop.signal, giveUp: giveUp.signal })
+        .catch(this.#failed.reject)
+        .finally(() => this.#tables.delete(folder));
+      this.#tables.set(folder, { archiver, stop, ended });
+    }
+  }
+
+  async #applyRetention(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps;
+    for (;;) {
+      const isDone = await this.#pruning.run(signal, async () => {
+        const cancel = new AbortController();
+        this.#pruneCancel = cancel;
+        try {
+          return await this.#prune(AbortSignal.any([signal, cancel.signal]));
+        } catch (error) {
+          if (cancel.signal.aborted) return false;
+          throw error;
+        }
+      });
+      await delay(clock, isDone ? PRUNE_MS : BACKUP_REPORT_INTERVAL_MS / 3, signal);
+    }
+  }
+
+  /** False where it cannot know yet what must be kept. */
+  async #prune(signal: AbortSignal): Promise<boolean> {
+    const { clock, store, logger } = this.#deps;
+    const tables = this.#archived();
+    const wanted = this.#wanted;
+    if (wanted === undefined || this.#tables.size > tables.length || !tables.every(({ isResumed }) => isResumed)) {
+      return false;
+    }
+    setMaxListeners(0, signal);
+    const nowMs = clock.wallMs();
+    // However long archiving has stalled, each table keeps its newest moment.
+    const newestMs = tables.flatMap(({ stored }) => stored?.header.windows.at(-1)?.untilMs ?? []);
+    const horizonMs = Math.max(0, Math.min(nowMs - this.#options.retentionMs, ...newestMs));
+    await Promise.all(tables.map((table) => table.clip(horizonMs, signal)));
+    const deleted = await prune(store, {
+      clusterId: this.#context.topology().clusterId,
+      ...{ horizonMs, nowMs, signal },
+      heldNames: new Set(wanted.filter(({ isHeld }) => isHeld).map(({ name }) => name)),
+      archivedFolders: new Set(tables.map(({ folder }) => folder)),
+    });
+    if (deleted.deletedObjects > 0) logger.info(deleted, "deleted objects that are older than the retention");
+    return true;
+  }
+}
+
+function countUploads(store: ObjectStore, count: (sizeBytes: number) => void): ObjectStore {
+  return {
+    label: store.label,
+    put: async (key, bytes, call) => {
+      await store.put(key, bytes, call);
+      count(bytes.length);
+    },
+    get: (key, call) => store.get(key, call),
+    list: (folder, call) => store.list(folder, call),
+    listFolders: (folder, call) => store.listFolders(folder, call),
+    delete: (key, call) => store.delete(key, call),
+    close: () => store.close(),
+  };
+}

@@ -1,0 +1,180 @@
+/**
+ * Makes one table's base copies: for a slot that has none, for all slots by the schedule, and for all slots once the log
+ * outweighs the data, which bounds the time of a restore. A copy comes from a follower where one can give it.
+ * A copy counts only if its position is on the slot's chain, so one that a failover has voided is made again.
+ */
+
+import { delay } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import type { BackupProblem, TableBackup } from "../../node/meta/backup-api.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
+import type { LogPosition } from "../../node/wire/binlog-sync.ts";
+import type { SnapshotEnd } from "../../node/wire/snapshot.ts";
+import { packDocument } from "../archive/container.ts";
+import { baseDoneKey } from "../archive/names.ts";
+import { BaseWriter } from "./base-writer.ts";
+import type { SlotChain } from "./core/slot-chain.ts";
+import type { CopyMessage } from "./node-links.ts";
+import { nameOfNode, nodesOfSlot, problemOf, type TableContext } from "./table-context.ts";
+
+/** A log of this size replays in about a minute, so a small table need not be copied more often. */
+const LEAST_LOG_BYTES = 1024 * 1024 * 1024;
+/** Slots of one table that are worked on at once. Some of them only wait for their chain. */
+const WORKERS = 16;
+const CHAIN_POLL_MS = 50;
+const RETRY_MS = 1000;
+/** A failover or a move interrupts a copy once or twice, which is no problem worth reporting. */
+const QUIET_FAILURES = 2;
+
+export class BaseCopier {
+  problem: BackupProblem | undefined;
+  progress: TableBackup["copy"];
+  readonly #context: TableContext;
+  /** Copies from before this time are to be replaced. */
+  #dueMs = 0;
+  #scheduled = { afterMs: 0, timeMs: 0 };
+  /** A copy's time is part of its keys, so two attempts must not share one. */
+  readonly #lastTimesMs = new Map<number, number>();
+  #failedRounds = 0;
+
+  constructor(context: TableContext) {
+    this.#context = context;
+  }
+
+  /** Copies each slot that is due, or tries to. True where it has completed a copy. */
+  async round(signal: AbortSignal): Promise<boolean> {
+    const { log, logger, table, clock } = this.#context;
+    this.#updateDue();
+    const isDue = (slot: number) => (log.chains[slot]?.base.timeMs ?? 0) < Math.max(1, this.#dueMs);
+    const due = [...log.chains.keys()].filter(isDue);
+    const slots = due.filter((slot) => (log.chains[slot]?.nowMs ?? 0) > 0);
+    if (slots.length === 0) return false;
+    const progress = { copiedBytes: 0, ...this.progress, doneSlots: table.slots - due.length, totalSlots: table.slots };
+    this.progress = progress;
+    const failures: BackupProblem[] = [];
+    const queue = slots.values();
+    const work = async (): Promise<void> => {
+      for (const slot of queue) {
+        const failure = await this.#copySlot(slot, signal);
+        if (failure === undefined) progress.doneSlots++;
+        // A store that is down would otherwise have every slot read in vain.
+        else if (failures.push(failure) >= WORKERS) return;
+      }
+    };
+    await Promise.allSettled(Array.from({ length: WORKERS }, work));
+    signal.throwIfAborted();
+    this.#noteFailure(failures[0]);
+    if (progress.doneSlots === table.slots) {
+      logger.info({ table: table.name, sizeBytes: progress.copiedBytes }, "base copy complete");
+      this.progress = undefined;
+    }
+    if (failures.length > 0) await delay(clock, RETRY_MS * Math.min(30, this.#failedRounds), signal);
+    return failures.length < slots.length;
+  }
+
+  #noteFailure(failure: BackupProblem | undefined): void {
+    const { logger, table } = this.#context;
+    this.#failedRounds = failure === undefined ? 0 : this.#failedRounds + 1;
+    if (failure !== undefined && failure.reason !== this.problem?.reason) {
+      logger.warn({ table: table.name, reason: failure.reason }, failure.message);
+    }
+    this.problem = this.#failedRounds > QUIET_FAILURES ? failure : undefined;
+  }
+
+  /** All times are the nodes', so a wrong clock here starts no copy. */
+  #updateDue(): void {
+    const { log, nextCopyMs } = this.#context;
+    const oldestMs = log.least((chain) => chain.base.timeMs);
+    if (oldestMs === 0 || oldestMs < this.#dueMs) return;
+    if (this.#scheduled.afterMs !== oldestMs) this.#scheduled = { afterMs: oldestMs, timeMs: nextCopyMs(oldestMs) };
+    const nowMs = log.least((chain) => chain.nowMs);
+    const dataBytes = log.chains.reduce((sum, chain) => sum + (chain?.base.sizeBytes ?? 0), 0);
+    const isLogLarge = log.logBytes > Math.max(LEAST_LOG_BYTES, dataBytes) && nowMs > oldestMs;
+    if (!isLogLarge && nowMs < this.#scheduled.timeMs) return;
+    this.#dueMs = isLogLarge ? nowMs : this.#scheduled.timeMs;
+    log.logBytes = 0;
+  }
+
+  /** Tries the replicas in turn, the leader last. Resolves with the last failure if none gave a copy. */
+  async #copySlot(slot: number, signal: AbortSignal): Promise<BackupProblem | undefined> {
+    const [leader, ...followers] = nodesOfSlot(this.#context, slot);
+    // Followers share the work by slot.
+    const nodes = [
+      ...followers.splice(slot % Math.max(1, followers.length)),
+      ...followers,
+      ...(leader ? [leader] : []),
+    ];
+    let failure = problemOf(new OperatingError("NoReplica", `slot ${slot} has no replica to copy`));
+    for (const node of nodes) {
+      try {
+        await this.#copyFrom(node, slot, signal);
+        return undefined;
+      } catch (error) {
+        signal.throwIfAborted();
+        failure = problemOf(error, `the base copy of slot ${slot} from ${nameOfNode(this.#context, node)} failed: `);
+      }
+    }
+    return failure;
+  }
+
+  async #copyFrom(node: NodeId, slot: number, signal: AbortSignal): Promise<void> {
+    const { log, links, wireTable, store, copies } = this.#context;
+    const chain = log.chains[slot] as SlotChain;
+    // Log objects that are sealed by now hold nothing after this index.
+    const start = { leastIndex: chain.position.index, logAfterMs: log.sealedMs };
+    let writer: BaseWriter | undefined;
+    let end: SnapshotEnd | undefined;
+    const take = async (message: CopyMessage): Promise<void> => {
+      if (message.kind === "begin") {
+        const { begin } = message;
+        if (begin.position.index < start.leastIndex) throw new OperatingError("CopyRefused", "the replica is behind");
+        const timeMs = Math.max(begin.nowMs, chain.nowMs, (this.#lastTimesMs.get(slot) ?? 0) + 1);
+        this.#lastTimesMs.set(slot, timeMs);
+        writer = new BaseWriter(this.#context, { slot, timeMs, logAfterMs: start.logAfterMs, begin }, signal);
+      } else if (message.kind === "end") end = message.end;
+      else {
+        const sizeBytes = (await writer?.write(message.chunk)) ?? 0;
+        if (this.progress !== undefined) this.progress.copiedBytes += sizeBytes;
+      }
+    };
+    try {
+      const copy = await copies.run(async () => {
+        await links.copy(node, { ...wireTable, slot, leastIndex: start.leastIndex }, { take, signal });
+        if (writer === undefined || end === undefined) throw new OperatingError("BadSnapshot", "it sent no snapshot");
+        return await writer.finish(end);
+      });
+      await this.#awaitChain(slot, { chain, position: copy.position }, signal);
+      const key = baseDoneKey((writer as BaseWriter).folder);
+      // From here on the copy may exist even if the call fails, so its parts must stay.
+      writer = undefined;
+      await store.put(key, packDocument(copy), { signal });
+      if (log.chains[slot] !== chain || !chain.contains(copy.position)) {
+        await store.delete(key, { signal });
+        throw voidCopy();
+      }
+      chain.addBase(copy.position, copy);
+    } catch (error) {
+      await writer?.discard().catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** A snapshot is usually a little ahead of the archived log. @throws OperatingError where it turns out to be void. */
+  async #awaitChain(
+    slot: number,
+    { chain, position }: { readonly chain: SlotChain; readonly position: LogPosition },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { log, clock } = this.#context;
+    // The first answer may have been in flight since before the snapshot.
+    const lastCount = chain.caughtUpCount + 2;
+    while (log.chains[slot] === chain && chain.position.index < position.index && chain.caughtUpCount < lastCount) {
+      await delay(clock, CHAIN_POLL_MS, signal);
+    }
+    if (log.chains[slot] !== chain || !chain.contains(position)) throw voidCopy();
+  }
+}
+
+function voidCopy(): OperatingError {
+  return new OperatingError("CopyVoid", "the log does not continue from it; the slot is copied again");
+}

@@ -1,0 +1,99 @@
+/**
+ * The archived part of one slot's log: where it ends, up to which time it is complete, and the base copy that it builds on.
+ * A failover can void archived entries. The chain is then rewound to a position that the new leader has.
+ */
+
+import type { LogPosition } from "../../../node/wire/binlog-sync.ts";
+import type { SlotCheckpoint } from "../../archive/objects.ts";
+
+/** Older positions are thinned out so that their ages double. At five fetches a second these reach back several minutes. */
+const MAX_KNOWN = 12;
+const MAX_TERMS = 8;
+const NO_BASE: SlotCheckpoint["base"] = { timeMs: 0, index: 0, sizeBytes: 0, storedBytes: 0 };
+
+export class SlotChain {
+  /** The archive has all entries up to this time. */
+  timeMs = 0;
+  /** The slot's time in its leader's last answer. */
+  nowMs = 0;
+  /** See SlotCheckpoint. */
+  sinceMs = 0;
+  base = NO_BASE;
+  /** Counts answers that reached the end of the leader's log. */
+  caughtUpCount = 0;
+  /** Positions on the chain, newest first. */
+  #known: LogPosition[];
+  /** Kept among the known positions, so that a rewind passes the base copy only if that is void. */
+  #basePosition: LogPosition | undefined;
+  /** The first known index of each recent term, oldest first. */
+  #terms: LogPosition[];
+  #advanceCount = 0;
+
+  constructor(start: LogPosition) {
+    this.#known = [start];
+    this.#terms = [start];
+  }
+
+  /** @param older the slot's checkpoints in earlier log objects, newest first. */
+  static resume(checkpoint: SlotCheckpoint, older: readonly SlotCheckpoint[]): SlotChain {
+    const chain = new SlotChain(checkpoint.position);
+    chain.timeMs = checkpoint.timeMs;
+    chain.sinceMs = checkpoint.sinceMs;
+    chain.base = checkpoint.base;
+    for (const { position, sinceMs } of older.slice(0, MAX_KNOWN - 1)) {
+      const isEarlier = position.index < (chain.#known.at(-1) as LogPosition).index;
+      if (isEarlier && sinceMs === chain.sinceMs) chain.#known.push(position);
+    }
+    return chain;
+  }
+
+  get position(): LogPosition {
+    return this.#known[0] as LogPosition;
+  }
+
+  /** Newest first. */
+  get known(): LogPosition[] {
+    const positions = this.#basePosition === undefined ? this.#known : [...this.#known, this.#basePosition];
+    return positions.toSorted((a, b) => b.index - a.index);
+  }
+
+  get checkpoint(): SlotCheckpoint {
+    return { position: this.position, timeMs: this.timeMs, sinceMs: this.sinceMs, base: this.base };
+  }
+
+  /** The entries up to `last` follow the position, and all have its term. */
+  advance(last: LogPosition): void {
+    const { term, index } = this.position;
+    if (last.term !== term) this.#terms = [...this.#terms.slice(1 - MAX_TERMS), { ...last, index: index + 1 }];
+    this.#known.unshift(last);
+    if (this.#known.length <= MAX_KNOWN) return;
+    const count = ++this.#advanceCount;
+    const trailingZeros = 31 - Math.clz32(count & -count);
+    this.#known.splice(Math.min(MAX_KNOWN, 2 + trailingZeros), 1);
+  }
+
+  /** Voids the entries after one of the known positions. */
+  rewind(to: LogPosition): void {
+    this.#known = [to, ...this.#known.filter(({ index }) => index < to.index)];
+    const terms = this.#terms.filter(({ index }) => index <= to.index);
+    this.#terms = terms.length > 0 ? terms : [to];
+    this.timeMs = 0;
+    if (to.index >= this.base.index) return;
+    this.sinceMs = 0;
+    this.base = NO_BASE;
+    this.#basePosition = undefined;
+  }
+
+  /** A slot never uses one term and index for two entries, so these two identify an entry. */
+  contains({ term, index }: LogPosition): boolean {
+    return index <= this.position.index && this.#terms.findLast((start) => start.index <= index)?.term === term;
+  }
+
+  /** The chain must contain `position`. */
+  addBase(position: LogPosition, copy: Omit<SlotCheckpoint["base"], "index">): void {
+    const { timeMs, sizeBytes, storedBytes } = copy;
+    this.base = { timeMs, index: position.index, sizeBytes, storedBytes };
+    this.#basePosition = position;
+    this.sinceMs ||= timeMs;
+  }
+}

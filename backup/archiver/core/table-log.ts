@@ -1,0 +1,206 @@
+/**
+ * What the archiver knows of one table: the chain of each slot, the entries that wait for the next log object, and the
+ * windows that can be restored.
+ *
+ * Invariants
+ * 1. A window is open while every slot has a base copy and a chain from there. It ends at the least complete slot's time.
+ * 2. A window grows only in `seal`. So the first log object that covers a moment has a checkpoint that reaches it.
+ */
+
+import { crc32 } from "../../../node/base/crc32.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
+import type { RestorableWindow } from "../../../node/meta/backup-api.ts";
+import type { SlotAnswer } from "../../../node/wire/archive.ts";
+import type { LogPosition } from "../../../node/wire/binlog-sync.ts";
+import { ENTRY_PREFIX_BYTES, type LogHeader, type LogRun, type SlotCheckpoint } from "../../archive/objects.ts";
+import { SlotChain } from "./slot-chain.ts";
+
+const NO_CHAIN: SlotCheckpoint = new SlotChain({ term: 0, index: 0, crc: 0 }).checkpoint;
+
+interface PendingRun {
+  run: LogRun;
+  readonly pieces: Buffer[];
+}
+
+export interface SealedLog {
+  readonly timeMs: number;
+  readonly header: LogHeader;
+  readonly body: readonly Buffer[];
+  readonly sizeBytes: number;
+  /** The moments that can be restored from this object's own checkpoint. */
+  readonly window: RestorableWindow | undefined;
+}
+
+export class TableLog {
+  /** By slot. Undefined until its leader has answered. */
+  readonly chains: (SlotChain | undefined)[];
+  /** Bytes of entries that are not sealed. */
+  pendingBytes = 0;
+  /** See LogHeader. */
+  logBytes = 0;
+  /** The latest time of any fetched entry. */
+  lastEntryMs = 0;
+  /** The time of the newest log object. */
+  sealedMs = 0;
+  /** Windows are clipped to this time when they are sealed. */
+  horizonMs = 0;
+  #windows: readonly RestorableWindow[] = [];
+  /** The last window may still grow. */
+  #isOpen = false;
+  #runs: PendingRun[] = [];
+  readonly #lastRuns = new Map<number, PendingRun>();
+
+  constructor(slotCount: number) {
+    this.chains = Array.from({ length: slotCount }, () => undefined);
+  }
+
+  /** Continues an archive. @param headers of its newest log objects, newest first. */
+  resume(headers: readonly LogHeader[], sealedMs: number): void {
+    this.sealedMs = sealedMs;
+    const [newest, ...older] = headers;
+    if (newest === undefined) return;
+    for (const [slot, checkpoint] of newest.slots.entries()) {
+      const earlier = older.flatMap(({ slots }) => slots[slot] ?? []);
+      if (checkpoint.sinceMs > 0) this.chains[slot] = SlotChain.resume(checkpoint, earlier);
+    }
+    this.#windows = newest.windows;
+    this.logBytes = newest.logBytes;
+    const sinceMs = this.#sinceMs();
+    this.#isOpen = sinceMs !== undefined && sinceMs <= (newest.windows.at(-1)?.untilMs ?? 0);
+  }
+
+  /** Begins a slot's chain at `start`. What it had before leads nowhere, so the window closes. */
+  restart(slot: number, start: LogPosition): void {
+    this.chains[slot] = new SlotChain(start);
+    this.#isOpen = false;
+  }
+
+  /**
+   * Takes an answer that continues one of the chain's known positions.
+   * @throws OperatingError `BadEntries` where the entries do not follow that position.
+   */
+  append(slot: number, { state, from, nowMs, entries }: SlotAnswer): void {
+    const chain = this.chains[slot] as SlotChain;
+    if (from.index !== chain.position.index) chain.rewind(from);
+    if (chain.sinceMs === 0) this.#isOpen = false;
+    for (let start = 0; start < entries.length; ) {
+      const { term } = headerOf(entries[start] as Buffer);
+      const isLater = (entry: Buffer) => headerOf(entry).term > term;
+      const end = isLater(entries.at(-1) as Buffer) ? entries.findIndex(isLater) : entries.length;
+      this.#addRun(slot, entries.slice(start, end));
+      start = end;
+    }
+    chain.nowMs = Math.max(chain.nowMs, nowMs);
+    if (state !== "all") return;
+    chain.timeMs = Math.max(chain.timeMs, nowMs - 1);
+    chain.caughtUpCount++;
+  }
+
+  /** The moments that a log object would cover now. */
+  get window(): RestorableWindow | undefined {
+    const fromMs = this.#sinceMs();
+    const untilMs = this.least((chain) => chain.timeMs);
+    return fromMs === undefined || untilMs < fromMs ? undefined : { fromMs, untilMs };
+  }
+
+  /** The lowest value among all slots, and 0 while one has no chain. */
+  least(read: (chain: SlotChain) => number): number {
+    let least = Number.POSITIVE_INFINITY;
+    for (const chain of this.chains) least = Math.min(least, chain === undefined ? 0 : read(chain));
+    return least;
+  }
+
+  /** The highest value among the slots that have a chain. */
+  most(read: (chain: SlotChain) => number): number {
+    let most = 0;
+    for (const chain of this.chains) if (chain !== undefined) most = Math.max(most, read(chain));
+    return most;
+  }
+
+  /** Makes the next log object. These must be stored in order. */
+  seal(): SealedLog {
+    const { window } = this;
+    if (window !== undefined) this.#extendWindows(window);
+    const { horizonMs } = this;
+    this.#windows = this.#windows
+      .filter(({ untilMs }) => untilMs >= horizonMs)
+      .map(({ fromMs, untilMs }) => ({ fromMs: Math.max(fromMs, horizonMs), untilMs }));
+    if (this.#windows.length === 0) this.#isOpen = false;
+    const newestMs = this.most((chain) => Math.max(chain.nowMs, chain.timeMs));
+    this.sealedMs = Math.max(this.sealedMs + 1, newestMs);
+    const slots = this.chains.map((chain) => chain?.checkpoint ?? NO_CHAIN);
+    const header = { windows: this.#windows, logBytes: this.logBytes, slots, runs: this.#runs.map(({ run }) => run) };
+    const body = this.#runs.flatMap(({ pieces }) => pieces);
+    const sealed = { timeMs: this.sealedMs, header, body, sizeBytes: this.pendingBytes, window };
+    this.#runs = [];
+    this.#lastRuns.clear();
+    this.pendingBytes = 0;
+    return sealed;
+  }
+
+  #extendWindows(window: RestorableWindow): void {
+    const last = this.#windows.at(-1);
+    if (this.#isOpen && last !== undefined) {
+      this.#windows = this.#windows.with(-1, { ...last, untilMs: Math.max(last.untilMs, window.untilMs) });
+      return;
+    }
+    // Clocks differ between nodes, and windows must not overlap.
+    const fromMs = Math.max(window.fromMs, (last?.untilMs ?? -1) + 1);
+    if (fromMs > window.untilMs) return;
+    this.#windows = [...this.#windows, { ...window, fromMs }];
+    this.#isOpen = true;
+  }
+
+  #sinceMs(): number | undefined {
+    return this.least((chain) => chain.sinceMs) === 0 ? undefined : this.most((chain) => chain.sinceMs);
+  }
+
+  #addRun(slot: number, entries: readonly Buffer[]): void {
+    const chain = this.chains[slot] as SlotChain;
+    const previous = chain.position;
+    const lastEntry = entries.at(-1) as Buffer;
+    const first = headerOf(entries[0] as Buffer);
+    const { term, index, nowMs: lastMs } = headerOf(lastEntry);
+    if (first.slot !== slot || first.previousCrc !== previous.crc || index !== previous.index + entries.length) {
+      throw new OperatingError("BadEntries", `a node sent entries that do not continue the log of slot ${slot}`);
+    }
+    const last = { term, index, crc: crc32(lastEntry, 0, lastEntry.length) };
+    const piece = joinEntries(entries);
+    const pending = this.#lastRuns.get(slot);
+    if (pending?.run.last === previous && previous.term === term) {
+      pending.run = { ...pending.run, last, lastMs, sizeBytes: pending.run.sizeBytes + piece.length };
+      pending.pieces.push(piece);
+    } else {
+      const run = { slot, previous, last, firstMs: first.nowMs, lastMs, sizeBytes: piece.length };
+      const added = { run, pieces: [piece] };
+      this.#runs.push(added);
+      this.#lastRuns.set(slot, added);
+    }
+    this.pendingBytes += piece.length;
+    this.logBytes += piece.length;
+    this.lastEntryMs = Math.max(this.lastEntryMs, lastMs);
+    chain.advance(last);
+    // More entries of the same millisecond may follow.
+    chain.timeMs = Math.max(chain.timeMs, lastMs - 1);
+  }
+}
+
+function headerOf(entry: Buffer): EntryHeader {
+  if (entry.length < ENTRY_HEADER_BYTES) throw new OperatingError("BadEntries", "a node sent a truncated log entry");
+  const header = new EntryHeader();
+  readHeader(viewOf(entry), 0, header);
+  return header;
+}
+
+/** A copy, so that the frames that brought them can be collected. */
+function joinEntries(entries: readonly Buffer[]): Buffer {
+  const joined = Buffer.allocUnsafe(entries.reduce((sum, entry) => sum + ENTRY_PREFIX_BYTES + entry.length, 0));
+  let at = 0;
+  for (const entry of entries) {
+    at = joined.writeUInt32BE(entry.length, at);
+    joined.set(entry, at);
+    at += entry.length;
+  }
+  return joined;
+}

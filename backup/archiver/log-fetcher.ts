@@ -1,0 +1,204 @@
+/**
+ * Polls the leaders of one table for new log entries. It finds a new leader by asking the replicas in turn, so it needs no
+ * manager for that. A chain is given up only when no replica can continue it.
+ */
+
+import { messageOf } from "../../node/base/errors.ts";
+import type { BackupProblem } from "../../node/meta/backup-api.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
+import { MAX_ARCHIVE_SLOTS, type SlotAnswer } from "../../node/wire/archive.ts";
+import type { LogPosition } from "../../node/wire/binlog-sync.ts";
+import { nameOfNode, nodesOfSlot, problem, type TableContext } from "./table-context.ts";
+
+/** A slot that was written within ACTIVE_MS is polled in every round, and others this often. */
+const IDLE_POLL_MS = 1000;
+const ACTIVE_MS = 10_000;
+/** A failover takes less time than this. */
+const UNANSWERED_MS = 15_000;
+const BEHIND_MS = 30_000;
+
+/**
+ * What a slot asks for. When its leader cannot continue the chain, the slot goes through the steps in this order.
+ * - `next`: the entries after its position.
+ * - `rewind`: those after any known position, since a failover may have voided the last ones.
+ * - `followers`: the next entries from each follower, since a leader that began with a snapshot lacks older ones.
+ * - `restart`: the end of the leader's log, from which a new chain starts.
+ */
+type Step = "next" | "rewind" | "followers" | "restart";
+
+interface Poll {
+  readonly slot: number;
+  step: Step;
+  /** Counts refusals, and so chooses the replica to ask. */
+  refusals: number;
+  leader: NodeId | undefined;
+  followers: NodeId[];
+  /** Monotonic times. `answeredMs` is when the last request that the leader answered was made. */
+  dueMs: number;
+  answeredMs: number;
+  writtenMs: number;
+  failure: string;
+}
+
+export class LogFetcher {
+  readonly #context: TableContext;
+  readonly #polls: Poll[];
+  readonly #startedMs: number;
+
+  constructor(context: TableContext) {
+    this.#context = context;
+    this.#startedMs = context.clock.monotonicMs();
+    const never = Number.NEGATIVE_INFINITY;
+    this.#polls = context.log.chains.map((chain, slot) => ({
+      slot,
+      step: chain === undefined ? "restart" : "next",
+      refusals: 0,
+      leader: undefined,
+      followers: [],
+      dueMs: never,
+      answeredMs: never,
+      writtenMs: never,
+      failure: "",
+    }));
+  }
+
+  get problem(): BackupProblem | undefined {
+    const { clock, log, backlog, store } = this.#context;
+    const lagMs = log.most((chain) => chain.nowMs) - log.least((chain) => chain.timeMs);
+    const lateMs = clock.monotonicMs() - UNANSWERED_MS;
+    const late = this.#startedMs < lateMs ? this.#polls.filter(({ answeredMs }) => answeredMs < lateMs) : [];
+    if (late.length === 0 && (lagMs < BEHIND_MS || log.least((chain) => chain.timeMs) === 0)) return undefined;
+    if (backlog.sizeBytes >= backlog.limitBytes) {
+      return problem("StoreSlow", `${store.label} takes the log more slowly than clients write it; check the store`);
+    }
+    const failed = late.find(({ failure }) => failure !== "");
+    if (failed === undefined) {
+      return problem("FallingBehind", "clients write faster than the archiver reads the log; give it more CPU");
+    }
+    const slots = late.length === 1 ? `slot ${failed.slot}` : `slot ${failed.slot} and ${late.length - 1} more`;
+    return problem("LeaderUnreachable", `no leader sends the log of ${slots} (${failed.failure}); see 'pika status'`);
+  }
+
+  /** Whether every slot's leader has answered a request that was made after this monotonic time. */
+  hasHeardAllSince(timeMs: number): boolean {
+    return this.#polls.every(({ answeredMs }) => answeredMs > timeMs);
+  }
+
+  /** The next round asks for all slots. */
+  hurry(): void {
+    for (const poll of this.#polls) poll.dueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Asks once for each slot that is due. True where another round is worth making at once. */
+  async round(signal: AbortSignal): Promise<boolean> {
+    const nowMs = this.#context.clock.monotonicMs();
+    // The longest wait goes first, since a full backlog ends a round early.
+    const due = this.#polls.filter(({ dueMs }) => dueMs <= nowMs).sort((a, b) => compare(a.answeredMs, b.answeredMs));
+    const asked = [false, true].flatMap((acceptsFollower) => {
+      const polls = due.filter(({ step }) => (step === "followers") === acceptsFollower);
+      const byNode = Map.groupBy(polls, (poll) => this.#nodeFor(poll));
+      return [...byNode].map(([node, group]) => node !== undefined && this.#ask(node, group, signal));
+    });
+    const hasMore = (await Promise.all(asked)).includes(true);
+    signal.throwIfAborted();
+    return hasMore;
+  }
+
+  #nodeFor(poll: Poll): NodeId | undefined {
+    if (poll.step === "followers") return poll.followers[0];
+    if (poll.leader !== undefined) return poll.leader;
+    const nodes = nodesOfSlot(this.#context, poll.slot);
+    return nodes[poll.refusals % nodes.length];
+  }
+
+  async #ask(node: NodeId, polls: readonly Poll[], signal: AbortSignal): Promise<boolean> {
+    const { links, wireTable, backlog, clock } = this.#context;
+    const acceptsFollower = polls[0]?.step === "followers";
+    let hasMore = false;
+    // Answers are short where slots have entries, and a long request would be sent again and again.
+    let count = MAX_ARCHIVE_SLOTS;
+    for (let at = 0; at < polls.length && backlog.sizeBytes < backlog.limitBytes; ) {
+      const batch = polls.slice(at, at + count);
+      const slots = batch.map((poll) => ({ slot: poll.slot, known: this.#knownOf(poll) }));
+      const askedMs = clock.monotonicMs();
+      try {
+        const answers = (await links.fetch(node, { ...wireTable, acceptsFollower, slots }, signal)).slots;
+        for (const answer of answers.slice(0, batch.length)) {
+          hasMore = this.#take(polls[at] as Poll, answer, { node, askedMs }) || hasMore;
+          at++;
+        }
+        count = Math.min(MAX_ARCHIVE_SLOTS, 4 * answers.length);
+      } catch (error) {
+        if (!signal.aborted) for (const poll of polls.slice(at)) this.#noteRefusal(poll, node, messageOf(error));
+        break;
+      }
+    }
+    return hasMore;
+  }
+
+  #knownOf({ slot, step }: Poll): readonly LogPosition[] {
+    const chain = this.#context.log.chains[slot];
+    if (chain === undefined || step === "restart") return [];
+    return step === "rewind" ? chain.known : [chain.position];
+  }
+
+  /** True where the slot should be asked again at once. */
+  #take(poll: Poll, answer: SlotAnswer, { node, askedMs }: { node: NodeId; askedMs: number }): boolean {
+    const { state, entries } = answer;
+    const { step, slot } = poll;
+    if (state === "refused" || (step === "followers" && entries.length === 0)) {
+      this.#noteRefusal(poll, node, "it does not lead the slot");
+      return step === "followers";
+    }
+    if (state === "unknown") {
+      poll.leader = node;
+      poll.followers = nodesOfSlot(this.#context, slot).filter((other) => other !== node);
+      poll.step = step === "next" ? "rewind" : poll.followers.length > 0 ? "followers" : "restart";
+      return true;
+    }
+    this.#append(poll, answer);
+    if (step !== "followers") Object.assign(poll, { leader: node, answeredMs: askedMs, refusals: 0, failure: "" });
+    if (entries.length > 0 || state === "more") poll.writtenMs = askedMs;
+    poll.dueMs = askedMs + (askedMs - poll.writtenMs < ACTIVE_MS ? 0 : IDLE_POLL_MS);
+    poll.step = "next";
+    return state === "more" && entries.length > 0;
+  }
+
+  #append({ slot, step }: Poll, answer: SlotAnswer): void {
+    const { log, backlog, logger, table } = this.#context;
+    const index = log.chains[slot]?.position.index;
+    const fields = { table: table.name, slot, archivedIndex: index, index: answer.from.index };
+    if (step === "restart") {
+      if (index !== undefined) logger.warn(fields, "no replica has the log that the archive lacks; copying the slot");
+      log.restart(slot, answer.from);
+    } else if (answer.from.index !== index) {
+      logger.warn(fields, "a failover voided archived entries; continuing with the new leader's log");
+    }
+    const before = log.pendingBytes;
+    try {
+      log.append(slot, answer);
+    } finally {
+      backlog.sizeBytes += log.pendingBytes - before;
+    }
+  }
+
+  #noteRefusal(poll: Poll, node: NodeId, why: string): void {
+    if (poll.step === "followers") {
+      poll.followers.shift();
+      if (poll.followers.length === 0) poll.step = "restart";
+      return;
+    }
+    // The reason of the node that should lead is the one that helps.
+    if (poll.failure === "" || node === nodesOfSlot(this.#context, poll.slot)[0]) {
+      poll.failure = `${nameOfNode(this.#context, node)}: ${why}`;
+    }
+    if (poll.leader === undefined) poll.refusals++;
+    poll.leader = undefined;
+    // Another leader may have what this one lacked.
+    if (this.#context.log.chains[poll.slot] !== undefined) poll.step = "next";
+  }
+}
+
+function compare(a: number, b: number): number {
+  return a === b ? 0 : a < b ? -1 : 1;
+}

@@ -1,0 +1,116 @@
+/**
+ * Stores one table's log objects, in order and one at a time. An object that the store refuses is offered again until it is
+ * taken, so the newest object always has all earlier ones behind it.
+ */
+
+import { codeOf } from "../../node/base/errors.ts";
+import { type BackupProblem, IDLE_SEAL_MS, type RestorableWindow } from "../../node/meta/backup-api.ts";
+import { packDocument } from "../archive/container.ts";
+import { newestLogKeys, readLogHeader } from "../archive/log-reader.ts";
+import { logKey, parseStamp, tableKey } from "../archive/names.ts";
+import { type ArchivedTable, type LogHeader, packLog } from "../archive/objects.ts";
+import { Retrier } from "./retrier.ts";
+import type { TableContext } from "./table-context.ts";
+
+/** New entries wait this long for others to share an object with, unless there are this many bytes of them. */
+const SEAL_MS = 2000;
+const SEAL_BYTES = 8 * 1024 * 1024;
+/** Older checkpoints let the archiver rewind after a failover that happened while it was down. */
+const RESUMED_HEADERS = 8;
+
+export interface StoredLog {
+  readonly key: string;
+  readonly header: LogHeader;
+  /** See SealedLog. Unknown for an object of an earlier process. */
+  readonly window: RestorableWindow | undefined;
+}
+
+export class LogUploader {
+  /** The newest object in the store. */
+  stored: StoredLog | undefined;
+  readonly #context: TableContext;
+  readonly #retrier: Retrier;
+  /** Monotonic. */
+  #sealedMs = Number.NEGATIVE_INFINITY;
+  #isWanted = false;
+
+  constructor(context: TableContext) {
+    this.#context = context;
+    this.#retrier = new Retrier(context, { table: context.table.name });
+  }
+
+  get problem(): BackupProblem | undefined {
+    return this.#retrier.problem;
+  }
+
+  /** Describes the table in the store, and continues what an earlier archiver has left there. */
+  async resume(signal: AbortSignal): Promise<void> {
+    const { store, folder, log, table, topology } = this.#context;
+    await this.#retrier.run(signal, async () => {
+      const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread" } = table;
+      const { clusterId } = topology();
+      const described: ArchivedTable = { clusterId, id, name, slots, hashSeed, replicas, consistency, leaders };
+      await store.put(tableKey(folder), packDocument(described), { signal });
+      const keys = await newestLogKeys(store, folder, { count: RESUMED_HEADERS, signal });
+      const found = await this.#readHeaders(keys, signal);
+      log.resume(
+        found.map(({ header }) => header),
+        parseStamp(keys[0] ?? "")?.timeMs ?? 0,
+      );
+      this.stored = found[0];
+    });
+  }
+
+  /** The next object is due now. */
+  hurry(): void {
+    this.#isWanted = true;
+  }
+
+  get isDue(): boolean {
+    const { log, clock, backlog } = this.#context;
+    const ageMs = clock.monotonicMs() - this.#sealedMs;
+    if (this.#isWanted || log.pendingBytes >= SEAL_BYTES) return true;
+    if (log.pendingBytes > 0) return ageMs >= SEAL_MS || 2 * backlog.sizeBytes >= backlog.limitBytes;
+    if (ageMs < SEAL_MS) return false;
+    const { window } = log;
+    if (window === undefined) return false;
+    const stored = this.stored?.window;
+    if (stored?.fromMs !== window.fromMs) return true;
+    // The last object may have entries that are later than its window, which ends with the slowest slot.
+    const hasLaterEntries = stored.untilMs < log.lastEntryMs;
+    return window.untilMs > stored.untilMs && (hasLaterEntries || ageMs >= IDLE_SEAL_MS);
+  }
+
+  /** Seals what has been fetched, and resolves when it is stored. */
+  async upload(signal: AbortSignal): Promise<void> {
+    const { log, clock, store, folder, run, backlog } = this.#context;
+    this.#isWanted = false;
+    this.#sealedMs = clock.monotonicMs();
+    const { timeMs, header, body, sizeBytes, window } = log.seal();
+    try {
+      const key = logKey(folder, { timeMs, run });
+      const bytes = await packLog(header, Buffer.concat(body));
+      await this.#retrier.run(signal, () => store.put(key, bytes, { signal }));
+      this.stored = { key, header, window };
+    } finally {
+      backlog.sizeBytes -= sizeBytes;
+    }
+  }
+
+  /** Those of the newest readable object's archiver, newest first. */
+  async #readHeaders(keys: readonly string[], signal: AbortSignal): Promise<StoredLog[]> {
+    const { store, logger, table } = this.#context;
+    const found: StoredLog[] = [];
+    for (const key of keys) {
+      if (found[0] !== undefined && parseStamp(key)?.run !== parseStamp(found[0].key)?.run) continue;
+      try {
+        const header = await readLogHeader(store, key, { signal });
+        if (header?.slots.length === table.slots) found.push({ key, header, window: undefined });
+      } catch (error) {
+        if (codeOf(error) !== "ArchiveDamaged") throw error;
+        logger.warn({ table: table.name, error }, "skipping a damaged log object");
+      }
+    }
+    return found;
+  }
+}

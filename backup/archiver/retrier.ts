@@ -1,0 +1,41 @@
+/** Repeats a task until it succeeds, with backoff, and says meanwhile why it fails. Each new reason is logged once. */
+
+import { backoffMs } from "../../node/base/backoff.ts";
+import { delay } from "../../node/base/clock.ts";
+import type { BackupProblem } from "../../node/meta/backup-api.ts";
+import { type ArchiverContext, problemOf } from "./table-context.ts";
+
+const BACKOFF = { initialMs: 250, maxMs: 10_000 };
+
+export class Retrier {
+  /** Of the last attempt, if it failed. */
+  problem: BackupProblem | undefined;
+  readonly #context: Pick<ArchiverContext, "clock" | "logger">;
+  readonly #fields: Readonly<Record<string, string>>;
+
+  /** @param fields name the subject in the log. */
+  constructor(context: Pick<ArchiverContext, "clock" | "logger">, fields: Readonly<Record<string, string>>) {
+    this.#context = context;
+    this.#fields = fields;
+  }
+
+  /** Rejects only with the signal's reason. */
+  async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
+    const { clock, logger } = this.#context;
+    for (let attempt = 0; ; attempt++) {
+      try {
+        const result = await task();
+        if (this.problem !== undefined) logger.info(this.#fields, "the backup continues");
+        this.problem = undefined;
+        return result;
+      } catch (error) {
+        signal.throwIfAborted();
+        const problem = problemOf(error);
+        if (problem.reason !== this.problem?.reason)
+          logger.warn({ ...this.#fields, reason: problem.reason }, problem.message);
+        this.problem = problem;
+        await delay(clock, backoffMs(BACKOFF, attempt, 1), signal);
+      }
+    }
+  }
+}

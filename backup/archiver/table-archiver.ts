@@ -1,0 +1,182 @@
+/** Archives one table: runs its fetcher, uploader and copier side by side, and tells its replicas which log to keep. */
+
+import { setMaxListeners } from "node:events";
+import { delay } from "../../node/base/clock.ts";
+import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/backup-api.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
+import type { TopologyTable } from "../../node/meta/topology.ts";
+import { MAX_ARCHIVE_SLOTS } from "../../node/wire/archive.ts";
+import { tableFolder } from "../archive/names.ts";
+import { BaseCopier } from "./base-copier.ts";
+import { TableLog } from "./core/table-log.ts";
+import { LogFetcher } from "./log-fetcher.ts";
+import { LogUploader, type StoredLog } from "./log-uploader.ts";
+import { type ArchiverContext, nodesOfSlot, type TableContext } from "./table-context.ts";
+
+const ROUND_PAUSE_MS = 200;
+const KEEP_MS = 5000;
+
+export class TableArchiver {
+  readonly #context: TableContext;
+  readonly #uploader: LogUploader;
+  readonly #copier: BaseCopier;
+  /** Made once the archive's state is known. */
+  #fetcher: LogFetcher | undefined;
+
+  constructor(table: TopologyTable, context: ArchiverContext) {
+    const folder = tableFolder(context.topology().clusterId, table);
+    const wireTable = { table: table.id, hashSeed: Buffer.from(table.hashSeed, "hex") };
+    this.#context = { ...context, table, wireTable, folder, log: new TableLog(table.slots) };
+    this.#uploader = new LogUploader(this.#context);
+    this.#copier = new BaseCopier(this.#context);
+  }
+
+  get name(): string {
+    return this.#context.table.name;
+  }
+
+  get folder(): string {
+    return this.#context.folder;
+  }
+
+  /** Whether it has read what the store holds of the table. */
+  get isResumed(): boolean {
+    return this.#fetcher !== undefined;
+  }
+
+  get stored(): StoredLog | undefined {
+    return this.#uploader.stored;
+  }
+
+  get report(): TableBackup {
+    const { id, name } = this.#context.table;
+    const { windows = [], slots = [] } = this.stored?.header ?? {};
+    const oldestMs = slots.reduce((least, { base }) => Math.min(least, base.timeMs), slots[0]?.base.timeMs ?? 0);
+    return {
+      id,
+      name,
+      windows: windows.slice(-MAX_REPORTED_WINDOWS),
+      lastBaseCopyMs: oldestMs === 0 ? undefined : oldestMs,
+      copy: this.#copier.progress,
+      problem: this.#uploader.problem ?? this.#fetcher?.problem ?? this.#copier.problem,
+    };
+  }
+
+  /**
+   * Archives until `stop` aborts. It then stores what has been written by that time, unless `giveUp` aborts first.
+   * Rejects only for a programmer's error.
+   */
+  async run({ stop, giveUp }: { readonly stop: AbortSignal; readonly giveUp: AbortSignal }): Promise<void> {
+    const { backlog, log } = this.#context;
+    setMaxListeners(0, stop, giveUp);
+    const unlessStopped = (error: unknown): void => {
+      if (!stop.aborted) throw error;
+    };
+    try {
+      await this.#uploader.resume(stop);
+      const fetcher = new LogFetcher(this.#context);
+      this.#fetcher = fetcher;
+      const fetching = this.#fetch(fetcher, { stop, giveUp }).catch(unlessStopped);
+      const tasks = [fetching, this.#upload(fetching, giveUp), this.#copy(stop), this.#keep(stop)];
+      await Promise.all(tasks.map((task) => task.catch(unlessStopped)));
+    } catch (error) {
+      unlessStopped(error);
+    } finally {
+      backlog.sizeBytes -= log.pendingBytes;
+    }
+  }
+
+  /** A time that is not before any write which was acknowledged before this call. */
+  async findCurrentMs(signal: AbortSignal): Promise<number> {
+    const { clock, log } = this.#context;
+    const askedMs = clock.monotonicMs();
+    this.#fetcher?.hurry();
+    while (!this.#fetcher?.hasHeardAllSince(askedMs)) await delay(clock, ROUND_PAUSE_MS, signal);
+    return log.most((chain) => chain.nowMs);
+  }
+
+  /** Waits for a log object whose window reaches `timeMs`. That window may begin later, after a gap or a first copy. */
+  async reach(timeMs: number, signal: AbortSignal): Promise<{ readonly log: StoredLog; readonly fromMs: number }> {
+    const { clock, log } = this.#context;
+    for (;;) {
+      const { stored } = this;
+      if (stored?.window && stored.window.untilMs >= timeMs) return { log: stored, fromMs: stored.window.fromMs };
+      const { window } = log;
+      if (window !== undefined) (window.untilMs >= timeMs ? this.#uploader : this.#fetcher)?.hurry();
+      await delay(clock, ROUND_PAUSE_MS, signal);
+    }
+  }
+
+  /** Resolves when the newest log object promises no moment before `horizonMs`. */
+  async clip(horizonMs: number, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#context;
+    log.horizonMs = Math.max(log.horizonMs, horizonMs);
+    while (this.stored?.header.windows.some(({ fromMs }) => fromMs < horizonMs)) {
+      this.#uploader.hurry();
+      await delay(clock, ROUND_PAUSE_MS, signal);
+    }
+  }
+
+  async #fetch(fetcher: LogFetcher, { stop, giveUp }: { stop: AbortSignal; giveUp: AbortSignal }): Promise<void> {
+    const { clock, log, backlog } = this.#context;
+    while (!stop.aborted) {
+      if (!(await fetcher.round(giveUp))) await delay(clock, ROUND_PAUSE_MS, stop).catch(() => undefined);
+    }
+    fetcher.hurry();
+    await fetcher.round(giveUp);
+    // Clients may still be writing, so this goes only as far as the leaders were just now.
+    const lastMs = log.most((chain) => chain.nowMs);
+    for (let hasMore = true; hasMore && log.least((chain) => chain.timeMs) < lastMs; ) {
+      await delay(clock, 1, giveUp);
+      fetcher.hurry();
+      hasMore = (await fetcher.round(giveUp)) || backlog.sizeBytes >= backlog.limitBytes;
+    }
+  }
+
+  /** Ends with a last object once `fetching` has ended. */
+  async #upload(fetching: Promise<void>, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#context;
+    let isFetching = true;
+    const noteEnd = (): void => {
+      isFetching = false;
+    };
+    fetching.then(noteEnd, noteEnd);
+    while (isFetching) {
+      if (this.#uploader.isDue) await this.#uploader.upload(signal);
+      else await delay(clock, ROUND_PAUSE_MS / 2, signal);
+    }
+    if (log.window !== undefined || log.pendingBytes > 0) await this.#uploader.upload(signal);
+  }
+
+  async #copy(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      if (await this.#copier.round(signal)) this.#uploader.hurry();
+      else await delay(this.#context.clock, ROUND_PAUSE_MS, signal);
+    }
+  }
+
+  /** Replicas are told of a checkpoint one period late, so that a new leader still has the log that a rewind needs. */
+  async #keep(signal: AbortSignal): Promise<void> {
+    const { clock, links, topology } = this.#context;
+    for (let told = ""; ; ) {
+      const { stored } = this;
+      await delay(clock, KEEP_MS, signal);
+      const state = `${stored?.key} ${topology().epoch} ${links.openedCount}`;
+      if (stored !== undefined && state !== told) this.#sendKeep(stored);
+      told = state;
+    }
+  }
+
+  #sendKeep({ header }: StoredLog): void {
+    const { links, wireTable } = this.#context;
+    const byNode = new Map<NodeId, { slot: number; fromIndex: number }[]>();
+    for (const [slot, { position }] of header.slots.entries()) {
+      for (const node of nodesOfSlot(this.#context, slot)) {
+        byNode.getOrInsertComputed(node, () => []).push({ slot, fromIndex: position.index + 1 });
+      }
+    }
+    for (const [node, slots] of byNode) {
+      while (slots.length > 0) links.keep(node, { ...wireTable, slots: slots.splice(0, MAX_ARCHIVE_SLOTS) });
+    }
+  }
+}

@@ -1,0 +1,61 @@
+/** What the parts that archive one table share. */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { codeOf, messageOf } from "../../node/base/errors.ts";
+import type { Logger } from "../../node/base/log.ts";
+import { type BackupProblem, MAX_PROBLEM_LENGTH } from "../../node/meta/backup-api.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
+import type { Topology, TopologyTable } from "../../node/meta/topology.ts";
+import type { Gate } from "../../node/replication/gate.ts";
+import type { ArchiveTable } from "../../node/wire/archive.ts";
+import type { ObjectStore } from "../store/object-store.ts";
+import type { TableLog } from "./core/table-log.ts";
+import type { NodeLinks } from "./node-links.ts";
+
+/** The same for all tables of one archiver. */
+export interface ArchiverContext {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly store: ObjectStore;
+  readonly links: NodeLinks;
+  /** See Stamp. */
+  readonly run: string;
+  readonly topology: () => Topology;
+  /** The first time after `timeMs` at which base copies are due. */
+  readonly nextCopyMs: (timeMs: number) => number;
+  /** Entries that were fetched and are not stored yet. Fetching pauses at the limit, and the nodes keep the log meanwhile. */
+  readonly backlog: { sizeBytes: number; readonly limitBytes: number };
+  /** These two bound the memory of base copies. */
+  readonly copies: Gate;
+  readonly partUploads: Gate;
+}
+
+export interface TableContext extends ArchiverContext {
+  readonly table: TopologyTable;
+  /** How messages name it. */
+  readonly wireTable: ArchiveTable;
+  readonly folder: string;
+  readonly log: TableLog;
+}
+
+/** The nodes of a slot's replicas, the last known leader first. */
+export function nodesOfSlot({ topology, table }: TableContext, slot: number): NodeId[] {
+  const assignment = topology().assignments.get(table.id)?.[slot];
+  if (assignment === undefined) return [];
+  const nodes = assignment.replicas.map(({ node }) => node);
+  return [...nodes.splice(Math.max(0, assignment.leader), 1), ...nodes];
+}
+
+export function nameOfNode({ topology }: ArchiverContext, node: NodeId): string {
+  return topology().nodes.get(node)?.name ?? node;
+}
+
+export function problem(reason: string, message: string): BackupProblem {
+  return { reason, message: message.slice(0, MAX_PROBLEM_LENGTH) };
+}
+
+/** @param prefix says what failed. */
+export function problemOf(error: unknown, prefix = ""): BackupProblem {
+  const code = codeOf(error) ?? "";
+  return problem(/^[A-Z][a-z][A-Za-z]{0,62}$/.test(code) ? code : "BackupFailed", prefix + messageOf(error));
+}

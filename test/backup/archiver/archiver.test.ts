@@ -1,0 +1,360 @@
+/** The archiver against real data planes: what it stores must restore each moment of its windows. */
+
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { unpackDocument } from "../../../backup/archive/container.ts";
+import { baseDoneKey, basesFolder, logFolder, namedBackupKey } from "../../../backup/archive/names.ts";
+import { namedBackupSchema } from "../../../backup/archive/objects.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { ArchiveWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archive-world.ts";
+import { budget } from "../../support/random-budget.ts";
+import { CLUSTER } from "../../support/topology-arbitrary.ts";
+
+const HOUR_MS = 3_600_000;
+
+async function startWorld(options?: Parameters<ArchiveWorld["startArchiver"]>[0]) {
+  const world = await ArchiveWorld.create();
+  await world.write(20);
+  const running = world.startArchiver(options);
+  await world.archived();
+  return { world, running };
+}
+
+function countKeys(world: ArchiveWorld, prefix: string, suffix = ""): number {
+  return [...world.store.objects.keys()].filter((key) => key.startsWith(prefix) && key.endsWith(suffix)).length;
+}
+
+const countCopies = (world: ArchiveWorld) => countKeys(world, basesFolder(FOLDER), baseDoneKey(""));
+
+async function expectPresentRestorable(world: ArchiveWorld): Promise<void> {
+  const nowMs = await world.write();
+  await world.archived();
+  expect(await world.restore(nowMs)).toEqual(await world.current());
+}
+
+function failStore(world: ArchiveWorld): () => void {
+  world.store.before = () => {
+    throw new OperatingError("StoreUnavailable", "the store answers 503");
+  };
+  return () => {
+    world.store.before = () => undefined;
+  };
+}
+
+test("restores each write's millisecond, and the one before it", async () => {
+  const { world } = await startWorld();
+  const times = [await world.write(), await world.write(50), await world.write()];
+  await expectPresentRestorable(world);
+  for (const timeMs of times.flatMap((one) => [one - 1, one])) {
+    expect((await world.restore(timeMs)).positions).toEqual(world.positionsAt(timeMs));
+  }
+  expect(world.report).toMatchObject({ name: "orders", windows: [{}], problem: undefined, copy: undefined });
+  expect(countCopies(world)).toBe(SLOTS);
+});
+
+test("archives a table that was never written", async () => {
+  const world = await ArchiveWorld.create();
+  world.startArchiver();
+  await world.archived();
+  await expectPresentRestorable(world);
+});
+
+test("takes base copies from the followers", async () => {
+  const world = await ArchiveWorld.create();
+  await world.write();
+  for (const slot of world.slots) world.machine(0).replica(slot).openSnapshot = () => expect.unreachable();
+  world.startArchiver();
+  await world.archived();
+  await expectPresentRestorable(world);
+});
+
+test("stores the last writes when it stops, and the next process continues without a copy", async () => {
+  const { world, running } = await startWorld();
+  const lastMs = await world.write();
+  await running.stop();
+  expect(await world.restore(lastMs)).toEqual(await world.current());
+  await world.write();
+  world.startArchiver();
+  await expectPresentRestorable(world);
+  expect([countCopies(world), world.report?.windows.length]).toEqual([SLOTS, 1]);
+});
+
+describe("a failover", () => {
+  test("is followed while the managers are down", async () => {
+    const { world } = await startWorld();
+    world.isManagerUp = false;
+    await world.failOver(2);
+    await expectPresentRestorable(world);
+    expect(world.report?.windows).toHaveLength(1);
+  });
+
+  test("voids archived entries, but not the moments that had them", async () => {
+    const { world } = await startWorld();
+    await expectPresentRestorable(world);
+    const lostMs = await world.write(5, { isReplicated: false });
+    await world.archived();
+    await world.failOver(1);
+    await expectPresentRestorable(world);
+    expect((await world.restore(lostMs)).positions).toEqual(world.positionsAt(lostMs));
+    expect([countCopies(world), world.report?.windows.length]).toEqual([SLOTS, 1]);
+  });
+
+  test("that voids the base copy starts a new window", async () => {
+    const world = await ArchiveWorld.create();
+    await world.write();
+    await world.write(5, { isReplicated: false });
+    world.startArchiver();
+    await world.archived();
+    await world.failOver(1);
+    await world.write();
+    await world.until(() => world.report?.windows.length === 2);
+    await expectPresentRestorable(world);
+  });
+
+  test("during a base copy makes the copy again", async () => {
+    const world = await ArchiveWorld.create();
+    await world.write();
+    await world.write(5, { isReplicated: false });
+    const parts = Promise.withResolvers<void>();
+    let heldCount = 0;
+    world.store.before = (_, key) => key.startsWith(basesFolder(FOLDER)) && ++heldCount && parts.promise;
+    world.startArchiver();
+    await world.until(() => heldCount >= SLOTS);
+    await world.failOver(1);
+    await world.write();
+    parts.resolve();
+    await world.archived();
+    await expectPresentRestorable(world);
+  });
+
+  test("to a replica that began with a snapshot is bridged by a follower's log", async () => {
+    const { world } = await startWorld();
+    const heal = [0, 1, 2].map((node) => world.cut(node));
+    await world.write(10);
+    for (const slot of world.slots) await world.recopy(world.machine(1), slot);
+    await world.failOver(1);
+    for (const one of heal) one();
+    await expectPresentRestorable(world);
+    expect([countCopies(world), world.report?.windows.length]).toEqual([SLOTS, 1]);
+  });
+});
+
+test("replicas keep the log that the archive lacks, and drop it once it is stored", async () => {
+  const { world } = await startWorld();
+  const heal = world.cut(0);
+  const firstIndex = world.machine(1).replica(0).last.index + 1;
+  await world.write(200);
+  await world.until(() => world.report?.problem?.reason === "LeaderUnreachable");
+  expect(world.report?.problem?.message).toContain("demo-nodes-1: there is no connection to it");
+  for (const { plane } of world.machines) await world.finish(plane.save().then(() => plane.keeper.keep()));
+  for (const machine of world.machines) expect(machine.replica(0).firstIndex).toBeLessThanOrEqual(firstIndex);
+  heal();
+  await expectPresentRestorable(world);
+  await world.until(() => world.machines.every((machine) => machine.replica(0).firstIndex > firstIndex + 100));
+});
+
+test("a gap in the log closes the window, and a new base copy opens the next", async () => {
+  const { world, running } = await startWorld();
+  const beforeMs = await world.write();
+  await running.stop();
+  const lostMs = await world.write(200);
+  for (const machine of world.machines) await world.finish(machine.dropLog());
+  world.startArchiver();
+  await world.until(() => world.report?.windows.length === 2);
+  const [first, second] = world.report?.windows ?? [];
+  expect([first?.untilMs, lostMs, second?.fromMs].toSorted()).toEqual([first?.untilMs, lostMs, second?.fromMs]);
+  expect((await world.restore(beforeMs)).positions).toEqual(world.positionsAt(beforeMs));
+  await expectPresentRestorable(world);
+});
+
+test("a store that is down for an hour is reported, and nothing is lost", async () => {
+  const { world } = await startWorld();
+  const repair = failStore(world);
+  const times = [];
+  for (let minute = 0; minute < 60; minute++) {
+    times.push(await world.write());
+    world.clock.stall(58_000);
+    await world.clock.advanceAsync(2000);
+  }
+  expect(world.report?.problem).toEqual({ reason: "StoreUnavailable", message: "the store answers 503" });
+  repair();
+  await expectPresentRestorable(world);
+  const middleMs = times[30] as number;
+  expect((await world.restore(middleMs)).positions).toEqual(world.positionsAt(middleMs));
+  await world.until(() => world.report?.problem === undefined);
+  expect(world.report?.windows).toHaveLength(1);
+});
+
+test("a table that is no longer archived gets its last writes stored, and leaves the report", async () => {
+  const { world, running } = await startWorld();
+  const lastMs = await world.write();
+  await world.archived();
+  world.table = undefined;
+  world.epoch++;
+  await world.until(() => running.archiver.report.tables.length === 0);
+  await running.stop();
+  expect(running.archiver.backlogBytes).toBe(0);
+  expect(await world.restore(lastMs)).toEqual(await world.current());
+});
+
+describe("named backups", () => {
+  const request = { id: "1", name: "before-upgrade", isHeld: true };
+  const stateOf = (world: ArchiveWorld) => world.archivers[0]?.archiver.report.backups[0];
+
+  test("hold every write from before the request, also ahead of the first base copy", async () => {
+    const world = await ArchiveWorld.create();
+    await world.write();
+    world.wanted = [request];
+    world.startArchiver();
+    await world.until(() => stateOf(world)?.state === "ready");
+    const key = namedBackupKey(CLUSTER, request.name);
+    const stored = unpackDocument(namedBackupSchema, { key, bytes: world.store.objects.get(key) as Buffer });
+    expect(stored).toMatchObject({ timeMs: stateOf(world)?.timeMs, tables: [{ name: "orders", folder: FOLDER }] });
+    expect(await world.restore(stored.timeMs)).toEqual(await world.current());
+  });
+
+  test("keep their moment across a restart, and a second request for the name fails", async () => {
+    const { world, running } = await startWorld();
+    world.wanted = [request];
+    await world.until(() => stateOf(world)?.state === "ready");
+    const ready = stateOf(world);
+    await running.stop();
+    world.startArchiver();
+    await world.until(() => stateOf(world)?.state === "ready");
+    expect(stateOf(world)).toEqual(ready);
+    world.wanted = [{ ...request, id: "2" }];
+    await world.until(() => stateOf(world)?.problem?.reason === "NameTaken");
+    world.wanted = [{ ...request, id: "3", name: "deleted-by-hand", timeMs: 5 }];
+    await world.until(() => stateOf(world)?.problem?.reason === "BackupMissing");
+    expect(stateOf(world)?.state).toBe("failed");
+  });
+
+  test("wait for a table that is not archived", async () => {
+    const world = await ArchiveWorld.create();
+    world.table = { ...ORDERS, isArchived: undefined };
+    world.wanted = [{ ...request, tables: ["orders"] }];
+    world.startArchiver();
+    await world.until(() => stateOf(world)?.problem?.message.includes("table orders is not archived"));
+    world.table = ORDERS;
+    world.epoch++;
+    await world.until(() => stateOf(world)?.state === "ready");
+    expect(countCopies(world)).toBe(SLOTS);
+  });
+});
+
+describe("retention", () => {
+  /** Returns the time of each day's write. */
+  async function passDays(world: ArchiveWorld, count: number): Promise<number[]> {
+    const times = [];
+    for (let day = 0; day < count; day++) {
+      times.push(await world.write());
+      await world.archived();
+      world.clock.stall(DAY_MS + HOUR_MS);
+      const nowMs = world.clock.wallMs();
+      await world.until(() => (world.report?.lastBaseCopyMs ?? 0) >= nowMs);
+    }
+    return times;
+  }
+
+  test("deletes old copies and log, and keeps the window and a held backup", async () => {
+    const { world, running } = await startWorld({ retentionMs: 2 * DAY_MS });
+    const held = await world.current();
+    world.wanted = [{ id: "1", name: "kept", isHeld: true }];
+    await world.until(() => running.archiver.report.backups[0]?.state === "ready");
+    const [, , , , lastMs = 0] = await passDays(world, 5);
+    world.clock.stall(HOUR_MS);
+    await world.until(() => countCopies(world) <= 4 * SLOTS);
+    const fromMs = world.report?.windows[0]?.fromMs as number;
+    expect(fromMs).toBeLessThanOrEqual(world.clock.wallMs() - 2 * DAY_MS);
+    for (const timeMs of [fromMs, lastMs]) {
+      expect((await world.restore(timeMs)).positions).toEqual(world.positionsAt(timeMs));
+    }
+    expect(await world.restore(running.archiver.report.backups[0]?.timeMs as number)).toEqual(held);
+  });
+
+  test("deletes nothing while the held backups are unknown", async () => {
+    const { world } = await startWorld({ retentionMs: DAY_MS });
+    world.wanted = undefined;
+    await world.clock.advanceAsync(3000);
+    await passDays(world, 3);
+    expect(countCopies(world)).toBe(4 * SLOTS);
+  });
+
+  test("keeps the newest moment of a table whose archiving has stalled", async () => {
+    const { world, running } = await startWorld({ retentionMs: DAY_MS });
+    await passDays(world, 2);
+    const lastMs = await world.write();
+    await running.stop();
+    world.clock.stall(10 * DAY_MS);
+    const logCount = countKeys(world, logFolder(FOLDER));
+    world.startArchiver({ retentionMs: DAY_MS });
+    world.cut(0);
+    await world.until(() => countKeys(world, logFolder(FOLDER)) < logCount);
+    const untilMs = world.report?.windows.at(-1)?.untilMs as number;
+    expect(untilMs).toBeGreaterThanOrEqual(lastMs);
+    expect(await world.restore(untilMs)).toEqual(await world.current());
+  });
+});
+
+test("under any mix of faults, every moment in a window restores a state that the table had", async () => {
+  const steps = [
+    "write",
+    "write",
+    "wait",
+    "wait",
+    "loseTail",
+    "failOver",
+    "kill",
+    "second",
+    "cut",
+    "outage",
+    "dropLog",
+  ];
+  const property = fc.asyncProperty(
+    fc.nat(),
+    fc.array(fc.constantFrom(...steps), { minLength: 15, maxLength: 30 }),
+    async (seed, story) => {
+      const world = await ArchiveWorld.create(seed);
+      const start = () => world.startArchiver({ copyEveryMs: 8000 });
+      /** A moment before a failover may come back with or without the writes that it lost. */
+      const doubtful: { fromMs: number; untilMs: number }[] = [];
+      const repairs: (() => void)[] = [];
+      await world.write();
+      start();
+      for (const [at, step] of story.entries()) {
+        if (step === "write") await world.write(1 + ((seed + at) % 40));
+        if (step === "wait") for (const repair of repairs.splice(0)) repair();
+        if (step === "loseTail" || step === "failOver") {
+          const fromMs = await world.write(3, { isReplicated: step === "failOver" });
+          await world.clock.advanceAsync((seed + at) % 4000);
+          await world.failOver((world.leader + 1) % 3);
+          if (step === "loseTail") doubtful.push({ fromMs, untilMs: world.history.at(-1)?.timeMs as number });
+        }
+        if (step === "kill") world.archivers[0]?.kill();
+        if (step === "kill" || (step === "second" && world.archivers.length === 1)) start();
+        if (step === "cut") repairs.push(world.cut(at % 3));
+        if (step === "outage") repairs.push(failStore(world));
+        if (step === "dropLog") await world.finish(world.machine(at % 3).dropLog());
+        await world.clock.advanceAsync((seed * (at + 1)) % 2500);
+      }
+      for (const repair of repairs) repair();
+      await world.write();
+      await world.archived();
+      await expectPresentRestorable(world);
+      const windows = world.report?.windows ?? [];
+      while (world.archivers.length > 0) await world.archivers[0]?.stop();
+      const times = [...world.history.map(({ timeMs }) => timeMs), ...windows.flatMap(Object.values)];
+      for (const timeMs of times.filter((one) =>
+        windows.some(({ fromMs, untilMs }) => fromMs <= one && one <= untilMs),
+      )) {
+        const { positions } = await world.restore(timeMs);
+        const doubt = doubtful.find(({ fromMs, untilMs }) => fromMs <= timeMs && timeMs <= untilMs);
+        const states = doubt === undefined ? [timeMs] : [doubt.fromMs, doubt.untilMs];
+        for (const [slot, position] of positions.entries()) {
+          expect(states.map((one) => world.positionsAt(one)?.[slot])).toContainEqual(position);
+        }
+      }
+    },
+  );
+  await fc.assert(property, { numRuns: budget(8), endOnFailure: true });
+});

@@ -1,0 +1,70 @@
+import { expect, test } from "vitest";
+import { ArchiveSource } from "../../../node/replication/archive-source.ts";
+import type { Channel } from "../../../node/replication/channel.ts";
+import type { ArchiveEntries, ArchiveFetch } from "../../../node/wire/archive.ts";
+import { ArchiveWorld, ORDERS } from "../../support/archive-world.ts";
+
+const START = { term: 0, index: 0, crc: 0 };
+const TABLE = { table: ORDERS.id, hashSeed: Buffer.from(ORDERS.hashSeed, "hex") };
+
+function connect(world: ArchiveWorld, node: number) {
+  const source = new ArchiveSource(world.machine(node).host, () => world.topology);
+  const sent: { name: string; message: unknown }[] = [];
+  const send = (name: string, _id: number, message: unknown) => void sent.push({ name, message });
+  const channel: Channel = { peer: undefined, isOpen: true, hasBulkRoom: true, send, sendUrgent: send };
+  const fetch = (ask: Partial<ArchiveFetch> = {}) => {
+    const slots = world.slots.map((slot) => ({ slot, known: [START] }));
+    source.handlers.archiveFetch(channel, 1, { ...TABLE, acceptsFollower: false, slots, ...ask });
+    return (sent.pop() as { message: ArchiveEntries }).message.slots;
+  };
+  return { source, channel, sent, fetch };
+}
+
+test("only the leader states the time, and a follower answers only when it is asked to", async () => {
+  const world = await ArchiveWorld.create();
+  const writtenMs = await world.write(3);
+  const [led] = connect(world, 0).fetch();
+  expect(led).toMatchObject({ state: "all", from: START, entries: { length: 3 } });
+  expect(led?.nowMs).toBeGreaterThanOrEqual(writtenMs);
+  expect(connect(world, 1).fetch()[0]?.state).toBe("refused");
+  expect(connect(world, 1).fetch({ acceptsFollower: true })[0]).toEqual({ ...led, state: "more", nowMs: 0 });
+});
+
+test("a table that is not archived, or has another hash seed, is refused", async () => {
+  const world = await ArchiveWorld.create();
+  const { fetch, source, channel, sent } = connect(world, 0);
+  expect(fetch({ hashSeed: Buffer.alloc(8) })[0]?.state).toBe("refused");
+  world.table = { ...ORDERS, isArchived: undefined };
+  expect(fetch()[0]?.state).toBe("refused");
+  source.handlers.archiveCopy(channel, 2, { ...TABLE, slot: 0, leastIndex: 0 });
+  expect(sent).toEqual([{ name: "snapshotAbort", message: { text: "the node has no such replica" } }]);
+});
+
+test("of a consistent table only committed entries leave", async () => {
+  const world = await ArchiveWorld.create();
+  await world.write(5);
+  const replica = world.machine(0).replica(0);
+  const committed = replica.positionAt(2);
+  replica.shard.commitIndex = 2;
+  Object.defineProperty(replica, "isServing", { value: true });
+  const { fetch } = connect(world, 0);
+  expect(fetch()[0]).toMatchObject({ state: "more", entries: { length: 2 } });
+  expect(fetch({ slots: [{ slot: 0, known: [] }] })[0]).toMatchObject({ state: "more", from: committed, entries: [] });
+});
+
+test("the log continues from the newest position that it has", async () => {
+  const world = await ArchiveWorld.create();
+  await world.write(5);
+  const known = world.machine(0).replica(0).positionAt(2) ?? START;
+  const voided = [9, 5, 4].map((index) => ({ term: 1, index, crc: 7 }));
+  const { fetch } = connect(world, 0);
+  expect(fetch({ slots: [{ slot: 0, known: voided }] })[0]?.state).toBe("unknown");
+  const [answer] = fetch({ slots: [{ slot: 0, known: [...voided, known, START] }] });
+  expect(answer).toMatchObject({ state: "all", from: known, entries: { length: 3 } });
+});
+
+test("an answer ends at its byte limit, and leaves the other slots for the next request", async () => {
+  const world = await ArchiveWorld.create();
+  await world.write(8000, { isReplicated: false });
+  expect(connect(world, 0).fetch()).toMatchObject([{ state: "more" }]);
+});
