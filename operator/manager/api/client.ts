@@ -9,7 +9,7 @@ import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { HttpReply } from "../../../node/base/http-client.ts";
 import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
-import { fixedTls, type TlsMaterial } from "../../../node/base/tls-credentials.ts";
+import { fixedTls, type TlsMaterial, type TlsSource } from "../../../node/base/tls-credentials.ts";
 import {
   type BackupReport,
   type BackupReportReply,
@@ -89,10 +89,13 @@ export class ManagerClient {
   readonly #caller: ProvenCaller;
   #preferred = 0;
 
-  /** @throws OperatingError `BadCertificate` where the texts for TLS are not right. */
-  constructor(options: ManagerClientOptions, clock: Clock) {
+  /**
+   * @param tls certificates that may be renewed, in place of `options.tls`.
+   * @throws OperatingError `BadCertificate` where the texts for TLS are not right.
+   */
+  constructor(options: ManagerClientOptions, clock: Clock, tls?: TlsSource) {
     this.#options = { ...options, managers: options.managers.map((url) => url.replace(/\/+$/, "")) };
-    this.#caller = new ProvenCaller(options, clock, options.tls && fixedTls(options.tls));
+    this.#caller = new ProvenCaller(options, clock, tls ?? (options.tls && fixedTls(options.tls)));
   }
 
   status(): Promise<StatusReply> {
