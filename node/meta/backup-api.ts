@@ -32,7 +32,7 @@ export type BackupProblem = z.infer<typeof problemSchema>;
 const windowSchema = z.object({ fromMs: countSchema, untilMs: countSchema });
 export type RestorableWindow = z.infer<typeof windowSchema>;
 
-export const tableBackupSchema = z.object({
+const tableBackupSchema = z.object({
   id: tableIdSchema,
   name: tableNameSchema,
   /** What the store holds now, oldest first. The time between two windows is lost. Empty before the first base copy. */
@@ -45,7 +45,7 @@ export const tableBackupSchema = z.object({
 });
 export type TableBackup = z.infer<typeof tableBackupSchema>;
 
-export const namedBackupStateSchema = z.object({
+const namedBackupStateSchema = z.object({
   id: backupIdSchema,
   name: backupNameSchema,
   state: z.enum(["pending", "ready", "failed"]),
@@ -72,7 +72,7 @@ export const backupReportSchema = z.object({
 });
 export type BackupReport = z.infer<typeof backupReportSchema>;
 
-export const wantedBackupSchema = z.object({
+const wantedBackupSchema = z.object({
   id: backupIdSchema,
   name: backupNameSchema,
   /** Absent: all archived tables. */

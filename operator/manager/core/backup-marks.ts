@@ -42,7 +42,8 @@ export function awaitsRestore({ spec, restore }: TableRecord): boolean {
 
 /** The record with the marks that nodes have, which are newer than restored metadata. A mark that they lack was cleared. */
 export function withFoundMarks(record: TableRecord, found: TopologyTable): TableRecord {
-  const isRestoring = found.isRestoring === true;
+  // A node can report its topology late, after the restore has ended in this history.
+  const isRestoring = found.isRestoring === true && restoreStateOf(record) !== "restored";
   const marked = withMarks(record, { isArchived: found.isArchived === true, isRestoring });
   return !isRestoring && awaitsRestore(record) ? { ...marked, restore: { isFinished: true } } : marked;
 }

@@ -44,6 +44,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "quit",
   "hello",
   "config|set",
+  "pkrestore|begin",
   "monitor",
   "client|tracking",
   ...["", "p", "s"].flatMap((kind) => [`${kind}subscribe`, `${kind}unsubscribe`]),

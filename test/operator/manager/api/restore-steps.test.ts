@@ -1,0 +1,117 @@
+/** How a table is closed for a restore and opened again, through the manager's calls and its store. */
+
+import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import type { RestoreProgress, RestoreStep } from "../../../../node/meta/backup-api.ts";
+import { answerRestoreStep } from "../../../../operator/manager/api/restore-steps.ts";
+import { withFoundMarks } from "../../../../operator/manager/core/backup-marks.ts";
+import { ScriptedBackup } from "../../../support/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+
+const PROGRESS = { doneSlots: 1, totalSlots: 4, doneBytes: 5, totalBytes: 9, keyCount: 2, bytesPerSecond: 3 };
+const FAILURE = { ...PROGRESS, problem: { reason: "ObjectMissing", message: "an object is missing" } };
+
+const step = (cluster: ScriptedBackup, action: RestoreStep["action"], progress?: RestoreProgress) =>
+  cluster.play.post("/v1/restore", { table: cluster.sent().id, action, progress });
+const refusal = (code: string, text: string) => ({ error: { code, message: expect.stringContaining(text) } });
+
+test("spec.restore closes a new table until the end, and never again", async () => {
+  const cluster = await ScriptedBackup.start({}, { restore: true });
+  expect(cluster.sent().isRestoring).toBe(true);
+  expect(cluster.sent()).not.toHaveProperty("isArchived");
+  expect(cluster.table()).toMatchObject({ isReady: true, restore: { state: "restoring" } });
+  expect(await step(cluster, "abort")).toMatchObject(refusal("RestoreRefused", "created with spec.restore"));
+  expect(await step(cluster, "end", FAILURE)).toMatchObject(refusal("RestoreRefused", "with a problem"));
+  const finishedMs = cluster.nowMs;
+  for (let i = 0; i < 2; i++)
+    expect(await step(cluster, "end", PROGRESS)).toEqual({ state: "restored", isApplied: true });
+  await cluster.play.elect();
+  await cluster.putTable("t", { restore: true, clientRouting: "Redirect" });
+  await cluster.play.pass(1000);
+  expect(cluster.sent()).not.toHaveProperty("isRestoring");
+  expect(cluster.sent().isArchived).toBe(true);
+  expect(cluster.table().restore).toMatchObject({ state: "restored", progress: PROGRESS, finishedMs });
+  expect(await step(cluster, "state")).toMatchObject({ state: "restored" });
+});
+
+test("a finished restore stays finished when older metadata is restored, or a node reports the mark late", async () => {
+  const cluster = await ScriptedBackup.start(undefined, { restore: true });
+  const closed = cluster.sent();
+  const restoreMetadata = await cluster.play.copyMetadata();
+  await step(cluster, "end", PROGRESS);
+  await restoreMetadata();
+  await cluster.putTable("t", { restore: true });
+  expect(cluster.sent()).not.toHaveProperty("isRestoring");
+  expect(cluster.table().restore?.state).toBe("restored");
+  const record = present(cluster.play.state.tables.get(closed.id), "the table");
+  expect(withFoundMarks(record, closed)).toBe(record);
+});
+
+test("spec.restore is refused for an existing table and below feature level 3", async () => {
+  const cluster = await ScriptedBackup.start();
+  expect(await cluster.putTable("t", { restore: true })).toMatchObject(
+    refusal("Immutable", "only when a table is created"),
+  );
+  const old = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2 }));
+  expect(await old.putTable("u", { restore: true })).toMatchObject(
+    refusal("NotSupported", "restore needs feature level 3"),
+  );
+  expect(await step(old, "begin")).toMatchObject(refusal("NotSupported", "feature level 3"));
+});
+
+test("a new cluster below feature level 3 does not place a table that is to be restored", async () => {
+  const old = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2, restore: true }));
+  expect(old.play.slots).toEqual([]);
+  expect(old.sent()).not.toHaveProperty("isRestoring");
+  expect(old.table().notes.join()).toContain("waits for feature level 3, which restore needs");
+});
+
+test("BEGIN counts the keys of the next heartbeats, and ABORT undoes it", async () => {
+  const cluster = await ScriptedBackup.start({});
+  expect(await step(cluster, "end", PROGRESS)).toMatchObject(refusal("RestoreRefused", "has begun"));
+  cluster.play.keysPerSlot = 3;
+  expect(await step(cluster, "begin")).toMatchObject(refusal("RestoreRefused", "table t has keys, about 6"));
+  cluster.play.keysPerSlot = 0;
+  expect(await step(cluster, "begin")).toEqual({ state: "restoring", isApplied: true });
+  expect([cluster.sent().isRestoring, cluster.sent().isArchived]).toEqual([true, undefined]);
+  cluster.play.keysPerSlot = 3;
+  expect(await step(cluster, "begin")).toEqual({ state: "restoring", isApplied: true });
+  expect(await step(cluster, "abort")).toEqual({ state: "none", isApplied: true });
+  expect([cluster.sent().isRestoring, cluster.sent().isArchived]).toEqual([undefined, true]);
+  expect(cluster.table().restore).toBeUndefined();
+});
+
+test("a silent node keeps BEGIN from counting, and an END from being applied", async () => {
+  const cluster = await ScriptedBackup.start();
+  cluster.play.node(1).reachesManager = false;
+  expect(await step(cluster, "begin")).toMatchObject(refusal("ManagerSettling", "whether they have keys"));
+  cluster.play.node(1).reachesManager = true;
+  await step(cluster, "begin");
+  cluster.play.node(1).reachesManager = false;
+  expect(await step(cluster, "end", PROGRESS)).toEqual({ state: "restored", isApplied: false });
+});
+
+test("progress is shown, and a failure outlives the manager until the restore continues", async () => {
+  const cluster = await ScriptedBackup.start(undefined, { restore: true });
+  const before = cluster.play.state;
+  await step(cluster, "report", PROGRESS);
+  expect(cluster.play.state).toBe(before);
+  expect(cluster.table().restore).toEqual({ state: "restoring", progress: PROGRESS, reportedMs: cluster.nowMs });
+  await step(cluster, "report", FAILURE);
+  await cluster.play.elect();
+  expect(cluster.table().restore?.progress).toEqual(FAILURE);
+  expect(cluster.status.notes.join()).toContain("the restore has stopped: an object is missing");
+  await step(cluster, "report", PROGRESS);
+  await cluster.play.elect();
+  expect(cluster.table().restore).toEqual({ state: "restoring" });
+});
+
+test("a step on a deleted table is refused", async () => {
+  const cluster = await ScriptedBackup.start();
+  const table = cluster.sent().id;
+  await cluster.play.session.deleteTable("t", { owner: "o", generation: 1 });
+  const call = { ...cluster.question, signal: new AbortController().signal };
+  expect((await answerRestoreStep(call, { table, action: "state" })).body).toMatchObject(
+    refusal("NotFound", "deleted"),
+  );
+});
