@@ -32,7 +32,7 @@ const FAMILIES: readonly CommandFamily[] = [
   stringFamily,
 ];
 /**
- * They end the process, sleep, hold all clients, or answer other than once; HELLO is asked for apart, as it changes
+ * They end the process, sleep, hold or shut out all clients, or answer other than once; HELLO is asked for apart, as it changes
  * what a reply may be.
  */
 const LEFT_OUT: ReadonlySet<string> = new Set([
