@@ -8,16 +8,17 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { type Position, START_OF_PASS } from "./journal.ts";
-import type { CopyOutcome, KeyCopier, KeyTask } from "./key-copier.ts";
+import type { KeyCopier } from "./key-copier.ts";
 import type { KeyPages } from "./key-pages.ts";
+import type { CopyOutcome, KeyTask } from "./key-writer.ts";
 import type { Patience } from "./patience.ts";
 import { quote } from "./progress.ts";
 import type { Server } from "./server.ts";
 
 export interface PassDeps {
   readonly clock: Clock;
-  readonly pages: KeyPages;
-  readonly copier: KeyCopier;
+  readonly pages: Pick<KeyPages, "read">;
+  readonly copier: Pick<KeyCopier, "copy" | "isInTarget" | "sentBytes">;
   readonly patience: Patience;
   readonly target: Server;
 }

@@ -10,7 +10,7 @@ import { hash } from "node:crypto";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../../node/meta/slot.ts";
 import type { Command } from "./connection.ts";
-import type { Plan } from "./preflight.ts";
+import type { TargetPlan } from "./preflight.ts";
 import type { Server } from "./server.ts";
 import { isAtLeast } from "./survey.ts";
 import { type Elements, LENGTH_COMMANDS, type ValueType } from "./value-reader.ts";
@@ -40,23 +40,42 @@ export function workKeyOf(key: Buffer): Buffer {
   return Buffer.from(`${WORK_KEY_PREFIX}${tag}}${hash("sha256", key, "base64url")}`);
 }
 
+interface GrowingValue {
+  readonly key: Buffer;
+  readonly type: ValueType;
+  /** Called with the size of each batch of pieces that the target has taken. */
+  readonly onSent?: (sizeBytes: number) => void;
+}
+
+interface Finish {
+  /** Undefined for no expiry. */
+  readonly leftMs: number | undefined;
+  /** The same expiry as a time since 1970, which is then sent instead. */
+  readonly atMs?: number | undefined;
+  readonly isReplacing: boolean;
+  /** Called before the value may appear under its name. */
+  readonly onNaming: () => void;
+}
+
 export class PieceWriter {
   /** The key that pieces are written to. */
   readonly into: Buffer;
   readonly #target: Server;
-  readonly #plan: Plan;
+  readonly #plan: TargetPlan;
   readonly #key: Buffer;
   readonly #workKey: Buffer;
   readonly #type: ValueType;
+  readonly #onSent: GrowingValue["onSent"];
   /** NaN where the replies do not tell. */
   #length = 0;
   #isMade = false;
 
-  constructor(target: Server, plan: Plan, value: { readonly key: Buffer; readonly type: ValueType }) {
+  constructor(target: Server, plan: TargetPlan, value: GrowingValue) {
     this.#target = target;
     this.#plan = plan;
     this.#key = value.key;
     this.#type = value.type;
+    this.#onSent = value.onSent;
     this.#workKey = workKeyOf(value.key);
     this.into = plan.canRename ? this.#workKey : value.key;
   }
@@ -83,20 +102,17 @@ export class PieceWriter {
       if (result.status === "rejected") throw findCause(results);
       this.#length += growthBy(commands[index] as Command, Number(result.value));
     }
+    this.#onSent?.(commands.reduce((sum, command) => sum + sizeOfArguments(command), 0));
     this.#isMade = true;
     if (this.#plan.canRename) await this.#target.call(["EXPIRE", this.into, WORK_KEY_SECONDS]);
   }
 
-  /**
-   * Gives the value its expiry and its name. False where the key exists and may not be replaced.
-   * @param options.leftMs undefined for no expiry.
-   * @param options.onNaming is called before the value may appear under its name.
-   */
-  async finish(options: { leftMs: number | undefined; isReplacing: boolean; onNaming: () => void }): Promise<boolean> {
+  /** Gives the value its expiry and its name. False where the key exists and may not be replaced. */
+  async finish(options: Finish): Promise<boolean> {
     const target = this.#target;
-    const { leftMs, isReplacing } = options;
+    const { leftMs, atMs, isReplacing } = options;
     const prepare = async () => {
-      const expiry = leftMs === undefined ? ["PERSIST", this.into] : this.#expiryAfter(leftMs);
+      const expiry = leftMs === undefined ? ["PERSIST", this.into] : this.#expiryAfter(leftMs, atMs);
       const [length] = await Promise.all([target.call([LENGTH_COMMANDS[this.#type], this.into]), target.call(expiry)]);
       return length === this.#length || Number.isNaN(this.#length);
     };
@@ -127,7 +143,8 @@ export class PieceWriter {
   }
 
   /** Pika 3 rounds a PEXPIRE down to seconds, which may delete the key, and the replicas of Pika 4.0 always delete it. */
-  #expiryAfter(leftMs: number): Command {
+  #expiryAfter(leftMs: number, atMs: number | undefined): Command {
+    if (atMs !== undefined) return ["PEXPIREAT", this.into, atMs];
     const isInSeconds = this.#plan.target.product === "Pika";
     return isInSeconds ? ["EXPIRE", this.into, Math.ceil(leftMs / 1000)] : ["PEXPIRE", this.into, leftMs];
   }
@@ -141,6 +158,10 @@ function lostPieces(): OperatingError {
 function findCause(results: readonly PromiseSettledResult<unknown>[]): unknown {
   const reasons = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
   return reasons.find((reason) => codeOf(reason) !== "Refused") ?? reasons[0];
+}
+
+function sizeOfArguments([, , ...parts]: Command): number {
+  return parts.reduce<number>((sum, part) => sum + (Buffer.isBuffer(part) ? part.length : 0), 0);
 }
 
 function growthBy([name, , ...parts]: Command, reply: number): number {

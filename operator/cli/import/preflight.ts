@@ -14,13 +14,16 @@ export interface Ends {
   readonly target: Server;
 }
 
-export interface Plan {
-  readonly source: ServerFacts;
+export interface TargetPlan {
   readonly target: ServerFacts;
-  /** Why values are not copied by DUMP; undefined where they are. */
-  readonly whyByType: string | undefined;
   readonly canRestore: boolean;
   readonly canRename: boolean;
+}
+
+export interface Plan extends TargetPlan {
+  readonly source: ServerFacts;
+  /** Why values are not copied by DUMP; undefined where they are. */
+  readonly whyByType: string | undefined;
 }
 
 /** That of Redis 2.6, which every server with RESTORE takes. */
@@ -44,12 +47,24 @@ export async function preflight({ source, target }: Ends): Promise<Plan> {
   await refuseUnknownDatabase(source, facts.source);
   await refuseUnknownDatabase(target, facts.target);
   const sample = await sampleKeys(source, facts.source);
-  const canRestore = await checkTarget(target, facts.target);
-  const canRename = /no such key/i.test(await target.call(["RENAMENX", PROBE_KEY, PROBE_KEY]).then(String, refusal));
+  const { canRestore, canRename } = await probeTarget(target, facts.target);
   const whyByType = canRestore
     ? await findWhyByType({ source, target }, facts.source, sample)
     : "the target has no RESTORE";
   return { ...facts, whyByType, canRestore, canRename };
+}
+
+/** For a source that is no server. */
+export async function preflightTarget(target: Server): Promise<TargetPlan> {
+  const facts = await identify(target);
+  await refuseUnknownDatabase(target, facts);
+  return await probeTarget(target, facts);
+}
+
+async function probeTarget(target: Server, facts: ServerFacts): Promise<TargetPlan> {
+  const canRestore = await checkTarget(target, facts);
+  const canRename = /no such key/i.test(await target.call(["RENAMENX", PROBE_KEY, PROBE_KEY]).then(String, refusal));
+  return { target: facts, canRestore, canRename };
 }
 
 async function refuseUnknownDatabase(server: Server, { product }: ServerFacts): Promise<void> {

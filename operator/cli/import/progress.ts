@@ -4,7 +4,7 @@ import { formatBytes } from "../../../node/base/format-bytes.ts";
 
 export interface ProgressSample {
   readonly atMs: number;
-  readonly pass: "copy" | "check";
+  readonly pass: keyof typeof PASS_NAMES;
   readonly keys: number;
   readonly bytes: number;
 }
@@ -12,6 +12,7 @@ export interface ProgressSample {
 /** Rates are those of this much time before now. */
 const WINDOW_MS = 30_000;
 const SHOWN_KEY_BYTES = 100;
+const PASS_NAMES = { copy: "copying", check: "checking", export: "exporting" } as const;
 
 export class Progress {
   readonly #totalKeys: number;
@@ -33,7 +34,7 @@ export class Progress {
     const total = this.#totalKeys;
     const share =
       now.keys < total ? ` of ${formatNumber(total)} keys (${Math.floor((100 * now.keys) / total)} %)` : " keys";
-    const parts = [`${now.pass === "copy" ? "copying" : "checking"}: ${formatNumber(now.keys)}${share}`];
+    const parts = [`${PASS_NAMES[now.pass]}: ${formatNumber(now.keys)}${share}`];
     if (seconds > 0) {
       const rate = (now.keys - first.keys) / seconds;
       parts.push(`${formatNumber(rate)} keys/s`);
@@ -44,12 +45,17 @@ export class Progress {
   }
 }
 
+/** `1 key`, `1,234 keys`. */
+export function formatKeys(count: number): string {
+  return `${formatNumber(count)} key${count === 1 ? "" : "s"}`;
+}
+
 /** `1,234,567`. */
 export function formatNumber(value: number): string {
   return Math.round(value).toLocaleString("en-US");
 }
 
-function formatSeconds(exact: number): string {
+export function formatSeconds(exact: number): string {
   const seconds = Math.ceil(exact);
   if (seconds < 120) return `${seconds} s`;
   const minutes = Math.round(seconds / 60);

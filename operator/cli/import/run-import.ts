@@ -1,20 +1,19 @@
 /** `pika import`: checks both ends, runs the passes with a journal and a line of progress, and says how it ended. */
 
-import { every } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Output } from "../output.ts";
-import { type Address, type GivenEnd, readAddress } from "./address.ts";
+import { type GivenEnd, readAddress } from "./address.ts";
 import { copyFunctions } from "./functions.ts";
+import { hasDatabase, importDatabase, inDatabase, introduce, noteLossesIn, reportFunctions } from "./import-steps.ts";
 import { Journal, type Position, START } from "./journal.ts";
 import { KeyCopier } from "./key-copier.ts";
 import { KeyPages } from "./key-pages.ts";
-import { countKvrocksDatabases, findNamespaces } from "./kvrocks.ts";
-import { Passes } from "./passes.ts";
+import { findNamespaces } from "./kvrocks.ts";
 import { type ImportDeps, Patience } from "./patience.ts";
 import { type Ends, type Plan, preflight } from "./preflight.ts";
-import { formatNumber, Progress, quote } from "./progress.ts";
-import { Server, unlessRefused } from "./server.ts";
-import { countKeys, findDatabases, hasStaleCounts } from "./survey.ts";
+import { formatKeys } from "./progress.ts";
+import { Server } from "./server.ts";
+import { findDatabases } from "./survey.ts";
 
 export interface ImportOptions {
   readonly source: GivenEnd;
@@ -32,8 +31,6 @@ interface Job extends Ends {
   readonly journal: Journal;
   readonly patience: Patience;
 }
-
-const TICK_MS = 1000;
 
 /** The databases that an import copies, and the lines that name the others. */
 interface Databases {
@@ -73,13 +70,11 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
     let isIncomplete = resumed?.isIncomplete ?? false;
     for (const database of copied.filter((number) => number >= (resumed?.database ?? 0))) {
       const job = database === 0 ? first : await beginJob(database);
-      const totalKeys = await introduce(job, output);
+      const totalKeys = await introduceEnds(job, output);
       if (database === 0) for (const line of leftOut) output.line(line);
       if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
       const from: Position = resumed?.database === database ? resumed : { ...START, database, isIncomplete };
-      const position = await runPasses(job, { from, totalKeys, close }, deps);
-      await conclude(job, position, output);
-      isIncomplete ||= position.missing + position.stale > 0;
+      if (!(await copyKeys(job, { from, totalKeys, close }, deps))) isIncomplete = true;
     }
     const libraries = options.skipsFunctions ? [] : await importFunctions(first, output);
     const losses = [...journal.losses, ...libraries];
@@ -93,23 +88,12 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
   }
 }
 
-/** For 0 the address as it was given, which may name a database itself. */
-function inDatabase(address: Address, database: number): Address {
-  return database === 0 ? address : { ...address, database, label: `${address.label}/${database}` };
-}
-
 /** Answers the number of the source's keys. */
-async function introduce(job: Job, output: Output): Promise<number> {
-  const counts = { source: 0, target: 0 };
-  for (const side of ["source", "target"] as const) {
-    const facts = job.plan[side];
-    counts[side] = await countKeys(job[side], facts);
-    const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
-    const size = hasStaleCounts(facts) && counts[side] === 0 ? "keys not counted" : keys(counts[side]);
-    output.line(`${side}: ${job[side].address.label}, ${product}, ${size}`);
-  }
-  if (job.plan.whyByType !== undefined) output.line(`copying by type: ${job.plan.whyByType}`);
-  return counts.source;
+async function introduceEnds({ source, target, plan }: Job, output: Output): Promise<number> {
+  const count = await introduce(source, plan.source, output);
+  await introduce(target, plan.target, output);
+  if (plan.whyByType !== undefined) output.line(`copying by type: ${plan.whyByType}`);
+  return count;
 }
 
 async function chooseDatabases({ source, target, plan, patience }: Job): Promise<Databases> {
@@ -119,8 +103,8 @@ async function chooseDatabases({ source, target, plan, patience }: Job): Promise
   const copied = [0];
   const names: string[] = [];
   for (const [number, count] of others.sort(([one], [other]) => one - other)) {
-    if (isForAll && (await patience.insist(() => hasDatabase(target, plan, number)))) copied.push(number);
-    else names.push(`${number}${count > 0 ? ` (${keys(count)})` : ""}`);
+    if (isForAll && (await patience.insist(() => hasDatabase(target, plan.target, number)))) copied.push(number);
+    else names.push(`${number}${count > 0 ? ` (${formatKeys(count)})` : ""}`);
   }
   const namespaces = plan.source.product === "Kvrocks" ? await describeNamespaces(source) : [];
   if (names.length === 0) return { copied, leftOut: namespaces };
@@ -139,72 +123,18 @@ async function describeNamespaces(source: Server): Promise<readonly string[]> {
 /** Returns what was not copied. */
 async function importFunctions(job: Job, output: Output): Promise<readonly string[]> {
   const { plan, options, patience } = job;
-  const { copiedCount, kept, failures } = await patience.insist(() => copyFunctions(job, plan, options.isReplacing));
-  if (copiedCount > 0) output.line(`copied ${copiedCount} function ${copiedCount === 1 ? "library" : "libraries"}`);
-  const why = "the target has other code under that name (--replace overwrites)";
-  return [...failures, ...kept.map((name) => `function library ${JSON.stringify(name)}: ${why}`)];
+  return reportFunctions(await patience.insist(() => copyFunctions(job, plan, options.isReplacing)), output);
 }
 
-/** Nothing else may use `target` meanwhile, whose database is 0. */
-async function hasDatabase(target: Server, plan: Plan, database: number): Promise<boolean> {
-  if (plan.target.product === "Kvrocks") return database < (await countKvrocksDatabases(target));
-  if ((await unlessRefused(target.call(["SELECT", database]))) === undefined) return false;
-  await target.call(["SELECT", 0]);
-  return true;
-}
-
-async function runPasses(
+function copyKeys(
   { source, target, plan, options, journal, patience }: Job,
   run: { readonly from: Position; readonly totalKeys: number; readonly close: (reason: unknown) => void },
-  { clock, output }: ImportDeps,
-): Promise<Position> {
-  const where = run.from.database === 0 ? "" : ` in database ${run.from.database}`;
-  const onLoss = (key: Buffer, part: string) => journal.noteLoss(`part of ${quote(key)}${where}: ${part}`);
-  const copier = new KeyCopier({ source, target }, plan, { clock, onLoss });
+  deps: ImportDeps,
+): Promise<boolean> {
+  const onLoss = noteLossesIn(journal, run.from.database);
+  const copier = new KeyCopier({ source, target }, plan, { clock: deps.clock, onLoss });
   const pages = new KeyPages(source, plan.source);
-  const passes = new Passes(run.from, options.isReplacing, { clock, pages, copier, patience, target });
-  const sample = () => {
-    const { pass, seen } = passes.position;
-    return { atMs: clock.monotonicMs(), pass, keys: seen + passes.doneOfPage, bytes: copier.sentBytes };
-  };
-  const progress = new Progress(run.totalKeys, sample());
-  journal.write(run.from);
-  const ticker = every(clock, TICK_MS, () => {
-    output.status(progress.describe(sample()));
-    try {
-      journal.write(passes.safePosition);
-    } catch (error) {
-      run.close(error);
-    }
-  });
-  try {
-    await passes.run();
-    return passes.position;
-  } catch (error) {
-    journal.write(passes.safePosition);
-    output.line(`not finished: run the same command again to resume from ${journal.path}`);
-    throw error;
-  } finally {
-    ticker.cancel();
-    output.status("");
-  }
-}
-
-async function conclude({ target, plan, patience }: Job, position: Position, output: Output): Promise<void> {
-  const { copied, late, kept, gone, present, missing, stale, failures } = position;
-  const parts = [`copied ${keys(copied + late)}`];
-  if (late > 0) parts.push(`${formatNumber(late)} of them found missing by the check`);
-  if (kept > 0) parts.push(`left ${formatNumber(kept)} as the target had them (--replace overwrites)`);
-  if (gone > 0) parts.push(`${formatNumber(gone)} expired or were deleted meanwhile`);
-  output.line(parts.join("; "));
-  const total = hasStaleCounts(plan.target) ? undefined : await patience.insist(() => countKeys(target, plan.target));
-  const inAll = total === undefined ? "" : `, and ${formatNumber(total)} in all`;
-  output.line(`the source has ${keys(present + missing)}; the target has ${formatNumber(present)} of them${inAll}`);
-  if (stale > 0) output.line(`not replaced: ${keys(stale)}`);
-  for (const failure of failures) output.line(`not copied: ${failure}`);
-  if (missing + stale > failures.length) output.line(`and ${formatNumber(missing + stale - failures.length)} more`);
-}
-
-function keys(count: number): string {
-  return `${formatNumber(count)} key${count === 1 ? "" : "s"}`;
+  const goneText = "expired or were deleted meanwhile";
+  const job = { target, targetFacts: plan.target, journal, patience, isReplacing: options.isReplacing };
+  return importDatabase({ ...job, ...run, copier, pages, goneText }, deps);
 }

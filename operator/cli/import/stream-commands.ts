@@ -9,7 +9,7 @@ import type { Ends, Plan } from "./preflight.ts";
 import { quote } from "./progress.ts";
 import type { Reply } from "./reply-parser.ts";
 import { fieldsOf, itemsOf, type Server, stringsOf } from "./server.ts";
-import { isAtLeast } from "./survey.ts";
+import { isAtLeast, type ServerFacts } from "./survey.ts";
 import { LARGEST_REPLY_BYTES, Pacer } from "./value-reader.ts";
 
 interface StreamCopy extends Ends {
@@ -50,16 +50,14 @@ export async function* readStreamCommands(copy: StreamCopy): AsyncGenerator<read
   }
   if (lastEntryId === undefined) {
     if (isForPika) throw new OperatingError("Refused", "a stream of Pika cannot be empty");
-    yield [["XGROUP", "CREATE", targetKey, "pika-import", 0, "MKSTREAM"]];
-    yield [["XGROUP", "DESTROY", targetKey, "pika-import"]];
+    yield* createEmptyStream(targetKey);
   }
   if (Number(info.get("pids-tracked")) > 0) onLoss("its idempotent producers");
   if (isForPika) {
     if (lastEntryId !== lastId) onLoss(`its last id ${lastId}, because Pika has no XSETID`);
     return;
   }
-  const takesCounters = ["Pika cluster", "Kvrocks"].includes(plan.target.product) || isAtLeast(plan.target, 7);
-  const hasCounters = info.has("entries-added") && takesCounters;
+  const hasCounters = info.has("entries-added") && takesStreamCounters(plan.target);
   const added = Number(info.get("entries-added"));
   const counters = ["ENTRIESADDED", added, "MAXDELETEDID", String(info.get("max-deleted-entry-id"))];
   yield [["XSETID", targetKey, lastId, ...(hasCounters ? counters : [])]];
@@ -71,7 +69,37 @@ export async function* readStreamCommands(copy: StreamCopy): AsyncGenerator<read
   }
 }
 
-async function readGroups({ source, key }: StreamCopy): Promise<Group[]> {
+export function* createEmptyStream(key: Buffer): Generator<readonly Command[]> {
+  yield [["XGROUP", "CREATE", key, "pika-import", 0, "MKSTREAM"]];
+  yield [["XGROUP", "DESTROY", key, "pika-import"]];
+}
+
+/** A read of a consumer's pending entries creates it, also before Redis 6.2 with its CREATECONSUMER. */
+export function createConsumer(key: Buffer, group: Buffer, name: Buffer): Command {
+  return ["XREADGROUP", "GROUP", group, name, "STREAMS", key, 0];
+}
+
+/** Whether XSETID takes ENTRIESADDED, and XGROUP CREATE takes ENTRIESREAD. */
+export function takesStreamCounters(facts: ServerFacts): boolean {
+  return ["Pika cluster", "Kvrocks"].includes(facts.product) || isAtLeast(facts, 7);
+}
+
+/** Reports the pending entries of a group that XCLAIM has not rebuilt as they were. All claims must have been sent. */
+export async function reportPendingLosses(
+  { target, targetKey, onLoss }: Pick<StreamCopy, "target" | "targetKey" | "onLoss">,
+  group: Buffer,
+  { pendingCount, releasedCount }: { readonly pendingCount: number; readonly releasedCount: number },
+): Promise<void> {
+  if (pendingCount === 0) return;
+  // XCLAIM ignores an id that the stream does not have.
+  const [claimedCount] = itemsOf(await target.call(["XPENDING", targetKey, group], LARGEST_REPLY_BYTES));
+  const lostCount = pendingCount - Number(claimedCount);
+  const of = `of the ${pendingCount} pending entries of group ${quote(group)}`;
+  if (lostCount > 0) onLoss(`${lostCount} ${of}, which were deleted or trimmed from the stream`);
+  if (releasedCount > 0) onLoss(`the release by XNACK of ${releasedCount} ${of}`);
+}
+
+export async function readGroups({ source, key }: Pick<StreamCopy, "source" | "key">): Promise<Group[]> {
   const groups = itemsOf(await source.call(["XINFO", "GROUPS", key], LARGEST_REPLY_BYTES)).map(fieldsOf);
   return groups.map((fields) => ({
     name: fields.get("name") as Buffer,
@@ -89,20 +117,16 @@ function countUnread(groups: readonly Group[], entries: readonly (readonly Reply
   }
 }
 
-function toNumber(id: string): bigint {
+/** An id as one number of 128 bits. */
+export function toNumber(id: string): bigint {
   const [ms = 0n, sequence = 0n] = id.split("-").map(BigInt);
   return (ms << 64n) + sequence;
 }
 
-async function* readConsumers(
-  { source, target, key, targetKey, onLoss }: StreamCopy,
-  group: Buffer,
-): AsyncGenerator<readonly Command[]> {
+async function* readConsumers(copy: StreamCopy, group: Buffer): AsyncGenerator<readonly Command[]> {
+  const { source, key, targetKey } = copy;
   const consumers = itemsOf(await source.call(["XINFO", "CONSUMERS", key, group], LARGEST_REPLY_BYTES));
-  // A read of a consumer's pending entries creates it, also before Redis 6.2 with its CREATECONSUMER.
-  for (const consumer of consumers) {
-    yield [["XREADGROUP", "GROUP", group, fieldsOf(consumer).get("name") as Buffer, "STREAMS", targetKey, 0]];
-  }
+  for (const consumer of consumers) yield [createConsumer(targetKey, group, fieldsOf(consumer).get("name") as Buffer)];
   let pendingCount = 0;
   let releasedCount = 0;
   for await (const piece of readByIds(source, "", (from, count) => ["XPENDING", key, group, from, "+", count])) {
@@ -113,17 +137,11 @@ async function* readConsumers(
       ...["IDLE", Number(idleMs), "RETRYCOUNT", Number(deliveries), "FORCE", "JUSTID"],
     ]);
   }
-  if (pendingCount === 0) return;
-  // XCLAIM ignores an id that the stream does not have.
-  const [claimedCount] = itemsOf(await target.call(["XPENDING", targetKey, group], LARGEST_REPLY_BYTES));
-  const lostCount = pendingCount - Number(claimedCount);
-  const of = `of the ${pendingCount} pending entries of group ${quote(group)}`;
-  if (lostCount > 0) onLoss(`${lostCount} ${of}, which were deleted or trimmed from the stream`);
-  if (releasedCount > 0) onLoss(`the release by XNACK of ${releasedCount} ${of}`);
+  await reportPendingLosses(copy, group, { pendingCount, releasedCount });
 }
 
 /** Pieces of a range whose rows begin with their ids. */
-async function* readByIds(source: Server, lastId: string, commandFor: (from: string, count: number) => Command) {
+export async function* readByIds(source: Server, lastId: string, commandFor: (from: string, count: number) => Command) {
   const pacer = new Pacer(source);
   for (let from = "-"; ; ) {
     const rows = itemsOf(await pacer.read((count) => commandFor(from, count))).map(itemsOf);
