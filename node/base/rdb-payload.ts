@@ -72,8 +72,9 @@ function* checksumOf(buf: Buffer, start: number, end: number): Steps<bigint> {
 export class RdbWriter {
   readonly bytes: ByteWriter = new ByteWriter(Buffer.allocUnsafe(INITIAL_BYTES));
 
-  constructor(type: number) {
-    this.bytes.u8(type);
+  /** @param type left out for fields that continue an RDB file. */
+  constructor(type?: number) {
+    if (type !== undefined) this.bytes.u8(type);
   }
 
   /** A length, a count, or any other unsigned number of up to 64 bits. */

@@ -172,6 +172,10 @@ function isFolded(name: Uint8Array, at: number, buf: Uint8Array, start: number, 
 }
 
 function explainUnknown(argv: Argv): string {
+  // `redis-cli --rdb` and migration tools ask for an RDB file in this way.
+  if (/^p?sync$/i.test(argv.text(0))) {
+    return `ERR unknown command '${argv.text(0)}': this server sends no RDB file. Run 'pika export URL dump.rdb' to get one.`;
+  }
   const shown: string[] = [];
   for (let i = 1; i < argv.count && shown.length < 128; i++) shown.push(argv.text(i));
   return unknownCommandText(argv.text(0), shown);

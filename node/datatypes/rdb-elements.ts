@@ -8,7 +8,7 @@ import { isPauseDue, type Steps } from "../base/steps.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../engine/record-format.ts";
 import { ByteRange } from "./collection.ts";
 import { Intset, Listpack, type Pack, Ziplist, Zipmap } from "./rdb-packs.ts";
-import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
+import { type RdbReader, RefusedPayload, refuseUnless } from "./rdb-reader.ts";
 
 /** What a walk stands on. One object serves the whole walk. */
 export class RdbElement {
@@ -48,8 +48,10 @@ function parseScore({ buf, start, end }: ByteRange): number {
 }
 
 /** Hash fields cannot expire here. */
+export class ExpiringField extends RefusedPayload {}
+
 function refuseExpiryUnless(isPersistent: boolean): void {
-  refuseUnless(isPersistent);
+  if (!isPersistent) throw new ExpiringField();
 }
 
 /** A count, then that many elements. */

@@ -156,15 +156,14 @@ function viewOf({ buf, start, end }: ByteRange): Buffer {
 }
 
 function* readEntries(reader: RdbReader): Generator<EntryContents> {
-  for (let left = reader.length(); left > 0; left--) {
-    const baseId = viewOf(reader.string());
-    refuseUnless(baseId.length === RAW_ID_BYTES);
-    yield* readNode(reader, baseId, new Listpack(reader.string()));
-  }
+  for (let left = reader.length(); left > 0; left--) yield* readStreamNode(reader);
 }
 
-/** The entries of one node, without those that are marked as deleted. */
-function* readNode(reader: RdbReader, baseId: Buffer, pack: Listpack): Generator<EntryContents> {
+/** The entries of the node that `reader` stands before, without those that are marked as deleted. @throws RefusedPayload */
+export function* readStreamNode(reader: RdbReader): Generator<EntryContents> {
+  const baseId = viewOf(reader.string());
+  refuseUnless(baseId.length === RAW_ID_BYTES);
+  const pack = new Listpack(reader.string());
   const range = new ByteRange();
   const takeCount = () => {
     const count = Number(pack.integer());

@@ -17,13 +17,7 @@ export function* writeRdbStream(stream: StreamContents): Steps<RdbWriter> {
   // The count of nodes is known last, so it takes the form that has four bytes whatever the number.
   writer.length(0xffffffff);
   const countAt = writer.bytes.length - 4;
-  const pack = new ListpackWriter();
-  let nodeCount = 0;
-  for (const entries of cutIntoNodes(stream.entries)) {
-    writeNode(writer, pack, entries);
-    nodeCount++;
-    yield;
-  }
+  const nodeCount = yield* writeStreamNodes(writer, stream.entries);
   writer.bytes.putU32At(countAt, nodeCount);
   writer.length(stream.length);
   for (const id of [stream.lastId, stream.firstId, stream.maxDeletedId]) writeId(writer, id);
@@ -31,6 +25,18 @@ export function* writeRdbStream(stream: StreamContents): Steps<RdbWriter> {
   writer.length(stream.groups.length);
   for (const group of stream.groups) writeGroup(writer, group);
   return writer;
+}
+
+/** Returns the number of nodes. */
+export function* writeStreamNodes(writer: RdbWriter, entries: Iterable<EntryContents>): Steps<number> {
+  const pack = new ListpackWriter();
+  let nodeCount = 0;
+  for (const node of cutIntoNodes(entries)) {
+    writeNode(writer, pack, node);
+    nodeCount++;
+    yield;
+  }
+  return nodeCount;
 }
 
 function* cutIntoNodes(entries: Iterable<EntryContents>): Generator<readonly EntryContents[]> {
@@ -94,12 +100,12 @@ function writeGroup(writer: RdbWriter, { name, lastId, entriesRead = -1n, pendin
   }
 }
 
-function writeId(writer: RdbWriter, id: bigint): void {
+export function writeId(writer: RdbWriter, id: bigint): void {
   writer.length(id >> 64n);
   writer.length(BigInt.asUintN(64, id));
 }
 
-function writeRawId({ bytes }: RdbWriter, id: bigint): void {
+export function writeRawId({ bytes }: RdbWriter, id: bigint): void {
   bytes.reserve(RAW_ID_BYTES);
   bytes.length = bytes.buf.writeBigUInt64BE(id >> 64n, bytes.length);
   bytes.length = bytes.buf.writeBigUInt64BE(BigInt.asUintN(64, id), bytes.length);

@@ -1,28 +1,50 @@
-/** The command line of `pika import`. What it does is in the folder import, which is loaded only when it runs. */
+/**
+ * The command line of `pika import`. What it does is in the folder import, and for an RDB file in backup/rdb. Both are
+ * loaded only when it runs.
+ */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { GivenEnd, Side } from "./import/address.ts";
 import type { ImportDeps } from "./import/patience.ts";
 
-export interface ImportVerbDeps extends ImportDeps {
+export interface FileImportOptions {
+  readonly path: string;
+  readonly target: GivenEnd;
+  /** The only database of the file that is imported. */
+  readonly database?: number | undefined;
+  /** Whether a damaged file is imported up to its damage. */
+  readonly isSalvaging?: boolean;
+  readonly isReplacing: boolean;
+  readonly skipsFunctions?: boolean;
+  readonly stateFile: string | undefined;
+  readonly patienceSeconds: number;
+}
+
+/** What the verbs that copy data need. */
+export interface CopyVerbDeps extends ImportDeps {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly setExitCode: (code: number) => void;
 }
 
-interface ImportFlags {
+export interface ImportVerbDeps extends CopyVerbDeps {
+  /** Returns whether the target has all that the file has. */
+  readonly importFile: (options: FileImportOptions, deps: ImportDeps) => Promise<boolean>;
+}
+
+/** The flags that `addEndOptions` adds. */
+export type EndFlags = { readonly [Name in `${Side}${"PasswordFile" | "CaFile" | "TlsServerName"}`]?: string };
+
+interface ImportFlags extends EndFlags {
   readonly replace: boolean;
   readonly functions: boolean;
   readonly stateFile?: string;
   readonly patience: number;
-  readonly sourcePasswordFile?: string;
-  readonly targetPasswordFile?: string;
-  readonly sourceCaFile?: string;
-  readonly targetCaFile?: string;
-  readonly sourceTlsServerName?: string;
-  readonly targetTlsServerName?: string;
+  readonly sourceDatabase?: number;
+  readonly salvage: boolean;
 }
 
-/** The import came to its end, and the target lacks something. */
-const INCOMPLETE = 3;
+/** The verb came to its end, and something was not copied. */
+export const INCOMPLETE = 3;
 const DEFAULT_PATIENCE_SECONDS = 120;
 
 const MORE_HELP = `
@@ -35,24 +57,60 @@ function parseSeconds(text: string): number {
   return Number(text);
 }
 
+function parseDatabase(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError("expected the number of a database.");
+  return Number(text);
+}
+
 export function addImport(program: Command, deps: ImportVerbDeps): void {
-  const command = program
+  const command: Command = program
     .command("import")
-    .description("copy keys and functions from a running Redis, Valkey, Kvrocks or Pika into a table, or back")
-    .argument("<source>", "redis[s]://[user[:password]@]host[:port][/database]")
-    .argument("<target>", "a URL of the same form")
+    .description("copy keys and functions from an RDB file, Redis, Valkey, Kvrocks or Pika into a table, or back")
+    .argument("<source>", "an RDB file, or redis[s]://[user[:password]@]host[:port][/database]")
+    .argument("<target>", "a URL of that form")
     .option("--replace", "overwrite keys and function libraries that exist in the target", false)
     .option("--no-functions", "do not copy function libraries")
     .option("--state-file <file>", "file that saves the progress (default: ./pika-import-….json)")
-    .addOption(
-      new Option("--patience <seconds>", "how long to retry while the source or the target is down")
-        .argParser(parseSeconds)
-        .default(DEFAULT_PATIENCE_SECONDS),
-    )
-    .addHelpText("after", MORE_HELP)
-    // The errors of the command line repeat what was typed.
-    .configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) });
-  for (const side of ["source", "target"]) {
+    .addOption(createPatienceOption("the source or the target"))
+    .option("--source-database <number>", "copy only this database of an RDB file", parseDatabase)
+    .option("--salvage", "import a damaged RDB file as far as it can be read, instead of refusing it", false)
+    .addHelpText("after", MORE_HELP);
+  addEndOptions(command, ["source", "target"]);
+  command.action(async (source: string, targetUrl: string, flags: ImportFlags) => {
+    const options = {
+      target: readEnd("target", targetUrl, { flags, deps }),
+      isReplacing: flags.replace,
+      skipsFunctions: !flags.functions,
+      stateFile: flags.stateFile,
+      patienceSeconds: flags.patience,
+    };
+    let isComplete: boolean;
+    if (source.includes("://")) {
+      if (flags.salvage || flags.sourceDatabase !== undefined)
+        command.error("error: --salvage and --source-database need an RDB file as the source");
+      const { runImport } = await import("./import/run-import.ts");
+      isComplete = await runImport({ ...options, source: readEnd("source", source, { flags, deps }) }, deps);
+    } else {
+      if ((flags.sourcePasswordFile ?? flags.sourceCaFile ?? flags.sourceTlsServerName) !== undefined)
+        command.error("error: the options for the source's password and TLS need a URL as the source");
+      const file = { path: source, database: flags.sourceDatabase, isSalvaging: flags.salvage };
+      isComplete = await deps.importFile({ ...options, ...file }, deps);
+    }
+    if (!isComplete) deps.setExitCode(INCOMPLETE);
+  });
+}
+
+export function createPatienceOption(ends: string): Option {
+  return new Option("--patience <seconds>", `how long to retry while ${ends} is down`)
+    .argParser(parseSeconds)
+    .default(DEFAULT_PATIENCE_SECONDS);
+}
+
+/** Adds the options for the password and the TLS of each side, and keeps passwords out of usage errors. */
+export function addEndOptions(command: Command, sides: readonly Side[]): void {
+  // The errors of the command line repeat what was typed.
+  command.configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) });
+  for (const side of sides) {
     command
       .option(`--${side}-password-file <file>`, `the ${side}'s password; or set ${passwordVariableOf(side)}`)
       .option(`--${side}-ca-file <file>`, `CA certificates (PEM) for a rediss:// ${side}, instead of the system's`)
@@ -61,26 +119,18 @@ export function addImport(program: Command, deps: ImportVerbDeps): void {
         `host name to verify the ${side}'s certificate against, instead of the URL's`,
       );
   }
-  command.action(async (source: string, target: string, flags: ImportFlags) => {
-    const { runImport } = await import("./import/run-import.ts");
-    const endOf = (side: "source" | "target", url: string) => ({
-      url,
-      passwordFile: flags[`${side}PasswordFile`],
-      passwordVariable: deps.environment[passwordVariableOf(side)],
-      caFile: flags[`${side}CaFile`],
-      tlsServerName: flags[`${side}TlsServerName`],
-    });
-    const ends = { source: endOf("source", source), target: endOf("target", target) };
-    const options = {
-      isReplacing: flags.replace,
-      skipsFunctions: !flags.functions,
-      stateFile: flags.stateFile,
-      patienceSeconds: flags.patience,
-    };
-    if (!(await runImport({ ...ends, ...options }, deps))) deps.setExitCode(INCOMPLETE);
-  });
 }
 
-function passwordVariableOf(side: string): string {
+export function readEnd(side: Side, url: string, { flags, deps }: { flags: EndFlags; deps: CopyVerbDeps }): GivenEnd {
+  return {
+    url,
+    passwordFile: flags[`${side}PasswordFile`],
+    passwordVariable: deps.environment[passwordVariableOf(side)],
+    caFile: flags[`${side}CaFile`],
+    tlsServerName: flags[`${side}TlsServerName`],
+  };
+}
+
+function passwordVariableOf(side: Side): string {
   return `PIKA_${side.toUpperCase()}_PASSWORD`;
 }

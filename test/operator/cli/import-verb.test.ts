@@ -20,6 +20,7 @@ async function run(args: readonly string[], environment: Readonly<Record<string,
     random: () => 0,
     signal: new AbortController().signal,
     environment,
+    importFile: () => Promise.reject(new Error("the source is no file")),
     setExitCode: (exitCode) => Object.assign(seen, { exitCode }),
   });
   await program

@@ -1,0 +1,165 @@
+/**
+ * Reads the fields of an RDB file (docs/formats/dump.md) through a small window. No length is believed: memory is taken
+ * only for bytes that the file has, and only when a caller asks for them. What does not fit is thrown as DamagedFile.
+ */
+
+import { RdbReader, RefusedPayload } from "../../node/datatypes/rdb-reader.ts";
+import type { ByteSource } from "./input-file.ts";
+
+/** Its message continues the name of the file, and names an offset. */
+export class DamagedFile extends Error {}
+
+export function damageAt(offset: number, problem: string): DamagedFile {
+  return new DamagedFile(`is damaged at offset ${offset}: ${problem}`);
+}
+
+/** The beginning of a string. */
+export interface StringHead {
+  readonly form: "plain" | "integer" | "lzf";
+  /** Of what follows the head in the file. */
+  readonly storedBytes: number;
+  /** Of the string itself; of an integer, the most that it can have. */
+  readonly sizeBytes: number;
+}
+
+const WINDOW_BYTES = 128 * 1024;
+/** The longest field that is read in place. */
+const MIN_WINDOW_BYTES = 16;
+const STRING_AS_LZF = 0xc3;
+const MAX_INTEGER_DIGITS = 11;
+
+export class FileCursor {
+  readonly file: ByteSource;
+  offset: number;
+  /** How much larger the compressed strings that were passed are when they are unpacked. */
+  growthBytes = 0;
+  readonly #window: Buffer;
+  #windowStart = 0;
+  #windowEnd = 0;
+
+  /** @param expectedBytes how much will be read in a row, if that is known to be little. */
+  constructor(file: ByteSource, offset: number, expectedBytes = WINDOW_BYTES) {
+    this.file = file;
+    this.offset = offset;
+    this.#window = Buffer.allocUnsafe(Math.max(MIN_WINDOW_BYTES, Math.min(expectedBytes, WINDOW_BYTES)));
+  }
+
+  skip(sizeBytes: number): void {
+    if (sizeBytes > this.file.sizeBytes - this.offset) {
+      throw new DamagedFile(`is truncated or damaged: it ends at offset ${this.file.sizeBytes}`);
+    }
+    this.offset += sizeBytes;
+  }
+
+  u8(): number {
+    return this.#window[this.#field(1)] as number;
+  }
+
+  /** Little-endian, as is the next. */
+  i32(): number {
+    return this.#window.readInt32LE(this.#field(4));
+  }
+
+  i64(): bigint {
+    return this.#window.readBigInt64LE(this.#field(8));
+  }
+
+  /** The id of a stream's entry, as 16 bytes. */
+  rawId(): bigint {
+    const at = this.#field(16);
+    return (this.#window.readBigUInt64BE(at) << 64n) | this.#window.readBigUInt64BE(at + 8);
+  }
+
+  /** A length or a count. It is not exact above 2^53, which no file has room for. */
+  length(): number {
+    return Number(this.#number(this.u8()));
+  }
+
+  /** The same field where all of its 64 bits count. */
+  exact(): bigint {
+    return BigInt(this.#number(this.u8()));
+  }
+
+  skipLengths(count: number): void {
+    for (let left = count; left > 0; left--) this.length();
+  }
+
+  take(sizeBytes: number): Buffer {
+    const start = this.offset;
+    this.skip(sizeBytes);
+    return this.since(start);
+  }
+
+  /** A copy of the bytes from `start` up to the cursor. */
+  since(start: number): Buffer {
+    const out = Buffer.allocUnsafe(this.offset - start);
+    if (start < this.#windowStart || this.offset > this.#windowEnd) this.file.read(out, start);
+    else this.#window.copy(out, 0, start - this.#windowStart, this.offset - this.#windowStart);
+    return out;
+  }
+
+  stringHead(): StringHead {
+    const first = this.u8();
+    if (first < 0xc0) {
+      const sizeBytes = Number(this.#number(first));
+      return { form: "plain", storedBytes: sizeBytes, sizeBytes };
+    }
+    if (first < STRING_AS_LZF) return { form: "integer", storedBytes: 1 << (first & 3), sizeBytes: MAX_INTEGER_DIGITS };
+    if (first > STRING_AS_LZF) throw damageAt(this.offset - 1, "a string has an unknown encoding");
+    return { form: "lzf", storedBytes: this.length(), sizeBytes: this.length() };
+  }
+
+  /** Returns the string's size. */
+  skipString(): number {
+    const { form, storedBytes, sizeBytes } = this.stringHead();
+    this.skip(storedBytes);
+    if (form === "lzf") this.growthBytes += Math.max(0, sizeBytes - storedBytes);
+    return sizeBytes;
+  }
+
+  /** @throws RefusedPayload where it cannot be unpacked. */
+  string(): Buffer {
+    const start = this.offset;
+    this.skipString();
+    const { buf, start: from, end } = createReader(this.since(start)).string();
+    return buf.subarray(from, end);
+  }
+
+  /** A string outside of a value. Undefined where it is larger than `maxBytes`; it is skipped then. */
+  stringUpTo(maxBytes: number): Buffer | undefined {
+    const start = this.offset;
+    if (this.skipString() > maxBytes || this.offset - start > 2 * maxBytes) return undefined;
+    this.offset = start;
+    try {
+      return this.string();
+    } catch (error) {
+      throw error instanceof RefusedPayload ? damageAt(start, "a compressed string cannot be unpacked") : error;
+    }
+  }
+
+  #number(first: number): number | bigint {
+    if (first < 0x40) return first;
+    if (first < 0x80) return ((first & 0x3f) << 8) | this.u8();
+    if (first === 0x80) return this.#window.readUInt32BE(this.#field(4));
+    if (first === 0x81) return this.#window.readBigUInt64BE(this.#field(8));
+    throw damageAt(this.offset - 1, "a length has an unknown encoding");
+  }
+
+  /** Passes a field, and returns where it is in the window. */
+  #field(sizeBytes: number): number {
+    const start = this.offset;
+    this.skip(sizeBytes);
+    if (start < this.#windowStart || this.offset > this.#windowEnd) {
+      const filled = this.#window.subarray(0, Math.min(this.#window.length, this.file.sizeBytes - start));
+      this.file.read(filled, start);
+      this.#windowStart = start;
+      this.#windowEnd = start + filled.length;
+    }
+    return start - this.#windowStart;
+  }
+}
+
+/** A reader of bytes that were taken from the file. */
+export function createReader(buf: Buffer): RdbReader {
+  return new RdbReader({ buf, start: 0, end: buf.length }, () => {});
+}

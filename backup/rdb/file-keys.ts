@@ -1,0 +1,211 @@
+/**
+ * The keys of one database of an RDB file, for the passes of an import: it lists them page by page, and copies each by the
+ * first way that works. A cursor is the offset behind a key.
+ *
+ * A table gets a small value's own bytes by RESTORE, and checks them itself. Other targets get decoded values only, because
+ * Redis by default trusts the packs in a payload, and its versions disagree about some of them.
+ */
+
+import { present } from "../../node/base/assert.ts";
+import { type Clock, nextTurn } from "../../node/base/clock.ts";
+import { crc64 } from "../../node/base/crc64.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import { RDB_FOOTER_BYTES } from "../../node/base/rdb-payload.ts";
+import { ExpiringField } from "../../node/datatypes/rdb-elements.ts";
+import { RefusedPayload } from "../../node/datatypes/rdb-reader.ts";
+import { NEWEST_REDIS_VERSION, VALKEY_VERSION } from "../../node/datatypes/rdb-versions.ts";
+import { ByteBudget } from "../../operator/cli/import/byte-budget.ts";
+import { WHOLE_BYTES } from "../../operator/cli/import/key-copier.ts";
+import type { KeyPage, ScanPosition } from "../../operator/cli/import/key-pages.ts";
+import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter } from "../../operator/cli/import/key-writer.ts";
+import { type PieceWriter, WORK_KEY_PREFIX } from "../../operator/cli/import/piece-writer.ts";
+import type { TargetPlan } from "../../operator/cli/import/preflight.ts";
+import type { Server } from "../../operator/cli/import/server.ts";
+import { takesStreamCounters } from "../../operator/cli/import/stream-commands.ts";
+import { toPayload, type ValueType } from "../../operator/cli/import/value-reader.ts";
+import { DamagedFile, FileCursor } from "./file-cursor.ts";
+import { type KeyRecord, RecordReader } from "./file-records.ts";
+import type { FileSurvey } from "./file-survey.ts";
+import type { InputFile } from "./input-file.ts";
+import { importStream } from "./stream-import.ts";
+import { readValuePieces } from "./value-pieces.ts";
+
+export interface FileDatabase {
+  readonly file: InputFile;
+  readonly survey: FileSurvey;
+  readonly database: number;
+}
+
+export interface FileKeysDeps {
+  readonly target: Server;
+  readonly plan: TargetPlan;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Called for a part of a value that cannot be copied, before the rest of the value appears in the target. */
+  readonly onLoss: (key: Buffer, part: string) => void;
+}
+
+const PAGE_KEYS = 1000;
+const PAGE_KEY_BYTES = 8 * 1024 * 1024;
+/** What the values in flight may take together. */
+const BUDGET_BYTES = 32 * 1024 * 1024;
+/** A decoded element is an object, which is many times its size in the file. */
+const DECODED_GROWTH = 32;
+const DECODED_BYTES = 8 * 1024 * 1024;
+/** Parsed between two turns of the event loop. */
+const STEP_BYTES = 4 * 1024 * 1024;
+
+export class FileKeys {
+  readonly #source: FileDatabase;
+  readonly #deps: FileKeysDeps;
+  readonly #writer: KeyWriter;
+  readonly #budget = new ByteBudget(BUDGET_BYTES);
+  readonly #cursor: FileCursor;
+  /** The records of the last page, by the very buffers that it lists. */
+  #records = new Map<Buffer, KeyRecord>();
+
+  constructor(source: FileDatabase, deps: FileKeysDeps) {
+    this.#source = source;
+    this.#deps = deps;
+    this.#writer = new KeyWriter(deps.target, deps.plan, deps.clock);
+    this.#cursor = new FileCursor(source.file, 0);
+  }
+
+  get sentBytes(): number {
+    return this.#writer.sentBytes;
+  }
+
+  /** Undefined behind the last page. */
+  async read(position: ScanPosition): Promise<KeyPage | undefined> {
+    const { file, survey, database } = this.#source;
+    file.refuseChange();
+    const { start = 0, end = 0 } = survey.databases.get(database) ?? {};
+    let offset = Math.max(start, Number(position.cursor));
+    if (!(offset < end)) return undefined;
+    this.#cursor.offset = offset;
+    this.#records = new Map();
+    const names = new Set<string>();
+    let keyBytes = 0;
+    for await (const records of this.#readRecords(end)) {
+      for (const record of records) {
+        const name = record.key.toString("latin1");
+        // A key that a file has twice must not be written twice at once.
+        if (names.has(name) || keyBytes > PAGE_KEY_BYTES || names.size === PAGE_KEYS) return this.#pageUpTo(offset);
+        names.add(name);
+        keyBytes += name.length;
+        offset = record.end;
+        if (!name.startsWith(WORK_KEY_PREFIX)) this.#records.set(record.key, record);
+      }
+    }
+    return this.#pageUpTo(end);
+  }
+
+  /** @param task for a key of the last page. */
+  async copy(task: KeyTask): Promise<CopyOutcome> {
+    const record = present(this.#records.get(task.key), "a record for each key of the page");
+    const { layout, expiresAtMs, refusal, sizeBytes } = record;
+    if (expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallMs()) return "gone";
+    if (refusal !== undefined || layout.kind === "foreign") throw new OperatingError("Refused", refusal ?? "");
+    if (record.hasMetadata) this.#deps.onLoss(task.key, "the metadata that a module has attached to it");
+    const expiry = expiresAtMs === undefined ? undefined : { wallMs: expiresAtMs };
+    if (this.#deps.plan.target.product === "Pika cluster" && layout.kind !== "template" && sizeBytes <= WHOLE_BYTES) {
+      const outcome = await this.#budget.within(2 * sizeBytes, () =>
+        this.#writer.restore(task, this.#toPayload(record), expiry),
+      );
+      if (outcome !== undefined) return outcome;
+    }
+    const work = () => this.#copyDecoded(task, record, { type: layout.type, expiry });
+    try {
+      return await this.#budget.within(Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES), work);
+    } catch (error) {
+      if (error instanceof ExpiringField)
+        throw new OperatingError("Refused", "expiries of hash fields are not supported");
+      if (!(error instanceof RefusedPayload || error instanceof DamagedFile)) throw error;
+      throw new OperatingError("Refused", `its value at offset ${record.valueStart} is damaged`);
+    }
+  }
+
+  isInTarget(key: Buffer): Promise<boolean> {
+    return this.#writer.isInTarget(key);
+  }
+
+  #pageUpTo(offset: number): KeyPage {
+    return { keys: [...this.#records.keys()], next: { doneMasters: [], master: "", cursor: String(offset) } };
+  }
+
+  /** The keys of this database from the cursor on, in rows between which the event loop runs. */
+  async *#readRecords(end: number): AsyncGenerator<Iterable<KeyRecord>> {
+    const { file, survey, database } = this.#source;
+    const cursor = this.#cursor;
+    const reader = new RecordReader(cursor, { ...survey, database });
+    let steps = reader.next();
+    let isDone = false;
+    function* readRow(): Generator<KeyRecord> {
+      for (const limit = cursor.offset + STEP_BYTES; !isDone && cursor.offset < limit; ) {
+        let step: ReturnType<typeof steps.next>;
+        try {
+          step = steps.next();
+        } catch (error) {
+          file.refuseChange();
+          throw error instanceof DamagedFile ? new OperatingError("DamagedFile", `the file ${error.message}`) : error;
+        }
+        if (!step.done) continue;
+        isDone = cursor.offset >= end;
+        steps = reader.next();
+        if (step.value.kind === "key" && step.value.database === database) yield step.value;
+      }
+    }
+    while (!isDone) {
+      yield readRow();
+      await nextTurn();
+      this.#deps.signal.throwIfAborted();
+    }
+  }
+
+  #toPayload({ type, valueStart, end }: KeyRecord): Buffer {
+    const { file, survey } = this.#source;
+    const footerStart = 1 + end - valueStart;
+    const payload = Buffer.allocUnsafe(footerStart + RDB_FOOTER_BYTES);
+    payload[0] = type;
+    file.read(payload.subarray(1, footerStart), valueStart);
+    const crcStart = payload.writeUInt16LE(
+      survey.dialect.isValkey ? VALKEY_VERSION : NEWEST_REDIS_VERSION,
+      footerStart,
+    );
+    payload.writeBigUInt64LE(crc64(payload, 0, crcStart), crcStart);
+    return payload;
+  }
+
+  async #copyDecoded(task: KeyTask, record: KeyRecord, { type, expiry }: { type: ValueType; expiry: Expiry }) {
+    if (type !== "stream" && this.#deps.plan.canRestore && record.sizeBytes <= WHOLE_BYTES) {
+      const [only, second] = readValuePieces(this.#source.file, record, this.#source.survey.templates);
+      if (only === undefined) return "gone";
+      const outcome =
+        second === undefined ? await this.#writer.restore(task, toPayload(type, only), expiry) : undefined;
+      if (outcome !== undefined) return outcome;
+    }
+    return await this.#writer.writePieces(task, {
+      type,
+      fill: (writer) => this.#fill(writer, record),
+      readExpiry: () => expiry,
+    });
+  }
+
+  async #fill(writer: PieceWriter, record: KeyRecord): Promise<void> {
+    const { file, survey } = this.#source;
+    const { target, plan, onLoss } = this.#deps;
+    const { key, layout, valueStart, end } = record;
+    if (layout.kind !== "stream") {
+      for (const elements of readValuePieces(file, record, survey.templates)) await writer.addElements(elements);
+      return;
+    }
+    await importStream({
+      cursor: new FileCursor(file, valueStart, end - valueStart),
+      version: layout.version,
+      target,
+      takesCounters: takesStreamCounters(plan.target),
+      writer,
+      onLoss: (part) => onLoss(key, part),
+    });
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Reads through an RDB file once before anything is written: checks its structure and its checksum, and notes where the
+ * keys of each database are. The insides of values are checked later, when they are copied.
+ */
+
+import { FileChecksum } from "./file-checksum.ts";
+import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";
+import { type FileRecord, HEADER_BYTES, RecordReader, readDialect } from "./file-records.ts";
+import type { ByteSource } from "./input-file.ts";
+import type { Dialect, Templates } from "./value-layouts.ts";
+
+/** From the first key of a database to behind its last. Keys of other databases may lie between. */
+export interface DatabaseSpan {
+  readonly start: number;
+  end: number;
+  keyCount: number;
+}
+
+/** What a file holds, or what it holds before its damage. */
+export interface FileSurvey {
+  readonly dialect: Dialect;
+  readonly databases: Map<number, DatabaseSpan>;
+  readonly templates: Templates;
+  readonly libraries: Map<string, Buffer>;
+  /** The program that wrote it and the time, as far as the file says. */
+  readonly aux: Map<string, string>;
+  /** Modules that have saved data outside of keys. */
+  readonly modules: Set<string>;
+  /** Data that no import can copy, each with its reason. */
+  readonly losses: Set<string>;
+  /** The CRC-64 of what was read. */
+  checksum: bigint;
+  hasChecksum: boolean;
+  /** Continues the name of the file. */
+  damage: string | undefined;
+}
+
+export interface SurveyDeps {
+  readonly signal: AbortSignal;
+  readonly onProgress: (offset: number) => void;
+}
+
+const FIRST_VERSION_WITH_CHECKSUM = 5;
+/** Parsed between two turns of the event loop. */
+const STEP_BYTES = 1024 * 1024;
+const KEPT_AUX = ["redis-ver", "valkey-ver", "pika-cluster-ver", "ctime"];
+const MAX_DATABASES = 65_536;
+const MAX_NAMED = 100;
+const LIBRARIES_BYTES = 256 * 1024 * 1024;
+/** What a library is counted as beside its code. */
+const LIBRARY_OVERHEAD_BYTES = 1024;
+/** `redis-cli --rdb -` leaves the mark that ended the transfer. */
+const TRANSFER_MARK = /^[0-9a-f]{40}$/;
+
+/** @throws DamagedFile only where the file has no header. */
+export async function surveyFile(file: ByteSource, deps: SurveyDeps): Promise<FileSurvey> {
+  const surveyor = new Surveyor(file, deps);
+  try {
+    await surveyor.run();
+  } catch (error) {
+    if (!(error instanceof DamagedFile)) throw error;
+    surveyor.survey.damage = error.message;
+  }
+  return surveyor.survey;
+}
+
+class Surveyor {
+  readonly survey: FileSurvey;
+  readonly #cursor: FileCursor;
+  readonly #checksum: FileChecksum;
+  readonly #deps: SurveyDeps;
+  #libraryBytes = 0;
+
+  constructor(file: ByteSource, deps: SurveyDeps) {
+    this.survey = {
+      ...{ dialect: readDialect(file), databases: new Map(), templates: new Map(), libraries: new Map() },
+      ...{ aux: new Map(), modules: new Set(), losses: new Set(), checksum: 0n, hasChecksum: false, damage: undefined },
+    };
+    this.#cursor = new FileCursor(file, HEADER_BYTES);
+    this.#checksum = new FileChecksum(file);
+    this.#deps = deps;
+  }
+
+  async run(): Promise<void> {
+    const reader = new RecordReader(this.#cursor, { ...this.survey, database: 0 });
+    for (let steps = reader.next(); ; ) {
+      const step = steps.next();
+      if (step.done && step.value.kind === "end") break;
+      if (step.done) {
+        this.#note(step.value);
+        steps = reader.next();
+      }
+      if (this.#cursor.offset - this.#checksum.offset >= STEP_BYTES) await this.#catchUp();
+    }
+    await this.#catchUp();
+    this.#readEnd();
+  }
+
+  async #catchUp(): Promise<void> {
+    const { signal, onProgress } = this.#deps;
+    await this.#checksum.advance(this.#cursor.offset, signal);
+    this.survey.checksum = this.#checksum.value;
+    onProgress(this.#cursor.offset);
+  }
+
+  #note(record: FileRecord): void {
+    const { databases, aux, modules } = this.survey;
+    if (record.kind === "key") {
+      const span = databases.get(record.database) ?? { start: record.start, end: 0, keyCount: 0 };
+      if (span.keyCount === 0 && databases.size === MAX_DATABASES)
+        throw damageAt(record.start, "it has too many databases");
+      span.end = record.end;
+      if (span.keyCount++ === 0) databases.set(record.database, span);
+    } else if (record.kind === "library") this.#noteLibrary(record.code);
+    else if (record.kind === "loss") this.#noteLoss(record.what);
+    else if (record.kind === "aux" && KEPT_AUX.includes(record.name)) aux.set(record.name, record.value);
+    else if (record.kind === "moduleData" && modules.size < MAX_NAMED) modules.add(record.name);
+  }
+
+  #noteLibrary(code: Buffer): void {
+    const name = /^#![^\n]*?\sname=["']?(\w+)/i.exec(code.toString("latin1", 0, 1024))?.[1];
+    this.#libraryBytes += code.length + LIBRARY_OVERHEAD_BYTES;
+    if (name === undefined) this.#noteLoss(`the function library before offset ${this.#cursor.offset}: it has no name`);
+    else if (this.#libraryBytes <= LIBRARIES_BYTES) this.survey.libraries.set(name, code);
+    else this.#noteLoss(`function library "${name}": the libraries take more than 256 MiB`);
+  }
+
+  #noteLoss(what: string): void {
+    const { losses } = this.survey;
+    losses.add(losses.size < MAX_NAMED ? what : "further data outside of keys");
+  }
+
+  #readEnd(): void {
+    const cursor = this.#cursor;
+    const { survey } = this;
+    const { offset, file } = cursor;
+    if (survey.dialect.version >= FIRST_VERSION_WITH_CHECKSUM) {
+      if (file.sizeBytes - offset < 8)
+        throw new DamagedFile(`is truncated: it ends at offset ${file.sizeBytes}, in its checksum`);
+      const stated = BigInt.asUintN(64, cursor.i64());
+      survey.hasChecksum = stated !== 0n;
+      if (survey.hasChecksum && stated !== survey.checksum) {
+        const [one, other] = [stated, survey.checksum].map((crc) => crc.toString(16).padStart(16, "0"));
+        throw new DamagedFile(
+          `has a wrong checksum at offset ${offset}: it says ${one}, and the bytes before give ${other}`,
+        );
+      }
+    }
+    const end = cursor.offset;
+    const restBytes = file.sizeBytes - end;
+    if (restBytes === 0 || (restBytes === 40 && TRANSFER_MARK.test(cursor.take(40).toString("latin1")))) return;
+    const hint = "if this is an append-only file, they are its later writes";
+    survey.losses.add(`the ${restBytes} bytes from offset ${end} on, which follow the RDB data; ${hint}`);
+  }
+}

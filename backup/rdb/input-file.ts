@@ -1,0 +1,77 @@
+/**
+ * An RDB file that is open for reading at any offset. Reads are synchronous, so the parsers above are plain generators,
+ * and a value can be read again after a failed write.
+ */
+
+import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+
+export interface ByteSource {
+  readonly sizeBytes: number;
+  /** Fills `out` with the bytes from `offset` on, which must exist. */
+  read(out: Buffer, offset: number): void;
+}
+
+export class InputFile implements ByteSource {
+  readonly sizeBytes: number;
+  readonly #path: string;
+  readonly #fd: number;
+  readonly #modifiedMs: number;
+
+  /** @throws OperatingError `Unreadable` */
+  constructor(path: string) {
+    this.#path = path;
+    try {
+      // Opening a named pipe would otherwise wait for its writer.
+      this.#fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    } catch (error) {
+      // A mistyped URL may hold a password.
+      const shown = path.includes("@") ? "the source" : path;
+      const why =
+        codeOf(error) === "ENOENT" ? "is neither a file nor a redis:// URL" : `cannot be read (${codeOf(error)})`;
+      throw new OperatingError("Unreadable", `${shown} ${why}`);
+    }
+    const stats = fstatSync(this.#fd);
+    this.sizeBytes = stats.size;
+    this.#modifiedMs = stats.mtimeMs;
+    if (stats.isFile()) return;
+    this.close();
+    const why = stats.isDirectory()
+      ? "name the RDB file in it"
+      : "the import reads it several times, so save it to a file first";
+    throw new OperatingError(
+      "Unreadable",
+      `${path} is ${stats.isDirectory() ? "a directory" : "not a regular file"}: ${why}`,
+    );
+  }
+
+  /** @throws OperatingError `Unreadable` */
+  read(out: Buffer, offset: number): void {
+    for (let at = 0; at < out.length; ) {
+      let count: number;
+      try {
+        count = readSync(this.#fd, out, at, out.length - at, offset + at);
+      } catch (error) {
+        const message = `${this.#path} cannot be read at offset ${offset + at}: ${messageOf(error)}`;
+        throw new OperatingError("Unreadable", message, { cause: error });
+      }
+      if (count === 0) throw this.#changed();
+      at += count;
+    }
+  }
+
+  /** A file that replaces this one by a rename, as a save of Redis does, is no change. @throws OperatingError `Unreadable` */
+  refuseChange(): void {
+    const { size, mtimeMs } = fstatSync(this.#fd);
+    if (size !== this.sizeBytes || mtimeMs !== this.#modifiedMs) throw this.#changed();
+  }
+
+  close(): void {
+    closeSync(this.#fd);
+  }
+
+  #changed(): OperatingError {
+    const remedy = "wait until it is complete, and import it again with --replace";
+    return new OperatingError("Unreadable", `${this.#path} was changed during the import: ${remedy}`);
+  }
+}

@@ -1,0 +1,129 @@
+/**
+ * An RDB file that is being written under a temporary name. It gets its own name only when it is complete and synced.
+ * Until `settle`, what was written can be overwritten or dropped: the checksum is computed from the file afterwards.
+ * Failures of the disk are OperatingErrors `NotWritten`.
+ */
+
+import { lstatSync } from "node:fs";
+import { assert } from "../../node/base/assert.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import { RdbWriter } from "../../node/base/rdb-payload.ts";
+import { FileChecksum } from "./file-checksum.ts";
+import { OPCODE } from "./opcodes.ts";
+import { TemporaryFile } from "./temporary-file.ts";
+
+const BUFFER_BYTES = 256 * 1024;
+const MAX_COUNT = 0xffffffff;
+
+export class OutputFile {
+  readonly path: string;
+  /** Takes the next fields. `flushIfFull` must follow before it grows far. */
+  readonly fields = new RdbWriter();
+  readonly #file: TemporaryFile;
+  readonly #checksum: FileChecksum;
+  #flushedBytes = 0;
+
+  constructor(path: string) {
+    // The rename would replace a link, a device or a pipe, instead of writing to it.
+    if (path === "" || path === "-" || path.endsWith("/") || isSomethingElse(path)) {
+      throw new OperatingError("NotWritten", `'${path}' is not a regular file: name a file such as dump.rdb`);
+    }
+    this.path = path;
+    this.#file = new TemporaryFile(path);
+    this.#checksum = new FileChecksum(this.#file);
+  }
+
+  get offset(): number {
+    return this.#flushedBytes + this.fields.bytes.length;
+  }
+
+  raw(bytes: Buffer): void {
+    if (bytes.length < BUFFER_BYTES) {
+      this.fields.bytes.raw(bytes, 0, bytes.length);
+      this.flushIfFull();
+    } else this.#file.write(bytes, this.leaveRoom(bytes.length));
+  }
+
+  string(bytes: Buffer): void {
+    if (bytes.length < BUFFER_BYTES) {
+      this.fields.string(bytes);
+      this.flushIfFull();
+    } else {
+      this.fields.length(bytes.length);
+      this.raw(bytes);
+    }
+  }
+
+  /** Writes a count or a length that is known later. Returns the function that sets it. */
+  beginCount(): (count: number) => void {
+    this.fields.length(MAX_COUNT);
+    const offset = this.offset - 4;
+    return (count) => {
+      if (count > MAX_COUNT) throw new OperatingError("Refused", "it has more elements than Redis can hold");
+      const bytes = Buffer.alloc(4);
+      bytes.writeUInt32BE(count);
+      this.overwrite(bytes, offset);
+    };
+  }
+
+  /** Skips bytes that `overwrite` has to fill. Returns their offset. */
+  leaveRoom(sizeBytes: number): number {
+    this.#flush();
+    this.#flushedBytes += sizeBytes;
+    return this.#flushedBytes - sizeBytes;
+  }
+
+  overwrite(bytes: Buffer, offset: number): void {
+    assert(offset >= this.#checksum.offset, "settled bytes do not change");
+    this.#flush();
+    this.#file.write(bytes, offset);
+  }
+
+  /** Drops all from `offset` on. */
+  truncate(offset: number): void {
+    assert(offset >= this.#checksum.offset, "settled bytes do not change");
+    this.#flush();
+    this.#file.truncate(offset);
+    this.#flushedBytes = offset;
+  }
+
+  flushIfFull(): void {
+    if (this.fields.bytes.length >= BUFFER_BYTES) this.#flush();
+  }
+
+  /** Adds all that was written to the checksum. */
+  async settle(signal: AbortSignal): Promise<void> {
+    this.#flush();
+    await this.#checksum.advance(this.#flushedBytes, signal);
+  }
+
+  /** Ends the file and gives it its name. */
+  async finish(signal: AbortSignal): Promise<void> {
+    this.fields.bytes.u8(OPCODE.end);
+    await this.settle(signal);
+    this.fields.fixed(this.#checksum.value);
+    this.#flush();
+    await this.#file.publish(signal);
+  }
+
+  /** Deletes it unless it is finished. */
+  close(): void {
+    this.#file.close();
+  }
+
+  #flush(): void {
+    const { bytes } = this.fields;
+    this.#file.write(bytes.written(), this.#flushedBytes);
+    this.#flushedBytes += bytes.length;
+    bytes.length = 0;
+  }
+}
+
+/** If the path cannot be examined, creating the file says why. */
+function isSomethingElse(path: string): boolean {
+  try {
+    return !lstatSync(path).isFile();
+  } catch {
+    return false;
+  }
+}

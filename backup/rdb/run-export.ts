@@ -1,0 +1,224 @@
+/** `pika export`: scans each database of a table into an RDB file, with a line of progress, and says how it ended. */
+
+import { every } from "../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { formatBytes } from "../../node/base/format-bytes.ts";
+import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
+import type { ExportOptions } from "../../operator/cli/export-verb.ts";
+import { type Address, readAddress } from "../../operator/cli/import/address.ts";
+import { readLibraries } from "../../operator/cli/import/functions.ts";
+import { inDatabase, introduce } from "../../operator/cli/import/import-steps.ts";
+import { START_OF_PASS } from "../../operator/cli/import/journal.ts";
+import { KeyPages, type ScanPosition } from "../../operator/cli/import/key-pages.ts";
+import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
+import { formatKeys, formatNumber, Progress, quote } from "../../operator/cli/import/progress.ts";
+import { Server } from "../../operator/cli/import/server.ts";
+import { findDatabases, identify, type ServerFacts } from "../../operator/cli/import/survey.ts";
+import { type ExportOutcome, KeyExporter } from "./key-exporter.ts";
+import { NameSet } from "./name-set.ts";
+import { OPCODE } from "./opcodes.ts";
+import { OutputFile } from "./output-file.ts";
+
+const TICK_MS = 1000;
+/** Of a key that is refused or changes: it may have been given another type just then. */
+const TRIES = 3;
+const NAMED_PROBLEMS = 100;
+const KEY_FAILURES = ["Refused", "Changed", "TooLarge"];
+
+/**
+ * Returns whether the file has all that the source has. After a failure, a file that was at the path is unchanged.
+ * @throws OperatingError where the export could not begin or go on, or the signal's reason.
+ */
+export async function runExport(options: ExportOptions, deps: ImportDeps): Promise<boolean> {
+  const { signal } = deps;
+  signal.throwIfAborted();
+  if (options.path.includes("://")) {
+    throw new OperatingError("InvalidOption", "the second argument is a URL: write pika export URL FILE");
+  }
+  const address = readAddress("source", options.source);
+  const job = new Export({ options, address, file: new OutputFile(options.path) }, deps);
+  const abort = () => job.disconnect(signal.reason);
+  signal.addEventListener("abort", abort);
+  try {
+    return await job.run();
+  } finally {
+    signal.removeEventListener("abort", abort);
+    job.disconnect(new OperatingError("Stopped", "the export has ended"));
+    job.file.close();
+  }
+}
+
+class Export {
+  readonly file: OutputFile;
+  readonly #options: ExportOptions;
+  readonly #address: Address;
+  readonly #deps: ImportDeps;
+  readonly #patience: Patience;
+  readonly #servers: Server[] = [];
+  readonly #counts = { written: 0, gone: 0, failed: 0 };
+  /** The first ones; `#problemCount` has all. */
+  readonly #problems: string[] = [];
+  #problemCount = 0;
+  /** Of the database that is being written, for messages. */
+  #where = "";
+
+  constructor(
+    { options, address, file }: { options: ExportOptions; address: Address; file: OutputFile },
+    deps: ImportDeps,
+  ) {
+    this.file = file;
+    this.#options = options;
+    this.#address = address;
+    this.#deps = deps;
+    this.#patience = new Patience(options.patienceSeconds, deps);
+  }
+
+  async run(): Promise<boolean> {
+    const { output, signal } = this.#deps;
+    const first = this.#connect(0);
+    const facts = await identify(first);
+    const named = this.#address.database;
+    const others =
+      named === undefined ? [...(await findDatabases(first, facts)).keys()].filter((number) => number > 0) : [];
+    this.#writeHeader(facts);
+    const libraryCount = this.#options.skipsFunctions ? 0 : await this.#writeLibraries(first, facts);
+    await this.#writeDatabase(first, facts, named ?? 0);
+    for (const database of others.sort((one, other) => one - other)) {
+      const source = this.#connect(database);
+      source.otherNodes = first.otherNodes;
+      await this.#writeDatabase(source, facts, database);
+    }
+    await this.file.finish(signal);
+    const { written, gone, failed } = this.#counts;
+    const libraries =
+      libraryCount === 0 ? "" : ` and ${libraryCount} function ${libraryCount === 1 ? "library" : "libraries"}`;
+    const parts = [`wrote ${formatKeys(written)}${libraries} to ${this.file.path}, ${formatBytes(this.file.offset)}`];
+    if (gone > 0) parts.push(`${formatNumber(gone)} expired or were deleted meanwhile`);
+    if (failed > 0) parts.push(`${formatNumber(failed)} could not be written`);
+    output.line(parts.join("; "));
+    for (const problem of this.#problems) output.line(problem);
+    if (this.#problemCount > NAMED_PROBLEMS)
+      output.line(`and ${formatNumber(this.#problemCount - NAMED_PROBLEMS)} more`);
+    return this.#problemCount === 0;
+  }
+
+  disconnect(reason: unknown): void {
+    for (const server of this.#servers) server.close(reason);
+  }
+
+  #connect(database: number): Server {
+    this.#deps.signal.throwIfAborted();
+    const server = new Server(inDatabase(this.#address, database), this.#deps.clock);
+    this.#servers.push(server);
+    return server;
+  }
+
+  #writeHeader({ product, version }: ServerFacts): void {
+    const { file } = this;
+    file.raw(Buffer.from(`REDIS${String(RDB_VERSION).padStart(4, "0")}`));
+    const aux = {
+      ...(product === "Pika cluster" && { "pika-cluster-ver": version }),
+      ctime: Math.floor(this.#deps.clock.wallMs() / 1000),
+    };
+    for (const pair of Object.entries(aux)) {
+      file.fields.bytes.u8(OPCODE.aux);
+      for (const text of pair) file.string(Buffer.from(String(text)));
+    }
+  }
+
+  /** Returns their number. */
+  async #writeLibraries(source: Server, facts: ServerFacts): Promise<number> {
+    const { libraries, failures } = await this.#patience.insist(() => readLibraries(source, facts));
+    for (const failure of failures) this.#noteProblem(`not written: ${failure}`);
+    for (const code of libraries.values()) {
+      this.file.fields.bytes.u8(OPCODE.library);
+      this.file.string(code);
+    }
+    return libraries.size;
+  }
+
+  async #writeDatabase(source: Server, facts: ServerFacts, database: number): Promise<void> {
+    const { clock, output, signal } = this.#deps;
+    const { file } = this;
+    const totalKeys = await this.#patience.insist(() => introduce(source, facts, output));
+    this.#where = database === 0 ? "" : ` in database ${database}`;
+    file.fields.bytes.u8(OPCODE.database);
+    file.fields.length(database);
+    const countDone = () => this.#counts.written + this.#counts.gone + this.#counts.failed;
+    const doneBefore = countDone();
+    const sample = () => ({
+      atMs: clock.monotonicMs(),
+      pass: "export" as const,
+      keys: countDone() - doneBefore,
+      bytes: file.offset,
+    });
+    const progress = new Progress(totalKeys, sample());
+    const onFlaw = (key: Buffer, flaw: string) => this.#noteProblem(`warning: ${quote(key)}${this.#where}: ${flaw}`);
+    const exporter = new KeyExporter(source, facts, { file, clock, onFlaw });
+    const pages = new KeyPages(source, facts);
+    const listed = new NameSet(file.path);
+    const ticker = every(clock, TICK_MS, () => output.status(progress.describe(sample())));
+    try {
+      for (let position: ScanPosition = START_OF_PASS; ; ) {
+        const page = await this.#patience.insist(() => pages.read(position));
+        if (page === undefined) return;
+        const large = await this.#writeSmall(
+          exporter,
+          page.keys.filter((key) => listed.add(key)),
+        );
+        for (const key of large) await this.#writeLarge(exporter, key);
+        await file.settle(signal);
+        position = page.next;
+      }
+    } finally {
+      ticker.cancel();
+      output.status("");
+      listed.close();
+    }
+  }
+
+  /** Returns the keys that are left for `#writeLarge`, which also tries again those that were refused here. */
+  async #writeSmall(exporter: KeyExporter, all: readonly Buffer[]): Promise<readonly Buffer[]> {
+    const large: Buffer[] = [];
+    const write = async (key: Buffer) => {
+      const outcome = await exporter.writeSmall(key).catch((error: unknown) => {
+        if (KEY_FAILURES.includes(codeOf(error) ?? "")) return "large" as const;
+        throw error;
+      });
+      if (outcome === "large") large.push(key);
+      else this.#counts[outcome]++;
+    };
+    for (let keys = all; keys.length > 0; ) {
+      const results = await Promise.allSettled(keys.map(write));
+      const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
+      if (errors.length < keys.length) this.#patience.noteSuccess();
+      keys = keys.filter((_, index) => results[index]?.status === "rejected");
+      if (errors.length > 0)
+        await this.#patience.waitAfter(errors.find((error) => codeOf(error) !== "Interrupted") ?? errors[0]);
+    }
+    return large;
+  }
+
+  async #writeLarge(exporter: KeyExporter, key: Buffer): Promise<void> {
+    let outcome: ExportOutcome | undefined;
+    let failure: unknown;
+    for (let triesLeft = TRIES; triesLeft > 0 && outcome === undefined; triesLeft--) {
+      try {
+        outcome = await this.#patience.insist(() => exporter.writeLarge(key));
+      } catch (error) {
+        if (!KEY_FAILURES.includes(codeOf(error) ?? "")) throw error;
+        failure = error;
+        if (codeOf(error) === "Changed") outcome = await this.#patience.insist(() => exporter.writeAtOnce(key));
+      }
+    }
+    if (outcome === "written" || outcome === "gone") this.#counts[outcome]++;
+    else {
+      this.#counts.failed++;
+      this.#noteProblem(`not written: ${quote(key)}${this.#where}: ${messageOf(failure)}`);
+    }
+  }
+
+  #noteProblem(line: string): void {
+    if (this.#problemCount++ < NAMED_PROBLEMS) this.#problems.push(line);
+  }
+}

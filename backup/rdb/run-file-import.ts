@@ -1,0 +1,203 @@
+/** `pika import FILE`: checks the target and the whole file, then copies each database as an import from a server does. */
+
+import { resolve } from "node:path";
+import { OperatingError } from "../../node/base/errors.ts";
+import { formatBytes } from "../../node/base/format-bytes.ts";
+import { type Address, readAddress } from "../../operator/cli/import/address.ts";
+import { loadLibraries } from "../../operator/cli/import/functions.ts";
+import {
+  hasDatabase,
+  importDatabase,
+  inDatabase,
+  introduce,
+  noteLossesIn,
+  reportFunctions,
+} from "../../operator/cli/import/import-steps.ts";
+import { Journal, START } from "../../operator/cli/import/journal.ts";
+import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
+import { preflightTarget, type TargetPlan } from "../../operator/cli/import/preflight.ts";
+import { formatKeys, formatSeconds } from "../../operator/cli/import/progress.ts";
+import { Server } from "../../operator/cli/import/server.ts";
+import type { FileImportOptions } from "../../operator/cli/import-verb.ts";
+import { DamagedFile } from "./file-cursor.ts";
+import { FileKeys } from "./file-keys.ts";
+import { type FileSurvey, surveyFile } from "./file-survey.ts";
+import { InputFile } from "./input-file.ts";
+
+const PROGRESS_MS = 1000;
+const NOTHING_WRITTEN = "Nothing was written to the target";
+
+/**
+ * Returns whether the target has all that the file has. Unless a database is named at either end, each one goes to the
+ * target's of the same number.
+ * @throws OperatingError where the import could not begin or go on, or the signal's reason.
+ */
+export async function runFileImport(options: FileImportOptions, deps: ImportDeps): Promise<boolean> {
+  const { signal } = deps;
+  signal.throwIfAborted();
+  const address = readAddress("target", options.target);
+  const file = new InputFile(options.path);
+  const job = new FileImport({ options, address, file }, deps);
+  const abort = () => job.close(signal.reason);
+  signal.addEventListener("abort", abort);
+  try {
+    return await job.run();
+  } finally {
+    signal.removeEventListener("abort", abort);
+    job.close(new OperatingError("Stopped", "the import has ended"));
+    file.close();
+  }
+}
+
+class FileImport {
+  readonly #options: FileImportOptions;
+  readonly #address: Address;
+  readonly #file: InputFile;
+  readonly #deps: ImportDeps;
+  readonly #patience: Patience;
+  /** With the database that the URL names. */
+  readonly #target: Server;
+  /** With the database that is being copied. */
+  #current: Server | undefined;
+
+  constructor(
+    { options, address, file }: { options: FileImportOptions; address: Address; file: InputFile },
+    deps: ImportDeps,
+  ) {
+    this.#options = options;
+    this.#address = address;
+    this.#file = file;
+    this.#deps = deps;
+    this.#patience = new Patience(options.patienceSeconds, deps);
+    this.#target = new Server(address, deps.clock);
+  }
+
+  async run(): Promise<boolean> {
+    const { output } = this.#deps;
+    const { path, database, isReplacing, skipsFunctions, stateFile } = this.#options;
+    const plan = await preflightTarget(this.#target);
+    const survey = await this.#check();
+    output.line(`source: ${path}, ${describe(survey, this.#file.sizeBytes)}`);
+    // The checksum keeps another file of the same name from being resumed at this one's offset.
+    const source = `${resolve(path)} (${survey.checksum.toString(16)})${database === undefined ? "" : `/${database}`}`;
+    const journal = new Journal(`${source} to ${this.#address.label}${isReplacing ? ", replacing" : ""}`, stateFile);
+    const { copied, leftOut } = await this.#chooseDatabases(survey, plan);
+    for (const line of leftOut) output.line(line);
+    const hasAllKeys = await this.#copyDatabases(copied, { survey, plan, journal });
+    const load = () => loadLibraries(this.#target, plan.target, { libraries: survey.libraries, isReplacing });
+    const libraries = skipsFunctions ? [] : reportFunctions(await this.#patience.insist(load), output);
+    const damage = survey.damage === undefined ? [] : [`whatever is lost because ${path} ${survey.damage}`];
+    const losses = [...journal.losses, ...libraries, ...survey.losses, ...damage];
+    for (const name of survey.modules) output.line(`ignored: what the module '${name}' has saved outside of keys`);
+    for (const loss of losses) output.line(`not copied: ${loss}`);
+    for (const line of leftOut) output.line(line);
+    journal.remove();
+    return hasAllKeys && losses.length === 0 && (leftOut.length === 0 || database !== undefined);
+  }
+
+  close(reason: unknown): void {
+    this.#target.close(reason);
+    this.#current?.close(reason);
+  }
+
+  async #check(): Promise<FileSurvey> {
+    const { clock, output, signal } = this.#deps;
+    const { path, isSalvaging } = this.#options;
+    const { sizeBytes } = this.#file;
+    const startMs = clock.monotonicMs();
+    let shownMs = startMs;
+    const onProgress = (offset: number) => {
+      if (clock.monotonicMs() - shownMs < PROGRESS_MS) return;
+      shownMs = clock.monotonicMs();
+      const rate = (1000 * offset) / (shownMs - startMs);
+      const share = `${formatBytes(offset)} of ${formatBytes(sizeBytes)} (${Math.floor((100 * offset) / sizeBytes)} %)`;
+      output.status(
+        `checking the file: ${share}, ${formatBytes(rate)}/s, ${formatSeconds((sizeBytes - offset) / rate)} left`,
+      );
+    };
+    try {
+      const survey = await surveyFile(this.#file, { signal, onProgress });
+      this.#file.refuseChange();
+      if (survey.damage === undefined || isSalvaging) return survey;
+      const remedy = `Use an intact copy, or pass --salvage to import the ${formatKeys(countKeys(survey))} that can be read`;
+      throw new OperatingError("DamagedFile", `${path} ${survey.damage}. ${NOTHING_WRITTEN}. ${remedy}.`);
+    } catch (error) {
+      if (!(error instanceof DamagedFile)) throw error;
+      throw new OperatingError("DamagedFile", `${path} ${error.message}. ${NOTHING_WRITTEN}.`);
+    } finally {
+      output.status("");
+    }
+  }
+
+  async #chooseDatabases({ databases }: FileSurvey, plan: TargetPlan) {
+    const { database } = this.#options;
+    const isForAll = database === undefined && this.#address.database === undefined;
+    const copied = [database ?? 0];
+    const names: string[] = [];
+    for (const [number, { keyCount }] of [...databases].sort(([one], [other]) => one - other)) {
+      if (number === copied[0]) continue;
+      if (isForAll && (await this.#patience.insist(() => hasDatabase(this.#target, plan.target, number))))
+        copied.push(number);
+      else names.push(`${number} (${formatKeys(keyCount)})`);
+    }
+    const line = `not copied: the source's database ${names.join(", ")}${isForAll ? ", which the target does not have" : ""}`;
+    const remedy = "pass --source-database N to copy database N, or --source-database 0 if only that one is wanted";
+    return { copied, leftOut: names.length === 0 ? [] : [database === undefined ? `${line}; ${remedy}` : line] };
+  }
+
+  /** Returns whether the target has all their keys. */
+  async #copyDatabases(
+    databases: readonly number[],
+    { survey, plan, journal }: { survey: FileSurvey; plan: TargetPlan; journal: Journal },
+  ): Promise<boolean> {
+    const { clock, output, signal } = this.#deps;
+    const resumed = journal.read();
+    let isIncomplete = resumed?.isIncomplete ?? false;
+    for (const database of databases.filter((number) => number >= (resumed?.database ?? 0))) {
+      signal.throwIfAborted();
+      const target = database === databases[0] ? this.#target : new Server(inDatabase(this.#address, database), clock);
+      this.#current = target;
+      target.otherNodes = this.#target.otherNodes;
+      await this.#patience.insist(() => introduce(target, plan.target, output));
+      if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
+      const onLoss = noteLossesIn(journal, database);
+      const keys = new FileKeys({ file: this.#file, survey, database }, { target, plan, clock, signal, onLoss });
+      const job = {
+        ...{ target, targetFacts: plan.target, journal, patience: this.#patience, pages: keys, copier: keys },
+        isReplacing: this.#options.isReplacing,
+        from: resumed?.database === database ? resumed : { ...START, database, isIncomplete },
+        totalKeys: survey.databases.get(database)?.keyCount ?? 0,
+        goneText: "had expired or were empty",
+        close: (reason: unknown) => this.close(reason),
+      };
+      if (!(await importDatabase(job, this.#deps))) isIncomplete = true;
+      if (target !== this.#target) target.close(new OperatingError("Stopped", "the database is copied"));
+    }
+    return !isIncomplete;
+  }
+}
+
+function countKeys({ databases }: FileSurvey): number {
+  return databases.values().reduce((sum, { keyCount }) => sum + keyCount, 0);
+}
+
+/** Example: `RDB version 10 of Redis 7.0.15, saved at 2026-01-31T12:00:00Z, 1.2 GB, 5 keys`. */
+function describe(survey: FileSurvey, sizeBytes: number): string {
+  const { dialect, aux, hasChecksum, damage } = survey;
+  const writers = { "pika-cluster-ver": "Pika cluster", "valkey-ver": "Valkey", "redis-ver": "Redis" };
+  const [writer = ""] = Object.entries(writers).flatMap(([name, product]) => {
+    const version = aux.get(name) ?? "";
+    return /^[\w.+-]{1,32}$/.test(version) ? [` of ${product} ${version}`] : [];
+  });
+  const seconds = aux.get("ctime") ?? "";
+  const time = /^\d{1,11}$/.test(seconds)
+    ? new Date(1000 * Number(seconds)).toISOString().replace(".000", "")
+    : undefined;
+  return [
+    `RDB version ${dialect.version}${writer}`,
+    ...(time === undefined ? [] : [`saved at ${time}`]),
+    formatBytes(sizeBytes),
+    formatKeys(countKeys(survey)),
+    ...(hasChecksum || damage !== undefined ? [] : ["no checksum"]),
+  ].join(", ");
+}

@@ -1,0 +1,151 @@
+/**
+ * Writes a large stream to an RDB file in pieces, in the encoding of Redis 7.0 (docs/formats/dump.md). The stream may change
+ * meanwhile, and the result is still one that Redis loads: the counts are those of what was written, and each pending entry
+ * is read once and so has exactly one consumer. Memory holds one piece and the consumers of one group.
+ */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { RdbWriter } from "../../node/base/rdb-payload.ts";
+import { finishSteps } from "../../node/base/steps.ts";
+import { RAW_ID_BYTES } from "../../node/datatypes/rdb-stream-reader.ts";
+import { writeId, writeRawId, writeStreamNodes } from "../../node/datatypes/rdb-stream-writer.ts";
+import { hasDisputedEntry } from "../../operator/cli/import/key-copier.ts";
+import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/cli/import/server.ts";
+import { readByIds, readGroups, toNumber } from "../../operator/cli/import/stream-commands.ts";
+import { LARGEST_REPLY_BYTES } from "../../operator/cli/import/value-reader.ts";
+import type { OutputFile } from "./output-file.ts";
+import { TemporaryFile } from "./temporary-file.ts";
+
+export interface StreamExport {
+  readonly source: Server;
+  readonly key: Buffer;
+  readonly file: OutputFile;
+  readonly clock: Clock;
+}
+
+export interface StreamOutcome {
+  /** Whether it has an entry that newer servers cannot read in this encoding. */
+  readonly isDisputed: boolean;
+  readonly hasProducers: boolean;
+}
+
+interface Consumer {
+  readonly index: number;
+  readonly name: Buffer;
+  readonly seenMs: number;
+  pendingCount: number;
+}
+
+/** A pending entry waits in a temporary file as its consumer's index and its id. */
+const OWNER_BYTES = 4 + RAW_ID_BYTES;
+const SORTED_OWNERS = 16_384;
+
+export async function exportStream(stream: StreamExport): Promise<StreamOutcome> {
+  const { source, key, file } = stream;
+  // The groups are read first, so that none has read more than the stream has.
+  const groups = await readGroups(stream);
+  const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
+  const lastId = String(info.get("last-generated-id"));
+  const { length, firstId, isDisputed } = await exportEntries(stream, lastId);
+  const { fields } = file;
+  fields.length(length);
+  const deletedId = toNumber(String(info.get("max-deleted-entry-id") ?? "0-0"));
+  for (const id of [toNumber(lastId), firstId, deletedId]) writeId(fields, id);
+  fields.length(Math.max(length, Number(info.get("entries-added") ?? 0)));
+  fields.length(groups.length);
+  for (const group of groups) {
+    file.string(group.name);
+    writeId(fields, toNumber(group.lastId));
+    fields.length(BigInt.asUintN(64, BigInt(group.entriesRead)));
+    const owners = new TemporaryFile(file.path).unlink();
+    try {
+      const consumers = await exportPending(stream, { group: group.name, lastId, owners });
+      exportConsumers(file, consumers, owners);
+    } finally {
+      owners.close();
+    }
+  }
+  return { isDisputed, hasProducers: Number(info.get("pids-tracked")) > 0 };
+}
+
+async function exportEntries({ source, key, file }: StreamExport, lastId: string) {
+  const setNodeCount = file.beginCount();
+  const written = { length: 0, firstId: 0n, isDisputed: false };
+  let nodeCount = 0;
+  for await (const rows of readByIds(source, lastId, (from, count) => ["XRANGE", key, from, lastId, "COUNT", count])) {
+    const entries = rows.map(([id, parts]) => ({ id: toNumber(String(id)), fields: stringsOf(parts) }));
+    const nodes = new RdbWriter();
+    nodeCount += finishSteps(writeStreamNodes(nodes, entries));
+    file.raw(nodes.bytes.written());
+    written.firstId ||= entries[0]?.id ?? 0n;
+    written.length += entries.length;
+    written.isDisputed ||= hasDisputedEntry(nodes.bytes.written());
+  }
+  setNodeCount(nodeCount);
+  return written;
+}
+
+/** Writes the group's pending entries up to the stream's last id, and notes the consumer of each in `owners`. */
+async function exportPending(
+  { source, key, file, clock }: StreamExport,
+  { group, lastId, owners }: { group: Buffer; lastId: string; owners: TemporaryFile },
+): Promise<readonly Consumer[]> {
+  const consumers = new Map<string, Consumer>();
+  const timeBefore = (idleMs: unknown) => Math.max(0, Math.floor(clock.wallMs()) - Math.max(0, Number(idleMs)));
+  const consumerOf = (name: Buffer, idleMs: unknown): Consumer => {
+    const text = name.toString("latin1");
+    const consumer = consumers.get(text) ?? {
+      index: consumers.size,
+      name: Buffer.from(name),
+      seenMs: timeBefore(idleMs),
+      pendingCount: 0,
+    };
+    consumers.set(text, consumer);
+    return consumer;
+  };
+  for (const row of itemsOf(await source.call(["XINFO", "CONSUMERS", key, group], LARGEST_REPLY_BYTES)).map(fieldsOf)) {
+    consumerOf(row.get("name") as Buffer, row.get("idle"));
+  }
+  const setCount = file.beginCount();
+  let pendingCount = 0;
+  for await (const rows of readByIds(source, lastId, (from, count) => ["XPENDING", key, group, from, lastId, count])) {
+    const noted = new RdbWriter();
+    for (const [id, name, idleMs, deliveries] of rows) {
+      const consumer = consumerOf(name as Buffer, idleMs);
+      consumer.pendingCount++;
+      noted.bytes.u32(consumer.index);
+      for (const writer of [noted, file.fields]) writeRawId(writer, toNumber(String(id)));
+      file.fields.fixed(BigInt(timeBefore(idleMs)));
+      file.fields.length(BigInt(Number(deliveries)));
+    }
+    owners.write(noted.bytes.written(), pendingCount * OWNER_BYTES);
+    pendingCount += rows.length;
+    file.flushIfFull();
+  }
+  setCount(pendingCount);
+  return [...consumers.values()];
+}
+
+/** Leaves room for the ids of each consumer, and then sorts the ids into those places. */
+function exportConsumers(file: OutputFile, consumers: readonly Consumer[], owners: TemporaryFile): void {
+  file.fields.length(consumers.length);
+  const offsets = consumers.map(({ name, seenMs, pendingCount }) => {
+    file.string(name);
+    file.fields.fixed(BigInt(seenMs));
+    file.fields.length(pendingCount);
+    return file.leaveRoom(pendingCount * RAW_ID_BYTES);
+  });
+  const total = consumers.reduce((sum, { pendingCount }) => sum + pendingCount, 0);
+  for (let first = 0; first < total; first += SORTED_OWNERS) {
+    const count = Math.min(SORTED_OWNERS, total - first);
+    const chunk = Buffer.allocUnsafe(count * OWNER_BYTES);
+    owners.read(chunk, first * OWNER_BYTES);
+    const starts = Array.from({ length: count }, (_, index) => index * OWNER_BYTES);
+    for (const [index, own] of Map.groupBy(starts, (at) => chunk.readUInt32BE(at))) {
+      const ids = Buffer.concat(own.map((at) => chunk.subarray(at + 4, at + OWNER_BYTES)));
+      const offset = offsets[index] as number;
+      file.overwrite(ids, offset);
+      offsets[index] = offset + ids.length;
+    }
+  }
+}

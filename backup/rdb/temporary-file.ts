@@ -1,0 +1,78 @@
+/** A file beside the one that an export writes, which is read and written at any offset. Failures are OperatingErrors `NotWritten`. */
+
+import { randomBytes } from "node:crypto";
+import { closeSync, fsync, ftruncateSync, openSync, readSync, renameSync, rmSync, writeSync } from "node:fs";
+import { dirname } from "node:path";
+import { promisify } from "node:util";
+import { assert } from "../../node/base/assert.ts";
+import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { syncDirectory } from "../../node/base/whole-file.ts";
+
+export class TemporaryFile {
+  readonly path: string;
+  readonly #finalPath: string;
+  readonly #fd: number;
+  #isOpen = true;
+
+  constructor(path: string) {
+    this.#finalPath = path;
+    this.path = `${path}.${randomBytes(4).toString("hex")}.tmp`;
+    this.#fd = this.#attempt(() => openSync(this.path, "wx+", 0o600));
+  }
+
+  /** Removes its name, so that it disappears with this process, however that ends. */
+  unlink(): this {
+    this.#attempt(() => rmSync(this.path));
+    return this;
+  }
+
+  read(out: Buffer, offset: number): void {
+    for (let at = 0; at < out.length; ) {
+      at += this.#attempt(() => {
+        const count = readSync(this.#fd, out, at, out.length - at, offset + at);
+        if (count === 0) throw new Error(`${this.path} was truncated`);
+        return count;
+      });
+    }
+  }
+
+  write(bytes: Buffer, offset: number): void {
+    assert(this.#isOpen, "a closed file is not written");
+    for (let at = 0; at < bytes.length; ) {
+      at += this.#attempt(() => writeSync(this.#fd, bytes, at, bytes.length - at, offset + at));
+    }
+  }
+
+  truncate(sizeBytes: number): void {
+    this.#attempt(() => ftruncateSync(this.#fd, sizeBytes));
+  }
+
+  /** Makes it the file at the path that it was created for. */
+  async publish(signal: AbortSignal): Promise<void> {
+    await promisify(fsync)(this.#fd).catch((error: unknown) => Promise.reject(this.#failure(error)));
+    signal.throwIfAborted();
+    this.#attempt(() => {
+      renameSync(this.path, this.#finalPath);
+      syncDirectory(dirname(this.#finalPath));
+    });
+  }
+
+  /** Deletes it unless it was published. */
+  close(): void {
+    if (this.#isOpen) closeSync(this.#fd);
+    this.#isOpen = false;
+    rmSync(this.path, { force: true });
+  }
+
+  #attempt<Result>(work: () => Result): Result {
+    try {
+      return work();
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  #failure(cause: unknown): OperatingError {
+    return new OperatingError("NotWritten", `${this.#finalPath} cannot be written: ${messageOf(cause)}`, { cause });
+  }
+}

@@ -1,0 +1,53 @@
+/** The command line of `pika export`. What it does is in backup/rdb, which is loaded only when it runs. */
+
+import type { Command } from "commander";
+import type { GivenEnd } from "./import/address.ts";
+import type { ImportDeps } from "./import/patience.ts";
+import {
+  addEndOptions,
+  type CopyVerbDeps,
+  createPatienceOption,
+  type EndFlags,
+  INCOMPLETE,
+  readEnd,
+} from "./import-verb.ts";
+
+export interface ExportOptions {
+  readonly source: GivenEnd;
+  readonly path: string;
+  readonly skipsFunctions?: boolean;
+  /** How long the source may be down. */
+  readonly patienceSeconds: number;
+}
+
+export interface ExportVerbDeps extends CopyVerbDeps {
+  /** Returns whether the file has all that the source has. */
+  readonly exportFile: (options: ExportOptions, deps: ImportDeps) => Promise<boolean>;
+}
+
+interface ExportFlags extends EndFlags {
+  readonly functions: boolean;
+  readonly patience: number;
+}
+
+const MORE_HELP = `
+A table is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.
+Keys are read one after another, so under writes the file is not a snapshot of one moment.
+Exit codes: 0 everything was written, 3 the file was written with the problems that the output names, 1 the export failed.`;
+
+export function addExport(program: Command, deps: ExportVerbDeps): void {
+  const command = program
+    .command("export")
+    .description("write a table's keys and functions to an RDB file that redis-server 7.0 and later loads")
+    .argument("<source>", "redis[s]://[user[:password]@]host[:port][/database]")
+    .argument("<file>", "the RDB file; an existing one is replaced when the new one is complete")
+    .option("--no-functions", "do not write function libraries")
+    .addOption(createPatienceOption("the source"))
+    .addHelpText("after", MORE_HELP);
+  addEndOptions(command, ["source"]);
+  command.action(async (url: string, path: string, flags: ExportFlags) => {
+    const source = readEnd("source", url, { flags, deps });
+    const options = { source, path, skipsFunctions: !flags.functions, patienceSeconds: flags.patience };
+    if (!(await deps.exportFile(options, deps))) deps.setExitCode(INCOMPLETE);
+  });
+}
