@@ -1,8 +1,10 @@
 # A production cluster. Pods of the same role run on different machines, memory is reserved, every table has a password,
-# only two namespaces may connect, and volumes are never deleted. It needs one machine for each of its six nodes.
+# only two namespaces may connect, and volumes are never deleted. All tables are backed up to S3.
+# It needs one machine for each of its six nodes, and a bucket.
 #   kubectl create secret generic default-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl create secret generic orders-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl create secret generic ledger-password -n production --from-literal=password="$(openssl rand -hex 24)"
+#   kubectl create secret generic backup-credentials -n production --from-literal=AWS_ACCESS_KEY_ID=… --from-literal=AWS_SECRET_ACCESS_KEY=…
 #   kubectl apply -n production -f examples/production.yaml
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
@@ -76,6 +78,19 @@ spec:
                   topologyKey: topology.kubernetes.io/zone
                   labelSelector:
                     matchLabels: {pika.io/cluster: main, app.kubernetes.io/component: etcd}
+  # Any moment of the last 14 days can be restored into a new table: docs/operations/backup-kubernetes.md.
+  backup:
+    url: s3://example-backups/production
+    region: eu-central-1
+    credentialsSecretRef:
+      name: backup-credentials
+    # A base copy each night at 03:00 UTC. The log is archived all the time.
+    schedule: "0 3 * * *"
+    retentionDays: 14
+    podTemplate:
+      resources:
+        requests: {cpu: 500m, memory: 512Mi}
+        limits: {memory: 1Gi}
   update:
     # A rolling update waits, with the reason RestartUnsafe, if no other replica could serve the slots of the next node.
     allowInterruption: false

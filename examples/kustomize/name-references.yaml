@@ -1,9 +1,10 @@
-# The fields of PikaClusters and PikaTables that name other objects. kustomize knows such fields only for built-in kinds.
+# The fields of PikaClusters, PikaTables and PikaBackups that name other objects. kustomize knows such fields only for built-in kinds.
 nameReference:
   - group: pika.io
     kind: PikaCluster
     fieldSpecs:
       - {group: pika.io, kind: PikaTable, path: spec/clusterRef/name}
+      - {group: pika.io, kind: PikaBackup, path: spec/clusterRef/name}
   - version: v1
     kind: Secret
     fieldSpecs:
@@ -15,3 +16,13 @@ nameReference:
       - {group: pika.io, kind: PikaCluster, path: spec/nodes/podTemplate/imagePullSecrets/name}
       - {group: pika.io, kind: PikaCluster, path: spec/manager/podTemplate/imagePullSecrets/name}
       - {group: pika.io, kind: PikaCluster, path: spec/etcd/managed/podTemplate/imagePullSecrets/name}
+      - {group: pika.io, kind: PikaCluster, path: spec/backup/credentialsSecretRef/name}
+      - {group: pika.io, kind: PikaCluster, path: spec/backup/caSecretRef/name}
+      - {group: pika.io, kind: PikaCluster, path: spec/backup/podTemplate/imagePullSecrets/name}
+      - {group: pika.io, kind: PikaTable, path: spec/restore/credentialsSecretRef/name}
+      - {group: pika.io, kind: PikaTable, path: spec/restore/caSecretRef/name}
+  - version: v1
+    kind: PersistentVolumeClaim
+    fieldSpecs:
+      - {group: pika.io, kind: PikaCluster, path: spec/backup/volumeClaimName}
+      - {group: pika.io, kind: PikaTable, path: spec/restore/volumeClaimName}

@@ -10,8 +10,11 @@ import { CLUSTER_LABEL } from "../resources/child-names.ts";
 import {
   CLAIMS,
   CONFIG_MAPS,
+  DEPLOYMENTS,
   DISRUPTION_BUDGETS,
+  JOBS,
   NETWORK_POLICIES,
+  PIKA_BACKUPS,
   PIKA_CLUSTERS,
   PIKA_TABLES,
   PODS,
@@ -21,6 +24,7 @@ import {
 } from "../resources/kinds.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
 import { type Claim, type LiveCluster, type Pod, trimPod } from "./core/cluster-observation.ts";
+import type { LiveBackup } from "./core/named-backups.ts";
 import type { LiveTable } from "./core/table-observation.ts";
 
 /** The kinds of children; a Secret's values are read in full, since all of these are ours. */
@@ -32,6 +36,8 @@ const CHILD_KINDS: readonly Resource[] = [
   NETWORK_POLICIES,
   DISRUPTION_BUDGETS,
   STATEFUL_SETS,
+  DEPLOYMENTS,
+  JOBS,
 ];
 
 /** Of a child, pod or volume: `namespace/name` of its PikaCluster. */
@@ -42,6 +48,7 @@ const BY_SECRET = "secret";
 export interface NamespaceCaches {
   readonly clusters: ObjectStore<LiveCluster>;
   readonly tables: ObjectStore<LiveTable>;
+  readonly backups: ObjectStore<LiveBackup>;
   readonly pods: ObjectStore<Pod>;
   readonly claims: ObjectStore<Claim>;
   readonly secrets: SecretReader;
@@ -74,8 +81,15 @@ const CLUSTER_SECRETS = [
   "spec.etcd.external.tlsSecretRef",
   "spec.etcd.external.authSecretRef",
   "spec.tls.secretRef",
+  "spec.backup.credentialsSecretRef",
+  "spec.backup.caSecretRef",
 ];
-const TABLE_SECRETS = ["spec.passwordSecretRef", "status.binding"];
+const TABLE_SECRETS = [
+  "spec.passwordSecretRef",
+  "status.binding",
+  "spec.restore.credentialsSecretRef",
+  "spec.restore.caSecretRef",
+];
 const TABLE_CLUSTER = ["spec.clusterRef"];
 
 function makeCaches(runtime: OperatorRuntime, namespace: string | undefined): NamespaceCaches {
@@ -97,6 +111,10 @@ function makeCaches(runtime: OperatorRuntime, namespace: string | undefined): Na
           [BY_CLUSTER]: (object) => namesIn(object, TABLE_CLUSTER),
         },
       },
+    ),
+    backups: runtime.cache<LiveBackup>(
+      { ...where, resource: PIKA_BACKUPS, isOptional: true },
+      { indexes: { [BY_CLUSTER]: (object) => namesIn(object, TABLE_CLUSTER) } },
     ),
     pods: runtime.cache<Pod>({ ...where, resource: PODS, labelSelector }, { ...byCluster, trim: trimPod }),
     claims: runtime.cache<Claim>({ ...where, resource: CLAIMS, labelSelector }, byCluster),
@@ -130,6 +148,24 @@ export class Caches {
 
   tableKeys(): string[] {
     return [...this.#byNamespace.values()].flatMap(({ tables }) => [...tables.keys()]);
+  }
+
+  backupKeys(): string[] {
+    return [...this.#byNamespace.values()].flatMap(({ backups }) => [...backups.keys()]);
+  }
+
+  /** Tells which PikaBackups a change is about, and wakes the PikaCluster of one that comes or goes. */
+  onBackupChange(wakeBackup: Wake, wakeCluster: Wake): void {
+    for (const { backups, clusters } of this.#byNamespace.values()) {
+      backups.onChange((change) => {
+        wakeBackup(change.key, backups.hasSynced && isEdit(change));
+        if (isEdit(change)) for (const cluster of namesIn(change.object, TABLE_CLUSTER)) wakeCluster(cluster, false);
+      });
+      clusters.onChange((change) => {
+        if (isEdit(change))
+          for (const backup of backups.byIndex(BY_CLUSTER, change.key)) wakeBackup(keyOf(backup), false);
+      });
+    }
   }
 
   /** Calls `changed` with the key of each PikaCluster of which a pod has changed. */

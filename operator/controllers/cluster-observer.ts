@@ -25,8 +25,8 @@ import type {
   StatefulSet,
   UserSecret,
 } from "./core/cluster-observation.ts";
-import { isReady, podsOf } from "./core/node-sets.ts";
-import { tableNameOf } from "./core/table-observation.ts";
+import { isBackupPod, isReady, podsOf } from "./core/node-sets.ts";
+import { awaitsRestore, tableNameOf } from "./core/table-observation.ts";
 import { neededSecrets } from "./core/validate-cluster.ts";
 import type { MachineZoneReader } from "./machine-zones.ts";
 import type { Asker, ManagerLook, ManagerLooks } from "./manager-looks.ts";
@@ -131,7 +131,8 @@ export class ClusterObserver {
       live,
       spec,
       sets,
-      pods: caches.pods.byIndex(BY_CLUSTER, key),
+      pods: caches.pods.byIndex(BY_CLUSTER, key).filter((pod) => !isBackupPod(pod)),
+      hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
       claims: caches.claims.byIndex(BY_CLUSTER, key),
       managerConfig: (config as { data?: Record<string, string> } | undefined)?.data,
       clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],

@@ -19,6 +19,7 @@ import { inheritedOf } from "../resources/inherited-metadata.ts";
 import { PIKA_CLUSTERS } from "../resources/kinds.ts";
 import type { ReconcileResult, Reconciler } from "../runtime/controller.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
+import { keepArchiver } from "./archiver-keeper.ts";
 import { BY_CLUSTER, type Caches } from "./caches.ts";
 import { makeCertificates } from "./certificate-maker.ts";
 import { applyChildren, isAnyMissing, OWNER_GONE, ownerOf, removeStrays } from "./child-applier.ts";
@@ -27,6 +28,7 @@ import { removeClaims } from "./claim-remover.ts";
 import type { ClusterMetrics } from "./cluster-metrics.ts";
 import { type ClusterObserver, clusterAsker } from "./cluster-observer.ts";
 import { readNow } from "./cluster-presence.ts";
+import type { ArchiverFacts } from "./core/backup-status.ts";
 import { findUnusedCopy } from "./core/client-tls.ts";
 import type { ClusterObservation, ClusterSpec, ClusterStatus, LiveCluster } from "./core/cluster-observation.ts";
 import { clusterStatusOf, progressOf } from "./core/cluster-status.ts";
@@ -166,9 +168,30 @@ export class ClusterReconciler implements Reconciler {
       trouble ??= retry("Failed", messageOf(error));
     }
     const unfinished = firstUnfinished(plan.outcomes, trouble);
-    const requeueAfterMs = await this.#writeStatus({ observation, plan, unfinished, trouble }, signal);
+    const archiver = trouble === OWNER_GONE ? undefined : await this.#keepArchiver(observation, plan, signal);
+    const requeueAfterMs = await this.#writeStatus({ observation, plan, unfinished, trouble, archiver }, signal);
     if (failure !== undefined) throw failure;
     return { requeueAfterMs };
+  }
+
+  #keepArchiver(
+    observation: ClusterObservation,
+    { blueprint }: ClusterPlan,
+    signal: AbortSignal,
+  ): Promise<ArchiverFacts | undefined> {
+    const { runtime, caches, observer, looks } = this.#deps;
+    const { live, spec, clusterSecret } = observation;
+    const connect = () => {
+      const port = observer.connect(live, spec, clusterSecret);
+      return port && looks.noting(port, clusterAsker(keyOf(live)));
+    };
+    return keepArchiver(observation, {
+      runtime,
+      caches: caches.of(live.metadata.namespace ?? ""),
+      blueprint,
+      connect,
+      signal,
+    });
   }
 
   /** What stands in the way of the plan, if anything does. */
@@ -288,6 +311,7 @@ export class ClusterReconciler implements Reconciler {
       readonly unfinished: Unfinished | undefined;
       /** What stood in the way of the plan. */
       readonly trouble: Unfinished | undefined;
+      readonly archiver: ArchiverFacts | undefined;
     },
     signal: AbortSignal,
   ): Promise<number> {

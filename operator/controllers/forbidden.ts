@@ -23,7 +23,7 @@ export function findForbidden(caches: NamespaceCaches): Unfinished | undefined {
     [STATEFUL_SETS, sets],
   ] as const;
   for (const [resource, store] of needed) {
-    const found = store && describe(resource, store);
+    const found = store && describeForbidden(resource, store);
     if (found) return found;
   }
   return undefined;
@@ -31,10 +31,10 @@ export function findForbidden(caches: NamespaceCaches): Unfinished | undefined {
 
 /** Whether PikaClusters may be seen: else one that is not here may exist. */
 export function findForbiddenClusters(caches: NamespaceCaches): Unfinished | undefined {
-  return describe(PIKA_CLUSTERS, caches.clusters);
+  return describeForbidden(PIKA_CLUSTERS, caches.clusters);
 }
 
-function describe({ plural }: Resource, store: Pick<ObjectStore, "forbidden">): Unfinished | undefined {
+export function describeForbidden({ plural }: Resource, store: Pick<ObjectStore, "forbidden">): Unfinished | undefined {
   if (store.forbidden === undefined) return undefined;
   const text = `the operator lacks permission to get, list and watch ${plural}: ${store.forbidden}`;
   return retry("Forbidden", text, FORBIDDEN_RETRY_MS);

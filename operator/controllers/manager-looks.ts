@@ -9,6 +9,7 @@
 import { crc32 } from "node:zlib";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { BACKUP_LEVEL, type NamedBackupsReply } from "../../node/meta/backup-api.ts";
 import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { SETTLING } from "./core/cluster-observation.ts";
 import type { ManagerPort } from "./manager-port.ts";
@@ -18,6 +19,8 @@ export interface ManagerLook {
   readonly cluster: ClusterReply;
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableReply[];
+  /** Only of a cluster that is archived. */
+  readonly backups?: NamedBackupsReply;
 }
 
 /** Which object asks, of which cluster: keys `namespace/name`, the asker's with its kind. */
@@ -56,6 +59,7 @@ const READS: ReadonlySet<string | symbol> = new Set([
   "nodes",
   "node",
   "tables",
+  "backups",
   "restartSafety",
   "close",
 ]);
@@ -173,10 +177,22 @@ export function mayPass(error: unknown): boolean {
 async function ask(port: ManagerPort): Promise<ManagerLook> {
   const status = await port.status();
   if (status.isSettling) throw new OperatingError(SETTLING, status.notes[0] ?? JUST_ELECTED);
-  const [cluster, nodes, tables] = await Promise.all([port.cluster(), port.nodes(), port.tables()]);
+  const isArchived = status.backup !== undefined && status.featureLevel >= BACKUP_LEVEL;
+  const [cluster, nodes, tables, backups] = await Promise.all([
+    port.cluster(),
+    port.nodes(),
+    port.tables(),
+    isArchived ? port.backups() : undefined,
+  ]);
   // Another one may have been elected since the status.
   if ([...nodes, ...tables].some(({ isSettling }) => isSettling)) throw new OperatingError(SETTLING, JUST_ELECTED);
-  return { status, cluster, nodes: status.moves ? nodes : await withTables(port, nodes), tables };
+  return {
+    status,
+    cluster,
+    nodes: status.moves ? nodes : await withTables(port, nodes),
+    tables,
+    ...(backups && { backups }),
+  };
 }
 
 async function withTables(port: ManagerPort, nodes: readonly NodeReply[]): Promise<readonly NodeReply[]> {

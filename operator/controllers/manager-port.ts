@@ -10,6 +10,8 @@ export type ManagerPort = Pick<
   | "nodes"
   | "node"
   | "tables"
+  | "backups"
+  | "holdBackups"
   | "putCluster"
   | "putTable"
   | "deleteTable"

@@ -7,7 +7,9 @@ import type { Service } from "../../node/base/lifecycle.ts";
 import type { OptionTable } from "../../node/base/options.ts";
 import { keyOf, namespaceOf } from "../kube/core/api-object.ts";
 import { ManagerClient } from "../manager/api/client.ts";
+import type { Controller } from "../runtime/controller.ts";
 import { OperatorRuntime, type OperatorRuntimeDeps } from "../runtime/operator-runtime.ts";
+import { BackupReconciler, type BackupReconcilerDeps } from "./backup-reconciler.ts";
 import { Caches } from "./caches.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { ClusterObserver, clusterAsker } from "./cluster-observer.ts";
@@ -104,11 +106,12 @@ export class PikaOperator implements Service {
     const tables = runtime.control(
       { name: "pikatable", concurrency: CONCURRENCY },
       {
-        reconciler: new TableReconciler({ runtime, caches, observer, looks, clock, clusterDomain }),
+        reconciler: new TableReconciler({ runtime, caches, observer, looks, clock, clusterDomain, omitsUserIds }),
         keys: () => caches.tableKeys(),
         has: (key) => caches.of(namespaceOf(key)).tables.byKey(key) !== undefined,
       },
     );
+    controlBackups({ runtime, caches, observer, looks, clock }, clusters);
     // Whether a pod may be renewed is judged by a look that is newer than what was seen of the pods.
     const outdate = (key: string): void => {
       if (hasCluster(key)) looks.outdate(clusterAsker(key));
@@ -137,4 +140,20 @@ export class PikaOperator implements Service {
     await this.runtime.stop();
     this.#connections.close();
   }
+}
+
+function controlBackups(deps: BackupReconcilerDeps, clusters: Controller): void {
+  const { runtime, caches } = deps;
+  const backups = runtime.control(
+    { name: "pikabackup", concurrency: CONCURRENCY },
+    {
+      reconciler: new BackupReconciler(deps),
+      keys: () => caches.backupKeys(),
+      has: (key) => caches.of(namespaceOf(key)).backups.byKey(key) !== undefined,
+    },
+  );
+  caches.onBackupChange(
+    (key, isEdit) => backups.add(key, isEdit ? "edit" : "change"),
+    (key) => clusters.add(key, "change"),
+  );
 }

@@ -42,6 +42,7 @@ import { POLL_MS, retry, type Unfinished } from "./core/task.ts";
 import { findForbiddenClusters, forbiddenOf } from "./forbidden.ts";
 import type { Asker, ManagerLooks } from "./manager-looks.ts";
 import type { ManagerPort } from "./manager-port.ts";
+import { keepRestore } from "./restore-keeper.ts";
 
 export interface TableReconcilerDeps {
   readonly runtime: OperatorRuntime;
@@ -50,6 +51,7 @@ export interface TableReconcilerDeps {
   readonly looks: ManagerLooks;
   readonly clock: Clock;
   readonly clusterDomain: string;
+  readonly omitsUserIds?: boolean | undefined;
 }
 
 export class TableReconciler implements Reconciler {
@@ -85,7 +87,8 @@ export class TableReconciler implements Reconciler {
     if (forbidden) return this.#refuse(live, forbidden, signal);
     const observation = await this.#observe(live, spec, signal);
     const call = { runtime: this.#deps.runtime, caches: this.#deps.caches.of(live.metadata.namespace ?? ""), signal };
-    const plan = await keepBinding(observation, planTable(observation, sha256), call);
+    const bound = await keepBinding(observation, planTable(observation, sha256), call);
+    const plan = await keepRestore(observation, bound, { ...call, omitsUserIds: this.#deps.omitsUserIds });
     await this.#holdFinalizer(observation, plan, signal);
     const { unfinished, tooSoonMs } = await this.#sayAndTell(observation, plan, signal);
     const due = [tooSoonMs, deadlineLeftMs(tableProgressOf(observation, { ...plan, unfinished }))];

@@ -56,6 +56,8 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   readonly #settled = Promise.withResolvers<void>();
   #hasSynced = false;
   #forbidden: string | undefined;
+  #isUndefined = false;
+  #wasUndefined = false;
 
   constructor(options: ObjectStoreOptions<T> = {}) {
     const indexes = Object.entries(options.indexes ?? {});
@@ -82,9 +84,14 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return this.#forbidden;
   }
 
+  /** Whether the API server has no such kind, because its CustomResourceDefinition is missing. Only of optional kinds. */
+  get isUndefined(): boolean {
+    return this.#isUndefined;
+  }
+
   /** Whether it is known what is here, or that this may not be known. Stays true. */
   get isSettled(): boolean {
-    return this.#hasSynced || this.#forbidden !== undefined;
+    return this.#hasSynced || this.#forbidden !== undefined || this.#wasUndefined;
   }
 
   /** Resolves when `isSettled` becomes true. */
@@ -95,7 +102,16 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   /** @param why the server's words; undefined: it may be read again. */
   forbid(why: string | undefined): void {
     this.#forbidden = why;
+    this.#isUndefined = false;
     if (why !== undefined) this.#settled.resolve();
+  }
+
+  /** Lasts until the next `forbid`. */
+  markUndefined(): void {
+    this.#forbidden = undefined;
+    this.#isUndefined = true;
+    this.#wasUndefined = true;
+    this.#settled.resolve();
   }
 
   get count(): number {

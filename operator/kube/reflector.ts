@@ -23,6 +23,8 @@ export interface ReflectorOptions {
   readonly namespace?: string;
   /** Objects on a page of a list; 500 when absent. */
   readonly pageSize?: number;
+  /** Whether the operator works without the CustomResourceDefinition. */
+  readonly isOptional?: boolean | undefined;
 }
 
 export interface ReflectorDeps {
@@ -129,6 +131,14 @@ export class Reflector implements Service {
       step,
     );
     if (this.#state.isForbidden) this.#forbid(message);
+    else if (this.#state.isUndefined && this.#options.isOptional) this.#markUndefined();
+  }
+
+  #markUndefined(): void {
+    const { store, metrics, logger } = this.#deps;
+    if (!store.isUndefined) logger.warn(this.#about, "the CustomResourceDefinition of this resource is not installed");
+    store.markUndefined();
+    metrics.isForbidden(this.#about, false);
   }
 
   get #about() {
@@ -149,8 +159,7 @@ export class Reflector implements Service {
     const { store, metrics, logger } = this.#deps;
     this.#lastError = undefined;
     metrics.isForbidden(this.#about, false);
-    if (!this.isForbidden) return;
-    logger.warn(this.#about, "the operator has permission to list and watch this resource again");
+    if (this.isForbidden) logger.warn(this.#about, "the operator has permission to list and watch this resource again");
     store.forbid(undefined);
   }
 

@@ -1,6 +1,6 @@
 /** Which Kubernetes nodes the pods of a role go to. What a user's template says in a wrong shape is the API server's to refuse. Pure. */
 
-import { type Role, selectorOf } from "./child-names.ts";
+import { type Component, selectorOf } from "./child-names.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -13,11 +13,17 @@ const ZONE = "topology.kubernetes.io/zone";
  */
 export function affinityOf(
   cluster: string,
-  pod: { readonly role: Role; readonly zone?: string | undefined; readonly affinity: Fields | undefined },
+  pod: { readonly role: Component; readonly zone?: string | undefined; readonly affinity: Fields | undefined },
 ): Fields {
   const { role, zone, affinity } = pod;
   const chosen = affinity ?? { podAntiAffinity: avoidFellows(selectorOf(cluster, role), zone) };
   return zone === undefined ? chosen : { ...chosen, nodeAffinity: inZone(zone, affinity?.nodeAffinity) };
+}
+
+/** Prefers the Kubernetes node of the cluster's archiver, where a ReadWriteOnce volume with the archive is attached. */
+export function besideArchiver(cluster: string): Fields {
+  const podAffinityTerm = { topologyKey: HOST, labelSelector: { matchLabels: selectorOf(cluster, "archiver") } };
+  return { podAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } };
 }
 
 function avoidFellows(matchLabels: Fields, zone: string | undefined): Fields {

@@ -6,6 +6,8 @@
 import { createHash } from "node:crypto";
 
 export type Role = "node" | "manager" | "etcd";
+/** What a pod is for. The last two hold no data, and are no part of rolling updates. */
+export type Component = Role | "archiver" | "restore";
 /** Who has an inner certificate; the operator's is for its calls to managers. */
 export type CertificateRole = Role | "operator";
 
@@ -20,11 +22,18 @@ export const PORTS = {
   etcdPeer: 2380,
   /** Health and metrics of etcd, without a client certificate. */
   etcdHttp: 2381,
+  archiverHttp: 9250,
 } as const;
 
 export const CLUSTER_LABEL = "pika.io/cluster";
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const ZONE_LABEL = "pika.io/zone";
+/** On a restore's Job and pod: the name of its PikaTable. */
+export const TABLE_LABEL = "pika.io/table";
+/** On the pods of the archiver and of restores: a hash of the store's credentials, so that new ones restart the pod. */
+export const CREDENTIALS_HASH = "pika.io/credentials-hash";
+/** Set on a PikaCluster by a person, with the cluster's id: an empty etcd is filled from the nodes. */
+export const REBUILD_METADATA = "pika.io/rebuild-metadata";
 export const INPUT_HASH = "pika.io/input-hash";
 /** On volumes and StatefulSets: the cluster whose data they hold. */
 export const CLUSTER_ID = "pika.io/cluster-id";
@@ -58,15 +67,21 @@ export const PREVIOUS_UNTIL = "pika.io/previous-until";
 /** The claim of each pod's data; `data-<pod>` is the volume's. */
 export const DATA_CLAIM = "data";
 
-const SUFFIX: Readonly<Record<Role, string>> = { node: "nodes", manager: "manager", etcd: "etcd" };
+const SUFFIX: Readonly<Record<Component, string>> = {
+  node: "nodes",
+  manager: "manager",
+  etcd: "etcd",
+  archiver: "archiver",
+  restore: "restore",
+};
 
 /** What pods of a role are found by, in Services, StatefulSets and policies: nothing else, for ever. */
-export function selectorOf(cluster: string, role: Role): Readonly<Record<string, string>> {
+export function selectorOf(cluster: string, role: Component): Readonly<Record<string, string>> {
   return { [CLUSTER_LABEL]: cluster, [COMPONENT_LABEL]: role };
 }
 
 /** Labels of a child; those of a role's objects carry the role. */
-export function labelsOf(cluster: string, role?: Role): Readonly<Record<string, string>> {
+export function labelsOf(cluster: string, role?: Component): Readonly<Record<string, string>> {
   return {
     "app.kubernetes.io/name": "pika",
     "app.kubernetes.io/instance": cluster,
@@ -78,7 +93,7 @@ export function labelsOf(cluster: string, role?: Role): Readonly<Record<string, 
 }
 
 /** `<c>-nodes`, `<c>-manager`, `<c>-etcd`: of the role's Service, StatefulSet, policy, budget and ServiceAccount. */
-export function nameOf(cluster: string, role: Role): string {
+export function nameOf(cluster: string, role: Component): string {
   return `${cluster}-${SUFFIX[role]}`;
 }
 

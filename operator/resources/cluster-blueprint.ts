@@ -14,6 +14,10 @@ export interface ClusterBlueprint {
   readonly clusterId: string;
   /** Whether the metadata exist already: managers then refuse an empty store. */
   readonly isBootstrapped: boolean;
+  /** Whether a person has asked to fill an empty store from the nodes. */
+  readonly isRebuilding?: boolean;
+  /** Whether a PikaTable is being restored, so that its Job must reach the client port. */
+  readonly hasRestores?: boolean | undefined;
   /** Resolved: never empty. */
   readonly version: string;
   readonly image: string;

@@ -47,12 +47,13 @@ export function secrets(
  * the one that they may make. It is no part of the template, so that a pod never starts by what was true earlier.
  */
 export function managerConfig(blueprint: ClusterBlueprint): PlannedChild {
-  const { name, clusterId, isBootstrapped } = blueprint;
+  const { name, clusterId, isBootstrapped, isRebuilding } = blueprint;
+  const existing = isRebuilding ? "PIKA_REBUILD_CLUSTER_ID" : "PIKA_CLUSTER_ID";
   return {
     resource: CONFIG_MAPS,
     object: {
       metadata: childMetadata(blueprint, nameOf(name, "manager"), labelsOf(name, "manager")),
-      data: isBootstrapped ? { PIKA_CLUSTER_ID: clusterId } : { PIKA_NEW_CLUSTER_ID: clusterId },
+      data: { [isBootstrapped ? existing : "PIKA_NEW_CLUSTER_ID"]: clusterId },
     },
   };
 }

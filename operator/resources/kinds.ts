@@ -12,6 +12,8 @@ export const SERVICE_ACCOUNTS = builtIn("", "serviceaccounts", "ServiceAccount")
 export const PODS = builtIn("", "pods", "Pod");
 export const CLAIMS = builtIn("", "persistentvolumeclaims", "PersistentVolumeClaim");
 export const STATEFUL_SETS = builtIn("apps", "statefulsets", "StatefulSet");
+export const DEPLOYMENTS = builtIn("apps", "deployments", "Deployment");
+export const JOBS = builtIn("batch", "jobs", "Job");
 export const DISRUPTION_BUDGETS = builtIn("policy", "poddisruptionbudgets", "PodDisruptionBudget");
 export const NETWORK_POLICIES = builtIn("networking.k8s.io", "networkpolicies", "NetworkPolicy");
 
@@ -21,3 +23,4 @@ function ours(plural: string, kind: string): Resource {
 
 export const PIKA_CLUSTERS = ours("pikaclusters", "PikaCluster");
 export const PIKA_TABLES = ours("pikatables", "PikaTable");
+export const PIKA_BACKUPS = ours("pikabackups", "PikaBackup");

@@ -3,7 +3,7 @@
  * Headless Services publish pods that are not ready: processes find each other before they serve.
  */
 
-import { labelsOf, nameOf, PORTS, type Role, selectorOf } from "./child-names.ts";
+import { type Component, labelsOf, nameOf, PORTS, type Role, selectorOf } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, etcdIsManaged, type PlannedChild } from "./cluster-blueprint.ts";
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICE_ACCOUNTS, SERVICES } from "./kinds.ts";
 
@@ -117,7 +117,7 @@ export function disruptionBudgets(
 /** Who may reach which port. What leaves the pods is not restricted. */
 export function networkPolicies(blueprint: ClusterBlueprint): PlannedChild[] {
   if (!blueprint.spec.networkPolicy.enabled) return [];
-  return rolesOf(blueprint).map((role) => ({
+  return [...rolesOf(blueprint), ...archiverOf(blueprint)].map((role) => ({
     resource: NETWORK_POLICIES,
     object: {
       metadata: childMetadata(blueprint, nameOf(blueprint.name, role), labelsOf(blueprint.name, role)),
@@ -130,32 +130,43 @@ export function networkPolicies(blueprint: ClusterBlueprint): PlannedChild[] {
   }));
 }
 
+function archiverOf({ spec }: ClusterBlueprint): readonly "archiver"[] {
+  return spec.backup ? ["archiver"] : [];
+}
+
 /** Wherever it runs: its pods are told by their name. */
 const OPERATOR = {
   namespaceSelector: {},
   podSelector: { matchLabels: { "app.kubernetes.io/name": "pika-operator" } },
 };
 
-function ingressOf(blueprint: ClusterBlueprint, role: Role): Fields[] {
+function ingressOf(blueprint: ClusterBlueprint, role: Role | "archiver"): Fields[] {
   const { name, spec } = blueprint;
-  const pods = (from: Role): Fields => ({ podSelector: { matchLabels: selectorOf(name, from) } });
+  const pods = (from: Component): Fields => ({ podSelector: { matchLabels: selectorOf(name, from) } });
   const allow = (port: number, from?: readonly unknown[]): Fields => ({
     ports: [{ port, protocol: "TCP" }],
     ...(from === undefined ? {} : { from }),
   });
+  const archiver = archiverOf(blueprint).map(pods);
   switch (role) {
     case "node": {
-      const { clients } = spec.networkPolicy;
-      const mayConnect = clients === undefined ? [allow(PORTS.client)] : [allow(PORTS.client, clients)];
-      return [...(clients?.length === 0 ? [] : mayConnect), allow(PORTS.peer, [pods("node")]), allow(PORTS.nodeHttp)];
+      const named = spec.networkPolicy.clients;
+      const clients = named && blueprint.hasRestores ? [...named, pods("restore")] : named;
+      const mayConnect = clients?.length === 0 ? [] : [allow(PORTS.client, clients)];
+      return [...mayConnect, allow(PORTS.peer, [pods("node"), ...archiver]), allow(PORTS.nodeHttp)];
     }
     case "manager":
-      return [allow(PORTS.manager, [pods("node"), pods("manager"), pods("etcd"), OPERATOR]), allow(PORTS.managerHttp)];
+      return [
+        allow(PORTS.manager, [pods("node"), pods("manager"), pods("etcd"), ...archiver, OPERATOR]),
+        allow(PORTS.managerHttp),
+      ];
     case "etcd":
       return [
         allow(PORTS.etcdClient, [pods("manager"), pods("etcd")]),
         allow(PORTS.etcdPeer, [pods("etcd")]),
         allow(PORTS.etcdHttp),
       ];
+    case "archiver":
+      return [allow(PORTS.archiverHttp)];
   }
 }

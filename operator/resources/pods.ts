@@ -7,7 +7,7 @@ import { dropAbsent } from "../../node/base/plain-data.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { withInherited } from "../kube/core/inherited-keys.ts";
 import { affinityOf } from "./affinity.ts";
-import { CLIENT_TLS, INPUT_HASH, labelsOf, nameOf, type Role, secretNames } from "./child-names.ts";
+import { CLIENT_TLS, type Component, INPUT_HASH, labelsOf, nameOf, type Role, secretNames } from "./child-names.ts";
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 import { inheritedOf } from "./inherited-metadata.ts";
 import { withMemory } from "./node-memory.ts";
@@ -21,7 +21,7 @@ type Fields = Readonly<Record<string, unknown>>;
 const USER = 65_532;
 
 export interface PodParts {
-  readonly role: Role;
+  readonly role: Component;
   readonly template: UserTemplate;
   readonly labels?: Readonly<Record<string, string>>;
   readonly annotations?: Readonly<Record<string, string>>;
@@ -31,8 +31,8 @@ export interface PodParts {
   readonly args: readonly string[];
   readonly env?: readonly Fields[];
   readonly envFrom?: readonly Fields[];
-  readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
-  readonly probes: { readonly readiness: Fields; readonly liveness?: Fields };
+  readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
+  readonly probes?: { readonly readiness: Fields; readonly liveness?: Fields };
   readonly mounts: readonly { readonly name: string; readonly mountPath: string; readonly readOnly?: boolean }[];
   readonly volumes: readonly Fields[];
   /** Ends before the others begin; with the user's environment and resources, and /tmp. */
@@ -62,7 +62,21 @@ const POD_NAME = { name: "POD_NAME", valueFrom: { fieldRef: { fieldPath: "metada
 const TMP = { name: "tmp", mountPath: "/tmp" };
 
 /** The template of a role's StatefulSet. */
-export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts): Fields {
+export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts & { readonly role: Role }): Fields {
+  const annotations = { ...parts.annotations, [INPUT_HASH]: inputHash(blueprint, parts.role) };
+  return restrictedPod(blueprint, { ...parts, annotations });
+}
+
+/** What of a cluster every pod depends on. */
+export type PodPlace = Pick<
+  ClusterBlueprint,
+  "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds"
+>;
+
+export function restrictedPod(
+  blueprint: PodPlace,
+  parts: PodParts,
+): { readonly metadata: Fields; readonly spec: Fields } {
   const { role, template } = parts;
   const { name } = blueprint;
   const user = dropAbsent({
@@ -74,7 +88,7 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts): Field
   });
   const metadata = {
     labels: { ...template?.labels, ...labelsOf(name, role), ...parts.labels },
-    annotations: { ...template?.annotations, ...parts.annotations, [INPUT_HASH]: inputHash(blueprint, role) },
+    annotations: { ...template?.annotations, ...parts.annotations },
   };
   return {
     metadata: withInherited(metadata, inheritedOf(blueprint.spec)),
@@ -119,11 +133,10 @@ function mainContainer(parts: PodParts): Fields {
     ...dropAbsent({ imagePullPolicy: template?.imagePullPolicy, command: parts.command, envFrom: parts.envFrom }),
     args: parts.args,
     env: [POD_NAME, ...(parts.env ?? []), ...(template?.env ?? [])],
-    ports: parts.ports,
-    readinessProbe: parts.probes.readiness,
+    ...dropAbsent({ ports: parts.ports, readinessProbe: parts.probes?.readiness }),
     // What a container said last is what people and the operator read of one that ended.
     terminationMessagePolicy: "FallbackToLogsOnError",
-    ...dropAbsent({ livenessProbe: parts.probes.liveness, lifecycle: lifecycleOf(parts), resources }),
+    ...dropAbsent({ livenessProbe: parts.probes?.liveness, lifecycle: lifecycleOf(parts), resources }),
     securityContext: CONTAINER_SECURITY,
     volumeMounts: [TMP, ...parts.mounts],
   };
@@ -162,7 +175,7 @@ export const tlsFiles = {
 };
 
 /** The files of a role's inner certificate. */
-export function tlsMount({ name }: ClusterBlueprint, role: Role) {
+export function tlsMount({ name }: Pick<ClusterBlueprint, "name">, role: Role) {
   return {
     mounts: [{ name: "tls", mountPath: TLS_FOLDER, readOnly: true }],
     volumes: [secretVolume("tls", secretNames.certificate(name, role))],
@@ -189,7 +202,21 @@ export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts
 /** For the owner, root, and the group that the pod runs as: nobody else reads a key. */
 const SECRET_MODE = 0o440;
 
-/** Files of a Secret in a pod. */
-export function secretVolume(name: string, secretName: string): Fields {
-  return { name, secret: { secretName, defaultMode: SECRET_MODE } };
+/** Files of a Secret in a pod. @param item the only key to mount, and its file's name. */
+export function secretVolume(
+  name: string,
+  secretName: string,
+  item?: { readonly key: string; readonly path: string },
+): Fields {
+  return { name, secret: { secretName, defaultMode: SECRET_MODE, ...(item && { items: [item] }) } };
+}
+
+/** Where the cluster secret is mounted. */
+export const SECRET_FILES = "/etc/pika/secret";
+export const READINESS = { periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3 };
+export const LIVENESS = { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 };
+
+/** Leaves out the flags without a value. */
+export function asArguments(flags: Readonly<Record<string, string | number | undefined>>): string[] {
+  return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, String(value)]));
 }

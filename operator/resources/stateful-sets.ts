@@ -38,10 +38,14 @@ import {
 import { STATEFUL_SETS } from "./kinds.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
 import {
+  asArguments,
   clientTlsParts,
   httpProbe,
   httpsProbe,
+  LIVENESS,
   podTemplate,
+  READINESS,
+  SECRET_FILES,
   secretVolume,
   TLS_FOLDER,
   tlsFiles,
@@ -69,11 +73,8 @@ export interface SetChoice {
   readonly isUnfilled?: boolean;
 }
 
-const SECRET_FILES = "/etc/pika/secret";
 const DATA = "/data";
 const MACHINE = { name: "PIKA_MACHINE", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } };
-const READINESS = { periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3 };
-const LIVENESS = { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 };
 
 /** The first version whose pods run on IPv6 and behind a service mesh. */
 const ANY_NETWORK_SINCE = "0.3.0";
@@ -407,10 +408,6 @@ function claim(blueprint: ClusterBlueprint, storage: StorageSpec, choice: SetCho
       resources: { requests: { storage: choice.claimSize ?? storage.size } },
     },
   };
-}
-
-function asArguments(flags: Readonly<Record<string, string | number>>): string[] {
-  return Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)]);
 }
 
 function planned(object: ChildIntent): PlannedChild {

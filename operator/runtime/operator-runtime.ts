@@ -68,6 +68,8 @@ const EVENTS_FLUSH_MS = 3_000;
 export interface CacheSelection extends Selection {
   /** All begins with this resource: where none of it may be read, the operator is not ready. */
   readonly isEssential?: boolean;
+  /** Controllers start even if its CustomResourceDefinition is missing. */
+  readonly isOptional?: boolean;
 }
 
 export class OperatorRuntime implements Service {
@@ -162,7 +164,7 @@ export class OperatorRuntime implements Service {
     const { resource, namespace, isMetadataOnly } = selection;
     const name = isMetadataOnly ? `${resource.plural}-metadata` : resource.plural;
     const reflector = new Reflector(
-      { name, ...(namespace === undefined ? {} : { namespace }) },
+      { name, isOptional: selection.isOptional, ...(namespace === undefined ? {} : { namespace }) },
       { ...this.#deps, source, store: untyped, metrics: this.#reflectorMetrics },
     );
     this.#stores.push(untyped);

@@ -21,7 +21,7 @@ describe.runIf(hasHelm())("install.yaml", () => {
     expect(objects[0]?.kind).toBe("Namespace");
     const namespaces = objects.map(({ metadata }) => metadata.namespace).filter((name) => name !== undefined);
     expect(new Set(namespaces)).toEqual(new Set([objects[0]?.metadata.name]));
-    expect(objects.filter(({ kind }) => kind === "CustomResourceDefinition")).toHaveLength(2);
+    expect(objects.filter(({ kind }) => kind === "CustomResourceDefinition")).toHaveLength(3);
     expect(objects.filter(({ kind }) => kind === "Pod")).toEqual([]);
   });
 

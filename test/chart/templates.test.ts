@@ -217,7 +217,7 @@ describe.runIf(hasHelm())("the chart", () => {
 
   test("gives the definitions of crds/, to be kept", () => {
     const rendered = find(readObjects(render({})), "CustomResourceDefinition");
-    const names = ["pikaclusters.pika.io", "pikatables.pika.io"];
+    const names = ["pikabackups.pika.io", "pikaclusters.pika.io", "pikatables.pika.io"];
     expect(rendered.map(({ metadata }) => metadata.name)).toEqual(names);
     for (const { metadata, ...rest } of rendered) {
       const { annotations, ...others } = metadata;

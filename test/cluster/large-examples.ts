@@ -20,6 +20,7 @@ const EXAMPLES = join(import.meta.dirname, "../../examples");
 const SMALLER: Readonly<Record<string, unknown>> = {
   storageClassName: undefined,
   resources: undefined,
+  backup: undefined,
   size: "1Gi",
   cacheBytes: "32Mi",
 };

@@ -148,7 +148,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
   test("kubectl finds the definitions through the links in crds/, and a packaged chart has them", () => {
     const args = ["--kubeconfig", plane.kubeconfig, "apply", "--dry-run=server", "-o", "name", "-f"];
     const applied = spawnSync(programPath("kubectl"), [...args, join(CHART, "../../crds")], { encoding: "utf8" });
-    const names = ["pikaclusters.pika.io", "pikatables.pika.io"];
+    const names = ["pikabackups.pika.io", "pikaclusters.pika.io", "pikatables.pika.io"];
     expect(applied.stdout.match(/\w+\.pika\.io/g), applied.stderr).toEqual(names);
     const [archive = ""] = /\S+\.tgz/.exec(run("package", CHART, "-d", folder)) ?? [];
     const rendered = readObjects(run("template", archive, "--validate", "-n", NAMESPACE, "-s", "templates/crds.yaml"));

@@ -38,6 +38,7 @@ const resourceOf = (kind: string): Resource => ({
 });
 const CLUSTERS = resourceOf("PikaCluster");
 const TABLES = resourceOf("PikaTable");
+const BACKUPS = resourceOf("PikaBackup");
 
 const nodes = (more: Spec = {}): Spec => ({ nodes: more });
 const sized = (size: string): Spec => nodes({ storage: { size } });
@@ -48,6 +49,9 @@ const etcdSized = (size: string): Spec => etcd({ managed: { storage: { size } } 
 const zoned = (...names: string[]): Spec => nodes({ zones: names.map((name) => ({ name })) });
 const table = (more: Spec = {}): Spec => ({ clusterRef: { name: "c1" }, ...more });
 const inEtcd = (more: Spec): Spec => etcd({ external: { ...external, ...more } });
+const backup = (more: Spec): Spec => ({ nodes: {}, backup: { url: "s3://bucket/prefix", ...more } });
+const restore = (more: Spec = {}): Spec => table({ restore: more });
+const TIME = "2026-12-27T09:30:00Z";
 const certManager = { issuerRef: { name: "i" } };
 const GREATEST = "999999999999999Pi";
 const external = { endpoints: ["https://etcd.example:2379"] };
@@ -102,6 +106,22 @@ const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec,
     nodes({ podTemplate: { sidecars: [{ image: "i" }] } }),
     "name: Required value",
   ],
+  ["a backup to S3", CLUSTERS, backup({ endpoint: "https://s3.example", schedule: "0 3 * * MON", tables: ["a"] }), ""],
+  ["a backup to a volume", CLUSTERS, backup({ url: "file:///", volumeClaimName: "archive", schedule: "@daily" }), ""],
+  ["a backup to a web server", CLUSTERS, backup({ url: "https://bucket" }), "backup.url in body should match"],
+  ["a backup to no volume", CLUSTERS, backup({ url: "file:///a" }), "a file:// url needs volumeClaimName"],
+  ["a backup outside its volume", CLUSTERS, backup({ url: "file:///a/..", volumeClaimName: "a" }), "may not have '..'"],
+  ["a bucket with a volume", CLUSTERS, backup({ volumeClaimName: "a" }), "volumeClaimName is allowed only if url"],
+  ["an endpoint with a password", CLUSTERS, backup({ endpoint: "https://a:b@c" }), "endpoint in body should match"],
+  ["a schedule with seconds", CLUSTERS, backup({ schedule: "0 0 3 * * *" }), "schedule in body should match"],
+  ["no retention", CLUSTERS, backup({ retentionDays: 0 }), "greater than or equal to 1"],
+  ["a backup of no table", CLUSTERS, backup({ tables: [] }), "should have at least 1 items"],
+  ["a restore of the latest moment", TABLES, restore(), ""],
+  ["a restore to a time in another zone", TABLES, restore({ time: "2026-12-27T10:30:00.250+01:00" }), ""],
+  ["a restore to a time without a zone", TABLES, restore({ time: "2026-12-27T09:30:00" }), "restore.time in body"],
+  ["a restore to two moments", TABLES, restore({ time: TIME, backup: "b" }), "at most one of time and backup"],
+  ["a restore with a region and no url", TABLES, restore({ region: "r" }), "region is allowed only if url"],
+  ["a named backup", BACKUPS, table({ tables: ["orders"] }), ""],
   ["a table", TABLES, table(), ""],
   ["a table without a cluster", TABLES, {}, "spec.clusterRef: Required value"],
   ["slots that are no power of two", TABLES, table({ slots: 100 }), "Unsupported value: 100"],
@@ -306,6 +326,10 @@ const CHANGED: readonly (readonly [what: string, resource: Resource, from: Spec,
   ["the distribution is named", TABLES, table(), table({ distribution: "Hash" }), ""],
   ["the distribution is named no more", TABLES, table({ distribution: "Hash" }), table(), ""],
   ["replicas and routing change", TABLES, table(), table({ replicas: 3, clientRouting: "Redirect" }), ""],
+  ["a restore is added", TABLES, table(), restore(), "spec.restore can be set only when"],
+  ["a restore that has not begun is corrected", TABLES, restore({ time: TIME }), restore({ backup: "b" }), ""],
+  ["a restore that has not begun is removed", TABLES, restore(), table(), ""],
+  ["a named backup changes", BACKUPS, table(), table({ tables: ["a"] }), "spec cannot be changed"],
 ];
 
 describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
@@ -323,7 +347,9 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     }
     const made = await api.client.create(NAMESPACES, object("Namespace", namespace, undefined));
     namespaceUid = made.metadata.uid ?? "";
-    await waitFor(() => api.client.listPage(TABLES, { namespace, parameters: {} }).catch(() => undefined));
+    for (const resource of [TABLES, BACKUPS]) {
+      await waitFor(() => api.client.listPage(resource, { namespace, parameters: {} }).catch(() => undefined));
+    }
   }, 60_000);
   afterAll(async () => {
     if (namespaceUid !== "") await api.client.delete(NAMESPACES, { name: namespace }, { uid: namespaceUid });
@@ -369,6 +395,8 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     [TABLES, table(), "1abc", "metadata.name must be at most 40"],
     [TABLES, table(), "a.b", "metadata.name must be at most 40"],
     [TABLES, table(), "a".repeat(40), ""],
+    [BACKUPS, table(), "before-2026.12", ""],
+    [BACKUPS, table(), "a".repeat(201), "metadata.name must be at most 200"],
     [TABLES, table(), "admin", "may not be called 'admin'"],
     [TABLES, table({ tableName: "" }), "admin", "may not be called 'admin'"],
     [TABLES, table({ tableName: "other" }), "admin", ""],
@@ -389,11 +417,13 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
   });
 
   test("every rule is refused by a row, and names field and remedy", () => {
-    // Two have tests of their own, and one no value yet that it could refuse.
+    // Some have tests of their own, and one no value yet that it could refuse.
     const elsewhere = [
       "metadata.name must",
       "a table may not be called",
       "a zone that still has nodes",
+      "spec.restore cannot be removed",
+      "once status.restore.time is set",
       fixed("distribution"),
     ];
     const refusals = [...CREATED.map((row) => row[3]), ...CHANGED.map((row) => row[4]), ...elsewhere];
@@ -434,6 +464,27 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(zoned("a"))).spec).toMatchObject(zoned("a"));
     await report([{ name: "a", nodes: 2 }], "2");
     expect((await change(zoned("c"))).spec).toMatchObject(zoned("c"));
+  });
+
+  test("a restore keeps its source once it has found its moment, and stays until it has completed", async () => {
+    const { name = "" } = (await create(TABLES, restore({ table: "orders", time: TIME }))).metadata;
+    const report = (status: Spec) =>
+      api.client.merge(TABLES, {
+        scope: { namespace, name, subresource: "status" },
+        body: { status: { restore: status } },
+      });
+    const change = (spec: Spec | null) =>
+      api.client.merge<Custom>(TABLES, { scope: { namespace, name }, body: { spec: { restore: spec } } });
+    await report({ phase: "Failing" });
+    await change({ time: "2026-12-27T09:29:00Z" });
+    await expect(change(null)).rejects.toThrow("spec.restore cannot be removed");
+    await report({ phase: "Running", time: "2026-12-27T09:29:00Z" });
+    for (const other of [{ time: TIME }, { time: null }, { table: "other" }, { url: "s3://other" }]) {
+      await expect(change(other)).rejects.toThrow("once status.restore.time is set");
+    }
+    await change({ scratch: { size: "1Gi" } });
+    await report({ phase: "Completed", completionTime: TIME });
+    expect((await change(null)).spec).not.toHaveProperty("restore");
   });
 
   test("defaults are filled in where there is an object to hold them, and nowhere else", async () => {

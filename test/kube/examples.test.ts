@@ -255,7 +255,9 @@ describe.runIf(canRun("Argo CD's health scripts", noLua))("Argo CD's health scri
   };
 
   test("there is one for each kind", () => {
-    const kinds = ["PikaCluster", "PikaTable"].map((kind) => `resource.customizations.health.pika.io_${kind}`);
+    const kinds = ["PikaCluster", "PikaTable", "PikaBackup"].map(
+      (kind) => `resource.customizations.health.pika.io_${kind}`,
+    );
     expect(Object.keys(data)).toEqual(kinds);
   });
 

@@ -164,6 +164,11 @@ export class FakeKubelet {
     return new Map([...this.#nodes].map(([pod, { node }]) => [pod, node.agent.current()]));
   }
 
+  /** The agent of a running node, through which a test can relay what a client of that node would ask. */
+  agent(pod: string): RunningNode["agent"] | undefined {
+    return this.#nodes.get(pod)?.node.agent;
+  }
+
   /** A client of a cluster's manager, as a person's tools would be. */
   connect(cluster: string, secret: string): ManagerClient {
     const managers = [this.#managers.get(cluster)?.manager.url ?? ""];

@@ -48,6 +48,8 @@ const READY_MS = 150_000;
 
 const RELEASE = { programVersion: "0.1.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 
+type Plural = "pikaclusters" | "pikatables" | "pikabackups";
+
 export interface Manifest extends Omit<KubeObject, "metadata"> {
   readonly apiVersion: string;
   readonly kind: string;
@@ -126,7 +128,9 @@ export class OperatorGround {
       const { name } = definition.metadata as { name: string };
       await ground.api.apply(`${CRDS}/${name}`, definition);
     }
-    const served = () => ground.api.get("/apis/pika.io/v1alpha1/pikatables").then(Boolean, () => false);
+    const lists = () =>
+      ["pikatables", "pikabackups"].map((plural) => ground.api.get(`/apis/pika.io/v1alpha1/${plural}`));
+    const served = () => Promise.all(lists()).then(Boolean, () => false);
     await waitFor(served, { what: "the definitions to be served" });
     return ground;
   }
@@ -205,6 +209,8 @@ class FollowingClient implements ManagerPort {
   putCluster = (...call: Parameters<ManagerPort["putCluster"]>) => this.#now.putCluster(...call);
   putTable = (...call: Parameters<ManagerPort["putTable"]>) => this.#now.putTable(...call);
   deleteTable = (...call: Parameters<ManagerPort["deleteTable"]>) => this.#now.deleteTable(...call);
+  backups = () => this.#now.backups();
+  holdBackups = (...call: Parameters<ManagerPort["holdBackups"]>) => this.#now.holdBackups(...call);
   restartSafety = (node: string) => this.#now.restartSafety(node);
   close = () => this.#client?.close();
 }
@@ -309,19 +315,19 @@ export class OperatorPlace {
     return this.api.list<T>(this.path(apiVersion, plural));
   }
 
-  /** A PikaCluster or PikaTable. */
-  custom(plural: "pikaclusters" | "pikatables", name: string): Promise<Custom> {
+  /** One of our resources. */
+  custom(plural: Plural, name: string): Promise<Custom> {
     return this.api.get<Custom>(this.path("pika.io/v1alpha1", plural, name));
   }
 
   /** Merges into the object. */
-  async edit(plural: "pikaclusters" | "pikatables", name: string, change: unknown): Promise<void> {
+  async edit(plural: Plural, name: string, change: unknown): Promise<void> {
     await this.api.patch(this.path("pika.io/v1alpha1", plural, name), change);
   }
 
   /** Waits until a condition of the present generation has the status, and gives the object. */
   async until(
-    plural: "pikaclusters" | "pikatables",
+    plural: Plural,
     name: string,
     wanted: { readonly type: string; readonly status: string; readonly reason?: string },
   ): Promise<Custom> {
@@ -343,7 +349,7 @@ export class OperatorPlace {
     });
   }
 
-  ready(plural: "pikaclusters" | "pikatables", name: string): Promise<Custom> {
+  ready(plural: Plural, name: string): Promise<Custom> {
     return this.until(plural, name, { type: "Ready", status: "True" });
   }
 

@@ -35,6 +35,7 @@ const KINDS = [
   ["api/v1", "io.k8s.api.core.v1", "ConfigMap"],
   ["api/v1", "io.k8s.api.core.v1", "Secret"],
   ["apis/apps/v1", "io.k8s.api.apps.v1", "StatefulSet"],
+  ["apis/apps/v1", "io.k8s.api.apps.v1", "Deployment"],
   ["apis/policy/v1", "io.k8s.api.policy.v1", "PodDisruptionBudget"],
   ["apis/networking.k8s.io/v1", "io.k8s.api.networking.v1", "NetworkPolicy"],
 ] as const;

@@ -1,5 +1,5 @@
 /**
- * Judges every status of a PikaCluster or PikaTable that operators send, as kstatus reads it: `observedGeneration` is there,
+ * Judges every status of a PikaCluster, PikaTable or PikaBackup that operators send, as kstatus reads it: `observedGeneration` is there,
  * of the whole and of what is read; Ready with exactly one of Reconciling and Stalled where it is not True, and with neither
  * where it is; the first status of an object (by UID) is not Ready yet. It remembers what was wrong; nothing is held back.
  */
@@ -7,7 +7,7 @@
 import { statusOf } from "../../operator/kube/api-error.ts";
 import type { ApiReply, ApiRequest, Transport } from "../../operator/kube/transport.ts";
 
-const STATUS_PATH = /\/(pikaclusters|pikatables)\/[^/?]+\/status(\?|$)/;
+const STATUS_PATH = /\/(pikaclusters|pikatables|pikabackups)\/[^/?]+\/status(\?|$)/;
 const READ_BY_OTHERS: readonly string[] = ["Ready", "Reconciling", "Stalled"];
 
 interface Written {

@@ -2,10 +2,10 @@
 where nothing was. Never pods/exec, never a Secret of another namespace where namespaces are named. */ -}}
 {{- define "pika-operator.rules" -}}
 - apiGroups: [pika.io]
-  resources: [pikaclusters, pikatables]
+  resources: [pikaclusters, pikatables, pikabackups]
   verbs: [get, list, watch]
 - apiGroups: [pika.io]
-  resources: [pikaclusters/status, pikatables/status]
+  resources: [pikaclusters/status, pikatables/status, pikabackups/status]
   verbs: [patch]
 # For the finalizer of tables with deletionPolicy Delete.
 - apiGroups: [pika.io]
@@ -17,6 +17,13 @@ where nothing was. Never pods/exec, never a Secret of another namespace where na
   verbs: [update]
 - apiGroups: [apps]
   resources: [statefulsets]
+  verbs: [get, list, watch, create, patch, delete]
+# The archiver of spec.backup, and the Jobs of spec.restore.
+- apiGroups: [apps]
+  resources: [deployments]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [batch]
+  resources: [jobs]
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [services, configmaps, serviceaccounts]

@@ -9,7 +9,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikaclusters/status, pikaclusters/scale, pikatables, pikatables/status]
+    resources: [pikaclusters, pikaclusters/status, pikaclusters/scale, pikatables, pikatables/status, pikabackups, pikabackups/status]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -22,7 +22,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikatables]
+    resources: [pikaclusters, pikatables, pikabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [pika.io]
     resources: [pikaclusters/scale]

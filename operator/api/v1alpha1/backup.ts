@@ -179,11 +179,20 @@ export const restoreSpec = z
       })
       .optional()
       .describe("A temporary volume on which the restore rebuilds the archived slots. Defaults to an emptyDir."),
-    // A sidecar would keep the Job from completing.
+    // Without `env` and the like, which would let the author of a PikaTable run code with any Secret of the namespace.
     podTemplate: podTemplate
-      .omit({ sidecars: true, volumes: true })
+      .pick({
+        resources: true,
+        nodeSelector: true,
+        tolerations: true,
+        affinity: true,
+        priorityClassName: true,
+        serviceAccountName: true,
+      })
       .optional()
-      .describe("Settings for the restore's pod. Without url, each field defaults to that of the archiver's pod."),
+      .describe(
+        "Settings for the restore's pod: only resources, nodeSelector, tolerations, affinity, priorityClassName and serviceAccountName. Except for resources and affinity, the pod takes what is unset from the cluster's spec.backup.podTemplate.",
+      ),
   })
   .superRefine(checkLocation)
   .refine(({ time, backup }) => time === undefined || backup === undefined, { message: ONE_MOMENT, path: ["backup"] })

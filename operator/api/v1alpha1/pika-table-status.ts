@@ -45,7 +45,7 @@ export const tableStatus = z
         completionTime: dateTime.optional().describe("When the restore completed. It never runs again after that."),
       })
       .optional()
-      .describe("Progress of spec.restore."),
+      .describe("Progress of spec.restore, from the creation of the table on."),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

@@ -64,9 +64,9 @@ const RESTORE_RULES: readonly ValidationRule[] = [
     message: "spec.restore can be set only when the PikaTable is created: restore into a new table",
   },
   {
-    rule: `has(self.spec.restore) || !has(oldSelf.spec.restore) || (${HAS_RESTORE_STATUS} && has(oldSelf.status.restore.completionTime))`,
+    rule: `has(self.spec.restore) || !has(oldSelf.spec.restore) || !(${HAS_RESTORE_STATUS}) || has(oldSelf.status.restore.completionTime)`,
     message:
-      "spec.restore cannot be removed before the restore has completed: to give it up, set spec.deletionPolicy to Delete and delete the PikaTable",
+      "spec.restore cannot be removed while the table is closed for the restore: to give it up, set spec.deletionPolicy to Delete and delete the PikaTable",
   },
   {
     rule: `!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(${HAS_RESTORE_STATUS} && has(oldSelf.status.restore.time)) || (${KEEPS_SOURCE})`,

@@ -5,6 +5,7 @@
 
 import type { V1PersistentVolumeClaim, V1PodSpec, V1PodStatus, V1StatefulSet } from "@kubernetes/client-node";
 import type { z } from "zod";
+import type { NamedBackupsReply } from "../../../node/meta/backup-api.ts";
 import type { MachineZones } from "../../../node/meta/machines-api.ts";
 import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
@@ -75,6 +76,8 @@ export interface LeadingManager {
   readonly status: StatusReply;
   readonly cluster: ClusterReply;
   readonly nodes: readonly NodeReply[];
+  /** Only of a cluster that is archived. */
+  readonly backups?: NamedBackupsReply;
 }
 
 /**
@@ -101,7 +104,7 @@ export interface ClusterObservation {
   readonly spec: ClusterSpec;
   /** Children that the cluster controls. */
   readonly sets: readonly StatefulSet[];
-  /** Pods and volumes with the cluster's label. */
+  /** Pods and volumes with the cluster's label, without the pods of the archiver and of restores. */
   readonly pods: readonly Pod[];
   readonly claims: readonly Claim[];
   /** `data` of ConfigMap `<c>-manager`. */
@@ -123,6 +126,8 @@ export interface ClusterObservation {
   readonly manager: ManagerView;
   /** Tables that no PikaTable declares; undefined while the managers or the PikaTables cannot be read. */
   readonly orphanedTables?: readonly TableReply[] | undefined;
+  /** Whether the restore of a PikaTable has not completed. */
+  readonly hasRestores?: boolean;
   /** The zone labels of the machines that nodes run on (machine-zones.ts). */
   readonly machineZones?: MachineZones | undefined;
   /** Why Kubernetes makes no pod of a StatefulSet that lacks one, by its name. */

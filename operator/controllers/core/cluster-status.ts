@@ -5,6 +5,7 @@ import { MAX_ZONES } from "../../api/v1alpha1/pika-cluster-status.ts";
 import { type Condition, isWritten } from "../../kube/core/status-change.ts";
 import { selectorOf } from "../../resources/child-names.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
+import { type ArchiverFacts, backupConditions, backupPartOf } from "./backup-status.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
 import { chooseClientCertificate, clientsStatusOf, judgeClientCertificate } from "./client-tls.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
@@ -12,6 +13,7 @@ import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from
 import { countEngines, engineConditions } from "./engine-status.ts";
 import { failoverConditions, judgeAvailable } from "./failover-conditions.ts";
 import { judgeMemory } from "./judge-memory.ts";
+import { judgeRebuild } from "./metadata-rebuild.ts";
 import { memberNamed } from "./node-places.ts";
 import { isReady, podsOf } from "./node-sets.ts";
 import { judgeOrphans } from "./orphaned-tables.ts";
@@ -37,6 +39,7 @@ export interface StatusInput {
   readonly settings: OperatorSettings;
   /** What decides `Ready`. */
   readonly unfinished: Unfinished | undefined;
+  readonly archiver?: ArchiverFacts | undefined;
 }
 
 /** Every move changes the epoch and the count of moving slots, so during moves these are written only with other news. */
@@ -68,6 +71,7 @@ function describeCluster(input: StatusInput): ClusterStatus {
     ...usageOf(observation),
     volumes: volumesStatusOf(observation),
     ...tlsPart(input),
+    ...backupPartOf(observation),
     conditions: progressConditions(progressOf(input), [
       ...aspects(input),
       ...failoverConditions(observation),
@@ -77,6 +81,7 @@ function describeCluster(input: StatusInput): ClusterStatus {
       ...judgeOrphans(observation),
       ...doubtOfCluster(observation),
       ...judgeClientCertificate(observation),
+      ...backupConditions(observation, input.archiver),
     ]),
   };
 }
@@ -240,6 +245,8 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   } else if (!spec.suspend) {
     add("Available", "Unknown", { reason: "ManagerUnavailable", message: manager.message });
   }
+  const rebuild = judgeRebuild(observation, settings);
+  if (rebuild) conditions.push(rebuild);
   const risk = judgeRisk(observation);
   if (risk) conditions.push(risk);
   const end = lastEnd(observation.pods, observation.nowMs);

@@ -27,6 +27,9 @@ const FIRST_REASONS = new Map([
   ["TablesNotReady", "WaitingForTables"],
 ]);
 
+/** A code of another process that can be the reason of a condition. */
+export const REASON_PATTERN = /^[A-Z][A-Za-z0-9]{0,63}$/;
+
 export interface ProgressInput {
   /** The conditions that were written last. */
   readonly before: readonly Condition[] | undefined;

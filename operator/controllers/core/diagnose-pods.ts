@@ -112,12 +112,12 @@ function findUnreachable({ metadata, spec, status }: Pod, nowMs: number): Diagno
 }
 
 /** Of what a container said last; the kubelet keeps the end of its log. */
-function lastLineOf(text: string): string {
+export function lastLineOf(text: string): string {
   return text.trimEnd().split("\n").at(-1)?.slice(0, 500) ?? "";
 }
 
 /** For so long a pod that is missing is only on its way. */
-const MISSING_MS = 10_000;
+export const MISSING_MS = 10_000;
 
 /** Fewer pods than a StatefulSet wants, for a while, and its controller has seen it: quota or Pod Security refuses them. */
 function missingPods(observation: ClusterObservation, role: Role): Diagnosis | undefined {

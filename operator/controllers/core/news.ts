@@ -4,9 +4,11 @@
  */
 
 import type { Condition } from "../../kube/core/status-change.ts";
+import { BACKUP_HEALTHY, NAMED_BACKUPS_DISABLED } from "./backup-status.ts";
 import { MAJORITY_LOST } from "./conditions.ts";
 import { ENGINE_BLOCKED } from "./engine-status.ts";
 import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
+import { REBUILD_ALLOWED } from "./metadata-rebuild.ts";
 import { TABLES_ORPHANED } from "./orphaned-tables.ts";
 import { ENGINE_APPLIED } from "./plan-engine.ts";
 import { DISK_SPACE_LOW, WRITE_FAULT_REASONS } from "./write-faults.ts";
@@ -40,14 +42,40 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
   CertificateAtRisk: "Warning",
   NodeNearlyFull: "Warning",
   [DISK_SPACE_LOW]: "Warning",
+  [NAMED_BACKUPS_DISABLED]: "Warning",
+  [REBUILD_ALLOWED]: "Warning",
 };
 /** Those of which other words are another event: one more end, other slots that are lost. */
 const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded"]);
 
-export function newsOfTable(before: Told | undefined, after: Told): News[] {
+interface ToldTable extends Told {
+  readonly restore?: { readonly time?: string | undefined; readonly completionTime?: string | undefined } | undefined;
+}
+
+export function newsOfTable(before: ToldTable | undefined, after: ToldTable): News[] {
   // A lost majority changes both Available and Ready.
   const progress = newsOfProgress(before, after).filter(({ reason }) => reason !== MAJORITY_LOST);
-  return [...newsOfBegins(before, after), ...newsOfMajority(before, after), ...progress];
+  return [
+    ...newsOfBegins(before, after),
+    ...newsOfMajority(before, after),
+    ...newsOfRestore(before, after),
+    ...progress,
+  ];
+}
+
+function newsOfRestore(before: ToldTable | undefined, after: ToldTable): News[] {
+  const { time = "the requested moment", completionTime } = after.restore ?? {};
+  if (completionTime === undefined || before?.restore?.completionTime !== undefined) return [];
+  const message = `the restore to ${time} completed at ${completionTime}`;
+  return [{ type: "Normal", reason: "Restored", action: "Restore", message }];
+}
+
+function newsOfBackup(before: Told | undefined, after: Told): News[] {
+  const [was, is] = [find(before, BACKUP_HEALTHY), find(after, BACKUP_HEALTHY)];
+  if (is === undefined || is.status === "Unknown" || is.reason === was?.reason) return [];
+  return [
+    { type: is.status === "True" ? "Normal" : "Warning", reason: is.reason, action: "Backup", message: is.message },
+  ];
 }
 
 function newsOfMajority(before: Told | undefined, after: Told): News[] {
@@ -70,13 +98,13 @@ function newsOfMajority(before: Told | undefined, after: Told): News[] {
 }
 
 /** What both have in common: `Ready` has another reason, with what it was before. */
-function newsOfProgress(before: Told | undefined, after: Told): News[] {
+export function newsOfProgress(before: Told | undefined, after: Told): News[] {
   const was = find(before, "Ready");
   const is = find(after, "Ready");
   if (is === undefined || was?.reason === is.reason) return [];
   const isStalled = find(after, "Stalled") !== undefined;
   // That one begins is no news beside its creation.
-  const isAlarming = isStalled || WRITE_FAULT_REASONS.has(is.reason);
+  const isAlarming = isStalled || WRITE_FAULT_REASONS.has(is.reason) || is.reason === "RestoreFailed";
   if (was === undefined && is.status !== "True" && !isAlarming) return [];
   const news = { action: "Reconcile", message: is.message };
   if (is.status !== "True") return [{ ...news, type: isAlarming ? "Warning" : "Normal", reason: is.reason }];
@@ -101,7 +129,7 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
   news.push(...newsOfBegins(before, after), ...newsOfMoves(before, after), ...newsOfBlockers(before, after));
-  news.push(...newsOfMajority(before, after));
+  news.push(...newsOfMajority(before, after), ...newsOfBackup(before, after));
   for (const type of [...Object.values(INCIDENT_CONDITIONS), TABLES_ORPHANED]) {
     const [told, lines = []] = [before, after].map((status) => find(status, type)?.message.split("\n"));
     for (const line of lines) if (!told?.includes(line)) add(type, line, "Warning");

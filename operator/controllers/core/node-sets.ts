@@ -2,6 +2,7 @@
 
 import {
   COMPONENT_LABEL,
+  type Component,
   nameOf,
   nodeSetName,
   RESTARTED_AT,
@@ -18,8 +19,12 @@ export function setsOf({ live, sets }: ClusterObservation, role: Role): readonly
   return sets.filter(({ metadata: { name = "" } }) => name === first || name.startsWith(`${first}-`));
 }
 
-export function podsOf(observation: Pick<ClusterObservation, "pods">, role: Role): readonly Pod[] {
+export function podsOf(observation: Pick<ClusterObservation, "pods">, role: Component): readonly Pod[] {
   return observation.pods.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
+}
+
+export function isBackupPod({ metadata }: Pod): boolean {
+  return ["archiver", "restore"].includes(metadata.labels?.[COMPONENT_LABEL] ?? "");
 }
 
 export function isReady(pod: Pod): boolean {

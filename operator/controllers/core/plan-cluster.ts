@@ -3,7 +3,8 @@
  * the call to the manager. Pure; it remembers nothing: killed between any two writes, the next operator plans the same.
  */
 
-import { isSameData } from "../../../node/base/plain-data.ts";
+import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
+import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
 import { MACHINES_SINCE } from "../../../node/meta/machines-api.ts";
 import type { PutClusterRequest } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
@@ -28,6 +29,7 @@ import { diagnosePods } from "./diagnose-pods.ts";
 import { findEngineWait } from "./engine-status.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { identify, isBootstrapped } from "./identity.ts";
+import { judgeRebuild } from "./metadata-rebuild.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "./node-sets.ts";
 import { type CertificatePlan, planCertificates } from "./plan-certificates.ts";
 import { type ClaimChange, hasSmallEtcdVolume, judgeClaims, planClaimRemovals, planClaims } from "./plan-claims.ts";
@@ -190,6 +192,8 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     spec,
     clusterId,
     isBootstrapped: isBootstrapped(observation, clusterId),
+    isRebuilding: judgeRebuild(observation, settings)?.status === "True",
+    hasRestores: observation.hasRestores,
     version,
     image: spec.image || images.pika,
     etcdImage: spec.etcd?.managed?.image || images.etcd,
@@ -273,12 +277,14 @@ function planDesired(
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
   // A manager that drops these fields would be told again and again.
   const newer = (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(spec) : {};
+  const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
   const wanted = {
     nodes: spec.nodes.replicas,
     adminPasswordHashes: [hashPassword(password)],
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
     ...level,
     ...newer,
+    ...(backup && { backup: { ...dropAbsent({ tables: backup.tables }), expectsHeld: true as const } }),
     ...(observation.machineZones && { machineZones: observation.machineZones }),
   };
   const known = manager.cluster;
@@ -290,6 +296,7 @@ function planDesired(
     known.spec.featureLevel === level.featureLevel &&
     isSameData(known.spec.failover, wanted.failover) &&
     isSameData(known.spec.placement, wanted.placement) &&
+    isSameData(known.spec.backup, wanted.backup) &&
     isSameData(known.spec.machineZones, wanted.machineZones) &&
     known.spec.adminPasswordHashes.length === 1 &&
     known.spec.adminPasswordHashes[0] === wanted.adminPasswordHashes[0] &&

@@ -1,5 +1,6 @@
 /** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
 
+import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
 import type { PutTableRequest, TableReply } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import {
@@ -18,8 +19,15 @@ import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { findUnplaced } from "./balance.ts";
 import type { LeadingManager } from "./cluster-observation.ts";
-import { MAJORITY_LOST, SUSPENDED } from "./conditions.ts";
-import { type LiveTable, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
+import { MAJORITY_LOST, REASON_PATTERN, SUSPENDED } from "./conditions.ts";
+import { findRestoreFault, restoreMarkOf } from "./plan-restore.ts";
+import {
+  awaitsRestore,
+  type LiveTable,
+  type TableObservation,
+  type TablesView,
+  tableNameOf,
+} from "./table-observation.ts";
 import { fail, POLL_MS, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
 import { findTableWriteFault } from "./write-faults.ts";
 
@@ -63,9 +71,10 @@ export function planTable(observation: TableObservation, hashPassword: (password
       known,
     };
   }
-  const tooLow = judgeLevel(observation);
-  if (tooLow) return { unfinished: tooLow, desired: undefined, known };
-  const request = requestOf(observation, hashPassword);
+  const held = findRestoreFault(observation, known) ?? judgeLevel(observation);
+  if (held) return { unfinished: held, desired: undefined, known };
+  const base = requestOf(observation, hashPassword);
+  const request = { ...base, spec: { ...base.spec, ...restoreMarkOf(observation, known) } };
   if (known && isSaid(known, request)) {
     const unplaced = findUnplaced(known, manager.moves);
     // A lack of nodes explains slots without leaders or followers. A move does not.
@@ -86,10 +95,12 @@ function levelTwoFields(spec: TableObservation["spec"]) {
 }
 
 /** Waits for the field that needs the highest level. */
-function judgeLevel({ spec, cluster, manager }: TableObservation): Unfinished | undefined {
-  const isConsistent = spec.consistency === "Consistent";
-  const field = isConsistent ? "consistency" : Object.keys(levelTwoFields(spec))[0];
-  const level = isConsistent ? CONSISTENT_LEVEL : FAILOVER_LEVEL;
+function judgeLevel({ live, spec, cluster, manager }: TableObservation): Unfinished | undefined {
+  const [field, level] = awaitsRestore(live)
+    ? ["restore", BACKUP_LEVEL]
+    : spec.consistency === "Consistent"
+      ? ["consistency", CONSISTENT_LEVEL]
+      : [Object.keys(levelTwoFields(spec))[0], FAILOVER_LEVEL];
   if (field === undefined || Number(cluster?.status?.featureLevel ?? 1) >= level) return undefined;
   const held = findHeldBelow(level, clusterSpec.safeParse(cluster?.spec).data?.featureLevel ?? "");
   if (held !== undefined) return fail("NotSupported", `spec.${field}: ${held}`);
@@ -117,7 +128,6 @@ const REASONS = new Map([
   ["NoLeader", "ManagerUnavailable"],
   ["StoreUnavailable", "EtcdUnavailable"],
 ]);
-const REASON_PATTERN = /^[A-Z][A-Za-z0-9]{0,63}$/;
 
 /** Why a table gets no further, from what a manager answered. @param before what was written last. */
 export function judgeRefusal(

@@ -57,6 +57,12 @@ export interface TableObservation {
   readonly nowMs: number;
 }
 
+/** Whether it has `spec.restore`, and its status does not say that this has completed. */
+export function awaitsRestore({ spec, status }: LiveTable): boolean {
+  const hasRestore = (spec as { readonly restore?: unknown } | undefined)?.restore !== undefined;
+  return hasRestore && status?.restore?.completionTime === undefined;
+}
+
 /** Name of the table in the cluster. */
 export function tableNameOf({ metadata, spec }: LiveTable): string {
   // Also where this operator does not understand the rest of the spec.

@@ -12,6 +12,7 @@ import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from
 import { lastConvertedMs } from "./engine-status.ts";
 import { judgeAvailable } from "./failover-conditions.ts";
 import { doubtOfTable } from "./password-doubts.ts";
+import { RESTORING, restorePartOf } from "./plan-restore.ts";
 import type { TablePlan } from "./plan-table.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 import { settleUsage, sizeText, tableUsageOf } from "./usage.ts";
@@ -52,6 +53,7 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
     ...(usage ? { ...usage.values, size: sizeText(usage.values.bytes), usageTime: usage.time } : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
+    ...restorePartOf(observation, plan.isSaid && known, plan.unfinished),
     conditions: progressConditions(tableProgressOf(observation, plan), [
       ...aspects(plan, observation),
       ...doubtOfTable(observation),
@@ -94,7 +96,7 @@ function usageBefore({ keys, bytes, usageTime }: TableStatus) {
   return { values: { keys, bytes }, time: usageTime };
 }
 
-export function tableProgressOf(observation: TableObservation, { unfinished }: TablePlan): ProgressInput {
+export function tableProgressOf(observation: TableObservation, { unfinished, known }: TablePlan): ProgressInput {
   const { live, manager, nowMs } = observation;
   return {
     before: live.status?.conditions,
@@ -106,6 +108,7 @@ export function tableProgressOf(observation: TableObservation, { unfinished }: T
       lastSyncMs(manager),
       movesOf(manager)?.progressedMs ?? 0,
       lastConvertedMs(observation.cluster, nowMs),
+      (unfinished?.reason === RESTORING && known?.restore?.reportedMs) || 0,
     ),
     done: isSuspended(manager)
       ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
@@ -127,8 +130,11 @@ function aspects({ known, isSaid }: TablePlan, { manager, cluster }: TableObserv
   const isHealthy = underReplicated === 0;
   const fragility = findFragility(known);
   const behind = `${underReplicated} slots have fewer replicas in sync than wanted`;
+  const available = judgeAvailable(known.slots, { obstacles, writeFault });
+  const isClosed = available.status === "True" && known.restore?.state === "restoring";
+  const closed = { reason: RESTORING, message: "clients get -LOADING until the restore has completed" };
   return [
-    judgeAvailable(known.slots, { obstacles, writeFault }),
+    isClosed ? makeCondition("Available", false, closed) : available,
     makeCondition("ReplicationHealthy", isHealthy, {
       reason: isHealthy ? "InSync" : "ReplicasBehind",
       message: behind,

@@ -68,12 +68,14 @@ export function waitForLevel(field: string, level: number): Unfinished {
 
 /** Reasons of what the spec makes impossible as things are. Another object may change that. */
 const FINAL_REASONS = [
+  "BackupFailed",
   "Conflict",
   "EtcdQuorumLost",
   "Immutable",
   "InvalidSpec",
   "MetadataLost",
   "NotSupported",
+  "RestoreFailed",
   "UnsupportedVersion",
 ] as const;
 

@@ -51,6 +51,7 @@ export class ReflectorState {
   #listsInRow = 0;
   #staleLists = 0;
   #refusals = 0;
+  #misses = 0;
   #futureWatches = 0;
   #retryAfterMs = 0;
   #listedAtMs = Number.NEGATIVE_INFINITY;
@@ -64,6 +65,11 @@ export class ReflectorState {
   /** Whether we have no right to read this, as far as is known. */
   get isForbidden(): boolean {
     return this.#refusals >= MAX_REFUSALS;
+  }
+
+  /** Whether the server has no such resource, as far as is known. */
+  get isUndefined(): boolean {
+    return this.#misses >= MAX_REFUSALS;
   }
 
   /** Whether all must be listed. Once that is done the rest of a streamed list is a watch like any other. */
@@ -102,6 +108,7 @@ export class ReflectorState {
     this.#isPaged = true;
     this.#failures = 0;
     this.#staleLists = 0;
+    this.#misses = 0;
     this.#refusals = 0;
     this.#futureWatches = 0;
     this.#listedAtMs = nowMs;
@@ -155,6 +162,8 @@ export class ReflectorState {
     }
     this.#failures++;
     if (failure.status === 403) this.#refusals++;
+    if (failure.status === 404) this.#refusals = 0;
+    this.#misses = failure.status === 404 ? this.#misses + 1 : 0;
     // Nothing was listed: it cost the server next to nothing. Rights and definitions come from people, who wait.
     const isCheap = failure.status === 403 || failure.status === 404;
     if (isCheap && during.kind !== "watch") this.#listsInRow = Math.max(0, this.#listsInRow - 1);

@@ -20,6 +20,7 @@ spec:
         apiVersions: [v1]
         resources: [customresourcedefinitions]
         resourceNames:
+          - pikabackups.pika.io
           - pikaclusters.pika.io
           - pikatables.pika.io
         operations: [UPDATE]

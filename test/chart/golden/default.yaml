@@ -78,7 +78,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikaclusters/status, pikaclusters/scale, pikatables, pikatables/status]
+    resources: [pikaclusters, pikaclusters/status, pikaclusters/scale, pikatables, pikatables/status, pikabackups, pikabackups/status]
     verbs: [get, list, watch]
 ---
 # Source: pika-operator/templates/aggregated-roles.yaml
@@ -97,7 +97,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikatables]
+    resources: [pikaclusters, pikatables, pikabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [pika.io]
     resources: [pikaclusters/scale]
@@ -155,10 +155,10 @@ metadata:
     helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikatables]
+    resources: [pikaclusters, pikatables, pikabackups]
     verbs: [get, list, watch]
   - apiGroups: [pika.io]
-    resources: [pikaclusters/status, pikatables/status]
+    resources: [pikaclusters/status, pikatables/status, pikabackups/status]
     verbs: [patch]
   # For the finalizer of tables with deletionPolicy Delete.
   - apiGroups: [pika.io]
@@ -170,6 +170,13 @@ rules:
     verbs: [update]
   - apiGroups: [apps]
     resources: [statefulsets]
+    verbs: [get, list, watch, create, patch, delete]
+  # The archiver of spec.backup, and the Jobs of spec.restore.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [batch]
+    resources: [jobs]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [services, configmaps, serviceaccounts]

@@ -109,7 +109,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikaclusters/status, pikaclusters/scale, pikatables, pikatables/status]
+    resources: [pikaclusters, pikaclusters/status, pikaclusters/scale, pikatables, pikatables/status, pikabackups, pikabackups/status]
     verbs: [get, list, watch]
 ---
 # Source: pika-operator/templates/aggregated-roles.yaml
@@ -128,7 +128,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikatables]
+    resources: [pikaclusters, pikatables, pikabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [pika.io]
     resources: [pikaclusters/scale]
@@ -186,10 +186,10 @@ metadata:
     helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikatables]
+    resources: [pikaclusters, pikatables, pikabackups]
     verbs: [get, list, watch]
   - apiGroups: [pika.io]
-    resources: [pikaclusters/status, pikatables/status]
+    resources: [pikaclusters/status, pikatables/status, pikabackups/status]
     verbs: [patch]
   # For the finalizer of tables with deletionPolicy Delete.
   - apiGroups: [pika.io]
@@ -201,6 +201,13 @@ rules:
     verbs: [update]
   - apiGroups: [apps]
     resources: [statefulsets]
+    verbs: [get, list, watch, create, patch, delete]
+  # The archiver of spec.backup, and the Jobs of spec.restore.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [batch]
+    resources: [jobs]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [services, configmaps, serviceaccounts]
@@ -518,6 +525,32 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
+  name: pika-operator-archiver
+  namespace: "pika-system"
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+spec:
+  namespaceSelector: {any: true}
+  selector:
+    matchLabels:
+      app.kubernetes.io/managed-by: pika-operator
+      app.kubernetes.io/component: archiver
+  podTargetLabels: [pika.io/cluster]
+  podMetricsEndpoints:
+    - port: http
+      path: /metrics
+      interval: "30s"
+---
+# Source: pika-operator/templates/pod-monitor.yaml
+# Scrapes this component in all watched clusters.
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
   name: pika-operator-etcd
   namespace: "pika-system"
   labels:
@@ -828,6 +861,37 @@ spec:
           annotations:
             summary: The internal TLS certificates in use in {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} expire in less than two weeks.
             description: The cluster's processes will then refuse each other. If an operator is active, the condition Ready of the PikaCluster says why it does not renew them.
+        - alert: PikaBackupFailing
+          expr: max by (namespace, pika_io_cluster) (pika_manager_backup_is_failing) > 0
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: The backup of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} fails or is behind.
+            description: The condition BackupHealthy of the PikaCluster names the cause and the remedy.
+        - alert: PikaBackupStale
+          # The timestamp is 0 while nothing is known to be restorable, so this also covers a backup that never starts.
+          expr: >-
+            time() - max by (namespace, pika_io_cluster) (pika_manager_backup_restorable_until_timestamp_seconds) > 900
+            and max by (namespace, pika_io_cluster) (pika_manager_backup_is_enabled)
+            > max by (namespace, pika_io_cluster) (pika_manager_backup_is_healthy)
+          for: 45m
+          labels: {severity: critical}
+          annotations:
+            summary: The last hour of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} cannot be restored.
+            description: The field status.backup of the PikaCluster shows what can be restored, and its condition BackupHealthy says why it ends there.
+        - alert: PikaBackupGap
+          expr: time() - max by (namespace, pika_io_cluster) (pika_manager_backup_last_gap_timestamp_seconds) < 3600
+          labels: {severity: warning}
+          annotations:
+            summary: A span of time is missing from the backup of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }}.
+            description: Moments before and after it can be restored. pika status names the table and the span.
+        - alert: PikaRestoreFailed
+          expr: max by (namespace, pika_io_cluster) (pika_manager_restores_failed_count) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: The restore of a table in {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} has stopped, and the table is closed to clients.
+            description: The status of the PikaTable and pika status name the cause.
         - alert: PikaWritesSlowed
           expr: pika_node_write_delay_seconds > 0.01
           for: 10m

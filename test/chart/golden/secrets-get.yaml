@@ -95,10 +95,10 @@ metadata:
     helm.sh/chart: pika-operator-0.3.0
 rules:
   - apiGroups: [pika.io]
-    resources: [pikaclusters, pikatables]
+    resources: [pikaclusters, pikatables, pikabackups]
     verbs: [get, list, watch]
   - apiGroups: [pika.io]
-    resources: [pikaclusters/status, pikatables/status]
+    resources: [pikaclusters/status, pikatables/status, pikabackups/status]
     verbs: [patch]
   # For the finalizer of tables with deletionPolicy Delete.
   - apiGroups: [pika.io]
@@ -110,6 +110,13 @@ rules:
     verbs: [update]
   - apiGroups: [apps]
     resources: [statefulsets]
+    verbs: [get, list, watch, create, patch, delete]
+  # The archiver of spec.backup, and the Jobs of spec.restore.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [batch]
+    resources: [jobs]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [services, configmaps, serviceaccounts]

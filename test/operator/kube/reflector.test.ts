@@ -95,6 +95,34 @@ describe("at the start", () => {
   });
 });
 
+test("an optional kind without a definition settles the cache, and is listed once it is defined", async () => {
+  const deps = { source: server, store, clock, random: () => 0.5, logger: silentLogger };
+  reflector = new Reflector(
+    { name: "things", isOptional: true },
+    { ...deps, metrics: new ReflectorMetrics(new Metrics()) },
+  );
+  const answer = (status: number) =>
+    server.failures.splice(0, 1000, ...Array(100).fill(new ApiError("no", { status, reason: "" })));
+  const state = () => [store.isSettled, store.isUndefined, store.forbidden, store.hasSynced];
+  server.put("a");
+  answer(404);
+  await reflector.start();
+  await advance(0);
+  expect(state()).toEqual([false, false, undefined, false]);
+  await advance(10_000);
+  expect(state()).toEqual([true, true, undefined, false]);
+  answer(403);
+  await advance(120_000);
+  expect(state()).toEqual([true, false, "no", false]);
+  answer(404);
+  await advance(120_000);
+  expect(state()).toEqual([true, true, undefined, false]);
+  server.failures.length = 0;
+  await advance(30_000);
+  expect(state()).toEqual([true, false, undefined, true]);
+  expect(names()).toEqual(["a"]);
+});
+
 test("what is not defined yet is asked for twice a minute, and found when it is; it says what may be missing", async () => {
   const unknown = new ApiError("404", { status: 404, reason: "NotFound" });
   for (let i = 0; i < 1000; i++) server.failures.push(unknown);

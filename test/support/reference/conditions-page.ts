@@ -17,7 +17,7 @@ kubectl describe pikacluster demo                 # all conditions and recent ev
 Types and reasons are stable across releases, so scripts can match them. Messages can change.
 
 ## Ready, Reconciling and Stalled
-PikaClusters and PikaTables have these three conditions, which follow the kstatus conventions.
+PikaClusters, PikaTables and PikaBackups have these three conditions, which follow the kstatus conventions.
 
 ${table(
   ["condition", "meaning"],

@@ -1,4 +1,3 @@
-# Written by `make docs`; a test compares it with the program.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -76,6 +75,16 @@ spec:
           type: string
           jsonPath: .status.storageSize
           description: Disk use.
+          priority: 1
+        - name: Backup
+          type: string
+          jsonPath: .status.conditions[?(@.type=="BackupHealthy")].reason
+          description: Reason of the BackupHealthy condition.
+          priority: 1
+        - name: Restorable
+          type: date
+          jsonPath: .status.backup.restorableUntil
+          description: Age of the latest moment that can be restored.
           priority: 1
         - name: Message
           type: string
@@ -879,6 +888,236 @@ spec:
                       minimum: 1
                       maximum: 300
                       default: 2
+                backup:
+                  type: object
+                  description: "Continuous backup: an archiver stores base copies and the log of the tables. Needs version 0.3.0 and feature level 3."
+                  required:
+                    - url
+                  x-kubernetes-validations:
+                    - rule: "!has(self.endpoint) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "endpoint is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.region) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "region is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.credentialsSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "credentialsSecretRef is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.caSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "caSecretRef is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.volumeClaimName) || (has(self.url) && self.url.startsWith('file://'))"
+                      message: "volumeClaimName is allowed only if url begins with file://: remove it, or set such a url"
+                    - rule: "!has(self.url) || !(self.url + '/').contains('/../')"
+                      message: url may not have '..' in its path
+                    - rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)"
+                      message: a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory
+                  properties:
+                    url:
+                      type: string
+                      description: "Where the archive is: s3://bucket/prefix, or file:///directory with volumeClaimName."
+                      maxLength: 1024
+                      pattern: ^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*(\/[^?#\s]*)?|file:\/\/\/[^?#\s]*)$
+                    endpoint:
+                      type: string
+                      description: URL of an S3 server other than AWS.
+                      maxLength: 512
+                      pattern: ^https?:\/\/[^/?#@\s]+(\/[^?#\s]*)?$
+                    region:
+                      type: string
+                      description: Region of the bucket. Defaults to that of the AWS SDK's configuration.
+                      maxLength: 64
+                      pattern: ^[A-Za-z0-9][-A-Za-z0-9_]*$
+                    credentialsSecretRef:
+                      type: object
+                      description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the AWS SDK's credential chain is used, for example with podTemplate.serviceAccountName.
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the object, in the same namespace.
+                          minLength: 1
+                          maxLength: 253
+                    caSecretRef:
+                      type: object
+                      description: CA certificates in PEM that verify the endpoint.
+                      required:
+                        - name
+                        - key
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the Secret, in the same namespace.
+                          minLength: 1
+                          maxLength: 253
+                        key:
+                          type: string
+                          description: Key within the Secret.
+                          minLength: 1
+                          maxLength: 253
+                    volumeClaimName:
+                      type: string
+                      description: PersistentVolumeClaim that holds a file:// archive. The URL's path is a directory of that volume.
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    schedule:
+                      type: string
+                      description: When base copies are made, as a cron expression in UTC. Defaults to @daily.
+                      maxLength: 128
+                      pattern: ^(@(hourly|daily|weekly|monthly)|[-0-9A-Za-z*?,/#]+( +[-0-9A-Za-z*?,/#]+){4})$
+                    retentionDays:
+                      type: integer
+                      description: How many days back a table can be restored. Defaults to 7.
+                      minimum: 1
+                      maximum: 36500
+                    tables:
+                      type: array
+                      description: Tables to archive, by their names in the cluster. Defaults to all.
+                      minItems: 1
+                      maxItems: 4096
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        maxLength: 40
+                        pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    podTemplate:
+                      type: object
+                      description: Settings for the archiver's pod.
+                      properties:
+                        labels:
+                          type: object
+                          description: Labels for the pods. They cannot override the operator's own labels.
+                          maxProperties: 64
+                          additionalProperties:
+                            type: string
+                            maxLength: 4096
+                        annotations:
+                          type: object
+                          description: Annotations for the pods. They cannot override the operator's own annotations.
+                          maxProperties: 64
+                          additionalProperties:
+                            type: string
+                            maxLength: 4096
+                        resources:
+                          type: object
+                          description: Requests and limits of the main container.
+                          x-kubernetes-preserve-unknown-fields: true
+                        nodeSelector:
+                          type: object
+                          description: Labels that a Kubernetes node must have.
+                          maxProperties: 64
+                          additionalProperties:
+                            type: string
+                            maxLength: 4096
+                        tolerations:
+                          type: array
+                          description: Tolerations of the pods.
+                          maxItems: 64
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        affinity:
+                          type: object
+                          description: Affinity of the pods. By default, pods of the same role prefer different Kubernetes nodes.
+                          x-kubernetes-preserve-unknown-fields: true
+                        topologySpreadConstraints:
+                          type: array
+                          description: Topology spread constraints of the pods.
+                          maxItems: 64
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        priorityClassName:
+                          type: string
+                          description: PriorityClass of the pods.
+                          maxLength: 253
+                        imagePullSecrets:
+                          type: array
+                          description: Secrets for pulling the image.
+                          maxItems: 16
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          items:
+                            type: object
+                            required:
+                              - name
+                            properties:
+                              name:
+                                type: string
+                                description: Name of the object, in the same namespace.
+                                minLength: 1
+                                maxLength: 253
+                        imagePullPolicy:
+                          type: string
+                          description: When the image is pulled.
+                          enum:
+                            - Always
+                            - IfNotPresent
+                            - Never
+                        securityContext:
+                          type: object
+                          description: Pod security context. Each field replaces the same field of the operator's default.
+                          x-kubernetes-preserve-unknown-fields: true
+                        serviceAccountName:
+                          type: string
+                          description: ServiceAccount of the pods. By default the operator creates one.
+                          maxLength: 253
+                        terminationGracePeriodSeconds:
+                          type: integer
+                          description: Seconds that a pod has to shut down before it is killed. A node needs up to 20 to hand over its slots, plus time to close its database.
+                          minimum: 0
+                          maximum: 86400
+                        env:
+                          type: array
+                          description: Environment variables added to the main container.
+                          maxItems: 64
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          items:
+                            type: object
+                            required:
+                              - name
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                            x-kubernetes-preserve-unknown-fields: true
+                        volumes:
+                          type: array
+                          description: Volumes added to the pods, for sidecars.
+                          maxItems: 64
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          items:
+                            type: object
+                            required:
+                              - name
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                            x-kubernetes-preserve-unknown-fields: true
+                        sidecars:
+                          type: array
+                          description: Containers that run beside the main one.
+                          maxItems: 64
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          items:
+                            type: object
+                            required:
+                              - name
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                            x-kubernetes-preserve-unknown-fields: true
                 update:
                   type: object
                   description: Rolling updates.
@@ -1175,6 +1414,25 @@ spec:
                           type: string
                           description: A name of the Service that the certificate covers.
                           maxLength: 253
+                backup:
+                  type: object
+                  description: What the archive can restore. `pika backup list` shows it for each table.
+                  properties:
+                    restorableFrom:
+                      type: string
+                      format: date-time
+                      description: The earliest moment to which all archived tables can be restored.
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                    restorableUntil:
+                      type: string
+                      format: date-time
+                      description: The latest such moment. It is updated once a minute, so the archive is usually further.
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                    lastBaseCopyTime:
+                      type: string
+                      format: date-time
+                      description: Every archived slot has a base copy of this time or later.
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 conditions:
                   type: array
                   description: Conditions of the resource.

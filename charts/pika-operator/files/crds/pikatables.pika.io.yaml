@@ -1,4 +1,3 @@
-# Written by `make docs`; a test compares it with the program.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -62,6 +61,11 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
           description: Reason of the Ready condition.
+        - name: Restored
+          type: integer
+          jsonPath: .status.restore.percent
+          description: Percentage of spec.restore that is done.
+          priority: 1
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
@@ -233,6 +237,147 @@ spec:
                       items:
                         type: string
                         maxLength: 63
+                restore:
+                  type: object
+                  description: Fills the new table from an archive. Clients are refused until that is complete. It can be set only when the PikaTable is created. Needs version 0.3.0 and feature level 3.
+                  x-kubernetes-validations:
+                    - rule: "!has(self.endpoint) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "endpoint is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.region) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "region is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.credentialsSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "credentialsSecretRef is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.caSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "caSecretRef is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.volumeClaimName) || (has(self.url) && self.url.startsWith('file://'))"
+                      message: "volumeClaimName is allowed only if url begins with file://: remove it, or set such a url"
+                    - rule: "!has(self.url) || !(self.url + '/').contains('/../')"
+                      message: url may not have '..' in its path
+                    - rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)"
+                      message: a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory
+                    - rule: "!(has(self.time) && has(self.backup))"
+                      message: "at most one of time and backup may be set: remove one"
+                  properties:
+                    url:
+                      type: string
+                      description: "Where the archive is: s3://bucket/prefix or file:///directory. Defaults to the cluster's spec.backup."
+                      maxLength: 1024
+                      pattern: ^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*(\/[^?#\s]*)?|file:\/\/\/[^?#\s]*)$
+                    endpoint:
+                      type: string
+                      description: URL of an S3 server other than AWS.
+                      maxLength: 512
+                      pattern: ^https?:\/\/[^/?#@\s]+(\/[^?#\s]*)?$
+                    region:
+                      type: string
+                      description: Region of the bucket. Defaults to that of the AWS SDK's configuration.
+                      maxLength: 64
+                      pattern: ^[A-Za-z0-9][-A-Za-z0-9_]*$
+                    credentialsSecretRef:
+                      type: object
+                      description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the AWS SDK's credential chain is used, for example with podTemplate.serviceAccountName.
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the object, in the same namespace.
+                          minLength: 1
+                          maxLength: 253
+                    caSecretRef:
+                      type: object
+                      description: CA certificates in PEM that verify the endpoint.
+                      required:
+                        - name
+                        - key
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the Secret, in the same namespace.
+                          minLength: 1
+                          maxLength: 253
+                        key:
+                          type: string
+                          description: Key within the Secret.
+                          minLength: 1
+                          maxLength: 253
+                    volumeClaimName:
+                      type: string
+                      description: PersistentVolumeClaim that holds a file:// archive. The URL's path is a directory of that volume.
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    table:
+                      type: string
+                      description: Name of the table in the archive. Defaults to this table's name.
+                      maxLength: 40
+                      pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    time:
+                      type: string
+                      format: date-time
+                      description: The moment to restore, such as 2026-12-27T09:30:00Z. Without time and backup, it is the latest one.
+                      maxLength: 40
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z|([+-](?:[01]\d|2[0-3]):[0-5]\d)))$
+                    backup:
+                      type: string
+                      description: Name of the backup to restore.
+                      minLength: 1
+                      maxLength: 200
+                      pattern: ^[0-9a-z]([0-9a-z.-]*[0-9a-z])?$
+                    clusterID:
+                      type: string
+                      description: ID of the archived cluster. Needed only if several clusters in the archive have such a table.
+                      maxLength: 32
+                      pattern: ^[0-9a-f]{32}$
+                    scratch:
+                      type: object
+                      description: A temporary volume on which the restore rebuilds the archived slots. Defaults to an emptyDir.
+                      required:
+                        - size
+                      properties:
+                        size:
+                          type: string
+                          description: Size of the volume.
+                          maxLength: 20
+                          pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
+                        storageClassName:
+                          type: string
+                          description: StorageClass of the volume. Defaults to the default StorageClass of Kubernetes.
+                          maxLength: 253
+                    podTemplate:
+                      type: object
+                      description: "Settings for the restore's pod: only resources, nodeSelector, tolerations, affinity, priorityClassName and serviceAccountName. Except for resources and affinity, the pod takes what is unset from the cluster's spec.backup.podTemplate."
+                      properties:
+                        resources:
+                          type: object
+                          description: Requests and limits of the main container.
+                          x-kubernetes-preserve-unknown-fields: true
+                        nodeSelector:
+                          type: object
+                          description: Labels that a Kubernetes node must have.
+                          maxProperties: 64
+                          additionalProperties:
+                            type: string
+                            maxLength: 4096
+                        tolerations:
+                          type: array
+                          description: Tolerations of the pods.
+                          maxItems: 64
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        affinity:
+                          type: object
+                          description: Affinity of the pods. By default, pods of the same role prefer different Kubernetes nodes.
+                          x-kubernetes-preserve-unknown-fields: true
+                        priorityClassName:
+                          type: string
+                          description: PriorityClass of the pods.
+                          maxLength: 253
+                        serviceAccountName:
+                          type: string
+                          description: ServiceAccount of the pods. By default the operator creates one.
+                          maxLength: 253
                 deletionPolicy:
                   type: string
                   description: Whether to keep or delete the data when the PikaTable is deleted.
@@ -315,6 +460,50 @@ spec:
                       type: string
                       description: Name of the Secret.
                       maxLength: 253
+                restore:
+                  type: object
+                  description: Progress of spec.restore, from the creation of the table on.
+                  properties:
+                    phase:
+                      type: string
+                      description: How far the restore is. A failing one is retried, and the condition Ready has the cause.
+                      enum:
+                        - Pending
+                        - Running
+                        - Failing
+                        - Completed
+                    time:
+                      type: string
+                      format: date-time
+                      description: The moment that is restored, once the restore has found it.
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                    percent:
+                      type: integer
+                      description: Percentage done.
+                      minimum: 0
+                      maximum: 100
+                    keys:
+                      type: integer
+                      format: int64
+                      description: Number of keys written.
+                      minimum: 0
+                      maximum: 9007199254740991
+                    bytesPerSecond:
+                      type: integer
+                      format: int64
+                      description: Rate of a running restore.
+                      minimum: 0
+                      maximum: 9007199254740991
+                    secondsLeft:
+                      type: integer
+                      description: Estimated time until a running restore completes.
+                      minimum: 0
+                      maximum: 9007199254740991
+                    completionTime:
+                      type: string
+                      format: date-time
+                      description: When the restore completed. It never runs again after that.
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 conditions:
                   type: array
                   description: Conditions of the resource.
@@ -370,3 +559,9 @@ spec:
               message: "spec.tableName cannot be changed: create a new table and copy the data with pika import"
             - rule: self.metadata.name != 'admin' || (has(self.spec.tableName) && self.spec.tableName != '')
               message: "a table may not be called 'admin', which is the administrator: set another name or spec.tableName"
+            - rule: "!has(self.spec.restore) || has(oldSelf.spec.restore)"
+              message: "spec.restore can be set only when the PikaTable is created: restore into a new table"
+            - rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore)) || has(oldSelf.status.restore.completionTime)
+              message: "spec.restore cannot be removed while the table is closed for the restore: to give it up, set spec.deletionPolicy to Delete and delete the PikaTable"
+            - rule: "!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore) && has(oldSelf.status.restore.time)) || ((has(self.spec.restore.url) ? has(oldSelf.spec.restore.url) && self.spec.restore.url == oldSelf.spec.restore.url : !has(oldSelf.spec.restore.url)) && (has(self.spec.restore.table) ? has(oldSelf.spec.restore.table) && self.spec.restore.table == oldSelf.spec.restore.table : !has(oldSelf.spec.restore.table)) && (has(self.spec.restore.time) ? has(oldSelf.spec.restore.time) && self.spec.restore.time == oldSelf.spec.restore.time : !has(oldSelf.spec.restore.time)) && (has(self.spec.restore.backup) ? has(oldSelf.spec.restore.backup) && self.spec.restore.backup == oldSelf.spec.restore.backup : !has(oldSelf.spec.restore.backup)) && (has(self.spec.restore.clusterID) ? has(oldSelf.spec.restore.clusterID) && self.spec.restore.clusterID == oldSelf.spec.restore.clusterID : !has(oldSelf.spec.restore.clusterID)))"
+              message: "url, table, time, backup and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table"

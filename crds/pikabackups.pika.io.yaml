@@ -1,0 +1,1 @@
+../charts/pika-operator/files/crds/pikabackups.pika.io.yaml

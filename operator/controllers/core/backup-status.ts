@@ -1,0 +1,111 @@
+/** `status.backup` of a PikaCluster and its conditions, from the manager's word and the archiver's pod. Pure. */
+
+import type { V1Deployment } from "@kubernetes/client-node";
+import { dropAbsent } from "../../../node/base/plain-data.ts";
+import type { BackupProblem, BackupStatus } from "../../../node/meta/backup-api.ts";
+import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
+import type { Condition } from "../../kube/core/status-change.ts";
+import type { ClusterObservation, ClusterStatus, Pod } from "./cluster-observation.ts";
+import { makeCondition, REASON_PATTERN, SUSPENDED } from "./conditions.ts";
+import { diagnosePod } from "./diagnose-pods.ts";
+import type { Unfinished } from "./task.ts";
+
+export const BACKUP_HEALTHY = "BackupHealthy";
+export const NAMED_BACKUPS_DISABLED = "NamedBackupsDisabled";
+
+export type Deployment = KubeObject & Pick<Wire<V1Deployment>, "status">;
+
+export interface ArchiverFacts {
+  /** Why the archiver cannot be created or updated. */
+  readonly fault: Unfinished | undefined;
+  /** Why PikaBackups do not work. */
+  readonly holdFault: Unfinished | undefined;
+  readonly deployment: Deployment | undefined;
+  readonly pods: readonly Pod[];
+}
+
+/** The window's end moves all the time, and each move would be a write. */
+const WINDOW_STEP_MS = 60_000;
+
+export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatus, "backup"> {
+  const before = observation.live.status?.backup;
+  if (!observation.spec.backup) return {};
+  const said = saidOf(observation);
+  if (!said) return dropAbsent({ backup: before });
+  const { restorableFromMs, restorableUntilMs, lastBaseCopyMs } = said;
+  // Rounded inwards, so that both times can be restored.
+  const fromMs = Math.ceil((restorableFromMs ?? Number.NaN) / 1000) * 1000;
+  const untilMs = Math.floor((restorableUntilMs ?? Number.NaN) / 1000) * 1000;
+  const isNear = (nowMs: number, written = ""): boolean => {
+    const movedMs = nowMs - Date.parse(written);
+    return movedMs >= 0 && movedMs < WINDOW_STEP_MS;
+  };
+  const isKept = isNear(fromMs, before?.restorableFrom) && isNear(untilMs, before?.restorableUntil);
+  const window = isKept
+    ? { restorableFrom: before?.restorableFrom, restorableUntil: before?.restorableUntil }
+    : fromMs <= untilMs && { restorableFrom: timeText(fromMs), restorableUntil: timeText(untilMs) };
+  const backup = dropAbsent({
+    ...window,
+    lastBaseCopyTime: lastBaseCopyMs === undefined ? undefined : timeText(lastBaseCopyMs),
+  });
+  return Object.keys(backup).length === 0 ? {} : { backup };
+}
+
+/** RFC 3339, in whole seconds. */
+export function timeText(timeMs: number): string {
+  return `${new Date(timeMs).toISOString().slice(0, 19)}Z`;
+}
+
+/** Undefined while no manager knows. */
+function saidOf({ manager }: ClusterObservation): BackupStatus | undefined {
+  const said = manager.kind === "Leads" ? manager.status.backup : undefined;
+  return said?.health === "unknown" ? undefined : said;
+}
+
+export function backupConditions(observation: ClusterObservation, facts: ArchiverFacts | undefined): Condition[] {
+  if (!observation.spec.backup) return [];
+  const disabled = facts?.holdFault && makeCondition(NAMED_BACKUPS_DISABLED, true, facts.holdFault);
+  return [judgeHealth(observation, facts), ...(disabled ? [disabled] : [])];
+}
+
+function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | undefined): Condition {
+  const { live, spec, manager } = observation;
+  const condition = (status: Condition["status"], why: BackupProblem) => makeCondition(BACKUP_HEALTHY, status, why);
+  if (spec.suspend) return condition("Unknown", { reason: SUSPENDED, message: "the cluster is suspended" });
+  if (facts?.fault) return condition("False", facts.fault);
+  const said = saidOf(observation);
+  if (said?.health === "healthy")
+    return condition("True", { reason: "Archiving", message: `archiving to ${spec.backup?.url}` });
+  const broken = facts && diagnoseArchiver(facts);
+  if (broken) return condition("False", broken);
+  if (said?.problem) {
+    const { reason, message } = said.problem;
+    const why = { reason: REASON_PATTERN.test(reason) ? reason : "Failed", message };
+    return condition(said.health === "failing" ? "False" : "Unknown", why);
+  }
+  const before = live.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);
+  if (manager.kind === "Away") {
+    return (
+      (manager.isBrief && before) || condition("Unknown", { reason: "ManagerUnavailable", message: manager.message })
+    );
+  }
+  const isSettling = manager.status.backup !== undefined;
+  return (
+    (isSettling && before) ||
+    condition("Unknown", { reason: "Applying", message: "the managers have not applied spec.backup yet" })
+  );
+}
+
+function diagnoseArchiver({ deployment, pods }: ArchiverFacts): BackupProblem | undefined {
+  const refusal = deployment?.status?.conditions?.find(
+    ({ type, status }) => type === "ReplicaFailure" && status === "True",
+  );
+  if (refusal) {
+    return {
+      reason: "PodsRefused",
+      message: `Deployment ${deployment?.metadata.name} cannot create its pod: ${refusal.message}`,
+    };
+  }
+  const staying = pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  return staying.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
+}

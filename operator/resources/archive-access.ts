@@ -1,0 +1,64 @@
+/** What a pod needs to reach an archive: flags, credentials and volumes. The archiver and restores share it. Pure. */
+
+import { type ArchiveLocation, CREDENTIAL_KEYS, OPTIONAL_CREDENTIAL_KEYS } from "../api/v1alpha1/backup.ts";
+import { CREDENTIALS_HASH } from "./child-names.ts";
+import { asArguments, type PodParts, type PodPlace, secretVolume, type UserTemplate } from "./pods.ts";
+
+const CA_FOLDER = "/etc/pika/archive-ca";
+const VOLUME_FOLDER = "/archive";
+
+export interface ArchiveAccess {
+  readonly location: ArchiveLocation;
+  /** Changes when the Secrets of the location do. */
+  readonly credentialsHash: string;
+}
+
+/** `parts` with access to the archive. Variables of the user's template give way to ours of the same name. */
+export function withArchive(parts: PodParts, { location, credentialsHash }: ArchiveAccess): PodParts {
+  const { url, endpoint, region, credentialsSecretRef, caSecretRef, volumeClaimName } = location;
+  const flags = {
+    url: url.replace(/^file:\/\//, `file://${VOLUME_FOLDER}`),
+    endpoint,
+    region,
+    "ca-file": caSecretRef && `${CA_FOLDER}/ca.crt`,
+  };
+  const env = credentialsSecretRef ? credentialVariables(credentialsSecretRef.name) : [];
+  const ownEnv = parts.template?.env?.filter(({ name }) => !env.some((variable) => variable.name === name));
+  const mounts = [...parts.mounts];
+  const volumes = [...parts.volumes];
+  if (caSecretRef) {
+    mounts.push({ name: "archive-ca", mountPath: CA_FOLDER, readOnly: true });
+    volumes.push(secretVolume("archive-ca", caSecretRef.name, { key: caSecretRef.key, path: "ca.crt" }));
+  }
+  if (volumeClaimName !== undefined) {
+    mounts.push({ name: "archive", mountPath: VOLUME_FOLDER, readOnly: parts.role === "restore" });
+    volumes.push({ name: "archive", persistentVolumeClaim: { claimName: volumeClaimName } });
+  }
+  return {
+    ...parts,
+    template: { ...parts.template, env: ownEnv },
+    annotations: { [CREDENTIALS_HASH]: credentialsHash },
+    // Kubernetes would replace $(NAME) in a user's text with that variable, which may be a credential.
+    args: [...parts.args, ...asArguments(flags)].map((text) => text.replaceAll("$", () => "$$")),
+    env,
+    mounts,
+    volumes,
+  };
+}
+
+function credentialVariables(secret: string) {
+  const variable = (key: string, more = {}) => ({
+    name: key,
+    valueFrom: { secretKeyRef: { name: secret, key, ...more } },
+  });
+  return [
+    ...CREDENTIAL_KEYS.map((key) => variable(key)),
+    ...OPTIONAL_CREDENTIAL_KEYS.map((key) => variable(key, { optional: true })),
+  ];
+}
+
+/** `spec.backup.podTemplate`. The pod runs the nodes' image, so it pulls it as they do, and runs as their user. */
+export function backupTemplateOf({ spec }: PodPlace): NonNullable<UserTemplate> {
+  const { imagePullSecrets, imagePullPolicy, securityContext } = spec.nodes.podTemplate ?? {};
+  return { imagePullSecrets, imagePullPolicy, securityContext, ...spec.backup?.podTemplate };
+}

@@ -1,0 +1,69 @@
+/**
+ * The archiver of a cluster: a Deployment of `pika backup run`, and its ServiceAccount. The archiver keeps its state in
+ * the archive, so its pod can be replaced at any time. It authenticates as a node does. Pure.
+ */
+
+import type { BackupSpec } from "../api/v1alpha1/backup.ts";
+import { managerUrls } from "./addresses.ts";
+import { backupTemplateOf, withArchive } from "./archive-access.ts";
+import { labelsOf, nameOf, PORTS, secretNames, selectorOf } from "./child-names.ts";
+import { childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
+import { DEPLOYMENTS, SERVICE_ACCOUNTS } from "./kinds.ts";
+import {
+  asArguments,
+  httpProbe,
+  LIVENESS,
+  type PodParts,
+  type PodPlace,
+  READINESS,
+  restrictedPod,
+  SECRET_FILES,
+  secretVolume,
+  TLS_FOLDER,
+  tlsMount,
+} from "./pods.ts";
+
+export function archiverChildren(place: PodPlace, backup: BackupSpec, credentialsHash: string): PlannedChild[] {
+  const { name, spec } = place;
+  const metadata = childMetadata(place, nameOf(name, "archiver"), labelsOf(name, "archiver"));
+  const deployment = {
+    replicas: spec.suspend ? 0 : 1,
+    // A second archiver is harmless, but doubles the work and cannot attach a ReadWriteOnce volume.
+    strategy: { type: "Recreate" },
+    revisionHistoryLimit: 1,
+    selector: { matchLabels: selectorOf(name, "archiver") },
+    template: restrictedPod(place, withArchive(partsOf(place, backup), { location: backup, credentialsHash })),
+  };
+  return [
+    { resource: SERVICE_ACCOUNTS, object: { metadata, automountServiceAccountToken: false } },
+    { resource: DEPLOYMENTS, object: { metadata, spec: deployment } },
+  ];
+}
+
+function partsOf(place: PodPlace, { schedule, retentionDays }: BackupSpec): PodParts {
+  const tls = tlsMount(place, "node");
+  const flags = {
+    managers: managerUrls(place).join(","),
+    "secret-file": `${SECRET_FILES}/secret`,
+    "inner-tls-dir": TLS_FOLDER,
+    // Every IPv4 and IPv6 address.
+    host: "",
+    "http-port": PORTS.archiverHttp,
+    schedule,
+    "retention-days": retentionDays,
+  };
+  return {
+    role: "archiver",
+    template: backupTemplateOf(place),
+    image: place.image,
+    args: ["backup", "run", ...asArguments(flags)],
+    ports: [{ name: "http", containerPort: PORTS.archiverHttp }],
+    probes: {
+      readiness: httpProbe("/readyz", PORTS.archiverHttp, READINESS),
+      liveness: httpProbe("/healthz", PORTS.archiverHttp, LIVENESS),
+    },
+    mounts: [{ name: "secret", mountPath: SECRET_FILES, readOnly: true }, ...tls.mounts],
+    volumes: [secretVolume("secret", secretNames.cluster(place.name)), ...tls.volumes],
+    graceSeconds: 30,
+  };
+}

@@ -1,0 +1,126 @@
+/**
+ * The Job that runs `pika restore` for a PikaTable. It is an ordinary client with the table's password, and gets none of
+ * the cluster's credentials. Its container is restarted until it succeeds, and resumes each time. Pure.
+ */
+
+import { createHash } from "node:crypto";
+import { dropAbsent } from "../../node/base/plain-data.ts";
+import type { RestoreSpec } from "../api/v1alpha1/backup.ts";
+import { canonicalJson } from "../kube/core/intent.ts";
+import { besideArchiver } from "./affinity.ts";
+import { type ArchiveAccess, backupTemplateOf, withArchive } from "./archive-access.ts";
+import { INPUT_HASH, labelsOf, nameOf, PORTS, secretNames, TABLE_LABEL } from "./child-names.ts";
+import { type ChildIntent, childMetadata } from "./cluster-blueprint.ts";
+import { asArguments, type PodParts, type PodPlace, restrictedPod, secretVolume, type UserTemplate } from "./pods.ts";
+
+/** How the restore verifies the nodes' certificate. */
+export interface TargetTls {
+  /** The key of `<c>-tls-clients` that holds the CA; undefined: the system's CAs. */
+  readonly caKey: string | undefined;
+  readonly serverName: string | undefined;
+}
+
+export interface RestoreBlueprint extends ArchiveAccess {
+  /** `metadata.name` of the PikaTable. */
+  readonly objectName: string;
+  readonly tableName: string;
+  readonly restore: RestoreSpec;
+  readonly password: { readonly name: string; readonly key: string } | undefined;
+  readonly tls: TargetTls | undefined;
+}
+
+const SCRATCH_FOLDER = "/scratch";
+const PASSWORD_FOLDER = "/etc/pika/target-password";
+const CA_FOLDER = "/etc/pika/target-ca";
+const DEFAULT_RESOURCES = { requests: { memory: "512Mi" } };
+const UNLIMITED_RETRIES = 2 ** 31 - 1;
+
+export function restoreJobName(objectName: string): string {
+  return `${objectName}-restore`;
+}
+
+/** A Job's template cannot change. Its annotation `pika.io/input-hash` tells whether the Job must be replaced. */
+export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildIntent {
+  const parts = withArchive(partsOf(place, blueprint), blueprint);
+  const pod = restrictedPod(place, parts);
+  const labels = { ...labelsOf(place.name, "restore"), ...parts.labels };
+  const hash = createHash("sha256").update(canonicalJson(parts)).digest("hex");
+  return {
+    metadata: {
+      ...childMetadata(place, restoreJobName(blueprint.objectName), labels),
+      annotations: { [INPUT_HASH]: hash },
+    },
+    spec: {
+      backoffLimit: UNLIMITED_RETRIES,
+      // Two restores must not write into one table at once.
+      podReplacementPolicy: "Failed",
+      template: { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } },
+    },
+  };
+}
+
+function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
+  const { objectName, tableName, restore, password, tls } = blueprint;
+  const flags = {
+    table: restore.table ?? tableName,
+    time: restore.time,
+    backup: restore.backup,
+    "cluster-id": restore.clusterID,
+    "scratch-dir": SCRATCH_FOLDER,
+    "target-password-file": password && `${PASSWORD_FOLDER}/password`,
+    "target-ca-file": tls?.caKey && `${CA_FOLDER}/ca.crt`,
+    "target-tls-server-name": tls?.serverName,
+  };
+  const host = `${place.name}.${place.namespace}.svc.${place.clusterDomain}`;
+  const target = `${tls ? "rediss" : "redis"}://${tableName}${password ? "" : ":any"}@${host}:${PORTS.client}`;
+  const mounts: PodParts["mounts"][number][] = [{ name: "scratch", mountPath: SCRATCH_FOLDER }];
+  const volumes = [scratchVolume(restore)];
+  if (password) {
+    mounts.push({ name: "target-password", mountPath: PASSWORD_FOLDER, readOnly: true });
+    volumes.push(secretVolume("target-password", password.name, { key: password.key, path: "password" }));
+  }
+  if (tls?.caKey) {
+    mounts.push({ name: "target-ca", mountPath: CA_FOLDER, readOnly: true });
+    volumes.push(secretVolume("target-ca", secretNames.clients(place.name), { key: tls.caKey, path: "ca.crt" }));
+  }
+  return {
+    role: "restore",
+    template: templateOf(place, blueprint),
+    labels: { [TABLE_LABEL]: objectName },
+    image: place.image,
+    args: ["restore", target, "--once", ...asArguments(flags)],
+    mounts,
+    volumes,
+    graceSeconds: 30,
+  };
+}
+
+function templateOf(place: PodPlace, { restore, location }: RestoreBlueprint): UserTemplate {
+  const { backup } = place.spec;
+  const {
+    sidecars: _sidecars,
+    volumes: _volumes,
+    topologySpreadConstraints: _spread,
+    ...inherited
+  } = backupTemplateOf(place);
+  const sharesVolume = location.volumeClaimName !== undefined && location.volumeClaimName === backup?.volumeClaimName;
+  return {
+    serviceAccountName: nameOf(place.name, backup && restore.url === undefined ? "archiver" : "node"),
+    ...inherited,
+    resources: DEFAULT_RESOURCES,
+    affinity: sharesVolume ? besideArchiver(place.name) : undefined,
+    ...restore.podTemplate,
+  };
+}
+
+function scratchVolume({ scratch }: RestoreSpec): PodParts["volumes"][number] {
+  if (!scratch) return { name: "scratch", emptyDir: {} };
+  const { size, storageClassName } = scratch;
+  const spec = {
+    accessModes: ["ReadWriteOnce"],
+    ...dropAbsent({ storageClassName }),
+    resources: { requests: { storage: size } },
+  };
+  // Without the cluster's label, by which the operator finds the claims that hold data.
+  return { name: "scratch", ephemeral: { volumeClaimTemplate: { spec } } };
+}

@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { archiveOfRestore } from "../../../../operator/api/v1alpha1/backup.ts";
+import { formatProblem, readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
+
+function problemsOf(kind: string, spec: string, name = "demo"): string[] {
+  const text = `apiVersion: pika.io/v1alpha1\nkind: ${kind}\nmetadata: {name: ${name}}\nspec: ${spec}\n`;
+  return readManifest([{ name: "f.yaml", text }]).problems.map((problem) =>
+    formatProblem(problem).replace(/^\S+ /, ""),
+  );
+}
+
+test.each([
+  ['{url: "s3://bucket"}', undefined],
+  ['{url: "file:///var/backup", schedule: "0 0 29 2 *"}', undefined],
+  ['{url: "s3://b/p", schedule: "*/30 1-5 * JAN,JUL MON"}', undefined],
+  ['{url: "/var/backup"}', /^spec.backup.url: .*must be s3:\/\/bucket\/prefix or file/],
+  ['{url: "file:///a/../b"}', /^spec.backup.url: .*may not have '..'/],
+  ['{url: "file:///a", region: r}', /^spec.backup.region: .*only if url begins with s3:/],
+  ['{url: "s3://b", endpoint: "s3.example.com"}', /^spec.backup.endpoint: .*such as https:/],
+  ['{url: "s3://b", schedule: "daily"}', /^spec.backup.schedule: .*five fields/],
+  ['{url: "s3://b", schedule: "2026-12-27T09:30:00"}', /^spec.backup.schedule: .*five fields/],
+  ['{url: "s3://b", schedule: "61 * * * *"}', /^spec.backup.schedule: .*not a valid cron expression: .*minute/],
+  ['{url: "s3://b", schedule: "0 0 31 2 *"}', /^spec.backup.schedule: .*would never run/],
+  ['{url: "s3://b", retention: 7}', /^spec.backup.retention: is not a field .* retentionDays/],
+])("spec.backup: %s", (backup, problem) => {
+  expect(problemsOf("PikaCluster", `{nodes: {}, backup: ${backup}}`)).toEqual(
+    problem ? [expect.stringMatching(problem)] : [],
+  );
+});
+
+test.each([
+  ["{}", undefined],
+  ["{time: 2026-12-27T10:30:00+01:00, table: orders}", undefined],
+  ["{time: 2026-12-27T09:30:00}", /^spec.restore.time: .*with a zone/],
+  ["{time: 2026-12-27T09:30:00Z, backup: b}", /^spec.restore.backup: .*at most one of time and backup/],
+  ["{credentialsSecretRef: {name: s3}}", /^spec.restore.credentialsSecretRef: .*only if url/],
+  ["{podTemplate: {env: []}}", /^spec.restore.podTemplate.env: is not a field/],
+])("spec.restore: %s", (restore, problem) => {
+  const problems = problemsOf("PikaTable", `{clusterRef: {name: c}, restore: ${restore}}`);
+  expect(problems).toEqual(problem ? [expect.stringMatching(problem)] : []);
+});
+
+test("a PikaBackup has the name of a backup, which may have dots", () => {
+  expect(problemsOf("PikaBackup", "{clusterRef: {name: c}}", "2026.12-before")).toEqual([]);
+  expect(problemsOf("PikaBackup", "{clusterRef: {name: c}}", "a/b")).toEqual([expect.stringMatching(/^metadata.name/)]);
+});
+
+test("a restore with a url of its own gets none of the cluster's credentials", () => {
+  const backup = { url: "s3://own", credentialsSecretRef: { name: "s3" } };
+  expect(archiveOfRestore({}, backup)).toEqual(backup);
+  expect(archiveOfRestore({ url: "s3://other" }, backup)).toEqual({ url: "s3://other" });
+  expect(archiveOfRestore({}, undefined)).toBeUndefined();
+});

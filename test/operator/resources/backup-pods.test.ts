@@ -1,0 +1,125 @@
+/** The archiver's Deployment, a restore's Job, and the NetworkPolicies that admit them. */
+
+import { expect, test } from "vitest";
+import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
+import { flagName } from "../../../node/base/options.ts";
+import { archiveOfRestore, type RestoreSpec } from "../../../operator/api/v1alpha1/backup.ts";
+import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
+import { archiverChildren } from "../../../operator/resources/archiver.ts";
+import { INPUT_HASH } from "../../../operator/resources/child-names.ts";
+import type { ChildIntent, ClusterBlueprint } from "../../../operator/resources/cluster-blueprint.ts";
+import { networkPolicies } from "../../../operator/resources/network.ts";
+import { type RestoreBlueprint, restoreJob } from "../../../operator/resources/restore-job.ts";
+
+const S3 = { url: "s3://bucket/prefix", credentialsSecretRef: { name: "s3" } };
+
+interface PodSpec {
+  readonly containers: readonly [
+    { readonly args: readonly string[]; readonly env: readonly { readonly name: string }[] },
+  ];
+  readonly volumes: readonly { readonly name: string; readonly secret?: { readonly secretName: string } }[];
+}
+
+function placeOf(spec: object) {
+  const parsed = clusterSpec.parse({ nodes: {}, ...spec });
+  return { namespace: "team", name: "demo", spec: parsed, image: "pika:1", clusterDomain: "cluster.local" };
+}
+
+const podOf = ({ spec }: ChildIntent): PodSpec => (spec as { template: { spec: PodSpec } }).template.spec;
+const argsOf = (workload: ChildIntent): string => podOf(workload).containers[0].args.join(" ");
+
+function deploymentOf(spec: object): ChildIntent {
+  const place = placeOf(spec);
+  return archiverChildren(place, place.spec.backup ?? S3, "hash").at(-1)?.object as ChildIntent;
+}
+
+function jobOf(spec: object, restore: RestoreSpec, more: Partial<RestoreBlueprint> = {}): ChildIntent {
+  const place = placeOf(spec);
+  const location = archiveOfRestore(restore, place.spec.backup) ?? { url: "" };
+  const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined };
+  return restoreJob(place, { ...table, restore, location, credentialsHash: "hash", ...more });
+}
+
+test("the archiver gets only flags that it has, and each field of the spec", () => {
+  const more = { endpoint: "https://s3.example", region: "r", caSecretRef: { name: "ca", key: "k" } };
+  const args = argsOf(deploymentOf({ backup: { ...S3, ...more, schedule: "0 3 * * *", retentionDays: 14 } }));
+  const known = Object.keys(archiverOptions).map((option) => `--${flagName(option)}`);
+  expect(known).toEqual(expect.arrayContaining([...(args.match(/--[-a-z]+/g) ?? [])]));
+  expect(args).toContain(
+    "--schedule 0 3 * * * --retention-days 14 --url s3://bucket/prefix --endpoint https://s3.example --region r --ca-file /",
+  );
+});
+
+test("a file URL is a directory of the claim, and a user's text is not expanded", () => {
+  const deployment = deploymentOf({ backup: { url: "file:///$(POD_NAME)", volumeClaimName: "nfs" } });
+  expect(argsOf(deployment)).toContain("--url file:///archive/$$(POD_NAME)");
+  expect(podOf(deployment).volumes).toContainEqual({ name: "archive", persistentVolumeClaim: { claimName: "nfs" } });
+});
+
+test("the archiver pulls its image as the nodes do, takes the user's template, and stops with the cluster", () => {
+  const env = [
+    { name: "HTTPS_PROXY", value: "p" },
+    { name: "AWS_ACCESS_KEY_ID", value: "x" },
+  ];
+  const podTemplate = { serviceAccountName: "irsa", resources: { limits: { memory: "1Gi" } }, env };
+  const nodes = { podTemplate: { imagePullSecrets: [{ name: "pull" }], nodeSelector: { disk: "fast" } } };
+  const deployment = deploymentOf({ nodes, backup: { ...S3, podTemplate }, suspend: true });
+  const pod = podOf(deployment);
+  expect(deployment.spec).toMatchObject({ replicas: 0 });
+  expect(pod).toMatchObject({ serviceAccountName: "irsa", imagePullSecrets: [{ name: "pull" }] });
+  expect(pod).not.toHaveProperty("nodeSelector");
+  expect(pod.containers[0]).toMatchObject({ resources: podTemplate.resources });
+  const names = pod.containers[0].env.map(({ name }) => name);
+  expect(names).toEqual(["POD_NAME", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "HTTPS_PROXY"]);
+});
+
+test("a restore is a client of its table, and mounts no Secret of the cluster but the CA", () => {
+  const access = { password: { name: "own", key: "k" }, tls: { caKey: "ca.crt", serverName: "demo" } };
+  const job = jobOf({ backup: S3 }, { table: "old", backup: "nightly" }, access);
+  expect(argsOf(job)).toMatch(
+    /^restore rediss:\/\/orders@demo.team.svc.cluster.local:6379 --once --table old --backup nightly /,
+  );
+  expect(podOf(job).volumes.flatMap(({ secret }) => secret ?? [])).toMatchObject([
+    { secretName: "own", items: [{ key: "k" }] },
+    { secretName: "demo-tls-clients", items: [{ key: "ca.crt" }] },
+  ]);
+  expect(argsOf(jobOf({ backup: S3 }, {}))).toMatch(/^restore redis:\/\/orders:any@.* --table orders /);
+});
+
+test("a restore runs like the archiver, without its sidecars and resources, and beside it if they share a volume", () => {
+  const podTemplate = { sidecars: [{ name: "s" }], resources: { limits: { memory: "64Mi" } }, priorityClassName: "p" };
+  const backup = { url: "file:///", volumeClaimName: "rwo", podTemplate };
+  const pod = podOf(jobOf({ backup }, { scratch: { size: "5Gi" } }));
+  expect(pod).toMatchObject({
+    serviceAccountName: "demo-archiver",
+    priorityClassName: "p",
+    affinity: { podAffinity: {} },
+  });
+  expect(pod.containers).toMatchObject([{ resources: { requests: { memory: "512Mi" } } }]);
+  expect(JSON.stringify(pod.volumes)).toContain('"ephemeral"');
+  expect(podOf(jobOf({}, { url: "s3://other" }))).toMatchObject({ serviceAccountName: "demo-nodes" });
+});
+
+test("a Job is replaced for new credentials or another moment, but not for inherited metadata", () => {
+  const hashOf = (job: ChildIntent) => job.metadata.annotations?.[INPUT_HASH];
+  const first = hashOf(jobOf({ backup: S3 }, {}));
+  expect(hashOf(jobOf({ backup: { ...S3, retentionDays: 1 }, inheritedMetadata: { labels: { a: "b" } } }, {}))).toBe(
+    first,
+  );
+  expect(hashOf(jobOf({ backup: S3 }, {}, { credentialsHash: "new" }))).not.toBe(first);
+  expect(hashOf(jobOf({ backup: S3 }, { backup: "b" }))).not.toBe(first);
+});
+
+test("NetworkPolicies name the archiver and restores only while there are some", () => {
+  const textOf = (spec: object, hasRestores: boolean) =>
+    JSON.stringify(
+      networkPolicies({ ...placeOf(spec), hasRestores } as ClusterBlueprint).map(({ object }) => object.spec),
+    );
+  const closed = { networkPolicy: { clients: [] } };
+  expect(textOf(closed, false)).not.toMatch(/archiver|restore|6379/);
+  expect(textOf(closed, true)).toMatch(/"port":6379[^\]]*\],"from":\[\{"podSelector":[^\]]*"restore"\}\}\}\]/);
+  // Naming a peer would lock out everybody else.
+  expect(textOf({}, true)).toBe(textOf({}, false));
+  const admitted = [...textOf({ backup: S3 }, false).matchAll(/"port":(\d+)[^\]]*\],"from":\[[^\]]*"archiver"/g)];
+  expect(admitted.map(([, port]) => port)).toEqual(["9230", "9222"]);
+});
