@@ -10,13 +10,19 @@ import { type Chains, ChainWalk, type StoredBase } from "./core/chain.ts";
 import { formatTime } from "./core/spans.ts";
 import { type ListedBase, listBases, missingObject, orDamage, readBase, SMALL_READS } from "./documents.ts";
 import { listLogsBackwards, readLogHeader } from "./log-reader.ts";
-import type { MomentPlace } from "./moments.ts";
 import type { SlotCheckpoint } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 
 /** A second archiver may have stored entries that follow a base copy this long before the copy's `logAfterMs`. */
 export const LOG_MARGIN_MS = 600_000;
 const MAX_NAMED_DAMAGE = 5;
+
+/** All that is needed to find the same chains again. */
+export interface MomentPlace {
+  readonly folder: string;
+  readonly timeMs: number;
+  readonly logKey: string;
+}
 
 interface Search extends StoreCall {
   readonly timeMs: number;
@@ -45,13 +51,13 @@ async function readCandidates(
   return candidates;
 }
 
-function brokenChain({ timeMs, damaged }: Search, problem: string): OperatingError {
-  const objects = damaged.length === 0 ? "" : ` (damaged: ${nameSome(damaged)})`;
+export function brokenMoment(timeMs: number, problem: string): OperatingError {
   const remedy = "run 'pika backup verify' to see which moments can still be restored";
-  return new OperatingError(
-    "ArchiveDamaged",
-    `${formatTime(timeMs)} cannot be restored: ${problem}${objects}; ${remedy}`,
-  );
+  return new OperatingError("ArchiveDamaged", `${formatTime(timeMs)} cannot be restored: ${problem}; ${remedy}`);
+}
+
+function brokenChain({ timeMs, damaged }: Search, problem: string): OperatingError {
+  return brokenMoment(timeMs, damaged.length === 0 ? problem : `${problem} (damaged: ${nameSome(damaged)})`);
 }
 
 /** @throws OperatingError ArchiveDamaged if a chain is broken, ArchiveTooNew, or an error of the store. */

@@ -8,6 +8,8 @@ import { OperatingError } from "../../node/base/errors.ts";
 import { backupNameSchema } from "../../node/meta/backup-api.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type CatalogTable, type NewestLog, nameSome, readCatalog, readNewestLog, unknownTable } from "./catalog.ts";
+import { brokenMoment, type MomentPlace } from "./chains.ts";
+import { momentsOf } from "./core/chain.ts";
 import { covers, formatSpans, formatTime, type Spans } from "./core/spans.ts";
 import { listNamedBackupKeys, missingObject, orDamage, readNamedBackup, readTable, SMALL_READS } from "./documents.ts";
 import { listLogs, readLogHeader } from "./log-reader.ts";
@@ -21,13 +23,6 @@ export interface MomentQuery {
   /** At most one of these two. Neither means the latest moment. */
   readonly timeMs?: number | undefined;
   readonly backup?: string | undefined;
-}
-
-/** All that is needed to find the same chains again. */
-export interface MomentPlace {
-  readonly folder: string;
-  readonly timeMs: number;
-  readonly logKey: string;
 }
 
 export interface Moment extends MomentPlace, CatalogTable {
@@ -66,7 +61,7 @@ export async function findCoveringLog(
   const read = async ({ key }: { key: string }) => ({ key, header: await orDamage(readLogHeader(store, key, call)) });
   for await (const { key, header } of readAhead(logs, SMALL_READS, read)) {
     if (header instanceof OperatingError || header === undefined) continue;
-    if (covers(header.windows, timeMs)) return { key, header };
+    if (covers(momentsOf(header), timeMs)) return { key, header };
   }
   return undefined;
 }
@@ -156,7 +151,7 @@ export async function findMoment(store: ObjectStore, query: MomentQuery, call?: 
   const { folder, table } = chosen;
   const timeMs = query.timeMs ?? endOf(chosen);
   const log = await findCoveringLog(store, { folder, timeMs }, call);
-  if (log === undefined) throw missingObject(chosen.log?.key ?? folder);
+  if (log === undefined) throw brokenMoment(timeMs, `the log object of that time in ${folder} is missing or damaged`);
   const others = query.timeMs === undefined ? candidates.filter((one) => one !== chosen && endOf(one) > 0) : [];
   const notes = [
     ...others.map((one) => `an earlier table ${table.name} can be restored by its time: ${describe(one)}`),

@@ -9,7 +9,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ListedObject, ObjectStore, StoreCall } from "../store/object-store.ts";
 import { readNewestLog } from "./catalog.ts";
-import { LOG_MARGIN_MS, walkChains } from "./chains.ts";
+import { LOG_MARGIN_MS, type MomentPlace, walkChains } from "./chains.ts";
 import {
   type ListedBase,
   listBases,
@@ -21,7 +21,7 @@ import {
   SMALL_READS,
 } from "./documents.ts";
 import { type ListedLog, listLogs, listLogsBackwards, newestLogKeys, readLogHeader } from "./log-reader.ts";
-import { findCoveringLog, type MomentPlace } from "./moments.ts";
+import { findCoveringLog } from "./moments.ts";
 import { baseDoneKey, namedBackupKey, parseStamp, tableKey } from "./names.ts";
 import type { LogHeader } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";

@@ -5,6 +5,7 @@
  */
 
 import type { BaseCopy, LogHeader, LogRun, SlotCheckpoint } from "../objects.ts";
+import { intersect, type Spans } from "./spans.ts";
 
 export type LogPosition = SlotCheckpoint["position"];
 
@@ -56,6 +57,15 @@ export function runContains({ previous, last }: LogRun, position: LogPosition): 
 /** Whether the copy lies in the run, before the needed position. */
 export function liesBefore({ copy }: StoredBase, run: LogRun, needed: LogPosition): boolean {
   return copy.position.index < needed.index && runContains(run, copy.position);
+}
+
+/**
+ * The moments for which a walk may start at this header. It also repeats the windows of earlier objects, and a failover
+ * may since have rewound its checkpoint to before those.
+ */
+export function momentsOf({ windows, slots }: LogHeader): Spans {
+  const untilMs = slots.reduce((least, { timeMs }) => Math.min(least, timeMs), Number.MAX_SAFE_INTEGER);
+  return intersect(windows, [{ fromMs: 0, untilMs }]);
 }
 
 /** The order in which a walk meets copies. */

@@ -1,0 +1,130 @@
+/**
+ * Which moments a restore can reach: the walk of chain.ts for all moments at once, in one pass over the log objects,
+ * newest first. Moments that need the same entry of a slot walk together, so memory does not grow with the log.
+ */
+
+import type { LogHeader, LogRun } from "../objects.ts";
+import { isSamePosition, type LogPosition, liesBefore, runContains, type StoredBase } from "./chain.ts";
+import { intersect, type Spans, subtract, unite } from "./spans.ts";
+
+export interface CheckedBase extends StoredBase {
+  readonly isIntact: boolean;
+}
+
+export interface CheckedLog {
+  readonly key: string;
+  readonly header: LogHeader;
+  /** For each run, the CRCs of its entries. Undefined if the body is damaged. */
+  readonly crcs: readonly (readonly number[])[] | undefined;
+}
+
+/** An entry that the archive does not have, and the moments that need it. */
+export interface Gap {
+  readonly slot: number;
+  readonly needed: LogPosition;
+  /** The oldest log object that is known to follow it. */
+  readonly beforeKey: string;
+  readonly moments: Spans;
+}
+
+function crcIn(run: LogRun, crcs: readonly number[], { index }: LogPosition): number | undefined {
+  return crcs[index - run.previous.index - 1];
+}
+
+function* basesUpTo(sorted: readonly CheckedBase[], index: number): Generator<CheckedBase> {
+  let low = 0;
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as CheckedBase).copy.position.index > index) low = middle + 1;
+    else high = middle;
+  }
+  for (let at = low; at < sorted.length; at++) yield sorted[at] as CheckedBase;
+}
+
+export class CoverageWalk {
+  readonly #bases: ReadonlyMap<number, readonly CheckedBase[]>;
+  /** By slot. Those that remain at the end are the gaps. */
+  #open: Gap[][] = [];
+  #started: Spans = [];
+  #lost: Spans = [];
+
+  /** @param bases by slot, each in the order of `sortForWalk`. */
+  constructor(bases: ReadonlyMap<number, readonly CheckedBase[]>) {
+    this.#bases = bases;
+  }
+
+  get gaps(): Gap[] {
+    return this.#open.flat();
+  }
+
+  /** After the last log object. */
+  get restorable(): Spans {
+    return this.gaps.reduce((left, { moments }) => subtract(left, moments), subtract(this.#started, this.#lost));
+  }
+
+  /** Starts these moments from this object's checkpoint, in place of a newer one. Call it before `visit`. */
+  start({ key, header }: CheckedLog, moments: Spans): void {
+    this.#started = unite(this.#started, moments);
+    this.#lost = subtract(this.#lost, moments);
+    this.#open = this.#open.map((walks) =>
+      walks
+        .map((walk) => ({ ...walk, moments: subtract(walk.moments, moments) }))
+        .filter((walk) => walk.moments.length > 0),
+    );
+    for (const [slot, { position }] of header.slots.entries())
+      this.#arrive({ slot, needed: position, beforeKey: key, moments });
+  }
+
+  visit({ key, header, crcs }: CheckedLog): void {
+    for (let at = header.runs.length - 1; at >= 0; at--) {
+      const run = header.runs[at] as LogRun;
+      const walks = this.#open[run.slot] ?? [];
+      const following = walks.filter(({ needed }) => runContains(run, needed));
+      if (following.length === 0) continue;
+      this.#open[run.slot] = walks.filter((walk) => !following.includes(walk));
+      for (const walk of following) {
+        const moments = this.#cross(walk, run, crcs?.[at]);
+        this.#arrive({ slot: run.slot, needed: run.previous, beforeKey: key, moments });
+      }
+    }
+  }
+
+  /** Returns the moments that go on before the run. */
+  #cross({ slot, needed, moments }: Gap, run: LogRun, crcs: readonly number[] | undefined): Spans {
+    if (crcs === undefined || crcIn(run, crcs, needed) !== needed.crc) {
+      this.#lost = unite(this.#lost, moments);
+      return [];
+    }
+    let left = moments;
+    for (const base of basesUpTo(this.#bases.get(slot) ?? [], needed.index)) {
+      const { position } = base.copy;
+      if (position.index <= run.previous.index) break;
+      if (!liesBefore(base, run, needed)) continue;
+      left = this.#end(left, { ...base, isIntact: base.isIntact && crcIn(run, crcs, position) === position.crc });
+    }
+    return left;
+  }
+
+  /** Ends the moments that this copy serves, and returns the earlier ones. */
+  #end(moments: Spans, { copy, isIntact }: CheckedBase): Spans {
+    const served = [{ fromMs: copy.timeMs, untilMs: Number.MAX_SAFE_INTEGER }];
+    if (!isIntact) this.#lost = unite(this.#lost, intersect(moments, served));
+    return subtract(moments, served);
+  }
+
+  #arrive(walk: Gap): void {
+    const { slot, needed } = walk;
+    let { moments } = walk;
+    for (const base of basesUpTo(this.#bases.get(slot) ?? [], needed.index)) {
+      if (base.copy.position.index < needed.index) break;
+      if (isSamePosition(base.copy.position, needed)) moments = this.#end(moments, base);
+    }
+    if (moments.length === 0) return;
+    const walks = this.#open[slot] ?? [];
+    const same = walks.find((other) => isSamePosition(other.needed, needed));
+    this.#open[slot] = [
+      ...walks.filter((other) => other !== same),
+      { ...walk, moments: unite(moments, same?.moments ?? []) },
+    ];
+  }
+}

@@ -1,0 +1,116 @@
+/** `pika backup verify`: reads an archive, names what is missing or damaged, and says which moments can be restored. */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { formatBytes } from "../../node/base/format-bytes.ts";
+import type { ArchiveQuery } from "../../operator/cli/backup/backup-verbs.ts";
+import { formatCount, type Output } from "../../operator/cli/output.ts";
+import type { CatalogTable } from "../archive/catalog.ts";
+import { formatSpans, formatTime } from "../archive/core/spans.ts";
+import { tableKey } from "../archive/names.ts";
+import { type ArchiveProblem, type TableVerdict, verifyTable } from "../archive/verify-table.ts";
+import { openStore } from "../store/open-store.ts";
+import { type ArchiveContents, type ArchiveVerbDeps, readContents, spansAsText } from "./archive-contents.ts";
+
+const PROGRESS_INTERVAL_MS = 5000;
+
+type VerifiedTable = CatalogTable & TableVerdict;
+
+/** The catalog's problems, and the tables that a named backup has and the archive does not. */
+function documentProblems({ clusters, problems }: ArchiveContents): ArchiveProblem[] {
+  const found = new Map(problems.map((problem) => [problem.key, problem]));
+  for (const { tables, backups } of clusters) {
+    for (const { name, tables: saved } of backups) {
+      const keys = saved
+        .filter(({ folder }) => !tables.some((one) => one.folder === folder))
+        .map(({ folder }) => tableKey(folder));
+      for (const key of keys)
+        if (!found.has(key)) found.set(key, { key, problem: `it is missing, and the backup ${name} needs it` });
+    }
+  }
+  return [...found.values()];
+}
+
+function isIntact({ problemCount, lost, backups }: TableVerdict): boolean {
+  return problemCount === 0 && lost.length === 0 && backups.every(({ isRestorable }) => isRestorable);
+}
+
+function printTable(output: Output, verified: VerifiedTable): void {
+  const { table, restorable, lost, backups, problems, problemCount } = verified;
+  output.line(
+    `Table ${table.name} (cluster ${table.clusterId}, id ${table.id}): ${isIntact(verified) ? "intact" : "DAMAGED"}`,
+  );
+  for (const { key, problem } of problems) output.line(`  ${key}: ${problem}`);
+  if (problemCount > problems.length)
+    output.line(`  and ${formatCount(problemCount - problems.length, "more problem")}`);
+  output.line(`  restorable: ${formatSpans(restorable) || "no moment"}`);
+  if (lost.length > 0) output.line(`  NOT restorable: ${formatSpans(lost)}`);
+  for (const { name, timeMs, isRestorable } of backups) {
+    output.line(`  backup ${name} (${formatTime(timeMs)}): ${isRestorable ? "restorable" : "NOT restorable"}`);
+  }
+}
+
+function asJson(verified: VerifiedTable): object {
+  const { table, folder, problems, problemCount } = verified;
+  return {
+    clusterId: table.clusterId,
+    name: table.name,
+    id: table.id,
+    folder,
+    isIntact: isIntact(verified),
+    restorable: spansAsText(verified.restorable),
+    lost: spansAsText(verified.lost),
+    backups: verified.backups.map(({ name, timeMs, isRestorable }) => ({
+      name,
+      time: formatTime(timeMs),
+      isRestorable,
+    })),
+    problems,
+    problemCount,
+  };
+}
+
+/**
+ * Returns whether the archive is intact.
+ * @throws OperatingError TableNotInArchive for an empty archive, since a wrong URL must not pass as a good backup.
+ */
+export async function verifyBackups(query: ArchiveQuery, deps: ArchiveVerbDeps): Promise<boolean> {
+  const { output, signal, clock } = deps;
+  const store = await openStore(query.location, deps);
+  const read = { objectCount: 0, sizeBytes: 0 };
+  const describeRead = () => `${formatCount(read.objectCount, "object")} (${formatBytes(read.sizeBytes)})`;
+  let shownMs = clock.monotonicMs();
+  const onRead = (sizeBytes: number): void => {
+    read.objectCount++;
+    read.sizeBytes += sizeBytes;
+    if (query.isJson || clock.monotonicMs() - shownMs < PROGRESS_INTERVAL_MS) return;
+    shownMs = clock.monotonicMs();
+    output.status(`Read ${describeRead()} so far`);
+  };
+  try {
+    const contents = await readContents(store, query, { signal });
+    const problems = documentProblems(contents);
+    if (contents.clusters.length + problems.length === 0) {
+      throw new OperatingError("TableNotInArchive", `the archive ${store.label} has no tables; check its URL`);
+    }
+    const tables: VerifiedTable[] = [];
+    for (const { tables: ofCluster, backups } of contents.clusters) {
+      for (const table of ofCluster) {
+        const verified = { ...table, ...(await verifyTable(store, { ...table, backups, signal, onRead })) };
+        tables.push(verified);
+        if (!query.isJson) printTable(output, verified);
+      }
+    }
+    const isAllIntact = problems.length === 0 && tables.every(isIntact);
+    if (query.isJson) {
+      const report = { url: store.label, isIntact: isAllIntact, ...read, tables: tables.map(asJson), problems };
+      output.line(JSON.stringify(report, null, 2));
+      return isAllIntact;
+    }
+    for (const { key, problem } of problems) output.line(`${key}: ${problem}`);
+    output.line(`Read ${describeRead()}. The archive is ${isAllIntact ? "intact" : "damaged"}.`);
+    return isAllIntact;
+  } finally {
+    output.status("");
+    store.close();
+  }
+}
