@@ -1,0 +1,110 @@
+/** Reads what a restore needs from the archive: each object once, a few ahead, and with retries while the store is down. */
+
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import type { LogPosition, SnapshotEntry } from "../../node/shard/replica-log.ts";
+import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
+import { walkChains } from "../archive/chains.ts";
+import { damagedObject } from "../archive/container.ts";
+import { type ChainLog, countedRuns } from "../archive/core/chain.ts";
+import { readObject } from "../archive/documents.ts";
+import { findMoment, type Moment, type MomentPlace, type MomentQuery, momentAt } from "../archive/moments.ts";
+import { basePartKey } from "../archive/names.ts";
+import { type BaseCopy, entriesOfRun, unpackLog, unpackPart } from "../archive/objects.ts";
+import { readAhead } from "../archive/read-ahead.ts";
+import type { ObjectStore } from "../store/object-store.ts";
+
+const PASSING = ["StoreUnreachable", "StoreTimeout", "StoreUnavailable", "StoreFailed"];
+/** Before compression a part has about 4 MiB, and a log object up to about 8 MiB. */
+const PARTS_AHEAD = 6;
+const LOGS_AHEAD = 8;
+
+export interface PlannedSlot {
+  readonly folder: string;
+  readonly base: BaseCopy;
+  /** Where the slot's log ends in the moment's log object. That may be after the moment. */
+  readonly last: LogPosition;
+  readonly logBytes: number;
+}
+
+export interface RestorePlan {
+  readonly moment: Moment;
+  readonly slots: readonly PlannedSlot[];
+  readonly logs: readonly ChainLog[];
+}
+
+/** Consecutive entries of one slot, in the log object `key`. */
+export interface LogEntries {
+  readonly key: string;
+  readonly slot: number;
+  readonly bodies: readonly Buffer[];
+}
+
+export class ArchiveReader {
+  readonly #store: ObjectStore;
+  readonly #patience: Patience;
+  readonly #call: { readonly signal: AbortSignal };
+
+  constructor(store: ObjectStore, patienceSeconds: number, deps: ImportDeps) {
+    this.#store = store;
+    this.#patience = new Patience(patienceSeconds, deps);
+    this.#call = { signal: deps.signal };
+  }
+
+  /** @param fixed the moment of a restore that is resumed. It stays restorable while its objects exist. */
+  async plan(choice: MomentQuery, fixed: MomentPlace | undefined): Promise<RestorePlan> {
+    const [store, call] = [this.#store, this.#call];
+    const moment = await this.#insist(() => (fixed ? momentAt(store, fixed, call) : findMoment(store, choice, call)));
+    const { bases, ends, logs, logBytes } = await this.#insist(() => walkChains(store, moment, call));
+    const slots = bases.map(({ folder, copy }, slot) => ({
+      ...{ folder, base: copy },
+      ...{ last: ends[slot] as LogPosition, logBytes: logBytes[slot] as number },
+    }));
+    return { moment, slots, logs };
+  }
+
+  /** Each slot's entries come in their order, from the one after its base copy on. */
+  async *readLog({ logs }: RestorePlan): AsyncGenerator<LogEntries> {
+    const read = async (log: ChainLog) => ({ log, ...(await unpackLog(await this.#read(log.key))) });
+    for await (const { log, header, runs } of readAhead(logs, LOGS_AHEAD, read)) {
+      const { key } = log;
+      for (const { run, slot, firstIndex, lastIndex } of countedRuns(log, header)) {
+        const startIndex = (header.runs[run]?.previous.index ?? 0) + 1;
+        const bodies = [...entriesOfRun({ key, bytes: runs[run] as Buffer })];
+        yield { key, slot, bodies: bodies.slice(firstIndex - startIndex, lastIndex - startIndex + 1) };
+      }
+    }
+  }
+
+  /** The parts of the slots' base copies, one after the other. */
+  readParts(slots: readonly PlannedSlot[]): AsyncGenerator<Iterable<SnapshotEntry>, void> {
+    function* listParts(): Generator<PlannedSlot & { readonly part: number }> {
+      for (const slot of slots) for (let part = 0; part < slot.base.partCount; part++) yield { ...slot, part };
+    }
+    return readAhead(listParts(), PARTS_AHEAD, async ({ folder, base, part }) => {
+      const key = basePartKey(folder, part);
+      const { header, entries } = await unpackPart(await this.#read(key));
+      if (header.slot === base.slot && header.timeMs === base.timeMs && header.part === part) return entries;
+      throw damagedObject(
+        key,
+        `it is part ${header.part} of a base copy of slot ${header.slot}, and belongs elsewhere`,
+      );
+    });
+  }
+
+  close(): void {
+    this.#store.close();
+  }
+
+  #read(key: string): ReturnType<typeof readObject> {
+    return this.#insist(() => readObject(this.#store, key, this.#call));
+  }
+
+  #insist<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#patience.insist(() =>
+      work().catch((error: unknown) => {
+        if (!PASSING.includes(codeOf(error) ?? "")) throw error;
+        throw new OperatingError("Interrupted", messageOf(error), { cause: error });
+      }),
+    );
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Decides where a restore ends in each slot's log: after the last entry up to the moment, but before a transaction that the
+ * log has only in part. It also checks that each entry follows the one before it. Memory is O(slots), whatever the log's size.
+ *
+ * Invariants, once `lower` has returned false for all links
+ * 1. The entries of a transaction are kept or cut together, and a cut takes all later entries of its slot with it.
+ * 2. The exception is an entry that the table itself kept without the rest of its transaction. It is recognized by a later
+ *    term in its slot. Cutting it would lose every write since that failover.
+ */
+
+import { crc32 } from "../../../node/base/crc32.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, readHeader, viewOf } from "../../../node/binlog/entry.ts";
+import { GROUP_LINK_BYTES, type GroupLink, isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
+import type { LogPosition } from "../../../node/shard/replica-log.ts";
+
+/** A slot's archived log runs from the position of its base copy to `last`. */
+export interface SlotSpan {
+  readonly base: LogPosition;
+  readonly last: LogPosition;
+}
+
+/** `needed`: it lies between the base copy and the moment. `broken`: it does not follow its slot's previous entry. */
+export type Verdict = "needed" | "skipped" | "broken";
+
+interface SlotLog extends SlotSpan {
+  read: LogPosition;
+  /** The last index up to the moment, and the last that is kept. */
+  dueIndex: number;
+  endIndex: number;
+  /** The first index of each term after the base copy, ascending. */
+  readonly termStarts: { readonly term: number; readonly index: number }[];
+}
+
+/** What `lower` needs of an entry that is part of a transaction. Undefined for other entries. */
+export function linkOf(body: Buffer): Buffer | undefined {
+  if (body[0] !== KIND_COMMANDS || !isGrouped(body)) return undefined;
+  return Buffer.concat([body.subarray(0, ENTRY_HEADER_BYTES), body.subarray(-GROUP_LINK_BYTES)]);
+}
+
+export class Cut {
+  /** Whether the exception of invariant 2 was met. */
+  hasPartialTransaction = false;
+  readonly #timeMs: number;
+  readonly #slots: readonly SlotLog[];
+  readonly #header = new EntryHeader();
+
+  constructor(spans: readonly SlotSpan[], timeMs: number) {
+    this.#timeMs = timeMs;
+    this.#slots = spans.map(({ base, last }) => ({
+      ...{ base, last, read: base },
+      ...{ dueIndex: base.index, endIndex: base.index, termStarts: [] },
+    }));
+  }
+
+  /** Takes a slot's next entry. */
+  take(slot: number, body: Buffer): Verdict {
+    const log = this.#slots[slot];
+    if (log === undefined || body.length < ENTRY_HEADER_BYTES) return "broken";
+    readHeader(viewOf(body), 0, this.#header);
+    const { term, index, nowMs, previousCrc } = this.#header;
+    if (this.#header.slot !== slot || index !== log.read.index + 1 || previousCrc !== log.read.crc) return "broken";
+    log.read = { term, index, crc: crc32(body, 0, body.length) };
+    if (nowMs > this.#timeMs || index !== log.dueIndex + 1) return "skipped";
+    log.dueIndex = log.endIndex = index;
+    if (log.termStarts.at(-1)?.term !== term) log.termStarts.push({ term, index });
+    return "needed";
+  }
+
+  /** A slot whose entries have not led to its `last`, or -1. */
+  findIncomplete(): number {
+    return this.#slots.findIndex(({ read, last }) => read.index !== last.index || read.crc !== last.crc);
+  }
+
+  /**
+   * Cuts before a transaction's entry if the next entry of its ring is not kept, and returns whether it did.
+   * Call it after the last `take`, for the `linkOf` of all needed entries, and repeat that until nothing is cut.
+   */
+  lower(link: Buffer): boolean {
+    readHeader(viewOf(link), 0, this.#header);
+    const { slot, term, index } = this.#header;
+    const log = this.#slots[slot] as SlotLog;
+    if (index > log.endIndex) return false;
+    const fate = this.#fateOf(readGroupLink(link));
+    if (fate === "kept") return false;
+    if (fate === "lost" && log.last.term > term) {
+      this.hasPartialTransaction = true;
+      return false;
+    }
+    log.endIndex = index - 1;
+    return true;
+  }
+
+  /** The index of the slot's last entry that is restored. */
+  endOf(slot: number): number {
+    return (this.#slots[slot] as SlotLog).endIndex;
+  }
+
+  /** Entries up to the moment that are left out. */
+  get droppedCount(): number {
+    return this.#slots.reduce((sum, { dueIndex, endIndex }) => sum + dueIndex - endIndex, 0);
+  }
+
+  #fateOf({ slot, term, index }: GroupLink): "kept" | "cut" | "lost" {
+    const log = this.#slots[slot];
+    if (log === undefined || index > log.dueIndex) return "lost";
+    if (index <= log.base.index) return term <= log.base.term ? "kept" : "lost";
+    if (log.termStarts.findLast((start) => start.index <= index)?.term !== term) return "lost";
+    return index <= log.endIndex ? "kept" : "cut";
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * A restore's journal: a key in the target table with the moment and the slots that are done, so that any process can resume.
+ * It is also the lease that keeps two restores apart.
+ *
+ * Invariants
+ * 1. The journal is written before any key, and only by compare-and-set.
+ * 2. Its owner rewrites it every second, and sends keys only within PERMIT_MS of beginning a write that succeeded.
+ * 3. Another process takes it over only if it was released, or has not changed for LEASE_MS.
+ */
+
+import { randomBytes } from "node:crypto";
+import { z } from "zod";
+import { delay } from "../../node/base/clock.ts";
+import { decodeJson } from "../../node/base/decode.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import { countSchema } from "../../node/meta/schemas.ts";
+import type { Command } from "../../operator/cli/import/connection.ts";
+import type { ImportDeps } from "../../operator/cli/import/patience.ts";
+import { errorReplyOf } from "../../operator/cli/import/server.ts";
+import { interrupted, type Lane } from "./target.ts";
+import { notEmptyError, readGate } from "./target-table.ts";
+
+export const JOURNAL_KEY: Buffer = Buffer.from("pika-restore:journal");
+const PERMIT_MS = 3000;
+const LEASE_MS = 5000;
+
+const tallySchema = z.object({
+  /** Slots are restored in ascending order. The counts are of the slots that are done. */
+  doneSlots: countSchema,
+  keyCount: countSchema,
+  /** Those of them without an expiry. */
+  lastingCount: countSchema,
+  /** Keys that existed at the moment, and had expired when they were to be written. */
+  expiredCount: countSchema,
+  libraryCount: countSchema,
+});
+export type Tally = z.infer<typeof tallySchema>;
+export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0, expiredCount: 0, libraryCount: 0 };
+
+const entrySchema = z.object({
+  version: z.literal(1),
+  id: z.string().regex(/^[0-9a-f]{16}$/),
+  /** The options that chose the moment. A restore resumes only with the same ones. */
+  request: z.string(),
+  moment: z.object({ folder: z.string(), timeMs: countSchema, logKey: z.string() }),
+  /** Drawn by each process. Empty after a process has stopped in good order. */
+  owner: z.string(),
+  writeCount: countSchema,
+  tally: tallySchema,
+});
+type JournalEntry = z.infer<typeof entrySchema>;
+
+export interface FoundJournal {
+  readonly entry: JournalEntry;
+  /** Monotonic. */
+  readonly readMs: number;
+}
+
+/** @throws OperatingError `TargetNotEmpty` if the key holds something else. */
+export async function readJournal(lane: Lane): Promise<FoundJournal | undefined> {
+  const { target } = lane;
+  const text = await lane.call(target.leaderOf(JOURNAL_KEY), ["GET", JOURNAL_KEY]).catch((error: unknown) => {
+    throw errorReplyOf(error).startsWith("WRONGTYPE") ? notEmptyError(target) : error;
+  });
+  if (text === null) return undefined;
+  const entry = decodeJson(entrySchema, String(text));
+  if (!entry.ok) throw notEmptyError(target);
+  return { entry: entry.value, readMs: target.clock.monotonicMs() };
+}
+
+export class Journal {
+  readonly id: string;
+  tally: Tally;
+  readonly #fixed: Pick<JournalEntry, "request" | "moment">;
+  readonly #found: FoundJournal | undefined;
+  readonly #deps: ImportDeps;
+  readonly #owner = randomBytes(8).toString("hex");
+  #writeCount: number;
+  #permitUntilMs: number | undefined;
+  #renewed = Promise.withResolvers<void>();
+
+  constructor(fixed: Pick<JournalEntry, "request" | "moment">, found: FoundJournal | undefined, deps: ImportDeps) {
+    this.id = found?.entry.id ?? randomBytes(8).toString("hex");
+    this.tally = found?.entry.tally ?? NOTHING_DONE;
+    this.#writeCount = found?.entry.writeCount ?? 0;
+    this.#fixed = fixed;
+    this.#found = found;
+    this.#deps = deps;
+    deps.signal.addEventListener("abort", () => this.#renewed.resolve());
+  }
+
+  /** Whether a `save` has succeeded. */
+  get isClaimed(): boolean {
+    return this.#permitUntilMs !== undefined;
+  }
+
+  /** Must precede the first `save`. */
+  async outwaitOwner(): Promise<void> {
+    const { clock, output, signal } = this.#deps;
+    if (!this.#found?.entry.owner) return;
+    output.line(`waiting ${LEASE_MS / 1000} s to see whether the earlier restore still runs`);
+    await delay(clock, Math.max(0, this.#found.readMs + LEASE_MS - clock.monotonicMs()), signal);
+  }
+
+  /** Resolves at once while this process may send keys, and otherwise after the next `save`. */
+  async permit(): Promise<void> {
+    const { clock, signal } = this.#deps;
+    while (!signal.aborted && clock.monotonicMs() > (this.#permitUntilMs ?? 0)) await this.#renewed.promise;
+    signal.throwIfAborted();
+  }
+
+  /** @throws OperatingError `RestoreRunning` if another process has the journal. So do `release` and `remove`. */
+  async save(lane: Lane): Promise<void> {
+    const startMs = this.#deps.clock.monotonicMs();
+    await this.#replace(lane, ["SET", JOURNAL_KEY, this.#encode(this.#owner)]);
+    if (!this.isClaimed) await waitForFollower(lane);
+    this.#permitUntilMs = startMs + PERMIT_MS;
+    this.#renewed.resolve();
+    this.#renewed = Promise.withResolvers();
+  }
+
+  /** Lets the next process resume without waiting. */
+  async release(lane: Lane): Promise<void> {
+    await this.#replace(lane, ["SET", JOURNAL_KEY, this.#encode("")]);
+  }
+
+  async remove(lane: Lane): Promise<void> {
+    await this.#replace(lane, ["DEL", JOURNAL_KEY]);
+  }
+
+  #encode(owner: string): string {
+    const { id, tally } = this;
+    const entry: JournalEntry = { version: 1, id, ...this.#fixed, owner, writeCount: ++this.#writeCount, tally };
+    return JSON.stringify(entry);
+  }
+
+  async #replace(lane: Lane, command: Command): Promise<void> {
+    const node = lane.target.leaderOf(JOURNAL_KEY);
+    const [, text] = await lane.pipeline(node, [
+      ["WATCH", JOURNAL_KEY],
+      ["GET", JOURNAL_KEY],
+    ]);
+    if (!(await this.#isOurs(lane, text === null ? undefined : String(text)))) {
+      const problem = `another restore into ${lane.target.address.label} is running, or has run meanwhile`;
+      throw new OperatingError("RestoreRunning", `${problem}; wait for it, or stop it and run this command again`);
+    }
+    const replies = await lane.pipeline(node, [["MULTI"], command, ["EXEC"]]);
+    if (replies.at(-1) === null) throw interrupted("the journal changed while it was being saved");
+  }
+
+  /** A failover of the target can take the journal back to an earlier value. */
+  async #isOurs(lane: Lane, text: string | undefined): Promise<boolean> {
+    const before = this.#found?.entry;
+    if (text === undefined) return this.isClaimed ? (await readGate(lane)) === "restoring" : before === undefined;
+    const stored = decodeJson(entrySchema, text);
+    if (!stored.ok || stored.value.id !== this.id) return false;
+    const { owner, writeCount } = stored.value;
+    return owner === this.#owner || (owner === before?.owner && writeCount <= before.writeCount);
+  }
+}
+
+async function waitForFollower(lane: Lane): Promise<void> {
+  await lane.replicate(lane.target.leaderOf(JOURNAL_KEY), { writes: [], reads: [] });
+}

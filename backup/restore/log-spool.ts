@@ -1,0 +1,103 @@
+/**
+ * Sorts log entries into scratch files, one for each slot. A log object has entries of all slots, and slots are restored one
+ * after the other, so this lets each object be downloaded once. Files are never synced.
+ *
+ * Grammar of a file: blocks. block = size u32 · entries. entry = size u32 · body.
+ */
+
+import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { scratchError } from "./scratch-directory.ts";
+
+/** A slot, or the links of transactions. */
+export type SpoolName = number | "links";
+
+const SIZE_BYTES = 4;
+/** A block is written at this size, and all blocks are when they take MAX_BUFFERED_BYTES together. */
+const BLOCK_BYTES = 1024 * 1024;
+const MAX_BUFFERED_BYTES = 16 * 1024 * 1024;
+
+export class LogSpool {
+  readonly #directory: string;
+  readonly #blocks = new Map<SpoolName, ByteWriter>();
+  readonly #fileBytes = new Map<SpoolName, number>();
+  #bufferedBytes = 0;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  add(name: SpoolName, body: Buffer): void {
+    let block = this.#blocks.get(name);
+    if (block === undefined) {
+      block = new ByteWriter(256);
+      block.u32(0);
+      this.#blocks.set(name, block);
+    }
+    block.u32(body.length);
+    block.raw(body, 0, body.length);
+    this.#bufferedBytes += SIZE_BYTES + body.length;
+    if (block.length >= BLOCK_BYTES) this.#write(name, block);
+    if (this.#bufferedBytes >= MAX_BUFFERED_BYTES) this.flush();
+  }
+
+  /** Must precede `sizeOf` and `read`. */
+  flush(): void {
+    for (const [name, block] of this.#blocks) this.#write(name, block);
+  }
+
+  sizeOf(name: SpoolName): number {
+    return this.#fileBytes.get(name) ?? 0;
+  }
+
+  /** The entries in the order in which they were added, a block at a time. */
+  *read(name: SpoolName): Generator<Buffer[]> {
+    for (let position = 0; position < this.sizeOf(name); ) {
+      const sizeBytes = this.#readAt(name, position, SIZE_BYTES).readUInt32BE();
+      const block = this.#readAt(name, position + SIZE_BYTES, sizeBytes);
+      position += SIZE_BYTES + sizeBytes;
+      const bodies: Buffer[] = [];
+      for (let at = 0; at < block.length; ) {
+        const end = at + SIZE_BYTES + block.readUInt32BE(at);
+        bodies.push(block.subarray(at + SIZE_BYTES, end));
+        at = end;
+      }
+      yield bodies;
+    }
+  }
+
+  remove(name: SpoolName): void {
+    if (this.#fileBytes.delete(name)) rmSync(this.#pathOf(name), { force: true });
+  }
+
+  #write(name: SpoolName, block: ByteWriter): void {
+    block.putU32At(0, block.length - SIZE_BYTES);
+    try {
+      appendFileSync(this.#pathOf(name), block.written());
+    } catch (error) {
+      throw scratchError(error, this.#directory);
+    }
+    this.#blocks.delete(name);
+    this.#bufferedBytes -= block.length - SIZE_BYTES;
+    this.#fileBytes.set(name, this.sizeOf(name) + block.length);
+  }
+
+  #readAt(name: SpoolName, position: number, sizeBytes: number): Buffer {
+    const bytes = Buffer.allocUnsafe(sizeBytes);
+    let fd: number | undefined;
+    try {
+      fd = openSync(this.#pathOf(name), "r");
+      if (readSync(fd, bytes, 0, sizeBytes, position) < sizeBytes) throw new Error("a file was truncated");
+      return bytes;
+    } catch (error) {
+      throw scratchError(error, this.#directory);
+    } finally {
+      if (fd !== undefined) closeSync(fd);
+    }
+  }
+
+  #pathOf(name: SpoolName): string {
+    return join(this.#directory, `${name}.log`);
+  }
+}

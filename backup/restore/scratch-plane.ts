@@ -1,0 +1,181 @@
+/**
+ * A node's data plane in a scratch directory, in which slots of an archived table are rebuilt as a follower would: from a
+ * snapshot and the log. Its slots never lead, so their time moves only by the entries, and no key expires early.
+ * Nothing is synced, because a restore that dies rebuilds the slot. A failure of the disk ends every call at once.
+ */
+
+import { join } from "node:path";
+import { assert, present } from "../../node/base/assert.ts";
+import { type Clock, delay } from "../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import type { HashKey } from "../../node/base/hash.ts";
+import { silentLogger } from "../../node/base/log.ts";
+import { Prng } from "../../node/base/prng.ts";
+import { type FileSystem, type LogFile, NodeFileSystem } from "../../node/binlog/file-system.ts";
+import { DataPlane } from "../../node/data-plane.ts";
+import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
+import { RocksStore } from "../../node/engine/rocksdb/rocksdb-store.ts";
+import type { Store } from "../../node/engine/store.ts";
+import { type ClusterId, type NodeId, replicaId, type TableId } from "../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import type { StoredSlot } from "../../node/shard/hash/stored-slot.ts";
+import type { SnapshotEntry, SnapshotState } from "../../node/shard/replica-log.ts";
+import { commandRegistry } from "./core/touched-keys.ts";
+import { isDiskFull, removeScratch, scratchError } from "./scratch-directory.ts";
+
+const MIB = 1024 * 1024;
+const CACHE_BYTES = 64 * MIB;
+const SEGMENT_BYTES = 16 * MIB;
+const BUFFERS = { writeBufferBytes: 16 * MIB, blockCacheBytes: 8 * MIB };
+const OPEN_FILES = 256;
+/** A plane whose disk has failed may wait for it forever. */
+const FAILED_STOP_MS = 2000;
+const ANY_ID = "0".repeat(32);
+
+export interface ScratchPlaneOptions {
+  /** It is created, and deleted by `close`. */
+  readonly directory: string;
+  readonly table: TableId;
+  readonly hashKey: HashKey;
+}
+
+/** The steps that rebuild one slot, in their order. */
+export interface ScratchSlot {
+  install(entries: readonly SnapshotEntry[]): Promise<void>;
+  commit(): Promise<void>;
+  replay(bodies: readonly Buffer[]): Promise<void>;
+  /** The caller closes it. */
+  open(): Promise<StoredSlot>;
+}
+
+export class ScratchPlane {
+  readonly store: Store;
+  readonly #options: ScratchPlaneOptions;
+  readonly #clock: Clock;
+  readonly #plane: DataPlane;
+  readonly #failure = new AbortController();
+
+  constructor(options: ScratchPlaneOptions, clock: Clock) {
+    const { directory, hashKey } = options;
+    const fatal = (error: unknown) => this.#fail(error);
+    this.#options = options;
+    this.#clock = clock;
+    this.store = createStore(join(directory, "database"), fatal);
+    this.#plane = new DataPlane(
+      {
+        paths: { root: directory, binlog: join(directory, "binlog"), lostWrites: join(directory, "lost-writes") },
+        identity: { cluster: ANY_ID as ClusterId, node: ANY_ID as NodeId },
+        fsync: "no",
+        cacheBytes: CACHE_BYTES,
+        segmentBytes: SEGMENT_BYTES,
+        followerLogBytes: 0,
+        pinnedLogBytes: 4 * SEGMENT_BYTES,
+        watermarkBytes: 0,
+        hashKeyOf: () => hashKey,
+        hasPeers: () => false,
+        level: () => MAX_FEATURE_LEVEL,
+      },
+      {
+        clock,
+        store: this.store,
+        files: createFiles(fatal),
+        seeds: new Prng(0),
+        resolve: (argv) => commandRegistry.resolve(argv),
+        logger: silentLogger,
+        fatal,
+      },
+    );
+  }
+
+  async start(): Promise<void> {
+    await this.#guard(() => this.#plane.start());
+    this.#plane.setActiveExpiry(false);
+  }
+
+  /** @param base its counts may include records that `install` does not get, if the log never touches them. */
+  async begin(slot: number, base: SnapshotState): Promise<ScratchSlot> {
+    const { table } = this.#options;
+    const { replicas } = this.#plane;
+    await this.#guard(() => replicas.create([{ table, slot, replica: replicaId(slot + 1) }]));
+    const replica = present(replicas.find(table, slot), "a replica that was just created");
+    const sink = await this.#guard(() => replica.installSnapshot(base));
+    const replay = async (bodies: readonly Buffer[]) => {
+      const result = replica.appendFromLeader(bodies);
+      if (result.kind !== "appended") {
+        const problem = `the archived log of slot ${slot} has an invalid entry after index ${replica.last.index}`;
+        throw new OperatingError("ArchiveDamaged", `${problem}; restore an earlier moment`);
+      }
+      await replica.applyAll();
+      assert(replica.applied.index === result.last.index, "a follower executes all that it has appended");
+    };
+    return {
+      install: (entries) => this.#guard(() => sink.write(entries)),
+      commit: () => this.#guard(() => sink.commit()),
+      replay: (bodies) => this.#guard(() => replay(bodies)),
+      open: () => this.#guard(() => replica.openStored()),
+    };
+  }
+
+  async close(): Promise<void> {
+    await this.#guard(() => this.#plane.stop()).catch(async () => {
+      const stopped = new AbortController();
+      await Promise.race([this.#plane.stop(), delay(this.#clock, FAILED_STOP_MS, stopped.signal)]).catch(() => {});
+      stopped.abort();
+      await this.store.close().catch(() => {});
+    });
+    removeScratch(this.#options.directory);
+  }
+
+  #fail(error: unknown): void {
+    const isOfDisk = /^(E[A-Z]+$|Store)/.test(codeOf(error) ?? "");
+    this.#failure.abort(isOfDisk ? scratchError(error, this.#options.directory) : error);
+  }
+
+  /** A node outlasts a full disk by waiting for room. Here the first failure is final. */
+  async #guard<Result>(work: () => Promise<Result>): Promise<Result> {
+    const { signal } = this.#failure;
+    signal.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<Result>();
+    const abort = () => reject(signal.reason);
+    signal.addEventListener("abort", abort);
+    work().then(resolve, (error: unknown) => this.#fail(error));
+    return await promise.finally(() => signal.removeEventListener("abort", abort));
+  }
+}
+
+function createStore(location: string, onFailure: (error: unknown) => void): Store {
+  let store: Store;
+  try {
+    store = new RocksStore({ location, tuning: { ...BUFFERS, indexBytes: 64 * MIB, descriptors: OPEN_FILES } });
+  } catch (error) {
+    if (codeOf(error) !== "EngineUnavailable") throw error;
+    store = new LevelStore({ location, ...BUFFERS, maxOpenFiles: OPEN_FILES });
+  }
+  const write = store.write.bind(store);
+  store.write = (batch, options) =>
+    write(batch, { ...options, sync: false }).catch((error: unknown) => {
+      onFailure(error);
+      throw error;
+    });
+  return store;
+}
+
+function createFiles(onFailure: (error: unknown) => void): FileSystem {
+  const files = new NodeFileSystem();
+  const reporting = <Result>(work: () => Result): Result => {
+    try {
+      return work();
+    } catch (error) {
+      if (isDiskFull(error)) onFailure(error);
+      throw error;
+    }
+  };
+  const openFile = files.open.bind(files);
+  const open: FileSystem["open"] = (path, mode) => {
+    const file = reporting(() => openFile(path, mode));
+    const writeFile = file.write.bind(file);
+    const write: LogFile["write"] = (buf, range, position) => reporting(() => writeFile(buf, range, position));
+    return Object.assign(file, { write, syncNow: () => {}, sync: async () => {} });
+  };
+  return Object.assign(files, { open, syncDirectory: () => {}, syncDirectoryInBackground: async () => {} });
+}

@@ -1,0 +1,242 @@
+/**
+ * Restores one slot at a time. A record of the base copy goes straight to the target if it is inline and the log never
+ * touches its key. All else is rebuilt in a scratch data plane, and written from there.
+ */
+
+import { join } from "node:path";
+import { type Clock, nextTurn } from "../../node/base/clock.ts";
+import type { HashKey } from "../../node/base/hash.ts";
+import { readU64, viewOf } from "../../node/binlog/entry.ts";
+import { pageKey, recordKeyOffset } from "../../node/engine/key-codec.ts";
+import { isRecordExpired, isRecordTree } from "../../node/engine/record-format.ts";
+import type { Store, StoreIterator } from "../../node/engine/store.ts";
+import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
+import type { TableId } from "../../node/meta/ids.ts";
+import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
+import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
+import { type BatchWriter, isBatchFull, type SmallValue } from "./batch-writer.ts";
+import { TouchedKeys } from "./core/touched-keys.ts";
+import { JOURNAL_KEY, type Tally } from "./journal.ts";
+import type { LogSpool } from "./log-spool.ts";
+import type { Progress } from "./progress.ts";
+import { ScratchPlane, type ScratchSlot } from "./scratch-plane.ts";
+import { type PageSource, readLibraries, readValue, type StoredRecord } from "./stored-value.ts";
+
+const MIB = 1024 * 1024;
+/** Opening a plane is slow, so small slots share one until it holds this much. */
+const PLANE_BYTES = 32 * MIB;
+const SLOT_OVERHEAD_BYTES = 64 * 1024;
+const READ_RECORDS = 1000;
+const READ_BYTES = MIB / 2;
+/** The first byte of a snapshot entry's key (docs/formats/keys.md). */
+const KIND = { record: 1, expiry: 3, keyspaceRecord: 5 } as const;
+/** Where a log entry has its index. */
+const INDEX_AT = 16;
+
+export interface SlotJob {
+  readonly slot: number;
+  readonly base: BaseCopy;
+  readonly parts: AsyncIterable<Iterable<SnapshotEntry>>;
+  /** Of the last log entry to replay. */
+  readonly endIndex: number;
+  /** The slot's share of the progress. */
+  readonly sizeBytes: number;
+}
+
+export interface SlotRestorerDeps {
+  readonly table: ArchivedTable;
+  readonly timeMs: number;
+  readonly directory: string;
+  readonly spool: LogSpool;
+  readonly writer: BatchWriter;
+  readonly progress: Progress;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** The target's wall clock. */
+  readonly nowMs: () => number;
+}
+
+export class SlotRestorer {
+  /** Of all that was given to the writer. */
+  readonly tally: Tally;
+  readonly #deps: SlotRestorerDeps;
+  readonly #hashKey: HashKey;
+  #plane: ScratchPlane | undefined;
+  #planeBytes = 0;
+  #slotEndBytes = 0;
+
+  constructor(from: Tally, deps: SlotRestorerDeps) {
+    const seed = Buffer.from(deps.table.hashSeed, "hex");
+    this.tally = { ...from };
+    this.#deps = deps;
+    this.#hashKey = { k0: seed.readInt32BE(0), k1: seed.readInt32BE(4) };
+  }
+
+  /** Resolves when the writer has been given all keys of the slot. */
+  async restore(job: SlotJob): Promise<void> {
+    const { spool, progress } = this.#deps;
+    this.#slotEndBytes = progress.doneBytes + job.sizeBytes;
+    const touched = new TouchedKeys(this.#hashKey, spool.sizeOf(job.slot));
+    for await (const bodies of this.#readLog(job)) for (const body of bodies) touched.noteEntry(body);
+    let scratch = touched.hasCommands ? await this.#beginScratch(job) : undefined;
+    for await (const entries of job.parts) {
+      const rest = await this.#writeUntouched(entries, { base: job.base, touched });
+      if (rest.length === 0) continue;
+      scratch ??= await this.#beginScratch(job);
+      await scratch.install(rest);
+      this.#noteScratch(rest.reduce((sum, { key, value }) => sum + key.length + value.length, 0));
+    }
+    if (scratch !== undefined) await this.#rebuild(job, scratch);
+    spool.remove(job.slot);
+    if (this.#planeBytes >= PLANE_BYTES) await this.close();
+    progress.doneBytes = this.#slotEndBytes;
+    this.tally.doneSlots++;
+  }
+
+  /** Frees the scratch database. */
+  async close(): Promise<void> {
+    const plane = this.#plane;
+    this.#plane = undefined;
+    this.#planeBytes = 0;
+    await plane?.close();
+  }
+
+  async *#readLog({ slot, endIndex }: SlotJob): AsyncGenerator<Buffer[]> {
+    const isKept = (body: Buffer) => readU64(viewOf(body), INDEX_AT) <= endIndex;
+    for (const bodies of this.#deps.spool.read(slot)) {
+      // Timers must run meanwhile, or the journal's lease would lapse.
+      await nextTurn();
+      this.#deps.signal.throwIfAborted();
+      const kept = isKept(bodies.at(-1) as Buffer) ? bodies : bodies.filter(isKept);
+      if (kept.length === 0) return;
+      yield kept;
+    }
+  }
+
+  async #beginScratch({ slot, base }: SlotJob): Promise<ScratchSlot> {
+    const { directory, table, clock } = this.#deps;
+    if (this.#plane === undefined) {
+      const options = { directory: join(directory, "plane"), table: table.id as TableId, hashKey: this.#hashKey };
+      this.#plane = new ScratchPlane(options, clock);
+      await this.#plane.start();
+    }
+    this.#planeBytes += SLOT_OVERHEAD_BYTES;
+    return await this.#plane.begin(slot, base);
+  }
+
+  /** Returns the entries that the scratch database needs. It needs no expiry index, since nothing expires there. */
+  async #writeUntouched(
+    entries: Iterable<SnapshotEntry>,
+    { base, touched }: { readonly base: BaseCopy; readonly touched: TouchedKeys },
+  ): Promise<SnapshotEntry[]> {
+    const keyspaces = base.databases?.states.map(({ keyspace }) => keyspace) ?? [0];
+    const byDatabase = new Map<number, StoredRecord[]>();
+    const rest: SnapshotEntry[] = [];
+    for (const entry of entries) {
+      const { key, value } = entry;
+      const kind = key[0];
+      if (kind === KIND.expiry) continue;
+      const hashAt = kind === KIND.record ? 1 : 5;
+      const isRecord = kind === KIND.record || kind === KIND.keyspaceRecord;
+      const database = isRecord ? keyspaces.indexOf(kind === KIND.record ? 0 : key.readUInt32BE(1)) : -1;
+      if (database < 0 || isRecordTree(value, 0) || touched.has(key.readUInt32BE(hashAt))) rest.push(entry);
+      else {
+        if (!byDatabase.has(database)) byDatabase.set(database, []);
+        byDatabase.get(database)?.push({ key: key.subarray(hashAt + 4), value });
+      }
+    }
+    const pages = { hashKey: this.#hashKey, readPage: () => undefined };
+    for (const [database, records] of byDatabase) await this.#write(records, { database, pages, weight: 1 });
+    return rest;
+  }
+
+  async #rebuild(job: SlotJob, scratch: ScratchSlot): Promise<void> {
+    await scratch.commit();
+    for await (const bodies of this.#readLog(job)) {
+      await scratch.replay(bodies);
+      this.#noteScratch(bodies.reduce((sum, body) => sum + body.length, 0));
+    }
+    this.#deps.spool.remove(job.slot);
+    const { store } = this.#plane as ScratchPlane;
+    const stored = await scratch.open();
+    try {
+      for (const [database, records] of stored.databases.entries()) await this.#writeStored(store, database, records);
+    } finally {
+      await stored.close();
+    }
+  }
+
+  async #writeStored(store: Store, database: number, iterator: StoreIterator): Promise<void> {
+    for (let reading = iterator.next(READ_RECORDS, READ_BYTES); ; ) {
+      const entries = await reading;
+      if (entries[0] === undefined) return;
+      reading = iterator.next(READ_RECORDS, READ_BYTES);
+      reading.catch(() => {});
+      const generation = readU64(viewOf(entries[0].key), 0);
+      const pages: PageSource = {
+        hashKey: this.#hashKey,
+        readPage: (tree, page) => store.getSync(pageKey(generation, tree, page)),
+      };
+      const records = entries.map(({ key, value }) => ({ key: key.subarray(recordKeyOffset(key)), value }));
+      await this.#write(records, { database, pages, weight: 0.5 });
+    }
+  }
+
+  /** @param how.weight the share of the records' bytes that is not counted as progress yet. */
+  async #write(
+    records: readonly StoredRecord[],
+    { database, pages, weight }: { readonly database: number; readonly pages: PageSource; readonly weight: number },
+  ): Promise<void> {
+    const { writer, progress, timeMs, nowMs } = this.#deps;
+    const { tally } = this;
+    const onSent = (sizeBytes: number) => this.#advance(weight * sizeBytes);
+    if (database === INTERNAL_DATABASE) {
+      for (const library of records.flatMap((record) => [...readLibraries(record, pages)])) {
+        await writer.writeLarge(0, library, onSent);
+        tally.libraryCount++;
+      }
+      return;
+    }
+    const targetMs = nowMs();
+    let values: SmallValue[] = [];
+    let sizeBytes = 0;
+    const flush = async () => {
+      await writer.write(database, values);
+      onSent(sizeBytes);
+      progress.keyCount = tally.keyCount;
+      values = [];
+      sizeBytes = 0;
+    };
+    for (const record of records) {
+      // The archived table may have been the target of a restore at that moment.
+      const isJournal = record.key.length === JOURNAL_KEY.length && database === 0 && JOURNAL_KEY.equals(record.key);
+      if (isJournal || isRecordExpired(record.value, 0, timeMs)) continue;
+      if (isRecordExpired(record.value, 0, targetMs)) {
+        tally.expiredCount++;
+        continue;
+      }
+      const value = readValue(record, pages);
+      tally.keyCount++;
+      if (value.expireAtMs === 0) tally.lastingCount++;
+      if ("build" in value) await writer.writeLarge(database, value, onSent);
+      else {
+        values.push(value);
+        sizeBytes += value.sizeBytes;
+        if (isBatchFull(values.length, sizeBytes)) await flush();
+      }
+    }
+    await flush();
+  }
+
+  /** What enters the scratch database is half done. */
+  #noteScratch(sizeBytes: number): void {
+    this.#planeBytes += sizeBytes;
+    this.#advance(sizeBytes / 2);
+  }
+
+  #advance(sizeBytes: number): void {
+    const { progress, signal } = this.#deps;
+    signal.throwIfAborted();
+    progress.doneBytes = Math.min(this.#slotEndBytes, progress.doneBytes + sizeBytes);
+  }
+}

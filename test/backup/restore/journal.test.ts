@@ -1,0 +1,222 @@
+/** A restore that is interrupted, doubled or refused, and one whose archive, scratch disk or target fails. */
+
+import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { restoreExitCodeOf } from "../../../backup/restore/exit-codes.ts";
+import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { freePort } from "../../support/free-port.ts";
+import { RestoreBench } from "../../support/restore-bench.ts";
+import { canMount, SmallDisk } from "../../support/small-disk.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`);
+/** In the last of the four slots. */
+const LAST = "{a}list";
+const PART = /base\/00003\/.*\/000000$/;
+
+let bench: RestoreBench;
+let expected: unknown;
+let sealedMs: number;
+
+beforeEach(async () => {
+  bench = await RestoreBench.start();
+  const { source } = bench;
+  await source.client.run([...KEYS.map((key) => ["SET", key, key]), ["RPUSH", LAST, 1, 2]]);
+  await source.copy();
+  await source.client.run([
+    ["RPUSH", LAST, 3],
+    ["APPEND", "key-1", "+"],
+  ]);
+  sealedMs = await source.seal();
+  expected = await source.client.readAll();
+});
+
+afterEach(() => bench.stop());
+
+function failureOf(restoring: Promise<void>): Promise<string> {
+  return restoring.then(
+    () => "no failure",
+    (error: unknown) => `${restoreExitCodeOf(error)} ${codeOf(error)}: ${messageOf(error)}`,
+  );
+}
+
+/** Holds the write of LAST. Resolves once the journal has the three slots before it. */
+async function holdLastSlot(until: Promise<unknown>): Promise<void> {
+  bench.filter = (text) => (text.includes(LAST) ? until.then(() => text) : text);
+  await waitFor(async () => String(await bench.client.ask("GET", JOURNAL_KEY)).includes('"doneSlots":3'));
+  await waitFor(() => /restoring: .* 3 of 4 slots, [\d,]+ keys, .*\/s/.test(bench.output));
+}
+
+test("a stopped restore resumes at its moment without the slots that are done, and refuses other options", async () => {
+  const stop = new AbortController();
+  const first = failureOf(bench.restore({}, stop.signal));
+  await holdLastSlot(new Promise(() => {}));
+  stop.abort(new Error("Ctrl-C"));
+  expect(await first).toContain("Ctrl-C");
+  expect(bench.output).toContain("run the same command again to resume");
+  bench.filter = (text) => text;
+  await bench.source.client.run([["RPUSH", LAST, "later"]]);
+  await bench.source.seal();
+  for (const path of bench.source.paths(/base\/0000[012]\/.*\/000000$/)) rmSync(path);
+  const other = await failureOf(bench.restore({ time: new Date(sealedMs).toISOString() }));
+  expect(other).toMatch(/^2 OtherRestore: .*unfinished restore of --table orders --cluster-id [0-9a-f]{32}; resume/);
+  await bench.restore();
+  expect(bench.output).toContain("which has done 3 of 4 slots");
+  expect(bench.output).not.toContain("waiting");
+  expect(bench.output).toContain("restored 201 keys");
+  expect(await bench.client.readAll()).toEqual(expected);
+});
+
+test("a second restore leaves a running one alone", async () => {
+  const held = Promise.withResolvers<void>();
+  const first = bench.restore();
+  await holdLastSlot(held.promise);
+  expect(await failureOf(bench.restore())).toMatch(/^1 RestoreRunning/);
+  held.resolve();
+  await first;
+  expect(await bench.client.readAll()).toEqual(expected);
+});
+
+test("a restore that was cut off is replaced, and writes nothing when it comes back", async () => {
+  const held = Promise.withResolvers<void>();
+  const first = failureOf(bench.restore());
+  await holdLastSlot(held.promise);
+  const isHeld = Promise.withResolvers<void>();
+  bench.filter = (text) => {
+    isHeld.resolve();
+    return held.promise.then(() => text);
+  };
+  await isHeld.promise;
+  await bench.restore({ targetUrl: `redis://127.0.0.1:${bench.target.port}` });
+  expect(await bench.client.readAll()).toEqual(expected);
+  await bench.client.run([["RPUSH", LAST, "by a client"]]);
+  // The connections break with what they held.
+  bench.filter = (text) => text;
+  bench.breakConnections();
+  expect(await first).toMatch(/^1 RestoreRunning/);
+  expect(await bench.client.ask("LLEN", LAST)).toBe(4);
+  expect(await bench.client.ask("EXISTS", JOURNAL_KEY)).toBe(0);
+});
+
+test("writes that the target acknowledges and loses are sent again, as are those of a broken connection", async () => {
+  const faults = [(text: string) => text.replace("$3\r\nSET\r\n", "$3\r\nDEL\r\n"), () => undefined];
+  bench.filter = (text) => (text.includes("key-7\r\n") && faults.length > 0 ? faults.shift()?.(text) : text);
+  await bench.restore();
+  expect(faults).toEqual([]);
+  expect(bench.output).toContain("the target has lost keys that it had acknowledged; trying again");
+  expect(await bench.client.readAll()).toEqual(expected);
+});
+
+test("keys that the target loses later are missed by the last count, and written again", async () => {
+  const held = Promise.withResolvers<void>();
+  const restoring = bench.restore();
+  await holdLastSlot(held.promise);
+  expect(await bench.client.ask("DEL", ...KEYS)).toBeGreaterThan(0);
+  held.resolve();
+  await restoring;
+  expect(bench.output).toContain("writing all slots again");
+  expect(await bench.client.readAll()).toEqual(expected);
+});
+
+test("a target with a key in any database is refused and unchanged", async () => {
+  for (const setUp of [
+    [["SET", JOURNAL_KEY, "mine"]],
+    [["RPUSH", JOURNAL_KEY, "mine"]],
+    [
+      ["SELECT", 9],
+      ["SET", "key-1", "mine"],
+    ],
+  ]) {
+    await bench.client.run([["FLUSHALL"], ...setUp]);
+    const before = await bench.client.readAll();
+    expect(await failureOf(bench.restore())).toMatch(/^2 TargetNotEmpty: the target redis:.* has keys; restore into/);
+    expect(await bench.client.readAll()).toEqual(before);
+  }
+});
+
+test("a dry run prints the moment, with or without a target, and writes nothing", async () => {
+  const { entryCount } = bench.target;
+  await bench.restore({ dryRun: true });
+  await bench.restore({ dryRun: true, targetUrl: undefined });
+  expect(bench.output.split(`moment: ${new Date(sealedMs).toISOString()}\n`)).toHaveLength(3);
+  expect([bench.target.entryCount, readdirSync(bench.scratchDir)]).toEqual([entryCount, []]);
+});
+
+test("bad options are refused before anything is written", async () => {
+  const { entryCount } = bench.target;
+  for (const [options, error] of [
+    [{ time: "yesterday" }, /^2 InvalidOption: --time is "yesterday"; expected a time with seconds and a zone/],
+    [{ time: "2026-02-30T00:00:00Z" }, /^2 InvalidOption/],
+    [{ time: "2020-01-01T00:00:00Z" }, /^2 TimeOutsideWindow/],
+    [{ time: "1960-01-01T00:00:00Z" }, /^2 TimeOutsideWindow/],
+    [{ time: new Date(sealedMs + 1).toISOString() }, /^2 TimeOutsideWindow/],
+    [{ table: "order" }, /^2 TableNotInArchive/],
+    [{ backup: "nightly" }, /^2 BackupNotFound/],
+    [{ url: "ftp://x" }, /^2 BadStoreUrl/],
+    [{ targetUrl: `redis://127.0.0.1:${bench.target.port}/1` }, /^2 InvalidOption: a restore writes all databases/],
+    [{ targetUrl: `redis://orders:secret@127.0.0.1:${bench.target.port}` }, /^1 NotLoggedIn: .*WRONGPASS/],
+    [{ targetUrl: `redis://127.0.0.1:${await freePort()}`, patience: 0 }, /^1 GaveUp: .*ECONNREFUSED/],
+  ] as const) {
+    expect(await failureOf(bench.restore(options))).toMatch(error);
+  }
+  expect(bench.target.entryCount).toBe(entryCount);
+});
+
+test("a damaged log is named, and the target stays empty", async () => {
+  const [path = ""] = bench.source.paths(/log\/\d/);
+  const bytes = readFileSync(path);
+  bytes.writeUInt8(bytes.readUInt8(bytes.length - 3) ^ 1, bytes.length - 3);
+  writeFileSync(path, bytes);
+  expect(await failureOf(bench.restore())).toMatch(
+    /^2 ArchiveDamaged: the archive's object .*\/log\/.* checksum is wrong/,
+  );
+  expect([await bench.client.ask("DBSIZE"), readdirSync(bench.scratchDir)]).toEqual([0, []]);
+});
+
+test("a missing or misplaced part is named, and the restore resumes once it is back", async () => {
+  const [path = ""] = bench.source.paths(PART);
+  const saved = join(bench.source.directory, "saved");
+  renameSync(path, saved);
+  expect(await failureOf(bench.restore())).toMatch(/^2 ArchiveDamaged: .*base\/00003\/.*\/000000/);
+  copyFileSync(bench.source.paths(/base\/00002\/.*\/000000$/)[0] as string, path);
+  expect(await failureOf(bench.restore())).toMatch(/^2 ArchiveDamaged: .*of slot 2, and belongs elsewhere/);
+  renameSync(saved, path);
+  await bench.restore();
+  expect(await bench.client.readAll()).toEqual(expected);
+});
+
+test("a key that the target refuses is named", async () => {
+  bench.filter = (text) => text.replace("$6\r\nABSTTL", "$6\r\nNOSUCH");
+  expect(await failureOf(bench.restore())).toMatch(
+    /^2 KeyRefused: cannot restore the key "{a}list" of database 0: .*syntax/,
+  );
+});
+
+test("a scratch directory that cannot be made is named", async () => {
+  const scratchDir = join(bench.source.paths(/table.json$/)[0] as string, "below");
+  expect(await failureOf(bench.restore({ scratchDir }))).toMatch(
+    /^1 ScratchFailed: .*below.*pass another --scratch-dir/,
+  );
+  expect(await bench.client.ask("DBSIZE")).toBe(0);
+});
+
+test.runIf(canMount())("a full scratch disk is named at every stage, and a larger one resumes", async () => {
+  const random = () => Buffer.from(crypto.getRandomValues(new Uint8Array(50_000)));
+  await bench.source.client.run(Array.from({ length: 60 }, () => ["RPUSH", LAST, random()]));
+  await bench.source.seal();
+  // The log takes 3 MB as a scratch file, then in the binlog, then in the database.
+  for (const sizeMib of [1, 4, 7]) {
+    const disk = new SmallDisk(join(bench.scratchDir, "small"), sizeMib);
+    try {
+      const failure = await failureOf(bench.restore({ scratchDir: disk.path }));
+      expect(failure).toMatch(/^1 ScratchFull: the scratch disk of .* is full/);
+      expect(readdirSync(disk.path)).toEqual([]);
+    } finally {
+      disk.remove();
+    }
+  }
+  await bench.restore();
+  expect(await bench.client.ask("LLEN", LAST)).toBe(63);
+});

@@ -1,0 +1,190 @@
+/** What a restore brings back: archives of a real data plane, written into another one and compared with the source. */
+
+import { readdirSync } from "node:fs";
+import { afterEach, expect, test } from "vitest";
+import { Prng } from "../../../node/base/prng.ts";
+import type { Command } from "../../../operator/cli/import/connection.ts";
+import { markMoment } from "../../support/archived-node.ts";
+import { seeds } from "../../support/random-budget.ts";
+import { drawValue } from "../../support/random-values.ts";
+import { RestoreBench } from "../../support/restore-bench.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const FAR_MS = 4_000_000_000_000;
+const library = (name: string) =>
+  `#!lua name=${name}\nredis.register_function('${name}', function() return '\xe9' end)`;
+const timeOf = (timeMs: number) => new Date(timeMs).toISOString();
+const times = <Item>(count: number, make: (index: number) => Item) => Array.from({ length: count }, (_, i) => make(i));
+
+let bench: RestoreBench;
+
+afterEach(() => bench.stop());
+
+/** Writes that read what is there, draw random numbers, or cross keys, slots and databases. */
+function drawChange(random: Prng, isRare: boolean): Command[] {
+  const [key, other] = [`k${random.nextBelow(30)}`, `k${random.nextBelow(30)}`];
+  const database = random.nextBelow(3);
+  const changes: Command[][] = [
+    [["DEL", key], ...drawValue(random, key, [1, 5, 140])],
+    [["APPEND", key, "more"]],
+    [["SPOP", key, 2]],
+    [["ZINCRBY", key, 1.5, "m"]],
+    [["RENAME", key, other]],
+    [["COPY", key, other, "DB", database, "REPLACE"]],
+    [["MOVE", key, database]],
+    [["LMOVE", key, other, "LEFT", "RIGHT"]],
+    [["SUNIONSTORE", key, other, key]],
+    [["PEXPIREAT", key, FAR_MS + random.nextBelow(1000)]],
+    [["MULTI"], ["DECR", `from${key}`], ["INCR", `to${other}`], ["EXEC"]],
+    [["EVAL", "return redis.call('SET', KEYS[1], redis.call('TYPE', KEYS[2]).ok)", 2, key, other]],
+    [["SELECT", database]],
+  ];
+  const rare: Command[][] = [[["SWAPDB", 0, database]], [["SWAPDB", 1, 2]], [["FLUSHDB"]]];
+  const chosen = isRare ? rare : changes;
+  return chosen[random.nextBelow(chosen.length)] as Command[];
+}
+
+test.each(seeds({ first: 1, count: 3 }))("every moment comes back, into other slots (seed %i)", async (seed) => {
+  const random = new Prng(seed);
+  bench = await RestoreBench.start({ sourceSlots: seed % 2 === 0 ? 1 : 4, targetSlots: 2 });
+  const { source } = bench;
+  const change = (count: number, isRare = false) =>
+    Promise.all(
+      times(count, () => drawChange(random, isRare)).flatMap((all) => all.map((one) => source.client.ask(...one))),
+    );
+  for (const database of [2, 1, 0]) {
+    await source.client.run([
+      ["SELECT", database],
+      ...times(30, (i) => drawValue(random, `k${i}`, [1, 5, 140])).flat(),
+    ]);
+  }
+  await source.client.run([["FUNCTION", "LOAD", library("first")]]);
+  await change(20);
+  await change(2, true);
+  await source.copy();
+  const moments: [number, unknown][] = [];
+  for (let round = 0; round < 4; round++) {
+    await change(round === 0 ? 0 : 25);
+    if (round === 2) await source.client.run([["FUNCTION", "LOAD", library("second")]]);
+    if (round === 3) await change(2, true);
+    moments.push([await markMoment(), await source.client.readAll()]);
+    if (round % 2 === 1) await source.seal();
+  }
+  for (const [timeMs, expected] of moments) {
+    await bench.client.run([["FLUSHALL"], ["FUNCTION", "FLUSH"]]);
+    await bench.restore({ time: timeOf(timeMs) });
+    expect(await bench.client.readAll()).toEqual(expected);
+    expect(bench.output).toContain(`moment: ${timeOf(timeMs)}`);
+  }
+  expect(readdirSync(bench.scratchDir)).toEqual([]);
+});
+
+test("the moment before a FLUSHALL has the keys, and the latest has what came after it", async () => {
+  bench = await RestoreBench.start();
+  const { source } = bench;
+  await source.client.run([...times(50, (i) => ["SET", `k${i}`, i]), ["FUNCTION", "LOAD", library("kept")]]);
+  await source.copy();
+  await source.client.run([["SET", "late", 1]]);
+  const [beforeMs, before] = [await markMoment(), await source.client.readAll()];
+  await source.client.run([["FLUSHALL"], ["APPEND", "k1", "after"]]);
+  await source.seal();
+  await bench.restore();
+  expect(await bench.client.readAll()).toEqual(await source.client.readAll());
+  expect(bench.output).toContain("restored 1 key and 1 function library");
+  await bench.client.run([["FLUSHALL"]]);
+  await bench.restore({ time: timeOf(beforeMs) });
+  expect(await bench.client.readAll()).toEqual(before);
+});
+
+test("SORT reads keys of the base copy that no logged command names", async () => {
+  bench = await RestoreBench.start({ sourceSlots: 1 });
+  const { source } = bench;
+  await source.client.run([
+    ["RPUSH", "ids", 1, 2],
+    ["MSET", "name1", "one", "name2", "two"],
+  ]);
+  await source.copy();
+  await source.client.run([["SORT", "ids", "GET", "name*", "STORE", "names"]]);
+  await source.seal();
+  await bench.restore();
+  expect(await bench.client.ask("LRANGE", "names", 0, -1)).toEqual(["one", "two"]);
+});
+
+test("the log runs at its own time, and keys that have expired since stay gone", async () => {
+  bench = await RestoreBench.start();
+  const { client } = bench.source;
+  const endMs = Date.now() + 1500;
+  const keys = ["saved", "counted", "copied", "gone"];
+  await client.run(keys.map((key) => ["SET", key, 10, "PXAT", endMs]));
+  await bench.source.copy();
+  await client.run([
+    ["INCR", "saved"],
+    ["PEXPIREAT", "saved", FAR_MS],
+    ["COPY", "copied", "copy"],
+    ["PERSIST", "copy"],
+  ]);
+  const aliveMs = await markMoment();
+  await waitFor(() => Date.now() > endMs + 2);
+  await client.run([["INCR", "counted"]]);
+  await bench.source.seal();
+  await bench.restore();
+  expect(await bench.client.readAll()).toEqual(await client.readAll());
+  expect(bench.output).not.toContain("left out");
+  await bench.client.run([["FLUSHALL"]]);
+  await bench.restore({ time: timeOf(aliveMs) });
+  if (aliveMs < endMs) expect(bench.output).toContain("left out 3 keys whose expiry has passed");
+  expect(await bench.client.ask("MGET", "counted", "copied", "gone")).toEqual([null, null, null]);
+});
+
+test("values above the size of one command come back, also where the target loses a piece", async () => {
+  bench = await RestoreBench.start();
+  const { source } = bench;
+  const text = (i: number) => String(i).padEnd(1000, "\xfe");
+  const ids = (from: number, count: number) => times(count, (i) => `${from + i}-1`);
+  const stream = (key: string): Command[] => [
+    ...ids(1, 1500).map((id, i) => ["XADD", key, id, "f", text(i)]),
+    ...["one", "two"].map((group) => ["XGROUP", "CREATE", key, group, 0]),
+    ["XREADGROUP", "GROUP", "one", "a", "COUNT", 30, "STREAMS", key, ">"],
+    ["XREADGROUP", "GROUP", "two", "b", "COUNT", 60, "STREAMS", key, ">"],
+    ["XCLAIM", key, "two", "c", 0, ...ids(5, 20), "RETRYCOUNT", 7],
+    ["XGROUP", "CREATECONSUMER", key, "one", "idle"],
+    ["XTRIM", key, "MINID", 10],
+  ];
+  await source.client.run([
+    ["SET", "string", text(1).repeat(1500)],
+    ["SETBIT", "bitmap", 30_000_000, 0],
+    ["SETBIT", "bitmap", 20_000_001, 1],
+    ["RPUSH", "list", ...times(1500, text), "x".repeat(1_500_000)],
+    ["SADD", "set", ...times(1500, text)],
+    ["HSET", "hash", ...times(3000, text)],
+    ["ZADD", "zset", "inf", "top", "-inf", "", ...times(1500, (i) => [String(i / 7 - 1e-9), text(i)]).flat()],
+    ["PEXPIREAT", "zset", FAR_MS],
+    ...stream("trimmed"),
+    ...stream("deleted"),
+  ]);
+  await source.copy();
+  await source.client.run([
+    ["LPUSH", "list", "first"],
+    ["XDEL", "deleted", ...ids(25, 10), "1500-1"],
+  ]);
+  await source.seal();
+  const toLose = new Set(["SETRANGE", "RPUSH", "SADD", "HSET", "ZADD", "PEXPIREAT", "XCLAIM", "XDEL", "XSETID"]);
+  let bitmapPieces = 0;
+  bench.filter = (chunk) => {
+    bitmapPieces += chunk.split("SETRANGE\r\n$6\r\nbitmap").length - 1;
+    const headOf = (name: string) => `$${name.length}\r\n${name}\r\n`;
+    const name = [...toLose].find((one) => chunk.includes(headOf(one)));
+    return name !== undefined && toLose.delete(name) ? chunk.replace(headOf(name), headOf("EXISTS")) : chunk;
+  };
+  await bench.restore();
+  expect(toLose.size).toBe(0);
+  expect(bench.output).toContain('the target has lost a part of the key "list" of database 0');
+  expect(await bench.client.readAll()).toEqual(await source.client.readAll());
+  // Two pieces, which may be sent twice.
+  expect(bitmapPieces).toBeLessThanOrEqual(4);
+  const deliveries = async ({ ask }: typeof bench.client) => {
+    const info = (await ask("XINFO", "STREAM", "deleted", "FULL", "COUNT", 0)) as unknown[][][];
+    return info.at(-1)?.map((group) => group[group.indexOf("pending") + 1]);
+  };
+  expect(await deliveries(bench.client)).toEqual(await deliveries(source.client));
+});
