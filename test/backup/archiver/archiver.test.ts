@@ -6,33 +6,33 @@ import { unpackDocument } from "../../../backup/archive/container.ts";
 import { baseDoneKey, basesFolder, logFolder, namedBackupKey } from "../../../backup/archive/names.ts";
 import { namedBackupSchema } from "../../../backup/archive/objects.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { ArchiveWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archive-world.ts";
+import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archiver-world.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3_600_000;
 
-async function startWorld(options?: Parameters<ArchiveWorld["startArchiver"]>[0]) {
-  const world = await ArchiveWorld.create();
+async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
+  const world = await ArchiverWorld.create();
   await world.write(20);
   const running = world.startArchiver(options);
   await world.archived();
   return { world, running };
 }
 
-function countKeys(world: ArchiveWorld, prefix: string, suffix = ""): number {
+function countKeys(world: ArchiverWorld, prefix: string, suffix = ""): number {
   return [...world.store.objects.keys()].filter((key) => key.startsWith(prefix) && key.endsWith(suffix)).length;
 }
 
-const countCopies = (world: ArchiveWorld) => countKeys(world, basesFolder(FOLDER), baseDoneKey(""));
+const countCopies = (world: ArchiverWorld) => countKeys(world, basesFolder(FOLDER), baseDoneKey(""));
 
-async function expectPresentRestorable(world: ArchiveWorld): Promise<void> {
+async function expectPresentRestorable(world: ArchiverWorld): Promise<void> {
   const nowMs = await world.write();
   await world.archived();
   expect(await world.restore(nowMs)).toEqual(await world.current());
 }
 
-function failStore(world: ArchiveWorld): () => void {
+function failStore(world: ArchiverWorld): () => void {
   world.store.before = () => {
     throw new OperatingError("StoreUnavailable", "the store answers 503");
   };
@@ -53,14 +53,14 @@ test("restores each write's millisecond, and the one before it", async () => {
 });
 
 test("archives a table that was never written", async () => {
-  const world = await ArchiveWorld.create();
+  const world = await ArchiverWorld.create();
   world.startArchiver();
   await world.archived();
   await expectPresentRestorable(world);
 });
 
 test("takes base copies from the followers", async () => {
-  const world = await ArchiveWorld.create();
+  const world = await ArchiverWorld.create();
   await world.write();
   for (const slot of world.slots) world.machine(0).replica(slot).openSnapshot = () => expect.unreachable();
   world.startArchiver();
@@ -100,7 +100,7 @@ describe("a failover", () => {
   });
 
   test("that voids the base copy starts a new window", async () => {
-    const world = await ArchiveWorld.create();
+    const world = await ArchiverWorld.create();
     await world.write();
     await world.write(5, { isReplicated: false });
     world.startArchiver();
@@ -112,7 +112,7 @@ describe("a failover", () => {
   });
 
   test("during a base copy makes the copy again", async () => {
-    const world = await ArchiveWorld.create();
+    const world = await ArchiverWorld.create();
     await world.write();
     await world.write(5, { isReplicated: false });
     const parts = Promise.withResolvers<void>();
@@ -199,10 +199,10 @@ test("a table that is no longer archived gets its last writes stored, and leaves
 
 describe("named backups", () => {
   const request = { id: "1", name: "before-upgrade", isHeld: true };
-  const stateOf = (world: ArchiveWorld) => world.archivers[0]?.archiver.report.backups[0];
+  const stateOf = (world: ArchiverWorld) => world.archivers[0]?.archiver.report.backups[0];
 
   test("hold every write from before the request, also ahead of the first base copy", async () => {
-    const world = await ArchiveWorld.create();
+    const world = await ArchiverWorld.create();
     await world.write();
     world.wanted = [request];
     world.startArchiver();
@@ -230,7 +230,7 @@ describe("named backups", () => {
   });
 
   test("wait for a table that is not archived", async () => {
-    const world = await ArchiveWorld.create();
+    const world = await ArchiverWorld.create();
     world.table = { ...ORDERS, isArchived: undefined };
     world.wanted = [{ ...request, tables: ["orders"] }];
     world.startArchiver();
@@ -244,7 +244,7 @@ describe("named backups", () => {
 
 describe("retention", () => {
   /** Returns the time of each day's write. */
-  async function passDays(world: ArchiveWorld, count: number): Promise<number[]> {
+  async function passDays(world: ArchiverWorld, count: number): Promise<number[]> {
     const times = [];
     for (let day = 0; day < count; day++) {
       times.push(await world.write());
@@ -314,7 +314,7 @@ test("under any mix of faults, every moment in a window restores a state that th
     fc.nat(),
     fc.array(fc.constantFrom(...steps), { minLength: 15, maxLength: 30 }),
     async (seed, story) => {
-      const world = await ArchiveWorld.create(seed);
+      const world = await ArchiverWorld.create(seed);
       const start = () => world.startArchiver({ copyEveryMs: 8000 });
       /** A moment before a failover may come back with or without the writes that it lost. */
       const doubtful: { fromMs: number; untilMs: number }[] = [];

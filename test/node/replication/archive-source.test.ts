@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { ArchiveSource } from "../../../node/replication/archive-source.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import type { ArchiveEntries, ArchiveFetch } from "../../../node/wire/archive.ts";
-import { ArchiveWorld, ORDERS } from "../../support/archive-world.ts";
+import { ArchiverWorld, ORDERS } from "../../support/archiver-world.ts";
 
 const START = { term: 0, index: 0, crc: 0 };
 const TABLE = { table: ORDERS.id, hashSeed: Buffer.from(ORDERS.hashSeed, "hex") };
 
-function connect(world: ArchiveWorld, node: number) {
+function connect(world: ArchiverWorld, node: number) {
   const source = new ArchiveSource(world.machine(node).host, () => world.topology);
   const sent: { name: string; message: unknown }[] = [];
   const send = (name: string, _id: number, message: unknown) => void sent.push({ name, message });
@@ -21,7 +21,7 @@ function connect(world: ArchiveWorld, node: number) {
 }
 
 test("only the leader states the time, and a follower answers only when it is asked to", async () => {
-  const world = await ArchiveWorld.create();
+  const world = await ArchiverWorld.create();
   const writtenMs = await world.write(3);
   const [led] = connect(world, 0).fetch();
   expect(led).toMatchObject({ state: "all", from: START, entries: { length: 3 } });
@@ -31,7 +31,7 @@ test("only the leader states the time, and a follower answers only when it is as
 });
 
 test("a table that is not archived, or has another hash seed, is refused", async () => {
-  const world = await ArchiveWorld.create();
+  const world = await ArchiverWorld.create();
   const { fetch, source, channel, sent } = connect(world, 0);
   expect(fetch({ hashSeed: Buffer.alloc(8) })[0]?.state).toBe("refused");
   world.table = { ...ORDERS, isArchived: undefined };
@@ -41,7 +41,7 @@ test("a table that is not archived, or has another hash seed, is refused", async
 });
 
 test("of a consistent table only committed entries leave", async () => {
-  const world = await ArchiveWorld.create();
+  const world = await ArchiverWorld.create();
   await world.write(5);
   const replica = world.machine(0).replica(0);
   const committed = replica.positionAt(2);
@@ -53,7 +53,7 @@ test("of a consistent table only committed entries leave", async () => {
 });
 
 test("the log continues from the newest position that it has", async () => {
-  const world = await ArchiveWorld.create();
+  const world = await ArchiverWorld.create();
   await world.write(5);
   const known = world.machine(0).replica(0).positionAt(2) ?? START;
   const voided = [9, 5, 4].map((index) => ({ term: 1, index, crc: 7 }));
@@ -64,7 +64,7 @@ test("the log continues from the newest position that it has", async () => {
 });
 
 test("an answer ends at its byte limit, and leaves the other slots for the next request", async () => {
-  const world = await ArchiveWorld.create();
+  const world = await ArchiverWorld.create();
   await world.write(8000, { isReplicated: false });
   expect(connect(world, 0).fetch()).toMatchObject([{ state: "more" }]);
 });
