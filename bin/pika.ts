@@ -8,6 +8,7 @@ import { createHash } from "node:crypto";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { archiverOptions } from "../backup/archiver/archiver-options.ts";
+import { restoreExitCodeOf } from "../backup/restore/exit-codes.ts";
 import { SystemClock } from "../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
 import { installNameResolver } from "../node/base/lookup-hook.ts";
@@ -107,12 +108,23 @@ async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promis
       const { reportLostWrites } = await import("../node/program/lost-writes-report.ts");
       reportLostWrites(...call);
     },
+    importFile: async (...call) => (await import("../backup/rdb/run-file-import.ts")).runFileImport(...call),
+    exportFile: async (...call) => (await import("../backup/rdb/run-export.ts")).runExport(...call),
     nodeOptions,
     hashPassword: (password) => createHash("sha256").update(password).digest("hex"),
     onReload: (reload) => {
       process.on("SIGHUP", reload);
       // Who supervises a cluster goes on without a reader: a pipe that ends first, a terminal that is closed.
       process.stdout.off("error", endWithoutOutput).on("error", () => {});
+    },
+    listBackups: async (query) => (await import("../backup/cli/list-backups.ts")).listBackups(query, verbDeps),
+    verifyBackups: async (query) => (await import("../backup/cli/verify-backups.ts")).verifyBackups(query, verbDeps),
+    runRestore: async (request) => {
+      const { runRestore } = await import("../backup/restore/run-restore.ts");
+      await runRestore(request, verbDeps).catch((error: unknown) => {
+        process.exitCode = restoreExitCodeOf(error);
+        throw error;
+      });
     },
     setVariables: (variables) => changeVariables(environment, variables),
     processes: listProcesses(version, environment),
