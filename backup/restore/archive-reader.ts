@@ -3,11 +3,11 @@
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { LogPosition, SnapshotEntry } from "../../node/shard/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
-import { walkChains } from "../archive/chains.ts";
+import { type MomentPlace, walkChains } from "../archive/chains.ts";
 import { damagedObject } from "../archive/container.ts";
 import { type ChainLog, countedRuns } from "../archive/core/chain.ts";
 import { readObject } from "../archive/documents.ts";
-import { findMoment, type Moment, type MomentPlace, type MomentQuery, momentAt } from "../archive/moments.ts";
+import { findMoment, type Moment, type MomentQuery, momentAt } from "../archive/moments.ts";
 import { basePartKey } from "../archive/names.ts";
 import { type BaseCopy, entriesOfRun, unpackLog, unpackPart } from "../archive/objects.ts";
 import { readAhead } from "../archive/read-ahead.ts";

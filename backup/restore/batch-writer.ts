@@ -14,6 +14,9 @@ import { interrupted, type Lane, type Target } from "./target.ts";
 const LANES = 4;
 const BATCH_COMMANDS = 1000;
 const BATCH_BYTES = 512 * 1024;
+/** Less than what a node treats as an expensive command. */
+const MSET_ARGUMENTS = 800;
+const MSET_BYTES = 40 * 1024;
 /** A key that expires within this time is not read back. */
 const EXPIRY_MARGIN_MS = 2000;
 /** A piece can be refused because a failover lost an earlier one. */
@@ -108,11 +111,12 @@ export class BatchWriter {
     const writeTo = async (node: ClusterNode, values: readonly SmallValue[]) => {
       const untilMs = target.nowMs() + EXPIRY_MARGIN_MS;
       const keys = values.filter((value) => lastsUntil(value, untilMs)).map(({ key }) => key);
-      const writes = values.map(({ command }) => command);
+      const joined = joinSets(values);
+      const writes = joined.map(({ command }) => command);
       const reads = keys.length === 0 ? [] : [["EXISTS", ...keys]];
       const [found = 0] = await lane.replicate(node, { writes, reads }, database).catch((error: unknown) => {
         if (!(error instanceof OperatingError) || error.code !== "Refused") throw error;
-        throw refusal(error, database, values[Number(error.data.index)] ?? (values[0] as SmallValue));
+        throw refusal(error, database, joined[Number(error.data.index)]?.first ?? (values[0] as SmallValue));
       });
       if (found !== keys.length) throw interrupted("the target has lost keys that it had acknowledged");
     };
@@ -149,6 +153,28 @@ export class BatchWriter {
       throw interrupted(`the target has lost a part of ${describe(database, value)}`);
     }
   }
+}
+
+/** Joins the plain SETs into MSETs, which cost the target about half as much. `first` is for messages. */
+function joinSets(values: readonly SmallValue[]): { readonly command: Command; readonly first: SmallValue }[] {
+  const joined: { readonly command: Command; readonly first: SmallValue }[] = [];
+  let mset: Command[number][] = [];
+  let sizeBytes = MSET_BYTES;
+  for (const value of values) {
+    const [name, key, text, option] = value.command;
+    if (name !== "SET" || option !== undefined) {
+      joined.push({ command: value.command, first: value });
+      continue;
+    }
+    if (sizeBytes >= MSET_BYTES || mset.length >= MSET_ARGUMENTS) {
+      mset = ["MSET"];
+      sizeBytes = 0;
+      joined.push({ command: mset, first: value });
+    }
+    mset.push(key as Buffer, text as Buffer);
+    sizeBytes += value.sizeBytes;
+  }
+  return joined;
 }
 
 function lastsUntil({ expireAtMs }: Value, timeMs: number): boolean {

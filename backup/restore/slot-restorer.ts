@@ -116,8 +116,8 @@ export class SlotRestorer {
   async #beginScratch({ slot, base }: SlotJob): Promise<ScratchSlot> {
     const { directory, table, clock } = this.#deps;
     if (this.#plane === undefined) {
-      const options = { directory: join(directory, "plane"), table: table.id as TableId, hashKey: this.#hashKey };
-      this.#plane = new ScratchPlane(options, clock);
+      const options = { directory: join(directory, `plane-${slot}`), table: table.id as TableId };
+      this.#plane = new ScratchPlane({ ...options, hashKey: this.#hashKey }, clock);
       await this.#plane.start();
     }
     this.#planeBytes += SLOT_OVERHEAD_BYTES;

@@ -101,7 +101,7 @@ test("a restore that was cut off is replaced, and writes nothing when it comes b
 });
 
 test("writes that the target acknowledges and loses are sent again, as are those of a broken connection", async () => {
-  const faults = [(text: string) => text.replace("$3\r\nSET\r\n", "$3\r\nDEL\r\n"), () => undefined];
+  const faults = [(text: string) => text.replace("$4\r\nMSET\r\n", "$6\r\nEXISTS\r\n"), () => undefined];
   bench.filter = (text) => (text.includes("key-7\r\n") && faults.length > 0 ? faults.shift()?.(text) : text);
   await bench.restore();
   expect(faults).toEqual([]);

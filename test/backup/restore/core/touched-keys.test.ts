@@ -1,0 +1,60 @@
+/** Which keys of a base copy a log can reach. */
+
+import { expect, test } from "vitest";
+import { TouchedKeys } from "../../../../backup/restore/core/touched-keys.ts";
+import { Argv } from "../../../../node/base/argv.ts";
+import { hash32 } from "../../../../node/base/hash.ts";
+import {
+  commandSizeBytes,
+  ENTRY_HEADER_BYTES,
+  EntryHeader,
+  KIND_COMMANDS,
+  KIND_NOOP,
+  viewOf,
+  writeCommand,
+  writeHeader,
+} from "../../../../node/binlog/entry.ts";
+
+const HASH_KEY = { k0: 1, k1: 2 };
+const KEYS = ["a", "b", "c", "d"];
+
+function touchedBy(...lines: readonly string[]): TouchedKeys {
+  const commands = lines.map((line) => Argv.of(...line.split(" ")));
+  const buf = Buffer.alloc(commands.reduce((sum, argv) => sum + commandSizeBytes(argv), ENTRY_HEADER_BYTES));
+  const out = { buf, view: viewOf(buf) };
+  const kind = lines.length === 0 ? KIND_NOOP : KIND_COMMANDS;
+  let at = writeHeader(out.view, 0, { ...new EntryHeader(), kind, count: lines.length });
+  for (const argv of commands) at = writeCommand(out, at, argv);
+  const touched = new TouchedKeys(HASH_KEY, buf.length);
+  touched.noteEntry(buf);
+  return touched;
+}
+
+/** With the hash as a record's key has it. */
+function keysOf(touched: TouchedKeys): string {
+  return KEYS.filter((key) => touched.has(hash32(HASH_KEY, Buffer.from(key), 0, key.length) >>> 0)).join("");
+}
+
+test.each([
+  ["SET a b", "a"],
+  ["MSET a b c d", "ac"],
+  ["COPY a b DB 3", "ab"],
+  ["ZUNIONSTORE a 2 b c", "abc"],
+  ["XREADGROUP GROUP a b STREAMS c >", "c"],
+  ["XGROUP CREATE b a 0", "b"],
+  ["GEORADIUS a 0 0 1 km STORE d", "ad"],
+  ["SORT a STORE b", "ab"],
+  ["SORT a BY w* STORE b", "abcd"],
+  ["FLUSHALL", "abcd"],
+  ["FLUSHDB", "abcd"],
+  ["SWAPDB 0 1", "abcd"],
+  ["NOSUCH a", "abcd"],
+])("%s touches %s", (line, keys) => {
+  expect(keysOf(touchedBy(line))).toBe(keys);
+});
+
+test("every command of an entry counts, and a noop has none", () => {
+  expect(keysOf(touchedBy("INCR a", "DECR d"))).toBe("ad");
+  expect(keysOf(touchedBy("FLUSHDB", "INCR a"))).toBe("abcd");
+  expect([touchedBy().hasCommands, touchedBy("INCR a").hasCommands]).toEqual([false, true]);
+});
