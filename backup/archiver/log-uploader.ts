@@ -50,8 +50,9 @@ export class LogUploader {
       const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread" } = table;
       const { clusterId } = topology();
       const described: ArchivedTable = { clusterId, id, name, slots, hashSeed, replicas, consistency, leaders };
-      await store.put(tableKey(folder), packDocument(described), { signal });
+      // The listing goes first, because some servers answer a write to a missing bucket with "access denied".
       const keys = await newestLogKeys(store, folder, { count: RESUMED_HEADERS, signal });
+      await store.put(tableKey(folder), packDocument(described), { signal });
       const found = await this.#readHeaders(keys, signal);
       log.resume(
         found.map(({ header }) => header),

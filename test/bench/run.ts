@@ -5,6 +5,7 @@
  * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
  * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
  * The part `beyond-memory` needs root, Go and micromamba. So does `beyond-memory-tenfold`, which runs only where it is named.
+ * The part `backup` needs micromamba and 30 GB of disk, and runs only where it is named.
  * The part `many-clients` takes `--clients 10000`, and runs only where it is named: it needs `ulimit -Hn` of 16,384 or more.
  */
 
@@ -13,6 +14,7 @@ import { findSealLack } from "../chaos/sealed.ts";
 import { hasEtcd } from "../support/etcd.ts";
 import { canLimitMemory } from "../support/memory-group.ts";
 import { canRun } from "../support/not-run.ts";
+import { benchBackup } from "./backup.ts";
 import { benchBeyondMemory, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/beyond-memory.ts";
 import { benchCollections } from "./collections-over-network.ts";
 import { benchConsistent } from "./consistent.ts";
@@ -84,6 +86,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "idle-slots": ["Idle consistent slots", benchIdleSlots],
   moves: ["Moving a slot", benchMoves],
   "large-move": ["Moving a slot of 50 GB", (options) => benchLargeMove(options.isQuick ? 1e9 : 50e9)],
+  backup: ["Backup and restore", benchBackup],
   memory: ["Memory", benchMemory],
   "empty-slots": ["Empty slots", benchEmptySlots],
 };
@@ -93,12 +96,12 @@ function besideRedis(loads: readonly Load[], options: BenchOptions): Promise<str
 }
 
 /** These fill tens of gigabytes, or need more open files than many machines allow. */
-const ONLY_BY_NAME = new Set(["beyond-memory-tenfold", "large-database", "large-move", "many-clients"]);
+const ONLY_BY_NAME = new Set(["backup", "beyond-memory-tenfold", "large-database", "large-move", "many-clients"]);
 
 /** These compare settings or find a ceiling for developers. They say nothing about the product, so they only print. */
 const EXPERIMENTS = new Set(["limit", "table-files"]);
 /** These ignore `--rounds`. */
-const SINGLE_RUN = new Set(["moves", "large-move", "large-database", "larger-than-cache", "memory"]);
+const SINGLE_RUN = new Set(["backup", "moves", "large-move", "large-database", "larger-than-cache", "memory"]);
 
 function localLoads(options: BenchOptions): Load[] {
   const pipelines = options.isQuick ? [1, 16] : [1, 16, 100];
