@@ -66,12 +66,12 @@ export class RestoredCluster {
     return join(this.directory, "metadata");
   }
 
-  async startManager(): Promise<void> {
+  async startManager(flags: readonly string[] = []): Promise<void> {
     const [port, etcdPort] = this.#ports;
     if (this.#kind === "etcd") await this.#startEtcd();
     const store = this.#kind === "etcd" ? ["--etcd", `http://127.0.0.1:${etcdPort}`] : ["--data-dir", this.#metadata];
     const own = ["--host", "127.0.0.1", "--port", `${port}`, "--secret-file", this.#secretFile];
-    const process = new PikaProcess(["manager", ...own, ...store]);
+    const process = new PikaProcess(["manager", ...own, ...store, ...flags]);
     this.#running.set("manager", process);
     await process.says("manager listens", 60_000);
   }
@@ -114,13 +114,13 @@ export class RestoredCluster {
 
   /** Copies a node's volume as it is, with the node ended meanwhile. */
   async copyVolume(name: string, copy: string): Promise<void> {
-    await this.#kill(name);
+    await this.killNode(name);
     cpSync(this.dataOf(name), join(this.directory, copy), { recursive: true });
     await this.startNode(name).says("node ready", 90_000);
   }
 
   async restoreVolume(name: string, copy: string): Promise<void> {
-    await this.#kill(name);
+    await this.killNode(name);
     rmSync(this.dataOf(name), { recursive: true });
     cpSync(join(this.directory, copy), this.dataOf(name), { recursive: true });
     await this.startNode(name).says("node ready", 90_000);
@@ -137,6 +137,10 @@ export class RestoredCluster {
   restoreMetadata(copy: string): void {
     rmSync(this.#metadata, { recursive: true, force: true });
     cpSync(join(this.directory, copy), this.#metadata, { recursive: true });
+  }
+
+  loseMetadata(): void {
+    rmSync(this.#metadata, { recursive: true });
   }
 
   async ask<T>(question: (client: ManagerClient) => Promise<T>): Promise<T> {
@@ -200,7 +204,7 @@ export class RestoredCluster {
   }
 
   /** A node that is stopped would hand its slots over first. */
-  async #kill(name: string): Promise<void> {
+  async killNode(name: string): Promise<void> {
     this.#running.get(name)?.signal("SIGKILL");
     await this.#stop(name);
   }

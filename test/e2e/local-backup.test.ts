@@ -1,0 +1,86 @@
+/** Backups by manifests under `pika up`: the archiver, named and held backups, a clone by `spec.restore`, and a clean stop. */
+
+import { Redis } from "ioredis";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { clusterText, namedBackupText, secretText, tableText } from "../support/backup-manifests.ts";
+import { type CommandResult, LocalClusterProcess } from "../support/local-cluster.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const PASSWORD = "passwordSecretRef: {name: s, key: k}";
+let cluster: LocalClusterProcess;
+
+function writeManifest(...more: readonly string[]): string {
+  const head = clusterText(`backup: {url: "${cluster.archiveUrl}"}, tls: {mode: Required}`);
+  return cluster.write(
+    "cluster.yaml",
+    [head, secretText("s", { k: "sesame" }), tableText("orders", PASSWORD), ...more].join(""),
+  );
+}
+
+async function succeed(command: Promise<CommandResult>): Promise<string> {
+  const { code, stdout, stderr } = await command;
+  expect(code, stderr).toBe(0);
+  return stdout;
+}
+
+function connect(username: string): Redis {
+  const login = { username, password: "sesame", tls: { rejectUnauthorized: false } };
+  const redis = new Redis({ host: "127.0.0.1", port: cluster.clientPort(0), ...login, retryStrategy: null });
+  onTestFinished(() => redis.disconnect());
+  return redis.on("error", () => undefined);
+}
+
+beforeAll(async () => {
+  cluster = await LocalClusterProcess.create("demo", 1);
+  expect(await succeed(cluster.up(writeManifest()))).toContain(`backup: to ${cluster.archiveUrl}`);
+}, 120_000);
+afterAll(() => cluster.remove());
+
+test("a clone with a wrong backup name stays closed and says why, and is restored once the name is right", async () => {
+  const orders = connect("orders");
+  await orders.set("k", "before");
+  expect(await succeed(cluster.pika("backup", "create", "first", "--wait"))).toContain("backup first is ready");
+  await orders.set("k", "after");
+  const cloneOf = (backup: string) => tableText("clone", `${PASSWORD}, restore: {table: orders, backup: ${backup}}`);
+
+  const failed = await cluster.apply(writeManifest(cloneOf("frist")), ["--wait"]);
+  expect(failed).toMatchObject({ code: 1, stderr: expect.stringMatching(/restore-clone has failed: .*frist/) });
+  const clone = connect("clone");
+  await expect(clone.get("k")).rejects.toThrow(/^LOADING/);
+  expect(await succeed(cluster.status())).toMatch(/^clone +restoring.*^note: restore-clone has failed/ms);
+
+  await succeed(
+    cluster.apply(writeManifest(cloneOf("first"), namedBackupText("kept", "tables: [orders]")), ["--wait"]),
+  );
+  expect(await clone.get("k")).toBe("before");
+  const status = await succeed(cluster.status());
+  expect(status).toMatch(
+    /^orders +\d{4}-.*^first +ready .* no +all$.*^kept +ready .* yes +orders$.*^restore: clone: restored to/ms,
+  );
+  expect(status).not.toContain("has failed");
+}, 120_000);
+
+test("a new manager is told the held backups again", async () => {
+  await cluster.kill("manager-0");
+  const client = cluster.connect();
+  onTestFinished(() => client.close());
+  await waitFor(async () => (await client.backups()).isHeldKnown, { timeoutMs: 60_000 });
+  expect((await client.backups()).backups.filter(({ isHeld }) => isHeld)).toMatchObject([
+    { name: "kept", state: "ready" },
+  ]);
+}, 120_000);
+
+test("`pika down` archives the last write, and the verbs find the archive of the stopped cluster", async () => {
+  await connect("orders").set("k", "last");
+  await succeed(cluster.down());
+  expect(await succeed(cluster.pika("backup", "list"))).toMatch(/first.*kept|kept.*first/s);
+  await succeed(cluster.pika("backup", "verify"));
+
+  const other = await LocalClusterProcess.create("demo", 1);
+  onTestFinished(() => other.remove());
+  await succeed(other.up(other.write("cluster.yaml", clusterText("") + tableText("default"))));
+  await succeed(cluster.pika("restore", "--table", "orders", `redis://127.0.0.1:${other.clientPort(0)}`));
+  const redis = new Redis({ host: "127.0.0.1", port: other.clientPort(0) });
+  onTestFinished(() => redis.disconnect());
+  expect(await redis.get("k")).toBe("last");
+}, 120_000);

@@ -1,0 +1,94 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { messageOf } from "../../../../node/base/errors.ts";
+import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
+import { StateDirectory } from "../../../../operator/cli/state-directory.ts";
+import { clusterText, secretText } from "../../../support/backup-manifests.ts";
+import { listVerbs } from "../../../support/reference/cli-page.ts";
+
+const TARGET = "redis://t:sesame@127.0.0.1:9221";
+let dataDir: string;
+beforeEach(() => {
+  dataDir = mkdtempSync(join(tmpdir(), "backup-verbs-"));
+});
+afterEach(() => rmSync(dataDir, { recursive: true }));
+
+function keep(cluster: string, text: string): void {
+  const state = new StateDirectory(dataDir, cluster);
+  state.prepare();
+  state.writeManifest([{ text }]);
+}
+
+/** What the verb passes on, or its error. */
+async function run(line: string): Promise<Record<string, unknown>> {
+  const seen: Record<string, unknown> = {};
+  const note = (name: string) => (value: unknown) => void Object.assign(seen, { [name]: value });
+  const program = createProgram({
+    version: "0",
+    processes: [],
+    environment: { PIKA_TARGET_PASSWORD: "pw" },
+    listBackups: note("query"),
+    verifyBackups: async () => false,
+    runRestore: note("request"),
+    setVariables: note("variables"),
+    setExitCode: note("exitCode"),
+  } as unknown as ProgramDeps);
+  for (const verb of listVerbs(program))
+    verb.configureOutput({ writeErr: (text) => note("said")(`${seen.said ?? ""}${text}`) });
+  await program.parseAsync(["node", "pika", ...line.split(" "), "--data-dir", dataDir]).catch((error: unknown) => {
+    seen.said ??= messageOf(error);
+  });
+  return seen;
+}
+
+test("without --url the archive and its credentials are those of the stopped local cluster", async () => {
+  const backup = "backup: {url: s3://b/p, endpoint: http://127.0.0.1:1, region: r, credentialsSecretRef: {name: s}}";
+  keep("demo", clusterText(backup) + secretText("s", { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key" }));
+  expect(await run("backup list --region other -o json")).toMatchObject({
+    query: { location: { url: "s3://b/p", endpoint: "http://127.0.0.1:1", region: "other", caFile: "" }, isJson: true },
+    variables: { AWS_ACCESS_KEY_ID: "id" },
+  });
+  expect(await run("backup list --url file:///a")).toEqual({
+    query: { location: { url: "file:///a", endpoint: "", region: "", caFile: "" }, isJson: false },
+  });
+});
+
+test("says how to name an archive where it finds none, or several", async () => {
+  expect((await run("backup list")).said).toMatch(/there is no local cluster in .*--url/);
+  keep("demo", clusterText(""));
+  expect((await run("backup list")).said).toMatch(/demo has no spec.backup: .*--url/);
+  keep("other", clusterText("backup: {url: file:///a}"));
+  expect((await run("backup list")).said).toContain("choose one of demo, other with --cluster");
+  expect(await run("backup list --cluster other")).toMatchObject({ query: { location: { url: "file:///a" } } });
+});
+
+test("verify exits with 1 for a damaged archive", async () => {
+  expect(await run("backup verify --url file:///a")).toEqual({ exitCode: 1 });
+});
+
+test("restore passes its flags on, and a dry run needs no target", async () => {
+  const time = "2026-12-27T10:30:00.250+01:00";
+  expect(await run(`restore --url file:///a --table t --time ${time} ${TARGET}`)).toMatchObject({
+    request: { url: "file:///a", table: "t", time, backup: "", dryRun: false, targetUrl: TARGET, targetPassword: "pw" },
+  });
+  expect(await run("restore --url file:///a --table t --dry-run")).toMatchObject({
+    request: { dryRun: true, targetUrl: undefined },
+  });
+});
+
+test.each([
+  ["restore --table t", "missing required argument 'target'"],
+  [`restore --table t --time 2026-12-27T09:30:00 ${TARGET}`, "expected a time with seconds and a zone"],
+  [`restore --table t --time 2026-02-30T09:30:00Z ${TARGET}`, "expected a time with seconds and a zone"],
+  [`restore --table t --time 2026-12-27T09:30:00Z --backup b ${TARGET}`, "cannot be used with option '--backup"],
+  [`restore --table t --cluster-id demo ${TARGET}`, "expected 32 lower-case hex digits"],
+  [`restore --table t --patience ${TARGET}`, "expected a whole number"],
+  ["backup create Before/Upgrade", "pika backup create --help"],
+])("`pika %s` is wrong usage, and repeats no password", async (line, message) => {
+  const { said, request } = await run(line);
+  expect(said).toContain(message);
+  expect(said).not.toContain("sesame");
+  expect(request).toBeUndefined();
+});
