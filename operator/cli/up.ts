@@ -266,8 +266,10 @@ class UpRun {
       for (const line of describeReady(plan, this.#state, status.deferred)) output.line(line);
       for (const line of describeBackups(plan, this.#state, this.#restoring)) output.line(line);
       noteMoves({ text: "applying" });
-      const { notes } = await this.#cluster.settle(plan, noteMoves, signal);
+      let { notes } = await this.#cluster.settle(plan, noteMoves, signal);
       await this.#backups.settle(plan, noteMoves, signal);
+      // Those notes said that tables are closed.
+      if (this.#restoring.length > 0) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
       this.#restoring = [];
       noteMoves(undefined, notes);
     } catch (error) {

@@ -49,9 +49,8 @@ test("a clone with a wrong backup name stays closed and says why, and is restore
   await expect(clone.get("k")).rejects.toThrow(/^LOADING/);
   expect(await succeed(cluster.status())).toMatch(/^clone +restoring.*^note: restore-clone has failed/ms);
 
-  await succeed(
-    cluster.apply(writeManifest(cloneOf("first"), namedBackupText("kept", "tables: [orders]")), ["--wait"]),
-  );
+  const fixed = writeManifest(cloneOf("first"), namedBackupText("kept", "tables: [orders]"));
+  expect(await succeed(cluster.apply(fixed, ["--wait"]))).not.toContain("note: table clone");
   expect(await clone.get("k")).toBe("before");
   const status = await succeed(cluster.status());
   expect(status).toMatch(
