@@ -55,7 +55,8 @@ function explainReply(error: Error, status: number): S3Failure {
     return { code: "StoreFailed", cause, remedy: "move the archive's objects back from cold storage" };
   }
   if (status === 403) {
-    const remedy = "check that the credentials have s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject";
+    const remedy =
+      "check that the bucket exists, and that the credentials have s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject";
     return { code: "StoreAccessDenied", cause, remedy };
   }
   if (status >= 500 || status === 429 || status === 408 || name === "RequestTimeout") {
@@ -84,7 +85,11 @@ export function explainS3Failure(error: unknown): S3Failure {
   }
   if (UNTRUSTED.test(code)) {
     const remedy = "give its CA with --ca-file (on Kubernetes, caSecretRef), and use a host name that it is valid for";
-    return { code: "StoreCertificateUntrusted", cause: `the server's certificate is not trusted (${text})`, remedy };
+    return {
+      code: "StoreCertificateUntrusted",
+      cause: `the server's certificate is not trusted (${text.split(";")[0]})`,
+      remedy,
+    };
   }
   if (NOT_TLS.test(messageOf(error))) {
     return {

@@ -1,5 +1,5 @@
 /**
- * A real S3 server for tests: SeaweedFS from conda-forge, with one bucket and one pair of keys, in a temporary directory.
+ * A real S3 server for tests: SeaweedFS from conda-forge, with one bucket and credentials, in a temporary directory.
  * All its listeners are on loopback, and its telemetry is off.
  */
 
@@ -20,6 +20,9 @@ const SEAWEEDFS = { name: "seaweedfs", version: "4.18" };
 const BUCKET = "archive";
 const REGION = "us-east-1";
 const KEYS = { accessKeyId: "pika-test-key", secretAccessKey: "pika-test-secret" };
+/** Tests do not get these, because the server creates a missing bucket for an administrator's put. */
+const ADMIN_KEYS = { accessKeyId: "pika-test-admin", secretAccessKey: "pika-test-admin-secret" };
+const PARTS = ["master", "volume", "filer", "s3"];
 const START_LIMIT_MS = 50_000;
 const MAX_LOG_LENGTH = 4000;
 
@@ -38,13 +41,15 @@ export function hasS3Server(): boolean {
   return canRun("tests on a real S3 server", isThere ? "" : MICROMAMBA_ADVICE);
 }
 
-async function serverArguments(directory: string, port: number): Promise<string[]> {
-  const identity = {
-    name: "pika",
-    credentials: [{ accessKey: KEYS.accessKeyId, secretKey: KEYS.secretAccessKey }],
-    actions: ["Admin", "Read", "Write", "List"],
-  };
-  await writeFile(join(directory, "s3.json"), JSON.stringify({ identities: [identity] }));
+function identity(name: string, keys: typeof KEYS, actions: readonly string[]): object {
+  return { name, credentials: [{ accessKey: keys.accessKeyId, secretKey: keys.secretAccessKey }], actions };
+}
+
+async function serverFlags(directory: string, port: number): Promise<Record<string, string | number | boolean>> {
+  const identities = [identity("admin", ADMIN_KEYS, ["Admin"]), identity("pika", KEYS, ["Read", "Write", "List"])];
+  await writeFile(join(directory, "s3.json"), JSON.stringify({ identities }));
+  // By default a bucket gets seven volumes, and parallel puts wait 15 s for the last six after a start.
+  await writeFile(join(directory, "master.toml"), "[master.volume_growth]\ncopy_1 = 1\ncopy_other = 1\n");
   const flags: Record<string, string | number | boolean> = {
     dir: directory,
     ip: "127.0.0.1",
@@ -62,11 +67,11 @@ async function serverArguments(directory: string, port: number): Promise<string[
     "s3.port": port,
     "s3.port.iceberg": 0,
   };
-  for (const part of ["master", "volume", "filer", "s3"]) {
+  for (const part of PARTS) {
     flags[`${part}.port`] ??= await freePort();
     flags[`${part}.port.grpc`] = await freePort();
   }
-  return ["-logtostderr=true", "server", ...Object.entries(flags).map(([name, value]) => `-${name}=${value}`)];
+  return flags;
 }
 
 /** The server answers before it can store an object. */
@@ -74,7 +79,7 @@ async function prepareBucket(endpoint: string, hasExited: () => boolean): Promis
   const client = new S3Client({
     endpoint,
     region: REGION,
-    credentials: { ...KEYS },
+    credentials: { ...ADMIN_KEYS },
     forcePathStyle: true,
     maxAttempts: 1,
     requestChecksumCalculation: "WHEN_REQUIRED",
@@ -97,7 +102,9 @@ export async function startS3Server(): Promise<S3Server> {
   const directory = await mkdtemp(join(tmpdir(), "pika-s3-"));
   const port = await freePort();
   const endpoint = `http://127.0.0.1:${port}`;
-  const child = spawn(program, await serverArguments(directory, port), {
+  const flags = await serverFlags(directory, port);
+  const args = Object.entries(flags).map(([name, value]) => `-${name}=${value}`);
+  const child = spawn(program, ["-logtostderr=true", "server", ...args], {
     cwd: directory,
     env: { HOME: directory, TMPDIR: directory },
     stdio: ["ignore", "ignore", "pipe"],
@@ -113,6 +120,9 @@ export async function startS3Server(): Promise<S3Server> {
     process.off("exit", kill);
     if (!hasExited()) await Promise.all([once(child, "exit"), kill()]);
     await rm(directory, { recursive: true, force: true });
+    // No flag moves these sockets.
+    for (const part of PARTS)
+      await rm(`/tmp/seaweedfs-${part}-grpc-${flags[`${part}.port.grpc`]}.sock`, { force: true });
   };
   try {
     await prepareBucket(endpoint, hasExited);

@@ -1,0 +1,88 @@
+import { createHash } from "node:crypto";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { z } from "zod";
+import {
+  headerEndOf,
+  packContainer,
+  packDocument,
+  unpackBody,
+  unpackDocument,
+  unpackHeader,
+} from "../../../backup/archive/container.ts";
+import { codeOf } from "../../../node/base/errors.ts";
+import { anyBytes } from "../../support/codec-suite.ts";
+
+const key = "the/key";
+const DAMAGED = { code: "ArchiveDamaged", data: { key } };
+/** The fields before the prefix's checksum. */
+const FIELD_BYTES = 105;
+const SAMPLE = await packContainer("log", Buffer.from("header"), Buffer.from("body ".repeat(50)));
+
+async function unpack(bytes: Buffer): Promise<Buffer[]> {
+  return [await unpackHeader("log", { key, bytes }), await unpackBody("log", { key, bytes })];
+}
+
+/** The sample with one byte of its prefix changed, and the right checksum. */
+function withField(at: number, value: number): Buffer {
+  const bytes = Buffer.from(SAMPLE);
+  bytes[at] = value;
+  createHash("sha256").update(bytes.subarray(0, FIELD_BYTES)).digest().copy(bytes, FIELD_BYTES);
+  return bytes;
+}
+
+test("gives back its sections, and the header from the object's beginning alone", async () => {
+  await fc.assert(
+    fc.asyncProperty(anyBytes, anyBytes, async (header, body) => {
+      const bytes = await packContainer("log", header, body);
+      expect(await unpack(bytes)).toEqual([header, body]);
+      const end = headerEndOf("log", { key, bytes: bytes.subarray(0, 137) });
+      expect(await unpackHeader("log", { key, bytes: bytes.subarray(0, end) })).toEqual(header);
+    }),
+  );
+});
+
+test("finds a change of any byte, a cut at any length, an added byte and another kind", async () => {
+  for (const [at, byte] of SAMPLE.entries()) {
+    await expect(unpack(Buffer.from(SAMPLE).fill(byte ^ 0x80, at, at + 1)), `byte ${at}`).rejects.toMatchObject(
+      DAMAGED,
+    );
+    await expect(unpack(SAMPLE.subarray(0, at))).rejects.toMatchObject(DAMAGED);
+  }
+  await expect(unpack(Buffer.concat([SAMPLE, Buffer.alloc(1)]))).rejects.toMatchObject(DAMAGED);
+  await expect(unpackBody("part", { key, bytes: SAMPLE })).rejects.toMatchObject(DAMAGED);
+});
+
+test("tells a later format or feature level from damage", async () => {
+  for (const at of [5, 7]) await expect(unpack(withField(at, 99))).rejects.toMatchObject({ code: "ArchiveTooNew" });
+  const bytes = Buffer.from(packDocument({}).toString().replace('"format":1', '"format":2'));
+  expect(() => unpackDocument(z.object({}), { key, bytes })).toThrow("use the release of pika that wrote it");
+});
+
+test("gives the sections or an archive's error for any prefix with a right checksum", async () => {
+  const sections = await unpack(SAMPLE);
+  for (let at = 0; at < FIELD_BYTES; at++) {
+    for (const value of [0, 0xff]) {
+      const outcome = await unpack(withField(at, value)).catch((error: unknown) => codeOf(error) ?? error);
+      expect([sections, "ArchiveDamaged", "ArchiveTooNew"], `byte ${at}`).toContainEqual(outcome);
+    }
+  }
+});
+
+test("a document survives reformatting, and no change of a byte alters its content unnoticed", () => {
+  const schema = z.object({ name: z.string(), count: z.int() });
+  const content = { name: "größe", count: 12 };
+  const packed = packDocument(content);
+  const pretty = Buffer.from(JSON.stringify(JSON.parse(packed.toString()), null, 2));
+  expect(unpackDocument(schema, { key, bytes: pretty })).toEqual(content);
+  expect(() => unpackDocument(schema, { key, bytes: packDocument({ name: 1 }) })).toThrow("the/key is damaged: name");
+  for (const [at, byte] of packed.entries()) {
+    let outcome: unknown;
+    try {
+      outcome = unpackDocument(schema, { key, bytes: Buffer.from(packed).fill(byte ^ 1, at, at + 1) });
+    } catch (error) {
+      outcome = codeOf(error);
+    }
+    expect([content, "ArchiveDamaged", "ArchiveTooNew"]).toContainEqual(outcome);
+  }
+});

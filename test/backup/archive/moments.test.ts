@@ -1,0 +1,104 @@
+import { expect, test } from "vitest";
+import { formatTime } from "../../../backup/archive/core/spans.ts";
+import { findMoment, type MomentQuery, momentAt } from "../../../backup/archive/moments.ts";
+import { tableKey } from "../../../backup/archive/names.ts";
+import { MemoryObjectStore } from "../../support/memory-object-store.ts";
+import { HOUR_MS, ModelArchive, START_MS } from "../../support/model-archive.ts";
+
+const OTHER_CLUSTER = "d".repeat(32);
+
+async function twoHours(archive = new ModelArchive()) {
+  const first = await archive.passHour();
+  await archive.nameBackup("nightly");
+  const second = await archive.passHour();
+  const find = (query: Partial<MomentQuery> = {}) => findMoment(archive.store, { table: "orders", ...query });
+  return { archive, first, second, find };
+}
+
+function failure(code: string, text: string) {
+  return { code, message: expect.stringContaining(text) };
+}
+
+test("finds the latest moment, a time and a name, and finds a moment again", async () => {
+  const { archive, first, second, find } = await twoHours();
+  expect(await find()).toEqual({
+    folder: archive.folder,
+    table: archive.table,
+    timeMs: second.timeMs,
+    logKey: second.key,
+    notes: [],
+  });
+  expect(await find({ timeMs: first.timeMs })).toMatchObject({ logKey: first.key });
+  expect(await find({ timeMs: first.timeMs + 1 })).toMatchObject({ logKey: second.key });
+  expect(await find({ backup: "nightly" })).toMatchObject({ timeMs: first.timeMs, logKey: first.key });
+  expect(await momentAt(archive.store, await find())).toEqual(await find());
+});
+
+test("names the windows for a time before, between or after them", async () => {
+  const { archive, second, find } = await twoHours();
+  archive.loseLog(archive.first, 0);
+  const { timeMs: lastMs } = await archive.passHour();
+  for (const timeMs of [START_MS, second.timeMs + 1, lastMs + 1, -1, 9e15]) {
+    const text = `to ${formatTime(second.timeMs)}, 2026-01-01T03:00:00`;
+    await expect(find({ timeMs })).rejects.toMatchObject(failure("TimeOutsideWindow", text));
+  }
+});
+
+test("refuses a time that only older log objects still name", async () => {
+  const { archive, first, second, find } = await twoHours();
+  await archive.clip(second.timeMs);
+  await expect(find({ timeMs: first.timeMs })).rejects.toMatchObject({ code: "TimeOutsideWindow" });
+});
+
+test("names what the archive has in place of what was asked for", async () => {
+  const { archive, find } = await twoHours();
+  new ModelArchive({ id: 2, name: "users" }, archive.store);
+  for (const [query, code, text] of [
+    [{ table: "order" }, "TableNotInArchive", "its tables are orders, users"],
+    [{ clusterId: OTHER_CLUSTER }, "TableNotInArchive", `its clusters are ${archive.table.clusterId}`],
+    [{ backup: "weekly" }, "BackupNotFound", "it has nightly"],
+    [{ backup: "../nightly" }, "BackupNotFound", "it has nightly"],
+    [{ table: "users", backup: "nightly" }, "BackupNotFound", "its tables are orders"],
+    [{ table: "users" }, "NothingRestorable", "first base copy"],
+  ] as const) {
+    await expect(find(query)).rejects.toMatchObject(failure(code, text));
+  }
+  await expect(findMoment(new MemoryObjectStore(), { table: "a" })).rejects.toThrow("it is empty, so check its URL");
+});
+
+test("chooses among the generations of a table by the moment", async () => {
+  const old = await twoHours();
+  const archive = new ModelArchive({ id: 2 }, old.archive.store);
+  archive.nowMs += 5 * HOUR_MS;
+  await archive.passHour();
+  expect(await old.find()).toMatchObject({ folder: archive.folder, notes: [expect.stringContaining("table id 1")] });
+  expect(await old.find({ timeMs: old.second.timeMs })).toMatchObject({ folder: old.archive.folder, notes: [] });
+  expect(await old.find({ backup: "nightly" })).toMatchObject({ folder: old.archive.folder });
+});
+
+test("chooses between clusters only if one alone has the moment", async () => {
+  const { archive, first, find } = await twoHours();
+  const other = await twoHours(new ModelArchive({ clusterId: OTHER_CLUSTER }, archive.store));
+  const { timeMs } = await other.archive.passHour();
+  for (const query of [{}, { timeMs: first.timeMs }, { backup: "nightly" }]) {
+    await expect(find(query)).rejects.toThrow(/cluster c{32}.*cluster d{32}.*--cluster-id/);
+    expect(await find({ ...query, clusterId: OTHER_CLUSTER })).toMatchObject({ folder: other.archive.folder });
+  }
+  expect(await find({ timeMs })).toMatchObject({ folder: other.archive.folder });
+});
+
+test("does not call an older moment the latest when the newest log object is damaged", async () => {
+  const { archive, first, second, find } = await twoHours();
+  archive.damage(second.key, 0);
+  await expect(find()).rejects.toMatchObject(failure("ArchiveDamaged", `to ${formatTime(first.timeMs)}`));
+  expect(await find({ timeMs: first.timeMs })).toMatchObject({ logKey: first.key });
+});
+
+test("a damaged table.json is named, and hides no other table", async () => {
+  const { archive, find } = await twoHours();
+  const users = new ModelArchive({ id: 2, name: "users" }, archive.store);
+  await users.passHour();
+  users.damage(tableKey(users.folder), -20);
+  expect(await find()).toMatchObject({ folder: archive.folder });
+  await expect(find({ table: "users" })).rejects.toMatchObject(failure("ArchiveDamaged", tableKey(users.folder)));
+});

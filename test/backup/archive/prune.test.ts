@@ -1,0 +1,153 @@
+import { expect, test } from "vitest";
+import { readNewestLog } from "../../../backup/archive/catalog.ts";
+import { namedBackupKey } from "../../../backup/archive/names.ts";
+import { ABANDONED_AFTER_MS, type PruneOptions, prune } from "../../../backup/archive/prune.ts";
+import { verifyTable } from "../../../backup/archive/verify-table.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import { drawSome, HOUR_MS, ModelArchive, START_MS } from "../../support/model-archive.ts";
+import { seeds } from "../../support/random-budget.ts";
+
+function pruneAt(archive: ModelArchive, horizonMs: number, changes: Partial<PruneOptions> = {}) {
+  const { store, table, nowMs, folder } = archive;
+  const sets = { heldNames: new Set<string>(), archivedFolders: new Set([folder]) };
+  return prune(store, { clusterId: table.clusterId, horizonMs, nowMs, ...sets, ...changes });
+}
+
+/** Hours 1 to 6, with base copies in hours 1, 3 and 5, and a named backup in hour 2. */
+async function sixHours(archive = new ModelArchive()) {
+  const hours = [];
+  for (let hour = 1; hour <= 6; hour++) {
+    hours.push(await archive.passHour({ copies: hour % 2 === 1 }));
+    if (hour === 2) await archive.nameBackup("second");
+  }
+  return { archive, keys: hours.map(({ key }) => key), lastMs: hours[5]?.timeMs ?? 0 };
+}
+
+function failAfterDeletes(archive: ModelArchive, count: number): void {
+  let left = count;
+  archive.store.before = (operation) => {
+    if (operation === "delete" && left-- <= 0) throw new Error("interrupted");
+  };
+}
+
+function ignoreInterruption(error: Error): void {
+  if (error.message !== "interrupted") throw error;
+}
+
+test.each(seeds({ first: 1, count: 10 }))(
+  "after any prune, also an interrupted one, the windows and held backups can be restored (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    const archive = new ModelArchive();
+    const heldNames = new Set<string>();
+    let horizonMs = START_MS;
+    await archive.passHour();
+    for (let round = 0; round < 4; round++) {
+      for (let step = 0; step < 40; step++) await archive.takeRandomStep(random);
+      if (random.nextBelow(2) === 0 && (await archive.nameBackup(`b${round}`))) heldNames.add(`b${round}`);
+      const { timeMs } = await archive.passHour();
+      horizonMs =
+        drawSome(random, archive.momentsIn([{ fromMs: horizonMs, untilMs: Math.max(horizonMs, timeMs) }]), 1)[0] ?? 0;
+      await archive.clip(horizonMs);
+      failAfterDeletes(archive, random.nextBelow(2) === 0 ? random.nextBelow(10) : Number.POSITIVE_INFINITY);
+      await pruneAt(archive, horizonMs, { heldNames }).catch(ignoreInterruption);
+      const windows = (await readNewestLog(archive.store, archive.folder)).log?.header.windows ?? [];
+      const verdict = await verifyTable(archive.store, {
+        table: archive.table,
+        folder: archive.folder,
+        backups: [],
+        onRead: () => {},
+      });
+      expect(verdict).toMatchObject({ lost: [], problems: [] });
+      const moments = archive.momentsIn(windows);
+      for (const ms of [...moments.slice(0, 1), ...drawSome(random, moments, 2)])
+        await archive.expectRestore({ timeMs: ms });
+      for (const backup of heldNames) await archive.expectRestore({ backup });
+    }
+  },
+);
+
+test("deletes the copies, log and named backups that the horizon has passed, and counts them", async () => {
+  const { archive, keys, lastMs } = await sixHours();
+  await archive.clip(lastMs);
+  const sizeOf = () => [archive.store.objects.size, Buffer.concat([...archive.store.objects.values()]).length] as const;
+  const [count, size] = sizeOf();
+  const deleted: string[] = [];
+  archive.store.before = (operation, key) => operation === "delete" && deleted.push(key);
+  expect(await pruneAt(archive, lastMs)).toEqual({
+    deletedObjects: count - sizeOf()[0],
+    deletedBytes: size - sizeOf()[1],
+  });
+  expect(deleted.slice(0, 3).map((key) => key.split("/").at(-1))).toEqual(["second.json", "done.json", "000000"]);
+  expect(archive.keys(/done/)).toHaveLength(2);
+  expect(archive.keys(/log/).slice(0, -1)).toEqual(keys.slice(3));
+  await archive.expectRestore({ timeMs: lastMs });
+  expect(await pruneAt(archive, lastMs)).toEqual({ deletedObjects: 0, deletedBytes: 0 });
+});
+
+test("keeps what a held backup needs, but not what lies between it and the window", async () => {
+  const { archive, keys, lastMs } = await sixHours();
+  await archive.clip(lastMs);
+  await pruneAt(archive, lastMs, { heldNames: new Set(["second"]) });
+  expect(archive.keys(/done/)).toHaveLength(4);
+  expect(archive.keys(/log/).slice(0, -1)).toEqual(keys.toSpliced(2, 1));
+  await archive.expectRestore({ backup: "second" });
+});
+
+test("deletes nothing of a table while its newest log object still names the moments", async () => {
+  const { archive, lastMs } = await sixHours();
+  const before = archive.keys(/./);
+  await pruneAt(archive, lastMs);
+  expect(archive.keys(/./)).toEqual(before);
+});
+
+test("keeps the base copy that the horizon needs when a failover has voided a newer one", async () => {
+  const archive = new ModelArchive();
+  await archive.passHour();
+  await archive.passHour();
+  archive.write(0);
+  archive.beginCopy(archive.first, 0);
+  archive.failOver(0, 1);
+  await archive.finishCopies(archive.first);
+  const { timeMs } = await archive.passHour();
+  await archive.clip(timeMs);
+  await pruneAt(archive, timeMs);
+  await archive.expectRestore({ timeMs });
+});
+
+test("deletes nothing while the document of a held backup is damaged", async () => {
+  const { archive, lastMs } = await sixHours();
+  await archive.clip(lastMs);
+  archive.damage(namedBackupKey(archive.table.clusterId, "second"), -20);
+  const count = archive.store.objects.size;
+  await expect(pruneAt(archive, lastMs, { heldNames: new Set(["second"]) })).rejects.toThrow("second.json is damaged");
+  expect(archive.store.objects.size).toBe(count);
+});
+
+test("deletes the parts of an unfinished copy only when they are a day old", async () => {
+  const archive = new ModelArchive();
+  await archive.passHour();
+  const part = `${archive.folder}base/00000/${String(archive.nowMs).padStart(14, "0")}-${"f".repeat(16)}/000000`;
+  archive.store.objects.set(part, Buffer.from("part"));
+  expect((await pruneAt(archive, 0, { nowMs: archive.nowMs + ABANDONED_AFTER_MS })).deletedObjects).toBe(0);
+  expect((await pruneAt(archive, 0, { nowMs: archive.nowMs + ABANDONED_AFTER_MS + 1 })).deletedObjects).toBe(1);
+  expect(archive.store.objects.has(part)).toBe(false);
+});
+
+test("keeps a table that is no longer archived whole, then deletes it, and touches nothing else", async () => {
+  const { archive, lastMs } = await sixHours();
+  const other = await sixHours(new ModelArchive({ clusterId: "d".repeat(32) }, archive.store));
+  const strays = [`${archive.folder}log/README`, `${archive.table.clusterId}/notes/a`];
+  for (const key of strays) archive.store.objects.set(key, Buffer.from("kept"));
+  const [own, others] = [archive.keys(/./), other.archive.keys(/./)];
+  const retired = { archivedFolders: new Set<string>(), nowMs: lastMs + 48 * HOUR_MS };
+  await pruneAt(archive, lastMs + HOUR_MS, { ...retired, heldNames: new Set(["second"]) });
+  await pruneAt(archive, lastMs, retired);
+  expect(archive.keys(/./)).toEqual(own);
+  for (let round = 0; round < own.length; round++) {
+    failAfterDeletes(archive, 1);
+    await pruneAt(archive, lastMs + HOUR_MS, retired).catch(ignoreInterruption);
+  }
+  expect([...archive.store.objects.keys()].filter((key) => key.startsWith(archive.table.clusterId))).toEqual(strays);
+  expect(other.archive.keys(/./)).toEqual(others);
+});

@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { readAhead } from "../../../backup/archive/read-ahead.ts";
+import { nextTurn } from "../../../node/base/clock.ts";
+
+test("keeps the order and the limit, throws a failure in its turn, and leaves no call running", async () => {
+  const running = { now: 0, most: 0 };
+  const work = async (item: number) => {
+    running.most = Math.max(running.most, ++running.now);
+    for (let turn = 0; turn < (item * 7) % 5; turn++) await nextTurn();
+    running.now--;
+    if (item === 10) throw new Error("tenth");
+    return item;
+  };
+  const seen: number[] = [];
+  const consume = async () => {
+    for await (const item of readAhead(Array(100).keys(), 4, work)) seen.push(item);
+  };
+  await expect(consume()).rejects.toThrow("tenth");
+  expect(seen).toEqual([...Array(10).keys()]);
+  expect(running.now).toBe(0);
+  expect([2, 3, 4]).toContain(running.most);
+});

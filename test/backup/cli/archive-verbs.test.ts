@@ -1,0 +1,136 @@
+/** `pika backup list` and `pika backup verify` on an archive in a directory. */
+
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { listBackups } from "../../../backup/cli/list-backups.ts";
+import { verifyBackups } from "../../../backup/cli/verify-backups.ts";
+import type { ArchiveQuery } from "../../../operator/cli/backup/backup-verbs.ts";
+import { Output } from "../../../operator/cli/output.ts";
+import { ModelArchive } from "../../support/model-archive.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+/** Runs the verb on a copy of the archive. Its text has short names for the directory, ids and folders. */
+async function runVerb(
+  verb: typeof listBackups | typeof verifyBackups,
+  archive: ModelArchive,
+  query: Partial<ArchiveQuery> = {},
+) {
+  const directory = mkdtempSync(join(tmpdir(), "pika-verbs-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  for (const [key, bytes] of archive.store.objects) {
+    mkdirSync(dirname(join(directory, key)), { recursive: true });
+    writeFileSync(join(directory, key), bytes);
+  }
+  let text = "";
+  const output = new Output({ isTty: false, columns: 200, write: (more) => (text += more) });
+  const location = { url: `file://${directory}`, endpoint: "", region: "", caFile: "" };
+  const result = await verb({ location, isJson: false, ...query }, { clock: new VirtualClock(), output });
+  const short = text
+    .replaceAll(directory, "/archive")
+    .replaceAll("c".repeat(32), "C")
+    .replaceAll("-0000000000000000", "");
+  return { result, text: short.replace(/\([\d.]+ k?B\)/, "(…)") };
+}
+
+/** Four hours of `orders` with a second base copy in the last, and a table `users` that has nothing yet. */
+async function fourHours() {
+  const archive = new ModelArchive();
+  new ModelArchive({ id: 2, name: "users" }, archive.store);
+  await archive.passHour();
+  const { key } = await archive.passHour();
+  await archive.passHour();
+  await archive.nameBackup("nightly");
+  await archive.passHour({ copies: true });
+  return { archive, secondKey: key };
+}
+
+test("list shows each window of each table, and the named backups", async () => {
+  const { archive } = await fourHours();
+  archive.loseLog(archive.first, 0);
+  await archive.passHour();
+  const { text } = await runVerb(listBackups, archive);
+  expect(
+    text
+      .replaceAll(/\.\d{3}Z/g, "")
+      .replaceAll(/\d+ B/g, "N")
+      .replaceAll(/ +/g, " ")
+      .split("\n"),
+  ).toEqual([
+    "Cluster C",
+    "TABLE ID SLOTS RESTORABLE FROM UNTIL LAST BASE COPY DATA STORED LOG SINCE",
+    "orders 1 2 2026-01-01T01:00:00 2026-01-01T04:00:00 2026-01-01T04:00:00 N N N",
+    " 2026-01-01T05:00:00 2026-01-01T05:00:00",
+    "users 2 2 - - - - - N",
+    "",
+    "BACKUP TIME STORED TABLES",
+    "nightly 2026-01-01T03:00:00 1.0 kB orders",
+    "",
+  ]);
+});
+
+test("list gives JSON for one table, and warns of a damaged newest object", async () => {
+  const { archive } = await fourHours();
+  archive.damage(archive.keys(/log/).at(-1) as string, 0);
+  expect((await runVerb(listBackups, archive)).text).toContain("Warning: cannot read C/1/log/");
+  const { text } = await runVerb(listBackups, archive, { table: "orders", isJson: true });
+  const windows = [{ from: expect.stringContaining("T01:00"), until: expect.stringContaining("T03:00") }];
+  expect(JSON.parse(text)).toMatchObject({
+    url: "file:///archive",
+    clusters: [
+      { clusterId: "C", tables: [{ name: "orders", windows }], backups: [{ name: "nightly", tables: ["orders"] }] },
+    ],
+    problems: [{ problem: "it is not an object of a Pika archive" }],
+  });
+});
+
+test("verify passes an intact archive", async () => {
+  const { result, text } = await runVerb(verifyBackups, (await fourHours()).archive);
+  expect(result).toBe(true);
+  expect(text.replaceAll(/:00:00\.\d{3}Z/g, "").split("\n")).toEqual([
+    "Table orders (cluster C, id 1): intact",
+    "  restorable: 2026-01-01T01 to 2026-01-01T04",
+    "  backup nightly (2026-01-01T03): restorable",
+    "Table users (cluster C, id 2): intact",
+    "  restorable: no moment",
+    "Read 8 objects (…). The archive is intact.",
+    "",
+  ]);
+});
+
+test("verify says where a log object is missing, and which moments remain", async () => {
+  const { archive, secondKey } = await fourHours();
+  archive.store.objects.delete(secondKey);
+  const { result, text } = await runVerb(verifyBackups, archive, { table: "orders" });
+  expect(result).toBe(false);
+  expect(text.replaceAll(/:00:00\.\d{3}Z|\d{14}/g, "").split("\n")).toEqual([
+    "Table orders (cluster C, id 1): DAMAGED",
+    "  C/1/log/: a log object or base copy before it is missing or damaged, which had entry 2 of slot 0, entry 2 of slot 1",
+    "  restorable: 2026-01-01T01 to 2026-01-01T01, 2026-01-01T04 to 2026-01-01T04",
+    "  NOT restorable: 2026-01-01T01 to 2026-01-01T04",
+    "  backup nightly (2026-01-01T03): NOT restorable",
+    "Read 7 objects (…). The archive is damaged.",
+    "",
+  ]);
+});
+
+test.each([/\/000000$/, /table\.json/, /done\.json/])("verify names a missing %s in JSON", async (pattern) => {
+  const { archive } = await fourHours();
+  archive.store.objects.delete(archive.keys(pattern)[0] as string);
+  const { result, text } = await runVerb(verifyBackups, archive, { isJson: true });
+  const { isIntact, problems, tables } = JSON.parse(text);
+  expect([result, isIntact]).toEqual([false, false]);
+  expect([...problems, ...tables[0].problems]).toContainEqual({
+    key: expect.stringMatching(pattern),
+    problem: "it is missing",
+  });
+});
+
+test("an empty archive is listed as empty, and does not pass as intact", async () => {
+  const { archive } = await fourHours();
+  await expect(runVerb(listBackups, archive, { table: "order" })).rejects.toThrow("its tables are orders, users");
+  archive.store.objects.clear();
+  expect((await runVerb(listBackups, archive)).text).toBe("The archive file:///archive has no tables.\n");
+  await expect(runVerb(verifyBackups, archive)).rejects.toThrow("check its URL");
+});

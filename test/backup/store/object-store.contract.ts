@@ -1,0 +1,99 @@
+/** What every object store must do, the one in memory included. */
+
+import { randomBytes } from "node:crypto";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import type { ListCall, ObjectStore } from "../../../backup/store/object-store.ts";
+
+/** @param open gives a new, empty store. */
+export function describeObjectStore(name: string, open: () => ObjectStore | Promise<ObjectStore>): void {
+  describe(`${name} as an object store`, () => {
+    let store: ObjectStore;
+    beforeEach(async () => {
+      store = await open();
+    });
+    afterEach(() => store.close());
+    describeObjects(() => store);
+    describeListings(() => store);
+  });
+}
+
+function describeObjects(store: () => ObjectStore): void {
+  test("is empty at first", async () => {
+    expect(await store().get("a/b")).toBeUndefined();
+    expect(await store().get("a/b", { maxBytes: 10 })).toBeUndefined();
+    expect(await Array.fromAsync(store().list(""))).toEqual([]);
+    expect(await store().listFolders("")).toEqual([]);
+    await store().delete("a/b");
+  });
+
+  test.each([0, 1, 5_000_000])("gives back an object of %i bytes, whole or its beginning", async (size) => {
+    const bytes = randomBytes(size);
+    await store().put("a/b", bytes);
+    expect(await store().get("a/b")).toEqual(bytes);
+    for (const maxBytes of [0, 1, 1000, size + 1]) {
+      expect(await store().get("a/b", { maxBytes })).toEqual(bytes.subarray(0, maxBytes));
+    }
+    expect(await Array.fromAsync(store().list(""))).toEqual([{ key: "a/b", sizeBytes: size }]);
+  });
+
+  test("keeps one whole object of several that are put at once", async () => {
+    const versions = [1, 2, 3, 4].map((fill) => Buffer.alloc(100_000 * fill, fill));
+    await Promise.all(versions.map((bytes) => store().put("a/b", bytes)));
+    const kept = await store().get("a/b");
+    expect(versions.filter((bytes) => kept?.equals(bytes))).toHaveLength(1);
+  });
+
+  test("deletes one object, also twice, and takes its key again", async () => {
+    await Promise.all(["a/b/c", "a/d"].map((key) => store().put(key, Buffer.from(key))));
+    await store().delete("a/b/c");
+    await store().delete("a/b/c");
+    expect(await store().get("a/b/c")).toBeUndefined();
+    expect(await Array.fromAsync(store().list(""))).toEqual([{ key: "a/d", sizeBytes: 3 }]);
+    await store().put("a/b/c", Buffer.from("again"));
+    expect(await store().get("a/b/c")).toEqual(Buffer.from("again"));
+  });
+
+  test("rejects with the reason of an aborted signal, and changes nothing", async () => {
+    await store().put("a/kept", Buffer.from("x"));
+    const call = { signal: AbortSignal.abort(new Error("stopped")) };
+    await expect(store().put("a/new", Buffer.from("x"), call)).rejects.toThrow("stopped");
+    await expect(store().get("a/kept", call)).rejects.toThrow("stopped");
+    await expect(store().delete("a/kept", call)).rejects.toThrow("stopped");
+    await expect(Array.fromAsync(store().list("", call))).rejects.toThrow("stopped");
+    await expect(store().listFolders("", call)).rejects.toThrow("stopped");
+    expect(await Array.fromAsync(store().list(""))).toEqual([{ key: "a/kept", sizeBytes: 1 }]);
+  });
+}
+
+function describeListings(store: () => ObjectStore): void {
+  const keysOf = (folder: string, call?: ListCall) => Array.fromAsync(store().list(folder, call), ({ key }) => key);
+  const putAll = async (keys: readonly string[]) => {
+    for (let at = 0; at < keys.length; at += 50) {
+      await Promise.all(keys.slice(at, at + 50).map((key) => store().put(key, Buffer.alloc(0))));
+    }
+  };
+
+  test("lists a folder with all below it, in order, after a key that need not exist", async () => {
+    const keys = ["t/base/0/1", "t/base/0/done.json", "t/base/1/1", "t/log/10-a", "t/log/20-a", "t/table.json"];
+    await putAll([...keys.toReversed(), "t2/other", "u"]);
+    expect(await keysOf("t/")).toEqual(keys);
+    expect(await keysOf("t/", { pageSize: 2 })).toEqual(keys);
+    expect(await keysOf("t/", { after: "t/base/0/1" })).toEqual(keys.slice(1));
+    expect(await keysOf("t/log/", { after: "t/log/20" })).toEqual(["t/log/20-a"]);
+    expect(await keysOf("t/log/", { after: "t/log/3" })).toEqual([]);
+    expect(await keysOf("t/log/", { after: "a" })).toEqual(["t/log/10-a", "t/log/20-a"]);
+    expect(await keysOf("none/")).toEqual([]);
+    expect(await store().listFolders("")).toEqual(["t", "t2"]);
+    expect(await store().listFolders("t/")).toEqual(["base", "log"]);
+    expect(await store().listFolders("t/log/")).toEqual([]);
+  });
+
+  test("lists more objects and folders than a page of S3 holds", async () => {
+    const names = Array.from({ length: 1010 }, (_, at) => String(at).padStart(5, "0"));
+    const keys = names.map((name) => `many/${name}/x`);
+    await putAll(keys);
+    expect(await keysOf("many/")).toEqual(keys);
+    expect(await keysOf("many/", { after: "many/00002/x" })).toEqual(keys.slice(3));
+    expect(await store().listFolders("many/")).toEqual(names);
+  });
+}

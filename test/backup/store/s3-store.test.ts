@@ -1,0 +1,171 @@
+/** The S3 store on a real server, directly and through a proxy that injects faults. */
+
+import { randomBytes, randomUUID } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { inspect } from "node:util";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import type { ObjectStore, StoreLocation } from "../../../backup/store/object-store.ts";
+import { openStore } from "../../../backup/store/open-store.ts";
+import { MAX_ATTEMPTS, openS3Store } from "../../../backup/store/s3-store.ts";
+import { TestAuthority } from "../../support/certificates.ts";
+import { freePort } from "../../support/free-port.ts";
+import { HastyClock } from "../../support/hasty-clock.ts";
+import { type S3Proxy, startS3Proxy } from "../../support/s3-proxy.ts";
+import { hasS3Server, type S3Server, startS3Server } from "../../support/s3-server.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { describeObjectStore } from "./object-store.contract.ts";
+
+const INSTALL_LIMIT_MS = 600_000;
+const BYTES = randomBytes(200_000);
+const clock = new HastyClock(100);
+let server: S3Server;
+let proxy: S3Proxy;
+
+async function open(changes: Partial<StoreLocation> = {}): Promise<ObjectStore> {
+  const store = await openStore({ ...server.location(randomUUID()), ...changes }, { clock });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+function callsOf(store: ObjectStore): (() => Promise<unknown>)[] {
+  return [
+    () => store.put("a/b", BYTES),
+    () => store.get("a/b"),
+    () => Array.fromAsync(store.list("a/")),
+    () => store.listFolders(""),
+    () => store.delete("a/b"),
+  ];
+}
+
+async function expectFailure(calls: readonly (() => Promise<unknown>)[], code: string, text: string): Promise<void> {
+  for (const call of calls) {
+    const error = await call().catch((thrown: unknown) => thrown);
+    expect(error, String(call)).toMatchObject({ name: "OperatingError", code, message: expect.stringContaining(text) });
+    expect(inspect(error, { depth: 10 })).not.toMatch(/pika-test-|wrong-/);
+  }
+}
+
+function describeSettings(): void {
+  test("keeps archives with different prefixes apart, whatever characters these have", async () => {
+    const [first, second] = [await open({ url: "s3://archive/a b+ü" }), await open({ url: "s3://archive/a b+ü2" })];
+    await second.put("a/b", BYTES);
+    expect(await Array.fromAsync(first.list(""))).toEqual([]);
+    expect(await Array.fromAsync(second.list(""))).toEqual([{ key: "a/b", sizeBytes: BYTES.length }]);
+  });
+
+  test("needs no region for another server", async () => {
+    for (const name of ["AWS_REGION", "AWS_DEFAULT_REGION"]) vi.stubEnv(name, undefined);
+    expect(await (await open({ region: "" })).get("a")).toBeUndefined();
+  });
+
+  test.each([
+    ["AWS_SECRET_ACCESS_KEY", "wrong-secret", "StoreCredentialsRefused"],
+    ["AWS_ACCESS_KEY_ID", "wrong-key", "StoreCredentialsRefused"],
+    ["AWS_ACCESS_KEY_ID", "wrong-key\n", "StoreCredentialsRefused"],
+    ["AWS_ACCESS_KEY_ID", "", "StoreCredentialsMissing"],
+  ])("names the remedy when %s is %j", async (name, value, code) => {
+    vi.stubEnv(name, value);
+    await expectFailure(callsOf(await open()), code, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+  });
+
+  test("never takes a missing bucket for an empty one", async () => {
+    const calls = callsOf(await open({ url: "s3://absent/a" }));
+    await expectFailure(calls.slice(1), "BucketNotFound", "s3://absent/a");
+    // This server takes a put as a request to create the bucket.
+    await expectFailure(calls.slice(0, 1), "StoreAccessDenied", "check that the bucket exists");
+  });
+
+  test("trusts a server's certificate only with its CA", async () => {
+    const authority = await TestAuthority.create("test CA");
+    const secure = await startS3Proxy(server.port, await authority.issue("s3"));
+    const directory = mkdtempSync(join(tmpdir(), "pika-ca-"));
+    onTestFinished(() => secure.stop().finally(() => rmSync(directory, { recursive: true })));
+    const settings = { endpoint: secure.endpoint, caFile: join(directory, "ca.crt") };
+    await expectFailure(callsOf(await open({ ...settings, caFile: "" })), "StoreCertificateUntrusted", "--ca-file");
+    await expectFailure([() => open(settings)], "BadCaFile", settings.caFile);
+    writeFileSync(settings.caFile, "no PEM");
+    await expectFailure([() => open(settings)], "BadCaFile", "give a PEM file");
+    writeFileSync(settings.caFile, authority.ca);
+    const store = await open(settings);
+    await store.put("a/b", BYTES);
+    expect(await store.get("a/b")).toEqual(BYTES);
+  });
+
+  test("says what is wrong with an endpoint", async () => {
+    const closed = `http://127.0.0.1:${await freePort()}`;
+    await expectFailure(callsOf(await open({ endpoint: closed })), "StoreUnreachable", closed);
+    const plain = await open({ endpoint: proxy.endpoint.replace("http:", "https:") });
+    await expectFailure(callsOf(plain).slice(1), "BadStoreEndpoint", "does not speak TLS");
+    proxy.setFault("web-page");
+    await expectFailure(callsOf(await open({ endpoint: proxy.endpoint })).slice(2, 4), "StoreFailed", "S3 server");
+  });
+}
+
+function describeFaults(): void {
+  test.each(["down", "unavailable", "broken-body", "slow"] as const)("outlasts a short fault: %s", async (fault) => {
+    const store = await open({ endpoint: proxy.endpoint });
+    const results = [];
+    for (const call of callsOf(store)) {
+      proxy.setFault(fault, { count: MAX_ATTEMPTS - 1, delayMs: 20 });
+      results.push(await call());
+    }
+    expect(results).toEqual([undefined, BYTES, [{ key: "a/b", sizeBytes: BYTES.length }], ["a"], undefined]);
+  });
+
+  test.each([
+    ["down", "StoreUnreachable", "check the endpoint"],
+    ["unavailable", "StoreUnavailable", "503 SlowDown"],
+  ] as const)("gives up on a lasting fault, and works after it: %s", async (fault, code, text) => {
+    const store = await open({ endpoint: proxy.endpoint });
+    const before = proxy.requestCount();
+    proxy.setFault(fault);
+    await expectFailure(callsOf(store), code, text);
+    expect(proxy.requestCount() - before).toBe(callsOf(store).length * MAX_ATTEMPTS);
+    proxy.setFault("none");
+    await store.put("a/b", BYTES);
+    expect(await store.get("a/b")).toEqual(BYTES);
+  });
+
+  test("gives up on a server that never answers", async () => {
+    const location = { ...server.location(), endpoint: proxy.endpoint };
+    const store = await openS3Store(
+      { ...location, kind: "s3", bucket: "archive", prefix: "", idleTimeoutMs: 20 },
+      { clock },
+    );
+    onTestFinished(() => store.close());
+    proxy.setFault("silent");
+    await expectFailure(callsOf(store), "StoreTimeout", "does not answer in time");
+  });
+
+  test("ends a request that is in flight when its signal aborts", async () => {
+    const store = await open({ endpoint: proxy.endpoint });
+    const before = proxy.requestCount();
+    const stop = new AbortController();
+    proxy.setFault("silent");
+    const putting = store.put("a/b", BYTES, stop);
+    await waitFor(() => proxy.requestCount() > before);
+    stop.abort(new Error("stopped"));
+    await expect(putting).rejects.toThrow("stopped");
+  });
+}
+
+describe.runIf(hasS3Server())("a bucket", () => {
+  beforeAll(async () => {
+    server = await startS3Server();
+    proxy = await startS3Proxy(server.port);
+  }, INSTALL_LIMIT_MS);
+  beforeEach(() => {
+    for (const [name, value] of Object.entries(server.env)) vi.stubEnv(name, value);
+    proxy.setFault("none");
+  });
+  afterAll(async () => {
+    vi.unstubAllEnvs();
+    await proxy?.stop();
+    await server?.stop();
+  });
+  describeObjectStore("S3", open);
+  describeSettings();
+  describeFaults();
+});
