@@ -65,6 +65,10 @@ kube-more: kube-tools build ## test on a whole Kubernetes that data outlive upda
 kube-long: kube-tools build ## test on a whole Kubernetes what takes minutes: outages, refusals, rollouts, renewed authorities
 	$(VITEST) run --project cluster-long
 
+.PHONY: kube-backup
+kube-backup: test-tools build ## test on a whole Kubernetes a restore from S3 after FLUSHALL and a deleted namespace, and a rebuilt etcd
+	$(VITEST) run --project cluster-backup
+
 .PHONY: kill-sweep
 kill-sweep: test-tools ## kill the operator before and after each of its writes, nodes at random; count writes at rest for minutes
 	$(VITEST) run --project sweep --maxWorkers 4

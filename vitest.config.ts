@@ -22,6 +22,9 @@ const CLUSTER_MORE = "test/cluster/data.test.ts";
 const CLUSTER_LONG =
   "test/cluster/{certificates,client-load,external-etcd,faults,operator-machine,outages,refusals,rollout}.test.ts";
 
+/** Backup to a real S3 server, and restore after a disaster: run by `make kube-backup`. */
+const CLUSTER_BACKUP = "test/cluster/backup.test.ts";
+
 /** A Kubernetes without nodes: these wait for it more than they work, so several files run at once. */
 const CONTROL_PLANE = "test/kube/**/*.test.ts";
 
@@ -71,9 +74,14 @@ export default defineConfig({
       project("kube", { include: [CONTROL_PLANE] }),
       project("e2e", { include: [E2E], ...ON_BUILT_PROGRAM }),
       project("sweep", { include: [SWEEP], testTimeout: 120_000, ...ON_BUILT_PROGRAM }),
-      project("cluster", { include: [CLUSTER], exclude: [CLUSTER_MORE, CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
+      project("cluster", {
+        include: [CLUSTER],
+        exclude: [CLUSTER_MORE, CLUSTER_LONG, CLUSTER_BACKUP],
+        ...ON_WHOLE_KUBERNETES,
+      }),
       project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),
       project("cluster-long", { include: [CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
+      project("cluster-backup", { include: [CLUSTER_BACKUP], ...ON_WHOLE_KUBERNETES }),
       project("image", { include: [IMAGE], hookTimeout: 600_000 }),
     ],
   },

@@ -65,7 +65,7 @@ rbac:
   # Lets the operator get Nodes (a ClusterRole), so that it can spread replicas over the zones in their label
   # topology.kubernetes.io/zone. Without it, replicas are still kept on different machines. null: true unless watchNamespaces is set.
   readNodes: null
-  # Adds PikaClusters and PikaTables to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
+  # Adds the Pika resources to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
   aggregateRoles: true
 
 # For an API server that throttles service accounts (429). Gives the operator its own priority level, and serves its Lease
@@ -113,7 +113,7 @@ networkPolicy:
 monitoring:
   # Scrapes the operator.
   serviceMonitor: {enabled: false, interval: 30s, labels: {}}
-  # Scrapes the nodes, managers and etcd of all clusters.
+  # Scrapes the nodes, managers, etcd and archivers of all clusters.
   podMonitor: {enabled: false, interval: 30s, labels: {}}
   # Alerts. The operator's alerts need serviceMonitor, and the clusters' alerts need podMonitor.
   prometheusRule: {enabled: false, labels: {}}

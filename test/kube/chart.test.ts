@@ -25,6 +25,7 @@ const NAMESPACE = "pika-system";
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const DEPLOYMENTS = "/apis/apps/v1";
 const ACCOUNT = "system:serviceaccount:pika-system:pika-operator";
+const ALL_NEWER = ["99.0.0", "99.0.0", "99.0.0"];
 const VERSION = "app.kubernetes.io/version";
 
 interface Deployment extends KubeObject {
@@ -189,7 +190,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     run("rollback", "pika-operator", "1", "-n", NAMESPACE);
     expect(await image("pika-operator")).toMatch(/^pika:\d/);
     run("uninstall", "pika-operator", "-n", NAMESPACE);
-    expect(await versions()).toHaveLength(2);
+    expect(await versions()).toHaveLength(3);
     expect(await api.list(clusters)).toHaveLength(1);
     await api.delete(`${clusters}/c`);
     const roles = await api.list<KubeObject>(PATHS.ClusterRole ?? "");
@@ -200,14 +201,14 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     await deleteDefinitions();
     install("pika-operator");
     upgrade(newer);
-    expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
+    expect(await versions()).toEqual(ALL_NEWER);
     await allowDowngrade();
     for (const time of ["first", "second"]) {
       expect(upgrade(CHART), time).toContain("pikatables.pika.io was left at 99.0.0, which is newer");
-      expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
+      expect(await versions()).toEqual(ALL_NEWER);
     }
     expect(upgrade(newer)).not.toContain("was left at");
-    expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
+    expect(await versions()).toEqual(ALL_NEWER);
   });
 
   test("a rollback to older definitions is refused, and an upgrade to the older chart is what goes", async () => {
@@ -222,11 +223,11 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(rollback).toThrow(/version 99.0.0 of this definition is not replaced by \d/);
     await allowDowngrade();
     upgrade(CHART);
-    expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
+    expect(await versions()).toEqual(ALL_NEWER);
     const without = { metadata: { labels: { [VERSION]: null } } };
     await api.patch(`${CRDS}/pikatables.pika.io`, without);
     upgrade(CHART);
-    expect((await versions()).toSorted()).not.toEqual(["99.0.0", "99.0.0"]);
+    expect((await versions()).toSorted()).not.toEqual(ALL_NEWER);
   });
 
   for (const [commit, version] of [
@@ -259,7 +260,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       await allowDowngrade();
       upgrade(released, {}, "--reset-then-reuse-values");
       expect([await image("pika-operator"), await versionsOfRelease()]).toEqual([`pika:${version}`, [version]]);
-      expect(await versions()).toEqual([today, today]);
+      expect(await versions()).toEqual([today, today, today]);
       upgrade(CHART, {}, "--reset-then-reuse-values");
       await untilGuarded(true);
     });
@@ -270,7 +271,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     run("install", "first", newer, "-n", NAMESPACE);
     run("uninstall", "first", "-n", NAMESPACE);
     expect(install("older")).toContain("was left at 99.0.0");
-    expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
+    expect(await versions()).toEqual(ALL_NEWER);
     run("uninstall", "older", "-n", NAMESPACE);
     expect(() => run("install", "second", newer, "-n", NAMESPACE)).toThrow(
       /cannot be imported into the current release/,
@@ -300,7 +301,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     // What was equal has two owners since; the next change says again that it is meant.
     expect(() => upgrade(newer)).toThrow(/conflict/);
     upgrade(newer, {}, "--force-conflicts");
-    expect(await versions()).toEqual(["99.0.0", "99.0.0"]);
+    expect(await versions()).toEqual(ALL_NEWER);
   });
 
   test("an operator without definitions waits and says so, and begins when they are there", async () => {

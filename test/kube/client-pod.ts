@@ -88,10 +88,15 @@ export class ClientPod {
     return this.#run<CheckReport>("check", { run, counts, seconds: 60 });
   }
 
-  async #run<T>(verb: string, options: object): Promise<T> {
+  /** Runs a verb of pod-transfers.ts. @param options may name another host. */
+  transfers<T>(verb: "open" | "transfer" | "audit", options: object): Promise<T> {
+    return this.#run<T>(verb, options, "pod-transfers.ts");
+  }
+
+  async #run<T>(verb: string, options: object, script = "pod-load.ts"): Promise<T> {
     const { host, port } = this.#options;
     const text = JSON.stringify({ host, port, ...options });
-    return JSON.parse(await this.#exec([PROGRAM_LAYOUT.node, `${FOLDER}/pod-load.ts`, verb, text])) as T;
+    return JSON.parse(await this.#exec([PROGRAM_LAYOUT.node, `${FOLDER}/${script}`, verb, text])) as T;
   }
 
   #exec(command: readonly string[], input?: string): Promise<string> {
@@ -136,7 +141,9 @@ function clientFiles(): Record<string, string> {
     for (const name of Object.keys(packages[path]?.dependencies ?? {})) needed.add(`node_modules/${name}`);
   }
   const files: Record<string, string> = { [`${FOLDER}/package.json`]: encode(Buffer.from(`{"type":"module"}`)) };
-  files[`${FOLDER}/pod-load.ts`] = encode(readFileSync(join(import.meta.dirname, "pod-load.ts")));
+  for (const script of ["pod-load.ts", "pod-transfers.ts"]) {
+    files[`${FOLDER}/${script}`] = encode(readFileSync(join(import.meta.dirname, script)));
+  }
   for (const folder of needed) {
     for (const name of readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })) {
       const path = join(ROOT, folder, name);

@@ -21,7 +21,7 @@ import { buildImage } from "./images.ts";
 import { KubeApi, type KubeObject } from "./kube-api.ts";
 import { KubeNode } from "./kube-node.ts";
 import { type NetworkPolicy, type Pod, renderRuleset } from "./network-policies.ts";
-import { listenFor } from "./relay.ts";
+import { listenFor, offerAt } from "./relay.ts";
 import { endLeftTree, SealedTree, startTimeOf } from "./sealed-tree.ts";
 import { programPath } from "./tool-cache.ts";
 import { type Claim, STORAGE_CLASSES, tendVolumes, type Volume } from "./volumes.ts";
@@ -76,7 +76,7 @@ export class Cluster {
   readonly #cutOff = new Set<string>();
   readonly #children: Child[] = [];
   #plane: ControlPlane | undefined;
-  #relay: Server | undefined;
+  readonly #relays: Server[] = [];
   #api: KubeApi | undefined;
   #watched: ReturnType<typeof watchedBy> | undefined;
   #ruleset = "";
@@ -147,7 +147,7 @@ export class Cluster {
   async #startPlane(): Promise<void> {
     const socket = join(this.#folder, "api.sock");
     const { port, server } = await listenFor(socket);
-    this.#relay = server;
+    this.#relays.push(server);
     this.#run("relay", [process.execPath, join(import.meta.dirname, "relay.ts"), socket, API_ADDRESS, "6443"]);
     const leaves = NODES.map(({ name }) => ({ name, commonName: `system:node:${name}`, organization: "system:nodes" }));
     const enter = (command: readonly string[]): string[] => this.#tree.enter(command);
@@ -225,6 +225,20 @@ export class Cluster {
       });
       throw new Error(`${messageOf(error)}: ${words.join("\n")}`, { cause: error });
     });
+  }
+
+  /** Lets pods reach a server that listens on the machine's loopback. Gives its `host:port` for them. */
+  async admit(port: number): Promise<string> {
+    const socket = join(this.#folder, `${port}.sock`);
+    this.#relays.push(await offerAt(socket, port));
+    this.#run(`relay-${port}`, [
+      process.execPath,
+      join(import.meta.dirname, "relay.ts"),
+      API_ADDRESS,
+      `${port}`,
+      socket,
+    ]);
+    return `${API_ADDRESS}:${port}`;
   }
 
   /** Kills a node with all that runs on it. */
@@ -361,7 +375,7 @@ export class Cluster {
     this.#isStopping = true;
     await this.#tending;
     this.#api?.close();
-    this.#relay?.close();
+    for (const relay of this.#relays) relay.close();
     await this.#tree.stop();
     await this.#plane?.stop();
     for (const child of this.#children) await child.end();

@@ -39,6 +39,8 @@ const all = readdirSync(EXAMPLES, { recursive: true, encoding: "utf8" })
   .toSorted();
 /** What kustomize reads itself, which is no object of an API server. */
 const KUSTOMIZE = ["kustomize/kustomization.yaml", "kustomize/name-references.yaml"];
+/** Its archive is a directory of the machine, which Kubernetes refuses without a volume claim. */
+const LOCAL_ONLY = "local-backup.yaml";
 const files = all.filter((name) => !KUSTOMIZE.includes(name));
 const readText = (name: string): string => readFileSync(join(EXAMPLES, name), "utf8");
 const readObjects = (name: string): readonly Manifest[] =>
@@ -80,6 +82,7 @@ test("there are the examples that the documents name", () => {
     "gitops/flux/operator.yaml",
     ...KUSTOMIZE,
     "kustomize/shop.yaml",
+    "local-backup.yaml",
     "more.yaml",
     "production.yaml",
     "quickstart.yaml",
@@ -96,7 +99,7 @@ describe.each(files.filter((name) => !name.startsWith("gitops/")))("%s", (name) 
     const { tables, secrets } = readManifest([{ name, text: readText(name) }]);
     const hasOpenTable = tables.some(({ object }) => object.spec.passwordSecretRef === undefined);
     const hasPassword = secrets.some(({ object }) => (object.data ?? object.stringData) !== undefined);
-    expect(hasOpenTable || hasPassword).toBe(["quickstart.yaml", "more.yaml"].includes(name));
+    expect(hasOpenTable || hasPassword).toBe(["quickstart.yaml", "more.yaml", LOCAL_ONLY].includes(name));
   });
 
   test("names options that nodes have", () => {
@@ -162,7 +165,7 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
     await plane.stop();
   });
 
-  test.each(files)("takes %s", async (name) => {
+  test.each(files.filter((name) => name !== LOCAL_ONLY))("takes %s", async (name) => {
     const objects = readObjects(name);
     expect(objects).not.toEqual([]);
     for (const object of objects) {

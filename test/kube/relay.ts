@@ -1,6 +1,7 @@
 /**
  * Joins two listeners: `node relay.ts <unix socket> <host> <port>` listens on the socket and passes each connection on.
  * Run inside the sealed tree it lets the machine reach the API server there, for files are shared and networks are not.
+ * `node relay.ts <host> <port> <unix socket>` is the other direction, by which pods reach a server of the test.
  */
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -21,7 +22,16 @@ export async function listenFor(socket: string): Promise<{ readonly port: number
   return { port: (server.address() as AddressInfo).port, server };
 }
 
-const [, main, path, host, port] = process.argv;
-if (main === import.meta.filename && path !== undefined && host !== undefined) {
-  createRelay(() => connect({ host, port: Number(port), allowHalfOpen: true })).listen(path);
+/** Listens on a Unix socket for a port of 127.0.0.1. */
+export async function offerAt(socket: string, port: number): Promise<Server> {
+  const server = createRelay(() => connect({ host: "127.0.0.1", port, allowHalfOpen: true }));
+  await new Promise<void>((resolve) => server.listen(socket, resolve));
+  return server;
+}
+
+const [, main, first = "", second = "", third = ""] = process.argv;
+if (main === import.meta.filename && first.startsWith("/")) {
+  createRelay(() => connect({ host: second, port: Number(third), allowHalfOpen: true })).listen(first);
+} else if (main === import.meta.filename) {
+  createRelay(() => connect({ path: third, allowHalfOpen: true })).listen(Number(second), first);
 }

@@ -49,7 +49,7 @@ function seen({
     spec: { clusterRef: { name: "demo" }, restore },
     status,
   };
-  const { live: cluster } = observe();
+  const { live: cluster } = observe({ nodes: {} });
   return {
     live,
     spec: tableSpec.parse(live.spec),

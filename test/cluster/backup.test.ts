@@ -1,0 +1,174 @@
+/**
+ * Disasters on a whole Kubernetes, with a real S3 server: a FLUSHALL under transfers between accounts, then the loss of the
+ * namespace, and a restore into another one. The tests continue each other. `make kube-backup` runs them.
+ */
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { ClientPod } from "../kube/client-pod.ts";
+import { hasCluster } from "../kube/cluster-needs.ts";
+import type { Audit, TransferReport } from "../kube/pod-transfers.ts";
+import { type OwnStage, Stage } from "../kube/stage.ts";
+import { StageNamespace } from "../kube/stage-namespace.ts";
+import { TestAuthority } from "../support/certificates.ts";
+import { hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
+
+const PASSWORD = "of the bank";
+const LOGIN = { username: "ledger", password: PASSWORD };
+const RECEIPTS_BEFORE_MISTAKE = 1500;
+/** The archiver and the restores get in only by the operator's own rules. */
+const ONLY_CLIENTS = {
+  clients: [{ namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "clients" } } }],
+};
+
+const custom = (kind: string, name: string, spec: object) => ({
+  apiVersion: "pika.io/v1alpha1",
+  kind,
+  metadata: { name },
+  spec,
+});
+const secret = (name: string, stringData: object) => ({
+  apiVersion: "v1",
+  kind: "Secret",
+  metadata: { name },
+  stringData,
+});
+const backup = (name: string) => custom("PikaBackup", name, { clusterRef: { name: "main" } });
+const table = (name: string, spec: object) =>
+  custom("PikaTable", name, {
+    clusterRef: { name: "main" },
+    passwordSecretRef: { name: "password", key: "password" },
+    ...spec,
+  });
+
+function cluster(spec: object): object {
+  const nodes = { replicas: 2, storage: { size: "1Gi" }, config: { cacheBytes: "32Mi" } };
+  const small = { nodes, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
+  return custom("PikaCluster", "main", { ...small, networkPolicy: ONLY_CLIENTS, ...spec });
+}
+
+describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a bank with a backup", () => {
+  let s3: S3Server;
+  let stage: OwnStage;
+  let client: ClientPod;
+  let rescue: StageNamespace;
+  let archive: object;
+  let secrets: object[];
+
+  beforeAll(async () => {
+    s3 = await startS3Server();
+    stage = await Stage.openInstalled();
+    const { url, region } = s3.location("bank");
+    archive = {
+      url,
+      region,
+      endpoint: `http://${await stage.cluster.admit(s3.port)}`,
+      credentialsSecretRef: { name: "s3" },
+    };
+    secrets = [secret("s3", s3.env), secret("password", { password: PASSWORD })];
+    client = await (await new StageNamespace(stage, "clients").create()).client("main.bank.svc.cluster.local");
+    rescue = await new StageNamespace(stage, "rescue").create();
+  });
+  afterAll(async () => {
+    await stage?.stop();
+    await s3?.stop();
+  });
+
+  const auditOf = (username: string) =>
+    client.transfers<Audit>("audit", { host: "main.rescue.svc.cluster.local", username, password: PASSWORD });
+  const ledger = (...command: string[]) =>
+    client.redis("--no-auth-warning", "--user", "ledger", "--pass", PASSWORD, ...command);
+
+  test("is restored to the second before a FLUSHALL, after its namespace was deleted", async () => {
+    const bank = await new StageNamespace(stage, "bank").create();
+    await bank.apply(...secrets, cluster({ backup: archive }), table("ledger", { slots: 16, leaders: "Together" }));
+    await bank.ready("main", ["ledger"]);
+    await bank.wait("the Service", async () => (await ledger("ping")) === "PONG");
+    await client.transfers("open", LOGIN);
+    await bank.apply(backup("opening"));
+    await bank.until("opening", { status: "True" }, "pikabackups");
+    await bank.until("main", { type: "BackupHealthy", status: "True" });
+
+    const transfers = client.transfers<TransferReport>("transfer", LOGIN);
+    transfers.catch(() => undefined);
+    // The archiver is replaced under load, and its successor continues the window.
+    await bank.wait("transfers", async () => Number(await ledger("llen", "receipts:0")) > 0);
+    await bank.kubectl(["delete", "pod", "-l", "app.kubernetes.io/component=archiver"]);
+    await bank.wait("more transfers", async () => Number(await ledger("llen", "receipts:0")) > RECEIPTS_BEFORE_MISTAKE);
+    const secondMs = Math.floor(Date.now() / 1000) * 1000;
+    expect(await ledger("flushall")).toBe("OK");
+    const { times } = await transfers;
+    // The archive is a few seconds behind. A named backup is ready once it has caught up.
+    await bank.apply(backup("after-the-mistake"));
+    await bank.until("after-the-mistake", { status: "True" }, "pikabackups");
+    await bank.end();
+
+    const { ca, cert, key } = await (await TestAuthority.create("authority")).identity("rescue");
+    const time = new Date(secondMs).toISOString();
+    await rescue.apply(
+      ...secrets,
+      secret("certificate", { "ca.crt": ca, "tls.crt": cert, "tls.key": key }),
+      cluster({ tls: { mode: "Preferred", secretRef: { name: "certificate" } } }),
+      table("ledger", { slots: 4, restore: { ...archive, time } }),
+    );
+    await rescue.ready("main", ["ledger"]);
+    const { surplus, wrongAccounts, counts, hasGaps } = await auditOf("ledger");
+    expect({ surplus, wrongAccounts, hasGaps }).toEqual({ surplus: 0, wrongAccounts: [], hasGaps: false });
+    for (const [writer, own] of times.entries()) {
+      const acknowledged = own.filter(([, acknowledgedMs]) => acknowledgedMs < secondMs).length;
+      expect(acknowledged).toBeGreaterThan(0);
+      expect(counts[writer]).toBeGreaterThanOrEqual(acknowledged);
+      expect(counts[writer]).toBeLessThanOrEqual(own.filter(([sentMs]) => sentMs <= secondMs).length);
+    }
+    process.stdout.write(
+      `restored ${counts.reduce((sum, count) => sum + count)} of ${times.flat().length} transfers, up to ${time}\n`,
+    );
+  });
+
+  test("is cloned from a named backup, after a wrong name was reported and corrected", async () => {
+    const restore = { ...archive, table: "ledger", backup: "openning", scratch: { size: "1Gi" } };
+    await rescue.apply(table("clone", { slots: 1, restore }));
+    const { message } = await rescue.until(
+      "clone",
+      { type: "Stalled", status: "True", reason: "RestoreFailed" },
+      "pikatables",
+    );
+    expect(message).toContain("openning");
+    await expect(
+      client.redis("-h", "main.rescue.svc.cluster.local", "--user", "clone", "--pass", PASSWORD, "get", "account:0"),
+    ).resolves.toMatch(/^LOADING /);
+    await rescue.apply(table("clone", { slots: 1, restore: { ...restore, backup: "opening" } }));
+    await rescue.ready("main", ["clone"]);
+    expect(await auditOf("clone")).toEqual({ surplus: 0, wrongAccounts: [], counts: [0, 0, 0, 0], hasGaps: false });
+  });
+
+  test("is archived to a volume, and cloned from the cluster's own backup", async () => {
+    const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+    await rescue.apply({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "archive" }, spec: claim });
+    await rescue.edit("main", { backup: { url: "file:///pika", volumeClaimName: "archive", tables: ["ledger"] } });
+    await rescue.until("main", { type: "BackupHealthy", status: "True" });
+    await rescue.apply(table("staging", { slots: 2, restore: { table: "ledger" } }));
+    await rescue.ready("main", ["staging"]);
+    expect(await auditOf("staging")).toEqual(await auditOf("ledger"));
+  });
+
+  test("keeps its data when all of etcd is lost and rebuilt from the nodes", async () => {
+    const before = await auditOf("ledger");
+    const { clusterID } = await rescue.status("main");
+    await rescue.apply(backup("held"));
+    const held = await rescue.until("held", { status: "True" }, "pikabackups");
+    await stage.cluster.loseDisks(["rescue/main-etcd-0"]);
+    await rescue.until("main", { status: "False", reason: "EtcdQuorumLost" });
+    await rescue.kubectl(["annotate", "pikacluster/main", `pika.io/rebuild-metadata=${clusterID}`]);
+    await rescue.until("main", { type: "MetadataRebuildAllowed", status: "True" });
+    await rescue.kubectl(["delete", "pvc", "-l", "app.kubernetes.io/component=etcd", "--wait=false"]);
+    await rescue.kubectl(["delete", "pod", "-l", "app.kubernetes.io/component in (etcd, manager)"]);
+    await rescue.ready("main", ["ledger", "clone", "staging"]);
+    await rescue.kubectl(["annotate", "pikacluster/main", "pika.io/rebuild-metadata-"]);
+    await rescue.until("main", { type: "BackupHealthy", status: "True" });
+    expect(await auditOf("ledger")).toEqual(before);
+    await rescue.apply(table("again", { slots: 1, restore: { table: "ledger", backup: "held" } }));
+    await rescue.ready("main", ["again"]);
+    const restored = await rescue.kubectl(["get", "pikatable/again", "-o", "jsonpath={.status.restore.time}"]);
+    expect(held.message).toContain(`the moment ${restored} `);
+  });
+});
