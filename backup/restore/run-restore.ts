@@ -153,7 +153,8 @@ class Restore {
     const { table, backup, clusterId, patience } = this.#request;
     this.#archive = new ArchiveReader(await openStore(this.#request, { clock }), patience, this.#deps);
     const choice = { table, timeMs: this.#timeMs, backup: backup || undefined, clusterId: clusterId || undefined };
-    const plan = await this.#archive.plan(choice, found?.entry.moment);
+    output.status("finding the moment and its objects");
+    const plan = await this.#archive.plan(choice, found?.entry.moment).finally(() => output.status(""));
     const { moment } = plan;
     const baseBytes = plan.slots.reduce((sum, { base }) => sum + base.sizeBytes, 0);
     const logBytes = plan.slots.reduce((sum, slot) => sum + slot.logBytes, 0);

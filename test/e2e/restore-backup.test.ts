@@ -85,6 +85,7 @@ beforeAll(async () => {
   }
   balances = await orders.mget(ACCOUNTS);
   beforeFlush = new Date(await markMoment()).toISOString();
+  expect(await cluster.pika("backup", "create", "full", "--wait")).toMatchObject({ code: 0, stderr: "" });
   await orders.flushall();
   await cluster.restorable(Date.now());
 }, 150_000);
@@ -136,11 +137,11 @@ test("restores into a consistent table that redirects, and reports to the manage
   expect(restore).toMatchObject({ state: "restored", progress });
 }, 120_000);
 
-test("a failure before the first key leaves the table open, and the flushed table can be restored in place", async () => {
+test("a failure before the first key leaves the table open, and a named backup can be restored in place", async () => {
   const orders = connect("orders");
   const failed = await startRestore("orders", "--scratch-dir", join(cluster.secretFile, "below")).ended;
   expect(failed).toEqual({ code: 1, output: expect.stringContaining("cannot use the scratch directory") });
   expect(await orders.dbsize()).toBe(0);
-  expect(await startRestore("orders", "--time", beforeFlush).ended).toMatchObject({ code: 0 });
+  expect(await startRestore("orders", "--backup", "full").ended).toMatchObject({ code: 0 });
   await expectOrders(orders);
 }, 120_000);

@@ -132,15 +132,16 @@ export class ArchivedNode {
     }
   }
 
-  /** Stores the log up to now, and resolves with that time. */
-  async seal(): Promise<number> {
+  /** Stores the log up to now, and resolves with that time. @param lostSlot as if a failover had lost its new entries. */
+  async seal(lostSlot?: number): Promise<number> {
     const timeMs = await markMoment();
     const body = new ByteWriter();
     const runs: LogRun[] = [];
     for (const replica of this.node.plane.replicas.all()) {
-      const { slot, last } = replica;
+      const { slot } = replica;
       const checkpoint = this.#slots[slot] as SlotCheckpoint;
       const previous = checkpoint.position;
+      const last = slot === lostSlot ? previous : replica.last;
       this.#slots[slot] = { ...checkpoint, position: last, timeMs };
       if (last.index === previous.index) continue;
       const start = body.length;

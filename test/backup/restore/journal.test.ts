@@ -89,7 +89,10 @@ test("a restore that was cut off is replaced, and writes nothing when it comes b
     return held.promise.then(() => text);
   };
   await isHeld.promise;
-  await bench.restore({ targetUrl: `redis://127.0.0.1:${bench.target.port}` });
+  await bench.restore({
+    targetUrl: `redis://127.0.0.1:${bench.target.port}`,
+    scratchDir: join(bench.scratchDir, "own"),
+  });
   expect(await bench.client.readAll()).toEqual(expected);
   await bench.client.run([["RPUSH", LAST, "by a client"]]);
   // The connections break with what they held.

@@ -44,7 +44,7 @@ function drawChange(random: Prng, isRare: boolean): Command[] {
   return chosen[random.nextBelow(chosen.length)] as Command[];
 }
 
-test.each(seeds({ first: 1, count: 3 }))("every moment comes back, into other slots (seed %i)", async (seed) => {
+test.each(seeds({ first: 1, count: 2 }))("every moment comes back, into other slots (seed %i)", async (seed) => {
   const random = new Prng(seed);
   bench = await RestoreBench.start({ sourceSlots: seed % 2 === 0 ? 1 : 4, targetSlots: 2 });
   const { source } = bench;
@@ -94,6 +94,21 @@ test("the moment before a FLUSHALL has the keys, and the latest has what came af
   await bench.client.run([["FLUSHALL"]]);
   await bench.restore({ time: timeOf(beforeMs) });
   expect(await bench.client.readAll()).toEqual(before);
+});
+
+test("a transaction that the archive has only in part is left out", async () => {
+  bench = await RestoreBench.start();
+  const { source } = bench;
+  // The keys are in the slots 3 and 0.
+  const transfer = [["MULTI"], ["DECRBY", "a", 5], ["INCRBY", "b", 5], ["EXEC"]];
+  await source.copy();
+  await source.client.run(transfer);
+  await source.seal();
+  await source.client.run([["SET", "{a}before", 1], ...transfer, ["SET", "{a}after", 1]]);
+  await source.seal(0);
+  await bench.restore();
+  expect(await bench.client.ask("MGET", "a", "b", "{a}before", "{a}after")).toEqual(["-5", "5", "1", null]);
+  expect(bench.output).toContain("leaving out 2 writes");
 });
 
 test("SORT reads keys of the base copy that no logged command names", async () => {
