@@ -26,6 +26,8 @@ const SHA256_BYTES = 32;
 /** Level 1 keeps up with a disk on one core. */
 const ZSTD_LEVEL = 1;
 const MIN_CHUNK_BYTES = 64;
+/** Above the largest log entry, and below the size at which zlib's counts wrap. */
+const MAX_SECTION_BYTES = 2 ** 32 - 2 ** 26;
 
 const SECTION = record({ storedBytes: U64, plainBytes: U64, sha256: fixedBytes(SHA256_BYTES) });
 const PREFIX = record({
@@ -108,12 +110,15 @@ async function unpackSection({ key, bytes }: StoredObject, section: ValueOf<type
     throw damagedObject(key, `a section has ${bytes.length} bytes instead of ${section.storedBytes}`);
   }
   if (!(await sha256(bytes)).equals(section.sha256)) throw damagedObject(key, "its checksum is wrong");
-  try {
-    const limit = Math.max(section.plainBytes + 1, MIN_CHUNK_BYTES);
-    return await promisify(zstdDecompress)(bytes, { chunkSize: limit, maxOutputLength: limit });
-  } catch (error) {
+  const { plainBytes } = section;
+  if (plainBytes > MAX_SECTION_BYTES) throw damagedObject(key, `a section claims to have ${plainBytes} bytes`);
+  const limit = Math.max(plainBytes + 1, MIN_CHUNK_BYTES);
+  const plain = await promisify(zstdDecompress)(bytes, { chunkSize: limit, maxOutputLength: limit }).catch((error) => {
     throw damagedObject(key, `it cannot be decompressed (${messageOf(error)})`);
-  }
+  });
+  if (plain.length !== plainBytes)
+    throw damagedObject(key, `a section has ${plain.length} bytes instead of ${plainBytes}`);
+  return plain;
 }
 
 export async function unpackHeader(kind: ContainerKind, object: StoredObject): Promise<Buffer> {
