@@ -48,7 +48,7 @@ function identity(name: string, keys: typeof KEYS, actions: readonly string[]): 
 async function serverFlags(directory: string, port: number): Promise<Record<string, string | number | boolean>> {
   const identities = [identity("admin", ADMIN_KEYS, ["Admin"]), identity("pika", KEYS, ["Read", "Write", "List"])];
   await writeFile(join(directory, "s3.json"), JSON.stringify({ identities }));
-  // By default a bucket gets seven volumes, and parallel puts wait 15 s for the last six after a start.
+  // By default a bucket gets seven volumes at once.
   await writeFile(join(directory, "master.toml"), "[master.volume_growth]\ncopy_1 = 1\ncopy_other = 1\n");
   const flags: Record<string, string | number | boolean> = {
     dir: directory,
@@ -74,7 +74,10 @@ async function serverFlags(directory: string, port: number): Promise<Record<stri
   return flags;
 }
 
-/** The server answers before it can store an object. */
+/**
+ * The first put creates a volume. From then on the server holds all puts until 15 s after its start, and no flag
+ * shortens that. The second put waits it out, so that no test mistakes it for a slow store.
+ */
 async function prepareBucket(endpoint: string, hasExited: () => boolean): Promise<void> {
   const client = new S3Client({
     endpoint,
@@ -89,7 +92,9 @@ async function prepareBucket(endpoint: string, hasExited: () => boolean): Promis
     waitFor(async () => hasExited() || (await ask()), { what: "the S3 server", timeoutMs: START_LIMIT_MS });
   try {
     await until(() => client.send(new CreateBucketCommand({ Bucket: BUCKET })));
-    await until(() => client.send(new PutObjectCommand({ ...probe, Body: Buffer.alloc(4096) })));
+    const put = () => client.send(new PutObjectCommand({ ...probe, Body: Buffer.alloc(4096) }));
+    await until(put);
+    await until(put);
     await client.send(new DeleteObjectCommand(probe));
   } finally {
     client.destroy();
