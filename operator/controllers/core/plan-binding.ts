@@ -19,8 +19,13 @@ export function findBindingFault({ spec, cluster }: TableObservation): Unfinishe
       `spec.connectionSecret: ${connectionSecret} is a Secret of the cluster; take another name`,
     );
   }
-  const { auth, etcd, tls } = clusterSpec.safeParse(cluster?.spec).data ?? {};
-  const named = [etcd?.external?.authSecretRef, etcd?.external?.tlsSecretRef, tls?.secretRef].map((each) => each?.name);
+  const { auth, etcd, tls, backup } = clusterSpec.safeParse(cluster?.spec).data ?? {};
+  const named = [
+    etcd?.external?.authSecretRef,
+    etcd?.external?.tlsSecretRef,
+    tls?.secretRef,
+    backup?.credentialsSecretRef,
+  ].map((each) => each?.name);
   const admin = auth?.adminSecretRef;
   if (!ref || !([...own, ...named].includes(ref.name) || (ref.name === admin?.name && ref.key === admin.key))) {
     return undefined;

@@ -408,3 +408,12 @@ test("a table is not ready while a node that leads its slots has a full disk; ot
   expect(reasonsWithLeaderOf(1)).toEqual(["DiskFull", "DiskFull"]);
   expect(reasonsWithLeaderOf(2)).toEqual(["Ready", "AllSlotsLed"]);
 });
+
+test("a connection Secret does not give away the keys of the cluster's archive", () => {
+  const { live: cluster } = observe({
+    nodes: {},
+    backup: { url: "s3://bucket", credentialsSecretRef: { name: "s3" } },
+  });
+  const spec = { connectionSecret: "leak", passwordSecretRef: { name: "s3", key: "AWS_SECRET_ACCESS_KEY" } };
+  expect(findBindingFault(observeTable(spec, { cluster }))).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
+});
