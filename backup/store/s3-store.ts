@@ -4,7 +4,7 @@
  * defaults. It retries by itself, since the SDK does not retry a download that breaks after its headers.
  */
 
-import { X509Certificate } from "node:crypto";
+import { createHash, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import {
@@ -109,6 +109,8 @@ class S3Store implements ObjectStore {
   readonly #options: S3Options;
   readonly #client: S3Client;
   readonly #clock: Clock;
+  /** A bucket with Object Lock refuses an upload without a checksum. Other buckets are spared its cost. */
+  #needsMd5 = false;
 
   constructor(options: S3Options, deps: { readonly client: S3Client; readonly clock: Clock }) {
     this.label = options.url;
@@ -118,8 +120,17 @@ class S3Store implements ObjectStore {
   }
 
   async put(key: string, bytes: Buffer, call: StoreCall = {}): Promise<void> {
-    const input = { ...this.#locate(key), Body: bytes };
-    await this.#retry(`write ${key} to`, call, (send) => this.#client.send(new PutObjectCommand(input), send));
+    const put = (send: SendOptions, hasMd5: boolean) => {
+      const md5 = hasMd5 ? { ContentMD5: createHash("md5").update(bytes).digest("base64") } : {};
+      return this.#client.send(new PutObjectCommand({ ...this.#locate(key), Body: bytes, ...md5 }), send);
+    };
+    await this.#retry(`write ${key} to`, call, (send) =>
+      put(send, this.#needsMd5).catch((error: unknown) => {
+        if (statusOf(error) !== 400 || !/Content-MD5/i.test(messageOf(error))) throw error;
+        this.#needsMd5 = true;
+        return put(send, true);
+      }),
+    );
   }
 
   get(key: string, call: StoreCall & { readonly maxBytes?: number } = {}): Promise<Buffer | undefined> {

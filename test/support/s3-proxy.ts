@@ -12,9 +12,10 @@ import { SystemClock } from "../../node/base/clock.ts";
  * - slow: each request waits before it is passed on.
  * - silent: a request gets no reply.
  * - broken-body: the connection breaks after the first byte of a reply's body.
+ * - object-lock: an upload without Content-MD5 is refused.
  * - web-page: 200 with a page, as from a server that is not S3.
  */
-export type S3Fault = "none" | "down" | "unavailable" | "slow" | "silent" | "broken-body" | "web-page";
+export type S3Fault = "none" | "down" | "unavailable" | "slow" | "silent" | "broken-body" | "object-lock" | "web-page";
 
 export interface S3Proxy {
   readonly endpoint: string;
@@ -25,6 +26,7 @@ export interface S3Proxy {
 }
 
 const SLOW_DOWN = "<Error><Code>SlowDown</Code><Message>Reduce your request rate.</Message></Error>";
+const NEEDS_MD5 = "<Error><Code>InvalidRequest</Code><Message>Object Lock needs Content-MD5.</Message></Error>";
 const DEFAULT_DELAY_MS = 500;
 const clock = new SystemClock();
 
@@ -62,6 +64,7 @@ export async function startS3Proxy(
     if (fault === "down") from.socket.destroy();
     else if (fault === "unavailable") answer(503, SLOW_DOWN);
     else if (fault === "web-page") answer(200, "<html><body>Welcome</body></html>");
+    else if (fault === "object-lock" && from.method === "PUT" && !from.headers["content-md5"]) answer(400, NEEDS_MD5);
     else if (fault === "silent") from.resume();
     else if (fault === "slow") clock.after(current.delayMs, () => forward(from, to, { port, breaks: false }));
     else forward(from, to, { port, breaks: fault === "broken-body" });

@@ -55,6 +55,15 @@ function describeSettings(): void {
     expect(await Array.fromAsync(second.list(""))).toEqual([{ key: "a/b", sizeBytes: BYTES.length }]);
   });
 
+  test("sends a checksum once a bucket with Object Lock has asked for one", async () => {
+    proxy.setFault("object-lock");
+    const store = await open({ endpoint: proxy.endpoint });
+    const before = proxy.requestCount();
+    for (const key of ["a", "b"]) await store.put(key, BYTES);
+    expect(proxy.requestCount() - before).toBe(3);
+    expect(await store.get("a")).toEqual(BYTES);
+  });
+
   test("needs no region for another server", async () => {
     for (const name of ["AWS_REGION", "AWS_DEFAULT_REGION"]) vi.stubEnv(name, undefined);
     expect(await (await open({ region: "" })).get("a")).toBeUndefined();
