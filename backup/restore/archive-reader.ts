@@ -1,11 +1,14 @@
 /** Reads what a restore needs from the archive: each object once, a few ahead, and with retries while the store is down. */
 
+import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { IDLE_SEAL_MS } from "../../node/meta/backup-api.ts";
 import type { LogPosition, SnapshotEntry } from "../../node/shard/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
 import { type MomentPlace, walkChains } from "../archive/chains.ts";
 import { damagedObject } from "../archive/container.ts";
 import { type ChainLog, countedRuns } from "../archive/core/chain.ts";
+import { formatTime } from "../archive/core/spans.ts";
 import { readObject } from "../archive/documents.ts";
 import { findMoment, type Moment, type MomentQuery, momentAt } from "../archive/moments.ts";
 import { basePartKey } from "../archive/names.ts";
@@ -17,6 +20,7 @@ const PASSING = ["StoreUnreachable", "StoreTimeout", "StoreUnavailable", "StoreF
 /** Before compression a part has about 4 MiB, and a log object up to about 8 MiB. */
 const PARTS_AHEAD = 6;
 const LOGS_AHEAD = 8;
+const RECENT_MS = IDLE_SEAL_MS + 10_000;
 
 export interface PlannedSlot {
   readonly folder: string;
@@ -42,18 +46,20 @@ export interface LogEntries {
 export class ArchiveReader {
   readonly #store: ObjectStore;
   readonly #patience: Patience;
+  readonly #clock: Clock;
   readonly #call: { readonly signal: AbortSignal };
 
   constructor(store: ObjectStore, patienceSeconds: number, deps: ImportDeps) {
     this.#store = store;
     this.#patience = new Patience(patienceSeconds, deps);
+    this.#clock = deps.clock;
     this.#call = { signal: deps.signal };
   }
 
   /** @param fixed the moment of a restore that is resumed. It stays restorable while its objects exist. */
   async plan(choice: MomentQuery, fixed: MomentPlace | undefined): Promise<RestorePlan> {
     const [store, call] = [this.#store, this.#call];
-    const moment = await this.#insist(() => (fixed ? momentAt(store, fixed, call) : findMoment(store, choice, call)));
+    const moment = await this.#insist(() => (fixed ? momentAt(store, fixed, call) : this.#findMoment(choice)));
     const { bases, ends, logs, logBytes } = await this.#insist(() => walkChains(store, moment, call));
     const slots = bases.map(({ folder, copy }, slot) => ({
       ...{ folder, base: copy },
@@ -93,6 +99,16 @@ export class ArchiveReader {
 
   close(): void {
     this.#store.close();
+  }
+
+  /** Waits for a moment of the last seconds, which a running archiver has not stored yet. */
+  #findMoment(choice: MomentQuery): Promise<Moment> {
+    const { timeMs = 0 } = choice;
+    return findMoment(this.#store, choice, this.#call).catch((error: unknown) => {
+      const isLater = error instanceof OperatingError && timeMs > Number(error.data.latestMs);
+      if (!isLater || Math.abs(this.#clock.wallMs() - timeMs) > RECENT_MS) throw error;
+      throw new OperatingError("Interrupted", `the archive does not reach ${formatTime(timeMs)} yet`, { cause: error });
+    });
   }
 
   #read(key: string): ReturnType<typeof readObject> {

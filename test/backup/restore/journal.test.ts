@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { restoreExitCodeOf } from "../../../backup/restore/exit-codes.ts";
 import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { markMoment } from "../../support/archived-node.ts";
 import { freePort } from "../../support/free-port.ts";
 import { RestoreBench } from "../../support/restore-bench.ts";
 import { canMount, SmallDisk } from "../../support/small-disk.ts";
@@ -154,7 +155,7 @@ test("bad options are refused before anything is written", async () => {
     [{ time: "2026-02-30T00:00:00Z" }, /^2 InvalidOption/],
     [{ time: "2020-01-01T00:00:00Z" }, /^2 TimeOutsideWindow/],
     [{ time: "1960-01-01T00:00:00Z" }, /^2 TimeOutsideWindow/],
-    [{ time: new Date(sealedMs + 1).toISOString() }, /^2 TimeOutsideWindow/],
+    [{ time: new Date(sealedMs + 3_600_000).toISOString() }, /^2 TimeOutsideWindow/],
     [{ table: "order" }, /^2 TableNotInArchive/],
     [{ backup: "nightly" }, /^2 BackupNotFound/],
     [{ url: "ftp://x" }, /^2 BadStoreUrl/],
@@ -165,6 +166,15 @@ test("bad options are refused before anything is written", async () => {
     expect(await failureOf(bench.restore(options))).toMatch(error);
   }
   expect(bench.target.entryCount).toBe(entryCount);
+});
+
+test("a moment of the last seconds is awaited, since the window of an idle table lags", async () => {
+  const time = new Date(await markMoment()).toISOString();
+  const restoring = bench.restore({ time });
+  await waitFor(() => bench.output.includes(`the archive does not reach ${time} yet`));
+  await bench.source.seal();
+  await restoring;
+  expect(await bench.client.readAll()).toEqual(expected);
 });
 
 test("a damaged log is named, and the target stays empty", async () => {
