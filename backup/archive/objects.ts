@@ -72,7 +72,7 @@ export const namedBackupSchema = z.object({
   id: z.string().max(64),
   name: backupNameSchema,
   timeMs: countSchema,
-  /** What the newest base copies of its tables take in the store. */
+  /** The newest base copies of its tables as they are stored, plus the log since them before compression. */
   sizeBytes: countSchema,
   /** `log` is the key of the log object from which a restore of that table starts. */
   tables: z.array(z.object({ name: tableNameSchema, folder: z.string(), log: z.string() })).max(MAX_TABLES),

@@ -108,12 +108,15 @@ async function reachMoment({ wanted, tables, cancel: { signal } }: Job): Promise
       timeMs = fromMs;
       continue;
     }
-    const bases = reached.flatMap(({ log }) => log.header.slots.map(({ base }) => base.storedBytes));
+    const sizes = reached.flatMap(({ log: { header } }) => [
+      header.logBytes,
+      ...header.slots.map(({ base }) => base.storedBytes),
+    ]);
     return {
       id: wanted.id,
       name: wanted.name,
       timeMs,
-      sizeBytes: bases.reduce((sum, sizeBytes) => sum + sizeBytes, 0),
+      sizeBytes: sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0),
       tables: reached.map(({ table: { name, folder }, log }) => ({ name, folder, log: log.key })),
     };
   }

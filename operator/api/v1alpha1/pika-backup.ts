@@ -33,7 +33,7 @@ export const namedBackupStatus = z
       .min(0)
       .meta({ format: "int64" })
       .optional()
-      .describe("Bytes in the archive that a restore of the backup reads."),
+      .describe("Its base copies as they are stored, plus the log since them before compression."),
     size: z.string().max(16).optional().describe("sizeBytes for people, such as 1.2GB."),
     conditions: conditions.optional(),
   })

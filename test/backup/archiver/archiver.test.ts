@@ -229,6 +229,16 @@ describe("named backups", () => {
     expect(stateOf(world)?.state).toBe("failed");
   });
 
+  test("count the log in their size, since the base copy of a new table is empty", async () => {
+    const world = await ArchiverWorld.create();
+    world.startArchiver();
+    await world.archived();
+    await world.write(100);
+    world.wanted = [request];
+    await world.until(() => stateOf(world)?.state === "ready");
+    expect(stateOf(world)?.sizeBytes).toBeGreaterThan(100 * SLOTS * 48);
+  });
+
   test("wait for a table that is not archived", async () => {
     const world = await ArchiverWorld.create();
     world.table = { ...ORDERS, isArchived: undefined };
