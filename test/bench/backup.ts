@@ -146,7 +146,8 @@ async function watchLag(cluster: LocalClusterProcess, isOver: () => boolean): Pr
 }
 
 async function isRestored(cluster: LocalClusterProcess): Promise<boolean> {
-  const restore = (await cluster.ask()).tables.find(({ name }) => name === "clone")?.restore;
+  const manager = cluster.connect();
+  const { restore } = await manager.table("clone").finally(() => manager.close());
   assert(restore?.progress?.problem === undefined, `the restore goes on: ${restore?.progress?.problem?.message}`);
   return restore?.state === "restored";
 }

@@ -1,3 +1,4 @@
+# Written by `make docs`; a test compares it with the program.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -119,7 +120,7 @@ spec:
                 sizeBytes:
                   type: integer
                   format: int64
-                  description: Bytes in the archive that a restore of the backup reads.
+                  description: Its base copies as they are stored, plus the log since them before compression.
                   minimum: 0
                   maximum: 9007199254740991
                 size:

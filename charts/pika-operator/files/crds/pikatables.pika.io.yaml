@@ -1,3 +1,4 @@
+# Written by `make docs`; a test compares it with the program.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
