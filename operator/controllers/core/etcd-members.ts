@@ -65,8 +65,9 @@ export function judgeMembers(observation: ClusterObservation, memberCount: numbe
   const volumes = [...kept.map((pod) => `data-${pod}`), `data-${nameOf(cluster, "node")}-*`].join(", ");
   const text =
     `${lost.length} of ${memberCount} etcd members lost their volumes (${names.join(", ")}), and ${quorum} are needed: ` +
-    "the cluster's metadata cannot be read or changed, and will not be re-created. Nodes keep serving with the last topology; " +
-    `do not change them. Restore the lost volumes, and keep ${volumes}`;
+    "the cluster's metadata cannot be read or changed, and will not be re-created automatically. Nodes keep serving with the last topology; " +
+    `do not change them. Restore the lost volumes, and keep ${volumes}. ` +
+    "If they are gone for good, rebuild the metadata from the nodes: docs/operations/restore.md#all-metadata-is-lost";
   return fail("EtcdQuorumLost", text);
 }
 
