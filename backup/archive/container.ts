@@ -7,7 +7,7 @@
  *          section = stored size u64 · plain size u64 · SHA-256 of the stored bytes
  */
 
-import { createHash, subtle } from "node:crypto";
+import { createHash } from "node:crypto";
 import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import { type ZodType, z } from "zod";
@@ -64,9 +64,9 @@ function assertKnown(key: string, { format, level }: { readonly format: number; 
   });
 }
 
-/** Runs on the thread pool. */
-async function sha256(bytes: Buffer): Promise<Buffer> {
-  return Buffer.from(await subtle.digest("SHA-256", bytes as Buffer<ArrayBuffer>));
+/** WebCrypto would hash on the thread pool, but its copy of the input costs more than the hash. */
+function sha256(bytes: Buffer): Buffer {
+  return createHash("sha256").update(bytes).digest();
 }
 
 async function packSection(plain: Buffer): Promise<{ stored: Buffer; section: ValueOf<typeof SECTION> }> {
@@ -75,7 +75,7 @@ async function packSection(plain: Buffer): Promise<{ stored: Buffer; section: Va
     chunkSize: plain.length + (plain.length >> 7) + 1024,
     params: { [constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL },
   });
-  return { stored, section: { storedBytes: stored.length, plainBytes: plain.length, sha256: await sha256(stored) } };
+  return { stored, section: { storedBytes: stored.length, plainBytes: plain.length, sha256: sha256(stored) } };
 }
 
 export async function packContainer(kind: ContainerKind, header: Buffer, body: Buffer): Promise<Buffer> {
@@ -84,7 +84,7 @@ export async function packContainer(kind: ContainerKind, header: Buffer, body: B
   const fixed = { magic: MAGIC, kind: KINDS[kind], format: FORMAT, level: MAX_FEATURE_LEVEL, compression: ZSTD };
   PREFIX.write(out, { ...fixed, header: first.section, body: second.section });
   const prefix = out.written();
-  return Buffer.concat([prefix, createHash("sha256").update(prefix).digest(), first.stored, second.stored]);
+  return Buffer.concat([prefix, sha256(prefix), first.stored, second.stored]);
 }
 
 function readPrefix(kind: ContainerKind, { key, bytes }: StoredObject): ValueOf<typeof PREFIX> {
@@ -92,7 +92,7 @@ function readPrefix(kind: ContainerKind, { key, bytes }: StoredObject): ValueOf<
   const stored = bytes.subarray(0, PREFIX.leastBytes);
   const prefix = PREFIX.read(new ByteReader((problem) => damagedObject(key, problem), stored));
   if (!prefix.magic.equals(MAGIC)) throw damagedObject(key, "it is not an object of a Pika archive");
-  if (!createHash("sha256").update(stored).digest().equals(bytes.subarray(stored.length, PREFIX_BYTES))) {
+  if (!sha256(stored).equals(bytes.subarray(stored.length, PREFIX_BYTES))) {
     throw damagedObject(key, "the checksum of its first bytes is wrong");
   }
   assertKnown(key, prefix);
@@ -109,7 +109,7 @@ async function unpackSection({ key, bytes }: StoredObject, section: ValueOf<type
   if (bytes.length !== section.storedBytes) {
     throw damagedObject(key, `a section has ${bytes.length} bytes instead of ${section.storedBytes}`);
   }
-  if (!(await sha256(bytes)).equals(section.sha256)) throw damagedObject(key, "its checksum is wrong");
+  if (!sha256(bytes).equals(section.sha256)) throw damagedObject(key, "its checksum is wrong");
   const { plainBytes } = section;
   if (plainBytes > MAX_SECTION_BYTES) throw damagedObject(key, `a section claims to have ${plainBytes} bytes`);
   const limit = Math.max(plainBytes + 1, MIN_CHUNK_BYTES);

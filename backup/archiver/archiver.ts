@@ -86,6 +86,7 @@ export class Archiver {
       backlog: { sizeBytes: 0, limitBytes: BACKLOG_BYTES },
       copies: new Gate(MAX_COPIES),
       partUploads: new Gate(MAX_PART_UPLOADS),
+      spareParts: [],
     };
     this.#backups = new NamedBackups(this.#context);
     this.#reports = new Retrier(deps, { during: "report to the manager" });

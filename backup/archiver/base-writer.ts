@@ -39,7 +39,7 @@ export class BaseWriter {
       ...(termEnds && { termEnds: [...termEnds] }),
       ...(databases && { databases: { ...databases, states: [...databases.states] } }),
     };
-    this.#part = new ByteWriter(Math.min(2 * begin.sizeBytes, PART_BYTES) + SLACK_BYTES);
+    this.#part = this.#newPart();
   }
 
   /** Resolves with the chunk's bytes once there is room for the next one. */
@@ -57,7 +57,7 @@ export class BaseWriter {
     this.#copy.sizeBytes += sizeBytes;
     if (part.length < PART_BYTES) return sizeBytes;
     await this.#startUpload();
-    this.#part = new ByteWriter(PART_BYTES + SLACK_BYTES);
+    this.#part = this.#newPart();
     return sizeBytes;
   }
 
@@ -67,6 +67,7 @@ export class BaseWriter {
       throw new OperatingError("BadSnapshot", "the snapshot lacks entries");
     }
     if (this.#partEntryCount > 0) await this.#startUpload();
+    else this.#recycle(this.#part);
     await Promise.all(this.#uploads);
     if (this.#failure !== undefined) throw this.#failure.error;
     return this.#copy;
@@ -81,19 +82,29 @@ export class BaseWriter {
     }
   }
 
+  #newPart(): ByteWriter {
+    return new ByteWriter(this.#context.spareParts.pop() ?? PART_BYTES + SLACK_BYTES);
+  }
+
+  /** One that has grown for a large value is not kept. */
+  #recycle({ buf }: ByteWriter): void {
+    if (buf.length === PART_BYTES + SLACK_BYTES) this.#context.spareParts.push(buf);
+  }
+
   /** Resolves when the upload has begun. */
   async #startUpload(): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure.error;
     const { store, partUploads } = this.#context;
     const copy = this.#copy;
     const header = { slot: copy.slot, timeMs: copy.timeMs, part: copy.partCount++, entryCount: this.#partEntryCount };
-    const body = this.#part.written();
+    const part = this.#part;
     this.#partEntryCount = 0;
     const started = Promise.withResolvers<void>();
     const upload: Promise<void> = partUploads
       .run(async () => {
         started.resolve();
-        const bytes = await packPart(header, body);
+        const bytes = await packPart(header, part.written());
+        this.#recycle(part);
         await store.put(basePartKey(this.folder, header.part), bytes, { signal: this.#signal });
         copy.storedBytes += bytes.length;
       })

@@ -28,6 +28,8 @@ export interface ArchiverContext {
   /** These two bound the memory of base copies. */
   readonly copies: Gate;
   readonly partUploads: Gate;
+  /** Buffers of parts that are free again. A new one costs a page fault for each 4 KiB. */
+  readonly spareParts: Buffer[];
 }
 
 export interface TableContext extends ArchiverContext {
