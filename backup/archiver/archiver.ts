@@ -215,7 +215,7 @@ export class Archiver {
       heldNames: new Set(wanted.filter(({ isHeld }) => isHeld).map(({ name }) => name)),
       archivedFolders: new Set(tables.map(({ folder }) => folder)),
     });
-    if (deleted.deletedObjects > 0) logger.info(deleted, "deleted objects that are older than the retention");
+    if (deleted.deletedObjects > 0) logger.info({ ...deleted }, "deleted objects that are older than the retention");
     return true;
   }
 }
