@@ -23,6 +23,8 @@ import type { archiverOptions } from "./archiver-options.ts";
 import { NodeLinks } from "./node-links.ts";
 
 const DAY_MS = 86_400_000;
+/** Less than a supervisor waits before it kills the process. */
+const FINISH_MS = 10_000;
 
 /** Archives until the signal aborts. @throws OperatingError when it cannot start. */
 export async function runArchiver(
@@ -50,7 +52,12 @@ export async function runArchiver(
     const nodes = new NodeDialer({ clock, logger, secret, tls });
     await start(nodes);
     const archiver = new Archiver(
-      { run: randomBytes(8).toString("hex"), retentionMs: options.retentionDays * DAY_MS, nextCopyMs },
+      {
+        run: randomBytes(8).toString("hex"),
+        retentionMs: options.retentionDays * DAY_MS,
+        finishMs: FINISH_MS,
+        nextCopyMs,
+      },
       { clock, logger, store, manager, links: nodes.links, onTopology: (topology) => nodes.apply(topology) },
     );
     const metrics = new Metrics();

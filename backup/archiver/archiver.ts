@@ -27,14 +27,14 @@ import type { ArchiverContext } from "./table-context.ts";
 const BACKLOG_BYTES = 32 * 1024 * 1024;
 const MAX_COPIES = 6;
 const MAX_PART_UPLOADS = 4;
-/** How long a table that is no longer archived, or an archiver that stops, may take to store the last entries. */
-const FINISH_MS = 10_000;
 const PRUNE_MS = 3_600_000;
 
 export interface ArchiverOptions {
   /** See Stamp. */
   readonly run: string;
   readonly retentionMs: number;
+  /** How long a table that is no longer archived, or an archiver that stops, may take to store the last entries. */
+  readonly finishMs: number;
   readonly nextCopyMs: ArchiverContext["nextCopyMs"];
 }
 
@@ -169,7 +169,7 @@ export class Archiver {
       const archiver = new TableArchiver(table, this.#context);
       const stop = new AbortController();
       const giveUp = new AbortController();
-      stop.signal.addEventListener("abort", () => clock.after(FINISH_MS, () => giveUp.abort()));
+      stop.signal.addEventListener("abort", () => clock.after(this.#options.finishMs, () => giveUp.abort()));
       const ended = archiver
         .run({ stop: stop.signal, giveUp: giveUp.signal })
         .catch(this.#failed.reject)

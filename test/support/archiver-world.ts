@@ -36,6 +36,8 @@ export const ORDERS: TopologyTable = {
 export const FOLDER = tableFolder(CLUSTER, ORDERS);
 const NODES = [0, 1, 2];
 const STEP_MS = 50;
+/** Virtual time races ahead while compression takes real time, so no deadline may count in it. */
+const NEVER_MS = 1000 * DAY_MS;
 const DEADLINE_MS = 40_000;
 
 export interface RunningArchiver {
@@ -127,7 +129,12 @@ export class ArchiverWorld {
     };
     const nodeLinks = new NodeLinks(clock, () => undefined);
     const archiver = new Archiver(
-      { run: String(++this.#runCount).padStart(16, "0"), retentionMs, nextCopyMs: (timeMs) => timeMs + copyEveryMs },
+      {
+        run: String(++this.#runCount).padStart(16, "0"),
+        retentionMs,
+        finishMs: NEVER_MS,
+        nextCopyMs: (timeMs) => timeMs + copyEveryMs,
+      },
       {
         ...{ clock, store, logger: silentLogger, links: nodeLinks, onTopology: () => {} },
         manager: {
