@@ -122,6 +122,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
       },
       ...{ VERSION: expect.stringMatching(/^\d+\.\d+\.\d+/), AGE: age, MIGRATING: "0", EPOCH: count, BYTES: size },
       ...{ LEADER: expect.stringMatching(/^demo-manager-\d$/), MESSAGE: expect.stringMatching(/slots are ready$/) },
+      ...{ BACKUP: "", RESTORABLE: "" },
     });
     expect(rowOf(printed, "pikatable.pika.io/orders")).toMatchObject({
       ...{ READY: "True", CLUSTER: "demo", SLOTS: "16/16", REPLICAS: "2", CONSISTENCY: "Asynchronous", AGE: age },
