@@ -104,10 +104,6 @@ export class NodeLinks {
 
   onDrain(): void {}
 
-  has(node: NodeId): boolean {
-    return this.#links.has(node);
-  }
-
   async fetch(node: NodeId, ask: ArchiveFetch, signal: AbortSignal): Promise<ArchiveEntries> {
     const link = this.#link(node);
     return await link.fetches.run(() =>
