@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { unpackDocument } from "../../../backup/archive/container.ts";
-import { baseDoneKey, basesFolder, logFolder, namedBackupKey } from "../../../backup/archive/names.ts";
+import { baseDoneKey, basesFolder, namedBackupKey } from "../../../backup/archive/names.ts";
 import { namedBackupSchema } from "../../../backup/archive/objects.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archiver-world.ts";
@@ -296,10 +296,10 @@ describe("retention", () => {
     const lastMs = await world.write();
     await running.stop();
     world.clock.stall(10 * DAY_MS);
-    const logCount = countKeys(world, logFolder(FOLDER));
+    expect(countCopies(world)).toBeGreaterThan(SLOTS);
     world.startArchiver({ retentionMs: DAY_MS });
     world.cut(0);
-    await world.until(() => countKeys(world, logFolder(FOLDER)) < logCount);
+    await world.until(() => countCopies(world) === SLOTS);
     const untilMs = world.report?.windows.at(-1)?.untilMs as number;
     expect(untilMs).toBeGreaterThanOrEqual(lastMs);
     expect(await world.restore(untilMs)).toEqual(await world.current());
