@@ -23,7 +23,7 @@ import { isBehind } from "./binlog/local-record.ts";
 import { prepareLogDirectory } from "./binlog/staging.ts";
 import { SyncMark } from "./binlog/sync-mark.ts";
 import type { FsyncPolicy } from "./binlog/syncer.ts";
-import type { Command } from "./commands/command.ts";
+import type { Command } from "./commands/table/command.ts";
 import { Engine } from "./engine/engine.ts";
 import { engineOptions } from "./engine/engine-options.ts";
 import type { Store } from "./engine/store.ts";

@@ -346,11 +346,11 @@ describe("what is tested", () => {
     ...tests.flatMap((file) => file.imports.map(({ target }) => target)),
   ]);
 
-  test("each source file with logic: by its own test, by one that imports it, or behind such a file of its folder", () => {
+  test("each source file with logic: by its own test, by one that imports it, or behind such a file of its part", () => {
     const reached = new Set([...byPath.keys()].filter((path) => doors.has(path) || byPath.has(testOf(path))));
     for (const path of reached) {
       for (const { target } of byPath.get(path)?.imports ?? []) {
-        const isInner = target !== undefined && (dirname(target) === dirname(path) || ROOTS.includes(path));
+        const isInner = target !== undefined && (partOf(target) === partOf(path) || ROOTS.includes(path));
         if (isInner) reached.add(target);
       }
     }

@@ -4,7 +4,7 @@ import { Argv } from "../../node/base/argv.ts";
 import { present } from "../../node/base/assert.ts";
 import type { HashKey } from "../../node/base/hash.ts";
 import { finishSteps } from "../../node/base/steps.ts";
-import { dumpAsRdb } from "../../node/commands/dump-rdb.ts";
+import { dumpAsRdb } from "../../node/commands/keys/dump-rdb.ts";
 import { Hash } from "../../node/datatypes/hash.ts";
 import { LiveRecord } from "../../node/datatypes/record.ts";
 import { stringSize } from "../../node/datatypes/string.ts";

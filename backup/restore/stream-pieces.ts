@@ -7,7 +7,7 @@
  */
 
 import { present } from "../../node/base/assert.ts";
-import type { DumpedKey } from "../../node/commands/dump-rdb.ts";
+import type { DumpedKey } from "../../node/commands/keys/dump-rdb.ts";
 import { Stream } from "../../node/datatypes/stream.ts";
 import { FieldReader } from "../../node/datatypes/stream-entries.ts";
 import type { Pending, StreamGroup } from "../../node/datatypes/stream-group.ts";

@@ -3,7 +3,7 @@
  * The commands begin by deleting the key, so they can be sent again from the start. Pages are read as commands are taken.
  */
 
-import type { DumpedKey } from "../../node/commands/dump-rdb.ts";
+import type { DumpedKey } from "../../node/commands/keys/dump-rdb.ts";
 import type { Collection } from "../../node/datatypes/collection.ts";
 import { Hash } from "../../node/datatypes/hash.ts";
 import { List } from "../../node/datatypes/list.ts";

@@ -13,7 +13,7 @@
 import { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
-import type { DataCommand } from "../commands/command.ts";
+import type { DataCommand } from "../commands/table/command.ts";
 import { type DatabaseKey, nameOf } from "../meta/databases.ts";
 import { slotOf } from "../meta/slot.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";

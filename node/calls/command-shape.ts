@@ -2,10 +2,10 @@
 
 import type { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
-import type { DataCommand } from "../commands/command.ts";
-import { findKeyPositions } from "../commands/key-positions.ts";
-import { findKeyPrefixes, slotOfKey, slotOfKeys } from "../commands/key-slots.ts";
 import { dataCommands } from "../commands/registry.ts";
+import type { DataCommand } from "../commands/table/command.ts";
+import { findKeyPositions } from "../commands/table/key-positions.ts";
+import { findKeyPrefixes, slotOfKey, slotOfKeys } from "../commands/table/key-slots.ts";
 
 /** Redis does not call these fast because they may free a large value. Here that is done in the background. */
 const QUICK_HERE: ReadonlySet<string> = new Set(["set", "setex", "psetex", "del"]);
@@ -38,7 +38,7 @@ export class CommandShape {
     return this.#onlyKey !== 0;
   }
 
-  /** The slot of all keys in a table of `slotCount` slots, or another answer of commands/key-slots.ts. */
+  /** The slot of all keys in a table of `slotCount` slots, or another answer of commands/table/key-slots.ts. */
   slotOfKeys(argv: Argv, slotCount: number): number {
     const key = this.#onlyKey;
     return key === 0 ? slotOfKeys(this.command.keys, argv, slotCount) : slotOfKey(argv, key, slotCount);

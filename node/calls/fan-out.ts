@@ -5,8 +5,8 @@
  */
 
 import { Argv } from "../base/argv.ts";
-import type { FanOut } from "../commands/command.ts";
-import { sumOf } from "../commands/leader-join.ts";
+import { sumOf } from "../commands/multi-slot/leader-join.ts";
+import type { FanOut } from "../commands/table/command.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, lineEnd, replyEnd } from "../resp/reply-scan.ts";
 

@@ -8,8 +8,8 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { KeyPage } from "../commands/key-page.ts";
-import type { KeyRange } from "../commands/key-ranges.ts";
+import type { KeyRange } from "../commands/keys/key-ranges.ts";
+import { KeyPage } from "../commands/multi-slot/key-page.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";

@@ -154,7 +154,7 @@ export class Lane implements CallLane, Pace {
 
   /** As `call`, without an attempt: it begins when its turn has come and the caller has room. */
   enqueue(call: SlotCall): OpenCall {
-    // The pipeline of a peer's client waits here. That of an own client waits in its decoder (clients/pipeline-peek.ts).
+    // The pipeline of a peer's client waits here. That of an own client waits in its decoder (clients/dispatch/pipeline-peek.ts).
     if (this.#workingCount > 0 && this.#waitingCount < READ_AHEAD_KEYS) this.world.local.readAhead.startFor(call);
     const open = this.#append(new OpenCall(call, this, undefined));
     this.goOn();

@@ -8,7 +8,7 @@
  * 2. It wakes only as many waiters as there are elements for, the longest waiting first.
  */
 
-import { parseReadiness, readyCommand } from "../commands/ready.ts";
+import { parseReadiness, readyCommand } from "../commands/blocking/ready.ts";
 import { isErrorReply } from "../resp/reply-scan.ts";
 import { MAX_IN_FLIGHT } from "./asked-peer.ts";
 import { CommandShape } from "./command-shape.ts";

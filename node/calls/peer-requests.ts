@@ -4,9 +4,9 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/key-slots.ts";
-import { readyCommand } from "../commands/ready.ts";
+import { readyCommand } from "../commands/blocking/ready.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
+import { NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/table/key-slots.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { BatchStep } from "../shard/executor.ts";
 import type { Forward } from "../wire/forward.ts";

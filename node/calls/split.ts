@@ -6,9 +6,9 @@
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import type { Prng } from "../base/prng.ts";
-import { readKeyRange } from "../commands/key-ranges.ts";
-import { joinLeaders } from "../commands/leader-join.ts";
-import { ScanJoin } from "../commands/scan-join.ts";
+import { readKeyRange } from "../commands/keys/key-ranges.ts";
+import { joinLeaders } from "../commands/multi-slot/leader-join.ts";
+import { ScanJoin } from "../commands/multi-slot/scan-join.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";

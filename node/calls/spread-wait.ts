@@ -11,8 +11,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { Timer } from "../base/clock.ts";
-import { type KeyByKey, type KeyPart, splitKeyByKey } from "../commands/key-by-key.ts";
-import { parseReadiness } from "../commands/ready.ts";
+import { parseReadiness } from "../commands/blocking/ready.ts";
+import { type KeyByKey, type KeyPart, splitKeyByKey } from "../commands/multi-slot/key-by-key.ts";
 import { slotOf } from "../meta/slot.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../resp/reply-scan.ts";
 import { releaseReply } from "./blocked.ts";

@@ -7,38 +7,43 @@ import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
-import { ClientList } from "./client-list.ts";
-import { ClientMemory } from "./client-memory.ts";
-import { ClientTls, type ClientTlsOptions } from "./client-tls.ts";
-import { createClusterView } from "./cluster-view.ts";
-import type { Session } from "./commands/session.ts";
-import { sessionCommands } from "./commands/session-commands.ts";
-import { Config, type Parameter } from "./config.ts";
-import { Dispatcher } from "./dispatcher.ts";
-import { ErrorHints } from "./error-hints.ts";
-import { type InfoLines, InfoText } from "./info.ts";
-import { Uploads } from "./input.ts";
-import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./listener.ts";
-import { createNodeControl } from "./node-control.ts";
-import { Observers } from "./observers.ts";
-import { DEFAULT_OUTPUT_LIMITS, DEFAULT_PUBSUB_LIMITS, limitSubscribers, type OutputLimits } from "./output-limits.ts";
+import { ClientList } from "./admin/client-list.ts";
+import { createClusterView } from "./admin/cluster-view.ts";
+import { Config, type Parameter } from "./admin/config.ts";
+import { type InfoLines, InfoText } from "./admin/info.ts";
+import { createNodeControl } from "./admin/node-control.ts";
 import {
   listParameters,
   listScriptParameters,
   type OpenFileRoom,
   type ScriptOptions,
   type ServerSettings,
-} from "./parameters.ts";
-import { ClientPause } from "./pause.ts";
+} from "./admin/parameters.ts";
+import { Saves, type SaveTarget } from "./admin/saves.ts";
+import { SlowLog } from "./admin/slow-log.ts";
+import { Statistics } from "./admin/statistics.ts";
+import type { Session } from "./commands/session.ts";
+import { sessionCommands } from "./commands/session-commands.ts";
+import { ClientMemory } from "./connection/client-memory.ts";
+import { ClientTls, type ClientTlsOptions } from "./connection/client-tls.ts";
+import { Uploads } from "./connection/input.ts";
+import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./connection/listener.ts";
+import {
+  DEFAULT_OUTPUT_LIMITS,
+  DEFAULT_PUBSUB_LIMITS,
+  limitSubscribers,
+  type OutputLimits,
+} from "./connection/output-limits.ts";
+import { Dispatcher } from "./dispatch/dispatcher.ts";
+import { ErrorHints } from "./dispatch/error-hints.ts";
+import { Observers } from "./dispatch/observers.ts";
+import { ClientPause } from "./dispatch/pause.ts";
+import { RestoreGate } from "./dispatch/restore-gate.ts";
+import { createCommandDirectory } from "./dispatch/script-directory.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
-import { RestoreGate } from "./restore-gate.ts";
-import { Saves, type SaveTarget } from "./saves.ts";
-import { createCommandDirectory } from "./script-directory.ts";
-import type { ClientSession, SessionServices } from "./session.ts";
-import { createSessionScripts, describeScripts } from "./session-scripts.ts";
-import { SlowLog } from "./slow-log.ts";
-import { Statistics } from "./statistics.ts";
-import { Visitors } from "./visits.ts";
+import type { ClientSession, SessionServices } from "./state/session.ts";
+import { createSessionScripts, describeScripts } from "./state/session-scripts.ts";
+import { Visitors } from "./state/visits.ts";
 
 export interface ClientServerOptions {
   readonly host: string;

@@ -3,8 +3,8 @@
  */
 
 import type { OpenCall } from "../calls/open-call.ts";
-import type { ReplyQueue } from "./reply-queue.ts";
-import type { ClientSession, PushReceiver } from "./session.ts";
+import type { ReplyQueue } from "./state/reply-queue.ts";
+import type { ClientSession, PushReceiver } from "./state/session.ts";
 
 /**
  * What became of a dispatched command. `done`: its reply is in the turn's buffer. `later`: its reply has a place in

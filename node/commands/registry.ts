@@ -7,23 +7,23 @@
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { unknownCommandText, unknownSubcommandText, wrongArityText } from "../resp/error-texts.ts";
-import { bitmapCommands } from "./bitmaps.ts";
-import type { Command, DataCommand } from "./command.ts";
-import { geoCommands } from "./geo.ts";
-import { hashRangeCommands } from "./hash-ranges.ts";
-import { hashCommands } from "./hashes.ts";
-import { hyperLogLogCommands } from "./hyperloglogs.ts";
-import { keyRangeCommands } from "./key-ranges.ts";
-import { keyCommands } from "./keys.ts";
-import { lcsCommands } from "./lcs.ts";
-import { listCommands } from "./lists.ts";
-import { memoryUsageCommands } from "./memory.ts";
+import { bitmapCommands } from "./bitmap/bitmaps.ts";
+import { geoCommands } from "./geo/geo.ts";
+import { hashRangeCommands } from "./hash/hash-ranges.ts";
+import { hashCommands } from "./hash/hashes.ts";
+import { hyperLogLogCommands } from "./hyperloglog/hyperloglogs.ts";
+import { keyRangeCommands } from "./keys/key-ranges.ts";
+import { keyCommands } from "./keys/keys.ts";
+import { memoryUsageCommands } from "./keys/memory.ts";
+import { sortCommands } from "./keys/sort.ts";
+import { listCommands } from "./list/lists.ts";
 import { scriptCommands } from "./scripts.ts";
-import { setCommands } from "./sets.ts";
-import { sortCommands } from "./sort.ts";
-import { sortedSetCommands } from "./sorted-sets.ts";
-import { streamCommands } from "./streams.ts";
-import { stringCommands } from "./strings.ts";
+import { setCommands } from "./set/sets.ts";
+import { streamCommands } from "./stream/streams.ts";
+import { lcsCommands } from "./string/lcs.ts";
+import { stringCommands } from "./string/strings.ts";
+import type { Command, DataCommand } from "./table/command.ts";
+import { sortedSetCommands } from "./zset/sorted-sets.ts";
 
 /** Every family of commands over data: a family adds its line here. */
 export const dataCommands: readonly DataCommand[] = [

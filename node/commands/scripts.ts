@@ -7,8 +7,8 @@ import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { readClampedInteger } from "./argument-reader.ts";
-import type { CommandFlag, KeySpec, ScriptHost } from "./command.ts";
-import { defineCommands, NO_KEYS } from "./command-rows.ts";
+import type { CommandFlag, KeySpec, ScriptHost } from "./table/command.ts";
+import { defineCommands, NO_KEYS } from "./table/command-rows.ts";
 
 const FIRST_KEY = 3;
 

@@ -2,7 +2,7 @@
  * The error replies of Redis 7 that our command families give, in one place, so that no two commands say the same
  * thing in two ways. Each starts with its code word. Source: the replies of redis-server 7.0 and the command pages
  * at redis.io. Some clients match the whole text, so nothing may be appended: advice belongs in docs/develop/errors.md
- * and in clients/error-hints.ts.
+ * and in clients/dispatch/error-hints.ts.
  */
 
 /** Fixed texts, by what went wrong. */

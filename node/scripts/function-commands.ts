@@ -1,7 +1,7 @@
 /** FCALL, and the subcommands of FUNCTION that read or change a table's libraries. Those have no keys, so they run in slot 0. */
 
 import type { Argv } from "../base/argv.ts";
-import type { CommandRunner } from "../commands/command.ts";
+import type { CommandRunner } from "../commands/table/command.ts";
 import type { ScriptWorld } from "../lua/redis-library.ts";
 import { ERRORS, wrongSubcommandText } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";

@@ -2,7 +2,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { readClampedInteger } from "../commands/argument-reader.ts";
-import type { CommandRunner } from "../commands/command.ts";
+import type { CommandRunner } from "../commands/table/command.ts";
 import type { ScriptFlag } from "../lua/script-flags.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";

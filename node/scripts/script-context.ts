@@ -8,7 +8,7 @@ import {
   type DataCommand,
   type LaterReply,
   UNFINISHED,
-} from "../commands/command.ts";
+} from "../commands/table/command.ts";
 import type { ScriptWorld } from "../lua/redis-library.ts";
 import { DATABASE_COUNT } from "../meta/databases.ts";
 import { ERRORS } from "../resp/error-texts.ts";

@@ -2,9 +2,9 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
-import type { CommandRunner } from "../commands/command.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
-import { LONG } from "../commands/reply-part.ts";
+import { LONG } from "../commands/steps/reply-part.ts";
+import type { CommandRunner } from "../commands/table/command.ts";
 import type { ScriptLogLevel, ScriptWorld } from "../lua/redis-library.ts";
 import type { Invocation } from "../lua/sandbox.ts";
 import type { ReplyWriter } from "../resp/reply.ts";

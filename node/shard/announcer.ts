@@ -1,6 +1,6 @@
 /** The port through which what runs on a slot publishes: scripts, and keyspace notifications. clients/pubsub implements it. */
 
-import type { KeyEvent } from "../commands/key-events.ts";
+import type { KeyEvent } from "../commands/events/key-events.ts";
 import type { TableId } from "../meta/ids.ts";
 
 /** Its buffers are not changed any more. */

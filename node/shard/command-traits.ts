@@ -2,7 +2,7 @@
  * What the execution of a command asks of its flags, looked up once a command: flags are a list of words.
  */
 
-import type { DataCommand } from "../commands/command.ts";
+import type { DataCommand } from "../commands/table/command.ts";
 
 export interface CommandTraits {
   readonly isWrite: boolean;

@@ -6,8 +6,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
-import type { DataCommand, DataContext } from "../commands/command.ts";
-import type { WriteSlices } from "../commands/write-slices.ts";
+import type { WriteSlices } from "../commands/steps/write-slices.ts";
+import type { DataCommand, DataContext } from "../commands/table/command.ts";
 import { isRecordExpired } from "../engine/record-format.ts";
 import { MISS, type Transaction } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";

@@ -16,10 +16,10 @@ import {
   viewOf,
 } from "../binlog/entry.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
-import type { DataCommand } from "../commands/command.ts";
-import { beginShortTry, endShortTry } from "../commands/in-steps.ts";
-import { LONG, WHOLE_REPLY } from "../commands/reply-part.ts";
-import { LONG_WRITE_ARGUMENTS, sliceWrite, type WriteSlices } from "../commands/write-slices.ts";
+import { beginShortTry, endShortTry } from "../commands/steps/in-steps.ts";
+import { LONG, WHOLE_REPLY } from "../commands/steps/reply-part.ts";
+import { LONG_WRITE_ARGUMENTS, sliceWrite, type WriteSlices } from "../commands/steps/write-slices.ts";
+import type { DataCommand } from "../commands/table/command.ts";
 import { MISS } from "../engine/transaction.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -51,7 +51,7 @@ interface ReplayTarget {
 
 /** An entry of one large write, in memory that stays valid. */
 export interface LongEntry extends BatchStep {
-  /** Undefined for a command that has steps of its own (commands/in-steps.ts). */
+  /** Undefined for a command that has steps of its own (commands/steps/in-steps.ts). */
   readonly slices: WriteSlices | undefined;
   readonly header: EntryHeader;
   readonly crc: number;

@@ -7,8 +7,8 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import type { DataCommand } from "../commands/command.ts";
-import type { TableReach } from "../commands/key-slots.ts";
+import type { DataCommand } from "../commands/table/command.ts";
+import type { TableReach } from "../commands/table/key-slots.ts";
 import type { DatabaseKey } from "../meta/databases.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { BLOCK, type DataCommand } from "../commands/command.ts";
+import { BLOCK, type DataCommand } from "../commands/table/command.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
 import type { ReplyWriter } from "../resp/reply.ts";

@@ -1,8 +1,8 @@
 /** The port ScriptRuns over the slots of this node. */
 
 import { assert, present } from "../base/assert.ts";
-import type { ScriptHost } from "../commands/command.ts";
-import type { TableReach } from "../commands/key-slots.ts";
+import type { ScriptHost } from "../commands/table/command.ts";
+import type { TableReach } from "../commands/table/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { HeldTable, ScriptRuns } from "./script-runs.ts";
 import type { ShardNode } from "./shard-node.ts";

@@ -3,10 +3,10 @@
  * While no table has notifications switched on, a command pays one test of `isOn`.
  */
 
-import { BLOCK, type DataCommand, type DataContext } from "../commands/command.ts";
-import { findEvents } from "../commands/event-rules.ts";
-import type { FinishedCommand, KeyEvent } from "../commands/key-events.ts";
-import { KeyJournal } from "../commands/key-journal.ts";
+import { findEvents } from "../commands/events/event-rules.ts";
+import type { FinishedCommand, KeyEvent } from "../commands/events/key-events.ts";
+import { KeyJournal } from "../commands/events/key-journal.ts";
+import { BLOCK, type DataCommand, type DataContext } from "../commands/table/command.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { hasClass } from "../meta/event-classes.ts";
 import type { TableId } from "../meta/ids.ts";

@@ -3,7 +3,7 @@
  * the first step took.
  */
 
-import { ReplyPart } from "../commands/reply-part.ts";
+import { ReplyPart } from "../commands/steps/reply-part.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
 import type { ValueSnapshot } from "../engine/value-snapshot.ts";

@@ -3,7 +3,7 @@
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
-import type { DataCommand, DataContext } from "../commands/command.ts";
+import type { DataCommand, DataContext } from "../commands/table/command.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { LongRun, SlotExecutor, StepOutcome } from "./executor.ts";
 import type { ShardNode } from "./shard-node.ts";

@@ -6,8 +6,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import { LARGE_ENTRY_BYTES } from "../binlog/entry.ts";
-import type { DataCommand } from "../commands/command.ts";
-import { sliceWrite } from "../commands/write-slices.ts";
+import { sliceWrite } from "../commands/steps/write-slices.ts";
+import type { DataCommand } from "../commands/table/command.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { DraftedWrite } from "./drafted-write.ts";
 import type { StepOutcome } from "./executor.ts";

@@ -4,8 +4,8 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import type { CommandRunner, DataCommand, ScriptHost } from "../commands/command.ts";
-import type { TableReach } from "../commands/key-slots.ts";
+import type { CommandRunner, DataCommand, ScriptHost } from "../commands/table/command.ts";
+import type { TableReach } from "../commands/table/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 

@@ -8,7 +8,7 @@ import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
-import { LONG } from "../commands/reply-part.ts";
+import { LONG } from "../commands/steps/reply-part.ts";
 import { DraftedWrite } from "./drafted-write.ts";
 import {
   commitLongEntry,

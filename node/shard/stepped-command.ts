@@ -14,8 +14,8 @@ import type { Clock } from "../base/clock.ts";
 import type { HashKey } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
 import type { Steps } from "../base/steps.ts";
-import { type AtCommit, steppingOf } from "../commands/in-steps.ts";
-import { WHOLE_REPLY } from "../commands/reply-part.ts";
+import { type AtCommit, steppingOf } from "../commands/steps/in-steps.ts";
+import { WHOLE_REPLY } from "../commands/steps/reply-part.ts";
 import { ReadOnlyTransaction } from "../engine/read-only-transaction.ts";
 import {
   descriptorsOffset,

@@ -2,7 +2,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Steps } from "../base/steps.ts";
-import type { DataContext } from "../commands/command.ts";
+import type { DataContext } from "../commands/table/command.ts";
 import { MISS } from "../engine/transaction.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import type { BatchStep } from "./executor.ts";

@@ -12,7 +12,7 @@ import { codeOf } from "../base/errors.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, KIND_NOOP, readCommand, readHeader } from "../binlog/entry.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
-import { findKeyPositions } from "../commands/key-positions.ts";
+import { findKeyPositions } from "../commands/table/key-positions.ts";
 import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
 import { MISS } from "../engine/transaction.ts";
 import { type DatabaseKey, nameOf, nameOfKey } from "../meta/databases.ts";

@@ -5,10 +5,10 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import type { TableReach } from "../commands/key-slots.ts";
-import { joinLeaders } from "../commands/leader-join.ts";
-import { scanSlot } from "../commands/scan.ts";
-import { readCursor, readScanOptions, type ScanOptions } from "../commands/scan-options.ts";
+import { scanSlot } from "../commands/keys/scan.ts";
+import { readCursor, readScanOptions, type ScanOptions } from "../commands/keys/scan-options.ts";
+import { joinLeaders } from "../commands/multi-slot/leader-join.ts";
+import type { TableReach } from "../commands/table/key-slots.ts";
 import { HASHES } from "../engine/loaded-range.ts";
 import { MISS, type Transaction } from "../engine/transaction.ts";
 import { ERRORS } from "../resp/error-texts.ts";
@@ -82,7 +82,7 @@ function* scan(run: TableSlots, argv: Argv): TableWalk {
   };
 }
 
-/** Collects keys as SCAN does outside a transaction (commands/scan-join.ts), with the same cursors. */
+/** Collects keys as SCAN does outside a transaction (commands/multi-slot/scan-join.ts), with the same cursors. */
 class KeyWalk {
   readonly #run: TableSlots;
   readonly #database: number;

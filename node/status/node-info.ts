@@ -1,6 +1,6 @@
 /** What INFO tells of a node beyond its clients: lines by section, read from the parts when they are asked for. */
 
-import type { InfoLines } from "../clients/info.ts";
+import type { InfoLines } from "../clients/admin/info.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { Peering } from "../member/peering.ts";
 import type { NodeId } from "../meta/ids.ts";

@@ -6,8 +6,8 @@
 
 import { Argv } from "../../node/base/argv.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { BLOCK, type DataCommand } from "../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import { BLOCK, type DataCommand } from "../../node/commands/table/command.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import { EngineHarness } from "../support/engine-harness.ts";

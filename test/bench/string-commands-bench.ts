@@ -5,8 +5,8 @@
 
 import { Argv } from "../../node/base/argv.ts";
 import { Prng } from "../../node/base/prng.ts";
-import type { DataCommand } from "../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import type { DataCommand } from "../../node/commands/table/command.ts";
 import type { Transaction, View } from "../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 

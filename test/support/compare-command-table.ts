@@ -3,8 +3,8 @@
  * machine: `node test/support/compare-command-table.ts`. A tool for whoever adds a family, not a test.
  */
 
-import type { DataCommand } from "../../node/commands/command.ts";
 import { dataCommands } from "../../node/commands/registry.ts";
+import type { DataCommand } from "../../node/commands/table/command.ts";
 import { RedisServer } from "./redis-server.ts";
 import { decodeReplies } from "./reply-decoder.ts";
 

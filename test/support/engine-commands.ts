@@ -2,7 +2,7 @@
 
 import { Argv } from "../../node/base/argv.ts";
 import { assert, present } from "../../node/base/assert.ts";
-import type { DataCommand } from "../../node/commands/command.ts";
+import type { DataCommand } from "../../node/commands/table/command.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import type { EngineHarness } from "./engine-harness.ts";
 import { type Decoded, decodeReplies } from "./reply-decoder.ts";

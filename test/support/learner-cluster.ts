@@ -2,8 +2,8 @@
 
 import { Argv } from "../../node/base/argv.ts";
 import { assert, present } from "../../node/base/assert.ts";
-import type { DataCommand } from "../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import type { DataCommand } from "../../node/commands/table/command.ts";
 import { replicaId } from "../../node/meta/ids.ts";
 import type { Replica } from "../../node/meta/topology.ts";
 import type { ReplicationFollower } from "../../node/replication/follower.ts";

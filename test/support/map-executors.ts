@@ -7,8 +7,8 @@
 import type { Argv } from "../../node/base/argv.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
-import type { DataCommand } from "../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import type { DataCommand } from "../../node/commands/table/command.ts";
 import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
 import { MemoryStore } from "../../node/engine/memory-store.ts";

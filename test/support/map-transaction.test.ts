@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Argv } from "../../node/base/argv.ts";
-import type { DataCommand, DataContext } from "../../node/commands/command.ts";
+import type { DataCommand, DataContext } from "../../node/commands/table/command.ts";
 import { MISS, View } from "../../node/engine/transaction.ts";
 import { MapTransaction } from "./map-transaction.ts";
 import { CommandRunner } from "./run-command.ts";

@@ -9,7 +9,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { Argv } from "../../node/base/argv.ts";
 import { assert, present } from "../../node/base/assert.ts";
-import { BLOCK, type DataCommand } from "../../node/commands/command.ts";
+import { BLOCK, type DataCommand } from "../../node/commands/table/command.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { type Protocol, ReplyWriter } from "../../node/resp/reply.ts";
 import { MapTransaction } from "./map-transaction.ts";

@@ -3,8 +3,8 @@
 import { Argv } from "../../node/base/argv.ts";
 import { Prng } from "../../node/base/prng.ts";
 import type { Binlog, BinlogOptions } from "../../node/binlog/binlog.ts";
-import type { DataCommand } from "../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import type { DataCommand } from "../../node/commands/table/command.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import type { Outcome } from "../../node/shard/executor.ts";
 import { ShardNode } from "../../node/shard/shard-node.ts";

@@ -13,8 +13,8 @@ import {
   readHeader,
   viewOf,
 } from "../../../node/binlog/entry.ts";
-import { findKeyPositions } from "../../../node/commands/key-positions.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
+import { findKeyPositions } from "../../../node/commands/table/key-positions.ts";
 
 const MAX_BYTES = 16 * 1024 * 1024;
 /** Gives a small SET about 20 bits. */

@@ -1,7 +1,7 @@
 /** One script of a call that runs in slices (sliced-call.ts): pauses it, and ends it at its time limit or by SCRIPT KILL. */
 
 import type { Clock } from "../../base/clock.ts";
-import type { CommandRunner } from "../../commands/command.ts";
+import type { CommandRunner } from "../../commands/table/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { PreparedScript } from "../../scripts/attendance.ts";
 import { refusal, SHORT_RUN_MS } from "../../scripts/limits.ts";

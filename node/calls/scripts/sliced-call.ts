@@ -4,8 +4,8 @@
  */
 
 import type { Clock } from "../../base/clock.ts";
-import { UNFINISHED } from "../../commands/command.ts";
-import { LONG } from "../../commands/reply-part.ts";
+import { LONG } from "../../commands/steps/reply-part.ts";
+import { UNFINISHED } from "../../commands/table/command.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import type { Attendance, PreparedScript, ScriptNeed } from "../../scripts/attendance.ts";
 import type { ScriptRunner } from "../../scripts/script-runner.ts";

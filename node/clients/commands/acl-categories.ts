@@ -3,7 +3,7 @@
  * Source: ACL CAT and COMMAND INFO of redis-server 7.0.15, with which a test compares them.
  */
 
-import type { Command } from "../../commands/command.ts";
+import type { Command } from "../../commands/table/command.ts";
 
 /** All of them, in the order of ACL CAT. */
 export const CATEGORIES = [

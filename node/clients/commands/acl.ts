@@ -6,7 +6,7 @@
 
 import { randomBytes } from "node:crypto";
 import type { Argv } from "../../base/argv.ts";
-import type { Command } from "../../commands/command.ts";
+import type { Command } from "../../commands/table/command.ts";
 import { ERRORS, wrongArityText, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { CATEGORIES, categoriesOf } from "./acl-categories.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { LaterReply } from "../../commands/command.ts";
+import type { LaterReply } from "../../commands/table/command.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../meta/slot.ts";
 import type { TopologyNode } from "../../meta/topology.ts";

@@ -5,7 +5,7 @@
  */
 
 import { Argv } from "../../base/argv.ts";
-import type { Command } from "../../commands/command.ts";
+import type { Command } from "../../commands/table/command.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { categoriesOf } from "./acl-categories.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { LaterReply } from "../../commands/command.ts";
+import type { LaterReply } from "../../commands/table/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";

@@ -1,6 +1,6 @@
 /** The part of the port Session for pub/sub. All of it is about the connection's table, over the whole cluster. */
 
-import type { LaterReply } from "../../commands/command.ts";
+import type { LaterReply } from "../../commands/table/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { Publication } from "../../shard/announcer.ts";
 import type { SubscriptionKind } from "../../wire/pubsub.ts";

@@ -4,8 +4,8 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { CommandFlag, LaterReply } from "../../commands/command.ts";
-import { ALL_KEYS, ONE_KEY } from "../../commands/command-rows.ts";
+import type { CommandFlag, LaterReply } from "../../commands/table/command.ts";
+import { ALL_KEYS, ONE_KEY } from "../../commands/table/command-rows.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";

@@ -1,4 +1,4 @@
-/** The part of the port Session that PKRESTORE uses. Implemented by clients/restore-gate.ts. */
+/** The part of the port Session that PKRESTORE uses. Implemented by clients/dispatch/restore-gate.ts. */
 
 import type { RestoreProgress, RestoreStep, RestoreStepReply } from "../../meta/backup-api.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { LaterReply } from "../../commands/command.ts";
+import type { LaterReply } from "../../commands/table/command.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { answerHelp } from "./help-reply.ts";

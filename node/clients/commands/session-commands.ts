@@ -1,6 +1,6 @@
 /** All commands of the connection, the node and the cluster: what registry.ts is for commands over data. */
 
-import type { SessionCommand } from "../../commands/command.ts";
+import type { SessionCommand } from "../../commands/table/command.ts";
 import { aclCommands } from "./acl.ts";
 import { clientCommands } from "./client.ts";
 import { clusterCommands } from "./cluster.ts";

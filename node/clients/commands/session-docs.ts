@@ -3,7 +3,7 @@
  * A command without a line here does not compile.
  */
 
-import type { CommandDocs } from "../../commands/command.ts";
+import type { CommandDocs } from "../../commands/table/command.ts";
 
 export const SESSION_COMMAND_DOCS = {
   ping: "1.0.0 | O(1) | Answers PONG, or its argument.",

@@ -1,10 +1,10 @@
 /**
  * How a command of the connection or the node is written down: as one row, like a data command
- * (commands/command-rows.ts). The keys come last, because hardly any of these commands has one.
+ * (commands/table/command-rows.ts). The keys come last, because hardly any of these commands has one.
  */
 
-import type { CommandFlag, KeySpec, SessionCommand } from "../../commands/command.ts";
-import { createRecord, NO_KEYS } from "../../commands/command-rows.ts";
+import type { CommandFlag, KeySpec, SessionCommand } from "../../commands/table/command.ts";
+import { createRecord, NO_KEYS } from "../../commands/table/command-rows.ts";
 import type { Session } from "./session.ts";
 import { SESSION_COMMAND_DOCS } from "./session-docs.ts";
 

@@ -1,12 +1,12 @@
 /**
  * The port Session: what the commands of the connection, the server and the cluster may see and do.
- * Implemented by clients/session.ts. It is a handful of narrow parts, so that each family of commands says by what
+ * Implemented by clients/state/session.ts. It is a handful of narrow parts, so that each family of commands says by what
  * it uses what it can touch; none of them gives access to data, sockets or files.
  * Refusals are error texts (`ERR …`), never thrown.
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { Command, LaterReply } from "../../commands/command.ts";
+import type { Command, LaterReply } from "../../commands/table/command.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { ALL_KEYS } from "../../commands/command-rows.ts";
+import { ALL_KEYS } from "../../commands/table/command-rows.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";

@@ -3,7 +3,7 @@
  * `__keyevent@orders:0__:del`, in a space of channels in which nobody can publish.
  */
 
-import type { KeyEvent } from "../../commands/key-events.ts";
+import type { KeyEvent } from "../../commands/events/key-events.ts";
 import { hasClass } from "../../meta/event-classes.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/announcer.ts";

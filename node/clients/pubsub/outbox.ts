@@ -7,7 +7,7 @@ import { BoundedQueue } from "../../base/bounded-queue.ts";
 import type { Backlog } from "../../calls/backlog.ts";
 import { NO_CLAIM } from "../../calls/claims.ts";
 import type { Turn } from "../../calls/turn.ts";
-import type { KeyEvent } from "../../commands/key-events.ts";
+import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/announcer.ts";
 

@@ -10,7 +10,7 @@
 import type { Backlog } from "../../calls/backlog.ts";
 import type { Bus } from "../../calls/bus.ts";
 import type { Turn } from "../../calls/turn.ts";
-import type { KeyEvent } from "../../commands/key-events.ts";
+import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/announcer.ts";
 import { MAX_NAME_BYTES, type SentPublication } from "../../wire/pubsub.ts";

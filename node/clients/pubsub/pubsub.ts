@@ -3,7 +3,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Calls } from "../../calls/calls.ts";
-import type { KeyEvent } from "../../commands/key-events.ts";
+import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Announcer, Publication } from "../../shard/announcer.ts";
 import { EventSettings } from "./event-settings.ts";

@@ -8,8 +8,8 @@
 import type { Topic } from "../../calls/bus.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { TrackingKind, TrackingMessage } from "../../wire/tracking.ts";
+import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";
-import type { ClientList } from "../client-list.ts";
 import type { RedirectTarget } from "../commands/tracking-port.ts";
 import { type Invalidation, pushInvalidation } from "./invalidation.ts";
 

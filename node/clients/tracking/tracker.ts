@@ -9,7 +9,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { Client } from "../client.ts";
 import type { RedirectTarget, TrackingOptions, TrackingState } from "../commands/tracking-port.ts";
-import type { Wish } from "../visits.ts";
+import type { Wish } from "../state/visits.ts";
 import { type Invalidation, KEY_BYTES, pushBrokenRedirect, pushInvalidation } from "./invalidation.ts";
 
 /** What may wait for the replies of one connection. A connection whose replies never leave is closed beyond it. */

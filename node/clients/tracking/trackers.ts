@@ -4,9 +4,8 @@ import type { Argv } from "../../base/argv.ts";
 import type { TableView } from "../../calls/tables.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";
-import type { ClientList } from "../client-list.ts";
-import type { CommandPlan } from "../command-plan.ts";
 import {
   NO_TARGET,
   type RedirectTarget,
@@ -14,8 +13,9 @@ import {
   type Switched,
   type TrackingOptions,
 } from "../commands/tracking-port.ts";
-import type { ClientSession } from "../session.ts";
-import { TOO_MANY_VISITS, type Wish } from "../visits.ts";
+import type { CommandPlan } from "../dispatch/command-plan.ts";
+import type { ClientSession } from "../state/session.ts";
+import { TOO_MANY_VISITS, type Wish } from "../state/visits.ts";
 import { Guest, groupByTable } from "./guest.ts";
 import { KEY_BYTES } from "./invalidation.ts";
 import { Tracker } from "./tracker.ts";

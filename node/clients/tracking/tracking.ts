@@ -17,7 +17,7 @@ import type { NodeId, TableId } from "../../meta/ids.ts";
 import { slotOf } from "../../meta/slot.ts";
 import type { KeyListener } from "../../shard/key-changes.ts";
 import { FIRST_TRACKED_LANE, type TrackingMessage, trackingCodec } from "../../wire/tracking.ts";
-import type { ClientList } from "../client-list.ts";
+import type { ClientList } from "../admin/client-list.ts";
 import { type Notice, Notices } from "./notices.ts";
 import { Redirects } from "./redirects.ts";
 import { type Listener, TrackedTable } from "./tracked-table.ts";

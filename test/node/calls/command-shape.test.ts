@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { shapeNamed } from "../../../node/calls/command-shape.ts";
-import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../../../node/commands/key-slots.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../../../node/commands/table/key-slots.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 
 const SLOTS = 64;

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { joinParts, splitByKeys } from "../../../node/calls/fan-out.ts";
-import { joinLeaders } from "../../../node/commands/leader-join.ts";
+import { joinLeaders } from "../../../node/commands/multi-slot/leader-join.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { KeyRangeWalk } from "../../../node/calls/key-range-walk.ts";
-import { KeyPage, STEP_RECORDS } from "../../../node/commands/key-page.ts";
+import { KeyPage, STEP_RECORDS } from "../../../node/commands/multi-slot/key-page.ts";
 import { randomName, randomRange } from "../../support/name-range-model.ts";
 import { budget, hangLimitMs, seedOr } from "../../support/random-budget.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";

@@ -3,7 +3,7 @@
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
-import { Dispatcher } from "../../../node/clients/dispatcher.ts";
+import { Dispatcher } from "../../../node/clients/dispatch/dispatcher.ts";
 import { LiveNode } from "../../support/live-node.ts";
 import { TestDisk } from "../../support/test-data-plane.ts";
 

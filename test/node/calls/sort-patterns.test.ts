@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { shapeNamed } from "../../../node/calls/command-shape.ts";
-import { SEVERAL_SLOTS } from "../../../node/commands/key-slots.ts";
+import { SEVERAL_SLOTS } from "../../../node/commands/table/key-slots.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
 import { command, Harness } from "../../support/server-harness.ts";

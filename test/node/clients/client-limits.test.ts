@@ -3,7 +3,7 @@
 import { connect } from "node:net";
 import { afterEach, expect, it, onTestFinished } from "vitest";
 import type { Client } from "../../../node/clients/client.ts";
-import { OutputGuard } from "../../../node/clients/output-limits.ts";
+import { OutputGuard } from "../../../node/clients/connection/output-limits.ts";
 import { command, Harness, type HarnessOptions, type RawClient } from "../../support/server-harness.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";

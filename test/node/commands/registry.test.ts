@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import type { SessionCommand } from "../../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
+import type { SessionCommand } from "../../../node/commands/table/command.ts";
 
 function sessionCommand(name: string, arity: number): SessionCommand {
   const common = { flags: [], keys: { kind: "none" }, group: "server", level: 1, since: "1.0.0" } as const;

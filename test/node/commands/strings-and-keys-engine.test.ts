@@ -2,8 +2,8 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { keyCommands } from "../../../node/commands/keys.ts";
-import { stringCommands } from "../../../node/commands/strings.ts";
+import { keyCommands } from "../../../node/commands/keys/keys.ts";
+import { stringCommands } from "../../../node/commands/string/strings.ts";
 import { hasRecordExpiry } from "../../../node/engine/record-format.ts";
 import { EngineCommands } from "../../support/engine-commands.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";

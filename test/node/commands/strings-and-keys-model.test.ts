@@ -2,8 +2,8 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { keyCommands } from "../../../node/commands/keys.ts";
-import { stringCommands } from "../../../node/commands/strings.ts";
+import { keyCommands } from "../../../node/commands/keys/keys.ts";
+import { stringCommands } from "../../../node/commands/string/strings.ts";
 import { KeyModel } from "../../support/key-model.ts";
 import { keyStep } from "../../support/key-steps.ts";
 import { budget } from "../../support/random-budget.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { geoCommands } from "../../../node/commands/geo.ts";
+import { geoCommands } from "../../../node/commands/geo/geo.ts";
 import { findCandidates, metersWithin } from "../../../node/datatypes/geo-area.ts";
 import { pointOfScore } from "../../../node/datatypes/geo-point.ts";
 import { Zset } from "../../../node/datatypes/zset.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { BLOCK, type DataCommand } from "../../../node/commands/command.ts";
+import { BLOCK, type DataCommand } from "../../../node/commands/table/command.ts";
 import { MISS } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { budget } from "../../support/random-budget.ts";

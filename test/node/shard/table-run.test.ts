@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { type DataCommand, UNFINISHED } from "../../../node/commands/command.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
+import { type DataCommand, UNFINISHED } from "../../../node/commands/table/command.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";

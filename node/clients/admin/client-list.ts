@@ -1,0 +1,223 @@
+/**
+ * All connected clients of this node: CLIENT LIST, KILL, UNBLOCK, PAUSE, and the logins that were refused.
+ * A connection sees the clients of the tables that it could enter, and closes and pauses those of its own table. The
+ * administrator does so with all. Where no administrator's password
+ * is set, users of `default` also govern the clients of the tables without a password.
+ */
+
+import { randomInt } from "node:crypto";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import { ADMIN_USER } from "../../calls/tables.ts";
+import { RefusedLogins } from "../auth/refused-logins.ts";
+import type { Client } from "../client.ts";
+import type { ClientDirectory, ClientFilter, LoginTarget, RefusedLoginsView } from "../commands/session.ts";
+import type { ClientPause, PauseScope } from "../dispatch/pause.ts";
+import type { ClientSession } from "../state/session.ts";
+
+/**
+ * Where the ids of a cluster's node begin. CLIENT TRACKING names another connection by its id, at whichever node, so the
+ * ids of no two processes may meet. With a million connections each, two do so once in a hundred million.
+ */
+export function drawFirstClientId(): number {
+  return randomInt(2 ** 32, 2 ** 48);
+}
+
+export class ClientList {
+  readonly #clock: Clock;
+  readonly #pause: ClientPause;
+  readonly #clients = new Map<number, Client>();
+  readonly #refusedLogins: RefusedLogins;
+  #lastId: number;
+
+  /** @param deps `idsFrom` is where the ids of its clients begin. */
+  constructor(clock: Clock, pause: ClientPause, { log, idsFrom }: { readonly log: Logger; readonly idsFrom: number }) {
+    this.#lastId = idsFrom;
+    this.#clock = clock;
+    this.#pause = pause;
+    this.#refusedLogins = new RefusedLogins(clock, log);
+  }
+
+  get count(): number {
+    return this.#clients.size;
+  }
+
+  get refusedLoginCount(): number {
+    return this.#refusedLogins.count;
+  }
+
+  /** Somebody gave a wrong administrator's password before being a client. */
+  noteWrongAdmin(address: string): void {
+    this.#refusedLogins.note({
+      target: "admin",
+      userName: ADMIN_USER,
+      command: "auth",
+      client: `addr=${address}`,
+      address,
+    });
+  }
+
+  /** Clients that wait: for data, or for the end of a pause. */
+  get blockedCount(): number {
+    let count = this.#pause.waitingCount;
+    for (const client of this.#clients.values()) if (client.blocking?.isBlocked) count++;
+    return count;
+  }
+
+  /** A number for the next client, never used again by this process. */
+  nextId(): number {
+    return ++this.#lastId;
+  }
+
+  add(client: Client): void {
+    this.#clients.set(client.session.id, client);
+  }
+
+  remove(client: Client): void {
+    this.#clients.delete(client.session.id);
+    this.#pause.forget(client);
+  }
+
+  find(id: number): Client | undefined {
+    return this.#clients.get(id);
+  }
+
+  all(): Iterable<Client> {
+    return this.#clients.values();
+  }
+
+  /** What one connection may see and do. */
+  viewOf(session: ClientSession): ClientDirectory {
+    return {
+      list: (filter) =>
+        this.#matching(session, filter)
+          .filter((client) => maySee(session, client))
+          .map((client) => this.#line(client))
+          .join(""),
+      own: () => this.#line(this.#clients.get(session.id)),
+      kill: (filter) => this.#kill(session, filter),
+      unblock: (id, how) => {
+        const client = this.#clients.get(id);
+        if (!client?.blocking?.isBlocked || !mayGovern(session, client)) return false;
+        client.blocking.unblock(how);
+        return true;
+      },
+      pause: (durationMs, what) => this.#pause.begin(pauseScopesOf(session), durationMs, what),
+      unpause: () => this.#pause.end(pauseScopesOf(session)),
+      refusedLogins: this.#refusedLoginsFor(session),
+    };
+  }
+
+  #refusedLoginsFor(session: ClientSession): RefusedLoginsView {
+    const { access } = session;
+    const isSeen = (target: LoginTarget) =>
+      typeof target === "string" ? access.mayAdminister : access.isAdmin || target === access.table.id;
+    return {
+      note: (target, userName, command) => {
+        const client = this.#clients.get(session.id);
+        this.#refusedLogins.note({
+          target,
+          userName,
+          command,
+          client: this.#line(client).trimEnd(),
+          address: client?.address ?? "",
+        });
+      },
+      list: (limit) => this.#refusedLogins.list(isSeen, limit),
+      reset: () => this.#refusedLogins.forget(isSeen),
+    };
+  }
+
+  #kill(session: ClientSession, filter: ClientFilter): number {
+    const killed = this.#matching(session, filter).filter((client) => mayGovern(session, client));
+    for (const client of killed) {
+      if (client.session === session) session.closeAfterReply();
+      else client.close();
+    }
+    return killed.length;
+  }
+
+  #matching(session: ClientSession, filter: ClientFilter): readonly Client[] {
+    const nowMs = this.#clock.monotonicMs();
+    return [...this.#clients.values()].filter((client) => matches(client, filter, { session, nowMs }));
+  }
+
+  #line(client: Client | undefined): string {
+    if (client === undefined) return "";
+    const { session } = client;
+    const nowMs = this.#clock.monotonicMs();
+    const { inputBytes, outputBytes, pendingCount } = client.bufferUse;
+    const fields: Record<string, string | number> = {
+      id: session.id,
+      addr: client.address,
+      laddr: client.localAddress,
+      fd: -1,
+      name: session.identity.name,
+      age: Math.floor((nowMs - client.connectedMs) / 1000),
+      idle: Math.floor((nowMs - client.lastActiveMs) / 1000),
+      flags: flagsOf(client, this.#pause.isWaiting(client)),
+      db: session.access.database,
+      sub: session.pubsub.count("channel"),
+      psub: session.pubsub.count("pattern"),
+      ssub: session.pubsub.count("shard"),
+      multi: session.transaction.isOpen ? session.transaction.queuedCount : -1,
+      qbuf: inputBytes,
+      "qbuf-free": 0,
+      "argv-mem": 0,
+      "multi-mem": 0,
+      rbs: 0,
+      rbp: 0,
+      obl: 0,
+      oll: pendingCount,
+      omem: outputBytes,
+      "tot-mem": inputBytes + outputBytes,
+      events: "r",
+      cmd: client.lastCommand,
+      user: session.access.userName,
+      redir: session.tracking.state?.redirectId ?? -1,
+      resp: session.protocol,
+      "lib-name": session.identity.libraryName,
+      "lib-ver": session.identity.libraryVersion,
+      table: session.access.table.name,
+    };
+    const text = Object.entries(fields).map(([name, value]) => `${name}=${value}`);
+    return `${text.join(" ")}\n`;
+  }
+}
+
+function flagsOf(client: Client, isPaused: boolean): string {
+  const { state } = client.session.tracking;
+  let flags = client.session.isMonitor ? "O" : "";
+  if (client.session.isSubscribed) flags += "P";
+  if (client.blocking?.isBlocked || isPaused) flags += "b";
+  if (client.session.transaction.isOpen) flags += "x";
+  if (state !== undefined) flags += `t${state.isRedirectBroken ? "R" : ""}${state.isBroadcast ? "B" : ""}`;
+  if (client.session.isReadOnly) flags += "r";
+  if (client.session.isNoEvict) flags += "e";
+  return flags === "" ? "N" : flags;
+}
+
+function pauseScopesOf({ access }: ClientSession): readonly PauseScope[] {
+  return access.isAdmin ? ["every"] : access.governed().map(({ id }) => id);
+}
+
+function maySee(session: ClientSession, client: Client): boolean {
+  return mayGovern(session, client) || session.access.couldEnter(client.session.access.owner);
+}
+
+/** Administrators are seen by each other alone. */
+function mayGovern({ access }: ClientSession, client: Client): boolean {
+  const other = client.session.access;
+  return access.isAdmin || (!other.isAdmin && access.governs(other.owner));
+}
+
+function matches(client: Client, filter: ClientFilter, asker: { session: ClientSession; nowMs: number }): boolean {
+  if (filter.ids !== undefined && !filter.ids.includes(client.session.id)) return false;
+  if (filter.address !== undefined && client.address !== filter.address) return false;
+  if (filter.localAddress !== undefined && client.localAddress !== filter.localAddress) return false;
+  if (filter.user !== undefined && client.session.access.userName !== filter.user) return false;
+  if (filter.type !== undefined && filter.type !== (client.session.isSubscribed ? "pubsub" : "normal")) return false;
+  const ageMs = asker.nowMs - client.connectedMs;
+  if (filter.maxAgeSeconds !== undefined && ageMs < 1000 * filter.maxAgeSeconds) return false;
+  return !(filter.isSelfSkipped === true && client.session === asker.session);
+}

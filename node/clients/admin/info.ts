@@ -1,0 +1,319 @@
+/**
+ * The text of INFO: Redis's sections and fields (info-fields.ts), from what the parts of the node tell. The data plane adds
+ * lines of its own.
+ */
+
+import { arch, machine, release, type as systemName, totalmem } from "node:os";
+import type { Clock } from "../../base/clock.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { REDIS_VERSION } from "../commands/connection.ts";
+import type { CommandPlan } from "../dispatch/command-plan.ts";
+import type { ClientList } from "./client-list.ts";
+import { INFO_FIELDS } from "./info-fields.ts";
+import type { Saves } from "./saves.ts";
+import type { Statistics } from "./statistics.ts";
+
+/** Lines (`name` → value) that others add to a section. */
+export type InfoLines = Readonly<Record<string, string | number>>;
+
+export interface InfoSources {
+  readonly clock: Clock;
+  readonly nodeId: NodeId;
+  readonly clients: ClientList;
+  readonly statistics: Statistics;
+  readonly pubsub: () => InfoLines;
+  readonly scripts: () => Readonly<Record<string, number>>;
+  readonly saves: Saves;
+  readonly plans: () => Iterable<CommandPlan>;
+  readonly port: () => number;
+  readonly maxClients: () => number;
+  readonly cacheBytes: number;
+  /** Of the data plane: lines by section. */
+  readonly extra: (section: string) => InfoLines;
+}
+
+/** In Redis's order. */
+const ALL_SECTIONS = [
+  ...["server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules"],
+  ...["commandstats", "errorstats", "latencystats", "cluster", "keyspace"],
+];
+const DEFAULT_SECTIONS = ALL_SECTIONS.filter((section) => section !== "commandstats" && section !== "latencystats");
+const TITLES: Readonly<Record<string, string>> = { cpu: "CPU" };
+/** What INFO latencystats tells. */
+const PERCENTILES = [50, 99, 99.9];
+
+/** Which sections a call of INFO asks for, in Redis's order. */
+function wantedSections(asked: readonly string[]): readonly string[] {
+  if (asked.length === 0) return DEFAULT_SECTIONS;
+  const wanted = new Set<string>();
+  for (const name of asked) {
+    if (name === "default") for (const section of DEFAULT_SECTIONS) wanted.add(section);
+    else if (name === "all" || name === "everything") for (const section of ALL_SECTIONS) wanted.add(section);
+    else wanted.add(name);
+  }
+  return ALL_SECTIONS.filter((section) => wanted.has(section));
+}
+
+/** Records of one database of a table, expired ones that are not collected yet included. */
+export interface KeyCounts {
+  readonly all: number;
+  /** Those that have an expiry. */
+  readonly expiring: number;
+}
+
+function sectionText(section: string, lines: InfoLines): string {
+  const title = TITLES[section] ?? `${section[0]?.toUpperCase()}${section.slice(1)}`;
+  const text = Object.entries(lines).map(([name, value]) => `${name}:${value}\r\n`);
+  return `# ${title}\r\n${text.join("")}`;
+}
+
+export class InfoText {
+  readonly #sources: InfoSources;
+  readonly #startedMs: number;
+
+  constructor(sources: InfoSources) {
+    this.#sources = sources;
+    this.#startedMs = sources.clock.monotonicMs();
+  }
+
+  /** @param countKeys counts the records of the asker's table by database, asked for only if the keyspace is wanted. */
+  async write(
+    asked: readonly string[],
+    countKeys: () => Promise<readonly KeyCounts[]>,
+    asReplica: InfoLines = {},
+  ): Promise<string> {
+    const parts: string[] = [];
+    for (const section of wantedSections(asked)) {
+      const all = section === "keyspace" ? await keyspace(countKeys) : this.lines(section);
+      parts.push(sectionText(section, section === "replication" ? { ...all, ...asReplica } : all));
+    }
+    return parts.join("\r\n");
+  }
+
+  /** For a script, which cannot wait for the count of keys: the keyspace is empty. */
+  writeAtOnce(asked: readonly string[]): string {
+    const parts = wantedSections(asked).map((section) => sectionText(section, this.lines(section)));
+    return parts.join("\r\n");
+  }
+
+  /** Of one section, but for the keyspace. */
+  lines(section: string): InfoLines {
+    return { ...INFO_FIELDS[section], ...this.#lines(section), ...this.#sources.extra(section) };
+  }
+
+  #lines(section: string): InfoLines {
+    switch (section) {
+      case "server":
+        return this.#server();
+      case "clients":
+        return this.#clients();
+      case "memory":
+        return this.#memory();
+      case "persistence":
+        return this.#persistence();
+      case "stats":
+        return this.#stats();
+      case "replication":
+        return { master_replid: this.#sources.nodeId.padEnd(40, "0") };
+      case "cpu":
+        return cpu();
+      case "commandstats":
+        return this.#commands();
+      case "errorstats":
+        return this.#errors();
+      case "latencystats":
+        return this.#latencies();
+      default:
+        return {};
+    }
+  }
+
+  #server(): InfoLines {
+    const { clock, nodeId, port } = this.#sources;
+    const wallMs = clock.wallMs();
+    const uptimeSeconds = Math.floor((clock.monotonicMs() - this.#startedMs) / 1000);
+    return {
+      redis_version: REDIS_VERSION,
+      redis_mode: "cluster",
+      server_name: "pika-cluster",
+      os: `${systemName()} ${release()} ${machine()}`,
+      arch_bits: arch().includes("64") || arch() === "s390x" ? 64 : 32,
+      multiplexing_api: "libuv",
+      node_version: process.versions.node,
+      process_id: process.pid,
+      run_id: nodeId.padEnd(40, "0"),
+      tcp_port: port(),
+      server_time_usec: wallMs * 1000,
+      uptime_in_seconds: uptimeSeconds,
+      uptime_in_days: Math.floor(uptimeSeconds / 86_400),
+      lru_clock: Math.floor(wallMs / 1000) % 2 ** 24,
+      executable: process.execPath,
+    };
+  }
+
+  #clients(): InfoLines {
+    const { clients, maxClients } = this.#sources;
+    const { inputBytes, outputBytes } = largestBuffers(clients);
+    return {
+      connected_clients: clients.count,
+      maxclients: maxClients(),
+      client_recent_max_input_buffer: inputBytes,
+      client_recent_max_output_buffer: outputBytes,
+      blocked_clients: clients.blockedCount,
+    };
+  }
+
+  #memory(): InfoLines {
+    const { cacheBytes, clients, statistics } = this.#sources;
+    const dataBytes = Number(this.#sources.extra("memory").cache_used_bytes ?? 0);
+    const scripts = this.#sources.scripts();
+    const readable = ["used_memory_lua", "used_memory_vm_total", "used_memory_scripts"];
+    return {
+      ...describeMemory(statistics, dataBytes),
+      ...scripts,
+      ...Object.fromEntries(readable.map((name) => [`${name}_human`, human(scripts[name] ?? 0)])),
+      cache_bytes: cacheBytes,
+      mem_clients_normal: bufferBytes(clients),
+    };
+  }
+
+  #persistence(): InfoLines {
+    const { saves } = this.#sources;
+    const { isRunning, isLastFailed, lastTookSeconds, runsForSeconds } = saves.state;
+    return {
+      rdb_bgsave_in_progress: isRunning ? 1 : 0,
+      rdb_last_save_time: saves.lastSeconds(),
+      rdb_last_bgsave_status: isLastFailed ? "err" : "ok",
+      rdb_last_bgsave_time_sec: lastTookSeconds,
+      rdb_current_bgsave_time_sec: runsForSeconds,
+    };
+  }
+
+  #stats(): InfoLines {
+    const { statistics } = this.#sources;
+    return {
+      total_connections_received: statistics.connectionCount,
+      total_commands_processed: statistics.commandCount,
+      instantaneous_ops_per_sec: Math.round(statistics.commandsPerSecond),
+      total_net_input_bytes: statistics.inputBytes,
+      total_net_output_bytes: statistics.outputBytes,
+      instantaneous_input_kbps: (statistics.inputBytesPerSecond / 1024).toFixed(2),
+      instantaneous_output_kbps: (statistics.outputBytesPerSecond / 1024).toFixed(2),
+      rejected_connections: statistics.rejectedConnections,
+      total_error_replies: statistics.errorCount,
+      total_reads_processed: statistics.readCount,
+      total_writes_processed: statistics.writeCount,
+      protocol_errors: statistics.protocolErrors,
+      ...this.#sources.pubsub(),
+    };
+  }
+
+  #errors(): InfoLines {
+    const { errors } = this.#sources.statistics;
+    return Object.fromEntries([...errors].map(([name, count]) => [`errorstat_${name}`, `count=${count}`]));
+  }
+
+  #commands(): InfoLines {
+    const lines: Record<string, string> = {};
+    for (const plan of this.#sources.plans()) {
+      if (plan.callCount === 0 && plan.rejectedCount === 0) continue;
+      const micros = Math.round(1000 * plan.totalMs);
+      const each = (micros / Math.max(1, plan.callCount)).toFixed(2);
+      lines[`cmdstat_${plan.command.name}`] =
+        `calls=${plan.callCount},usec=${micros},usec_per_call=${each},rejected_calls=${plan.rejectedCount},failed_calls=${plan.failedCount}`;
+    }
+    return lines;
+  }
+
+  #latencies(): InfoLines {
+    const lines: Record<string, string> = {};
+    for (const { callCount, command, latency } of this.#sources.plans()) {
+      if (callCount === 0) continue;
+      const shown = PERCENTILES.map((percent) => `p${percent}=${latency.percentileMicros(percent).toFixed(3)}`);
+      lines[`latency_percentiles_usec_${command.name}`] = shown.join(",");
+    }
+    return lines;
+  }
+}
+
+function largestBuffers(clients: ClientList): { inputBytes: number; outputBytes: number } {
+  const largest = { inputBytes: 0, outputBytes: 0 };
+  for (const { bufferUse } of clients.all()) {
+    largest.inputBytes = Math.max(largest.inputBytes, bufferUse.inputBytes);
+    largest.outputBytes = Math.max(largest.outputBytes, bufferUse.outputBytes);
+  }
+  return largest;
+}
+
+function bufferBytes(clients: ClientList): number {
+  let total = 0;
+  for (const { bufferUse } of clients.all()) total += bufferUse.inputBytes + bufferUse.outputBytes;
+  return total;
+}
+
+/** What V8 has taken and not given back stands for Redis's allocator. */
+function describeMemory(statistics: Statistics, dataBytes: number): InfoLines {
+  const { used, startBytes, peakBytes } = statistics.memory.measure();
+  const { rss, heapTotal, heapUsed, external, arrayBuffers } = used;
+  const usedBytes = heapUsed + external;
+  const activeBytes = heapTotal + external;
+  const ratio = (a: number, b: number) => (a / Math.max(1, b)).toFixed(2);
+  return {
+    used_memory: usedBytes,
+    used_memory_human: human(usedBytes),
+    used_memory_rss: rss,
+    used_memory_rss_human: human(rss),
+    used_memory_peak: peakBytes,
+    used_memory_peak_human: human(peakBytes),
+    used_memory_peak_perc: `${((100 * usedBytes) / peakBytes).toFixed(2)}%`,
+    used_memory_overhead: Math.max(0, usedBytes - dataBytes),
+    used_memory_startup: startBytes,
+    used_memory_dataset: dataBytes,
+    used_memory_dataset_perc: `${((100 * dataBytes) / usedBytes).toFixed(2)}%`,
+    allocator_allocated: usedBytes,
+    allocator_active: activeBytes,
+    allocator_resident: rss,
+    total_system_memory: totalmem(),
+    total_system_memory_human: human(totalmem()),
+    allocator_frag_ratio: ratio(activeBytes, usedBytes),
+    allocator_frag_bytes: activeBytes - usedBytes,
+    allocator_rss_ratio: ratio(rss, activeBytes),
+    allocator_rss_bytes: rss - activeBytes,
+    rss_overhead_ratio: "1.00",
+    mem_fragmentation_ratio: ratio(rss, usedBytes),
+    mem_fragmentation_bytes: rss - usedBytes,
+    mem_allocator: "v8",
+    used_memory_heap: heapUsed,
+    used_memory_buffers: arrayBuffers,
+  };
+}
+
+const UNITS = ["B", "K", "M", "G", "T", "P"];
+
+/** As Redis writes sizes: 200B, 1015.67K. */
+function human(sizeBytes: number): string {
+  let unit = 0;
+  let value = sizeBytes;
+  for (; value >= 1024 && unit < UNITS.length - 1; unit++) value /= 1024;
+  return `${unit === 0 ? value : value.toFixed(2)}${UNITS[unit]}`;
+}
+
+function cpu(): InfoLines {
+  const shown = (micros: number) => (micros / 1e6).toFixed(6);
+  const all = process.cpuUsage();
+  const main = process.threadCpuUsage();
+  return {
+    used_cpu_sys: shown(all.system),
+    used_cpu_user: shown(all.user),
+    used_cpu_sys_main_thread: shown(main.system),
+    used_cpu_user_main_thread: shown(main.user),
+  };
+}
+
+/** The average time to live is not known: 0, as Redis says where it has not sampled any. */
+async function keyspace(countKeys: () => Promise<readonly KeyCounts[]>): Promise<InfoLines> {
+  const lines = (await countKeys()).flatMap(({ all, expiring }, database) =>
+    all > 0 ? [[`db${database}`, `keys=${all},expires=${expiring},avg_ttl=0`]] : [],
+  );
+  return Object.fromEntries(lines);
+}

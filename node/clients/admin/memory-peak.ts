@@ -1,0 +1,23 @@
+/** The memory of this process, and the most that was used of it at any of the looks, which are taken once a second. */
+
+import { measureMemory } from "../../base/process-memory.ts";
+
+export class MemoryPeak {
+  /** Used at the start. */
+  readonly #startBytes: number;
+  #peakBytes = 0;
+
+  constructor() {
+    this.#startBytes = usedBytes(measureMemory());
+  }
+
+  measure(): { readonly used: NodeJS.MemoryUsage; readonly startBytes: number; readonly peakBytes: number } {
+    const used = measureMemory();
+    this.#peakBytes = Math.max(this.#peakBytes, usedBytes(used));
+    return { used, startBytes: this.#startBytes, peakBytes: this.#peakBytes };
+  }
+}
+
+function usedBytes({ heapUsed, external }: NodeJS.MemoryUsage): number {
+  return heapUsed + external;
+}

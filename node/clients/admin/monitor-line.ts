@@ -1,0 +1,51 @@
+/** A command as MONITOR shows it: each argument quoted as Redis does, and no password. */
+
+import type { Argv } from "../../base/argv.ts";
+import type { MonitorLine } from "../../wire/monitor.ts";
+
+/** Of the arguments of one command. Each is counted with its quotes and a space. */
+export const MAX_SHOWN_BYTES = 256 * 1024;
+const REDACTED = '"(redacted)"';
+const ESCAPES: Readonly<Record<string, string>> = {
+  "\\": "\\\\",
+  '"': '\\"',
+  "\n": "\\n",
+  "\r": "\\r",
+  "\t": "\\t",
+  "\x07": "\\a",
+  "\b": "\\b",
+};
+
+export function quoteCommand(argv: Argv): string {
+  const isSecret = secretsOf(argv);
+  const words: string[] = [];
+  let roomBytes = MAX_SHOWN_BYTES;
+  for (let i = 0; i < argv.count && roomBytes > 0; i++) {
+    const cutBytes = Math.max(0, argv.lengthOf(i) - roomBytes);
+    const text = argv.buf.toString("latin1", argv.start(i), argv.end(i) - cutBytes);
+    words.push(isSecret(i) ? REDACTED : quote(cutBytes === 0 ? text : `${text}... (${cutBytes} more bytes)`));
+    roomBytes -= text.length + 3;
+  }
+  if (words.length < argv.count) words.push(`"... (${argv.count - words.length} more arguments)"`);
+  return words.join(" ");
+}
+
+/** @param tableName is put before the source, for a table that the monitor is not in. */
+export function formatLine({ micros, database, source, command }: MonitorLine, tableName: string | undefined): string {
+  const time = `${Math.floor(micros / 1e6)}.${String(micros % 1e6).padStart(6, "0")}`;
+  return `+${time} [${database} ${tableName === undefined ? "" : `${tableName}:`}${source}] ${command}\r\n`;
+}
+
+function quote(text: string): string {
+  const escaped = (one: string) => ESCAPES[one] ?? `\\x${one.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return `"${text.replace(/[^ -~]|["\\]/g, escaped)}"`;
+}
+
+function secretsOf(argv: Argv): (index: number) => boolean {
+  const isWord = (index: number, word: string) =>
+    argv.lengthOf(index) === word.length && argv.text(index).toLowerCase() === word;
+  if (isWord(0, "auth")) return (index) => index > 0;
+  // A HELLO whose version or options are wrong may have a password in it all the same.
+  if (isWord(0, "hello")) return (index) => [index - 1, index - 2].some((at) => at > 0 && isWord(at, "auth"));
+  return () => false;
+}

@@ -1,0 +1,111 @@
+/**
+ * What the commands INFO, DEBUG, SHUTDOWN, WAIT and their like can do, for one connection.
+ */
+
+import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
+import { Argv } from "../../base/argv.ts";
+import type { Clock } from "../../base/clock.ts";
+import { delay } from "../../base/clock.ts";
+import type { Calls } from "../../calls/calls.ts";
+import { shapeNamed } from "../../calls/command-shape.ts";
+import { DATABASE_COUNT } from "../../meta/databases.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { isErrorReply } from "../../resp/reply-scan.ts";
+import { replicaLines } from "../commands/cluster-role.ts";
+import type { NodeControl } from "../commands/session.ts";
+import type { CommandPlan } from "../dispatch/command-plan.ts";
+import type { ClientSession } from "../state/session.ts";
+import type { InfoText, KeyCounts } from "./info.ts";
+import type { Saves } from "./saves.ts";
+import type { Statistics } from "./statistics.ts";
+
+export interface NodeControlDeps {
+  readonly clock: Clock;
+  readonly info: InfoText;
+  readonly saves: Saves;
+  readonly node: Pick<NodeControl, "setActiveExpiry" | "resetStatistics"> & {
+    readonly onShutdown: () => void;
+  };
+  readonly calls: Calls;
+  readonly statistics: Statistics;
+  readonly plans: () => Iterable<CommandPlan>;
+}
+
+export function createNodeControl(session: ClientSession, deps: NodeControlDeps): NodeControl {
+  const { clock, info, node, saves, statistics } = deps;
+  return {
+    info: (sections) => info.write(sections, () => countKeys(session, deps), replicaLines(session)),
+    infoLines: (section) => info.lines(section),
+    latencies: () =>
+      [...deps.plans()]
+        .filter(({ callCount }) => callCount > 0)
+        .map(({ command, callCount, latency }) => ({
+          command: command.name,
+          callCount,
+          cumulative: latency.cumulative(),
+        })),
+    describeHeap,
+    resetStatistics: () => {
+      statistics.reset();
+      node.resetStatistics();
+      for (const plan of deps.plans()) plan.resetStatistics();
+    },
+    shutdown: () => node.onShutdown(),
+    setActiveExpiry: (isOn) => node.setActiveExpiry(isOn),
+    sleep: (durationMs) => delay(clock, durationMs),
+    waitReplicas: (count, timeoutMs) => {
+      const { table } = session.access;
+      const { leaving, written, lane } = session;
+      return deps.calls.waits.wait(table, {
+        slots: written.of(table.id),
+        count,
+        timeoutMs,
+        signal: leaving,
+        writeEpoch: lane.takeWriteEpoch(),
+      });
+    },
+    now: () => ({ ms: clock.wallMs(), micros: Math.floor((clock.monotonicMs() % 1) * 1000) }),
+    lastSaveSeconds: () => saves.lastSeconds(),
+    save: () => saves.save(),
+    saveInBackground: () => saves.saveInBackground(),
+  };
+}
+
+function describeHeap(): string {
+  const spaces = getHeapSpaceStatistics().map((space) => [`${space.space_name} used`, space.space_used_size] as const);
+  const lines = [...Object.entries(getHeapStatistics()), ...spaces];
+  return `${lines.map(([name, value]) => `${name.replaceAll("_", " ")}: ${value}`).join("\n")}\n`;
+}
+
+/** INFO must answer soon, also while a slot waits for its leader. */
+const KEYS_WAIT_MS = 1000;
+const NO_KEYS: readonly KeyCounts[] = [];
+
+/** Records of the connection's table in the whole cluster, by database; none where a leader does not answer, or not soon. */
+async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<readonly KeyCounts[]> {
+  const { access } = session;
+  if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
+  const { calls, clock } = deps;
+  const count = async (name: string) => {
+    const argv = Argv.of(...name.split("|"));
+    const reply = await calls.ask(
+      calls.split.callOf({ table: access.table, shape: shapeNamed(name), argv, protocol: 2 }),
+    );
+    return isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)].map(([, text]) => Number(text));
+  };
+  // Both ways give the two counts of each database in turn.
+  const names = access.table.featureLevel < NEW_COMMANDS_LEVEL ? ["dbsize", "pika|expiring"] : ["pika|keyspace"];
+  const counted = Promise.all(names.map(count)).then((replies) => {
+    const numbers = replies[0]?.length ? replies.flat() : [];
+    const countsOf = (database: number) => ({
+      all: numbers[2 * database] ?? 0,
+      expiring: numbers[2 * database + 1] ?? 0,
+    });
+    return Array.from({ length: DATABASE_COUNT }, (_, database) => countsOf(database));
+  });
+  const isCounted = new AbortController();
+  const none = () => NO_KEYS;
+  const counts = await Promise.race([counted, delay(clock, KEYS_WAIT_MS, isCounted.signal).then(none, none)]);
+  isCounted.abort();
+  return counts;
+}

@@ -1,0 +1,44 @@
+/** Makes parameters of CONFIG from the live rows of options/node-options.ts, which have their names, kinds and limits. */
+
+import { configTextOf, type LiveOption, type NodeOptions, nodeOptions } from "../../options/node-options.ts";
+import { between, type Parameter } from "./config.ts";
+
+/**
+ * What a new value of an option does, once it has been checked against the option's row. Where the value that holds may
+ * differ from the one that was set, `read` gives it to CONFIG GET.
+ */
+type Effect<Value> = ((value: Value) => void) | { readonly apply: (value: Value) => void; readonly read: () => string };
+type Effects<Names extends LiveOption> = { readonly [Name in Names]: Effect<NodeOptions[Name]> };
+
+/** One parameter for each of `effects`. It shows its value in `started` until it is set. */
+export function listOptionParameters<Names extends LiveOption>(
+  started: Pick<NodeOptions, Names>,
+  effects: Effects<Names>,
+): Parameter[] {
+  return (Object.keys(effects) as Names[]).map((name) => {
+    const { parse, ...syntax } = syntaxOf(name);
+    const given: Effect<NodeOptions[Names]> = effects[name];
+    const effect = typeof given === "function" ? { apply: given } : given;
+    return {
+      ...syntax,
+      ...effect,
+      name: nodeOptions[name].configName,
+      value: configTextOf(name, started),
+      apply: (text) => effect.apply(parse(text) as NodeOptions[Names]),
+    };
+  });
+}
+
+function syntaxOf(name: LiveOption): Pick<Parameter, "kind" | "check"> & { readonly parse: (text: string) => unknown } {
+  const row = nodeOptions[name];
+  if (row.kind !== "choice") {
+    return { kind: row.kind === "bytes" ? "memory" : "number", check: between(row.min, row.max), parse: Number };
+  }
+  const words: readonly string[] = row.configWords === undefined ? row.choices : Object.keys(row.configWords);
+  return {
+    kind: "text",
+    check: (text) =>
+      words.includes(text) ? undefined : `argument(s) must be one of the following: ${words.join(", ")}`,
+    parse: (text) => row.configWords?.[text] ?? text,
+  };
+}

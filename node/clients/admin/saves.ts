@@ -1,0 +1,101 @@
+/**
+ * SAVE and BGSAVE, and the time that LASTSAVE tells: that of the last durable flush, or of the last save that was asked for
+ * if that was later. Scripts ask for LASTSAVE, call BGSAVE and wait until the number is another one: so it stands still while
+ * a save in the background goes on, and is a later second once that is done.
+ */
+
+import { type Clock, delay } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+
+/** What holds the data. */
+export interface SaveTarget {
+  /** Up to when the database has everything, ms since 1970. */
+  readonly lastSaveMs: number;
+  /** Resolves once all that was executed before the call is in the database. */
+  save(): Promise<void>;
+}
+
+/** What INFO tells of saves in the background. */
+export interface SaveState {
+  readonly isRunning: boolean;
+  readonly isLastFailed: boolean;
+  /** Of the last one, and of the one that goes on; -1 where there is none. */
+  readonly lastTookSeconds: number;
+  readonly runsForSeconds: number;
+}
+
+const IN_PROGRESS = "ERR Background save already in progress";
+const SECOND_MS = 1000;
+
+export class Saves {
+  readonly #clock: Clock;
+  readonly #target: SaveTarget;
+  /** The last answer of `lastSeconds`. */
+  #toldSeconds = 0;
+  #savedMs = 0;
+  #runsSinceMs: number | undefined;
+  #lastTookMs: number | undefined;
+  #isLastFailed = false;
+
+  constructor(clock: Clock, target: SaveTarget) {
+    this.#clock = clock;
+    this.#target = target;
+  }
+
+  /** Seconds since 1970. */
+  lastSeconds(): number {
+    if (this.#runsSinceMs === undefined) {
+      const lastMs = Math.max(this.#target.lastSaveMs, this.#savedMs);
+      this.#toldSeconds = Math.max(this.#toldSeconds, Math.floor(lastMs / SECOND_MS));
+    }
+    return this.#toldSeconds;
+  }
+
+  get state(): SaveState {
+    const runsMs = this.#runsSinceMs === undefined ? undefined : this.#clock.monotonicMs() - this.#runsSinceMs;
+    return {
+      isRunning: runsMs !== undefined,
+      isLastFailed: this.#isLastFailed,
+      lastTookSeconds: this.#lastTookMs === undefined ? -1 : Math.floor(this.#lastTookMs / SECOND_MS),
+      runsForSeconds: runsMs === undefined ? -1 : Math.floor(runsMs / SECOND_MS),
+    };
+  }
+
+  /** SAVE: undefined once it is done, or the error. */
+  async save(): Promise<string | undefined> {
+    if (this.#runsSinceMs !== undefined) return IN_PROGRESS;
+    try {
+      await this.#target.save();
+    } catch (error) {
+      return `ERR the database could not be saved: ${messageOf(error)}`;
+    }
+    this.#savedMs = this.#clock.wallMs();
+    return undefined;
+  }
+
+  /** BGSAVE: undefined where it has begun, or the error. */
+  saveInBackground(): string | undefined {
+    if (this.#runsSinceMs !== undefined) return IN_PROGRESS;
+    const toldSeconds = this.lastSeconds();
+    this.#runsSinceMs = this.#clock.monotonicMs();
+    void this.#run(toldSeconds);
+    return undefined;
+  }
+
+  async #run(toldSeconds: number): Promise<void> {
+    const sinceMs = this.#clock.monotonicMs();
+    this.#isLastFailed = await this.#target.save().then(
+      () => false,
+      () => true,
+    );
+    this.#lastTookMs = this.#clock.monotonicMs() - sinceMs;
+    if (!this.#isLastFailed) {
+      const laterMs = (toldSeconds + 1) * SECOND_MS;
+      const waitMs = Math.min(laterMs - this.#clock.wallMs(), SECOND_MS);
+      if (waitMs > 0) await delay(this.#clock, waitMs);
+      // A clock that was set back is no reason to wait for long.
+      this.#savedMs = Math.max(this.#clock.wallMs(), laterMs);
+    }
+    this.#runsSinceMs = undefined;
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * SLOWLOG: the slowest commands lately that clients asked of this node, wherever they were executed, with the time until the
+ * reply was there. Each table has a log of its own, so that one cannot push out another's entries. Arguments are shortened
+ * as Redis does: at most 32, of at most 128 bytes.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { Client } from "../client.ts";
+import type { SlowEntry, SlowLogView } from "../commands/session.ts";
+
+const MAX_ARGUMENTS = 32;
+const MAX_ARGUMENT_BYTES = 128;
+/** Of all tables together: beyond it the table that has the most gives up its oldest entry. */
+const MAX_BYTES = 16 * 1024 * 1024;
+/** Counted for each entry, and for each of its arguments, beside their bytes. */
+const ENTRY_BYTES = 200;
+const SPACE = Buffer.from(" ");
+
+/** What was slow: a command, or an EXEC with what it ran. */
+export interface SlowCommand {
+  readonly argv: Argv;
+  readonly queued?: readonly Argv[];
+}
+
+interface TableLog {
+  /** The oldest first. */
+  entries: SlowEntry[];
+  sizeBytes: number;
+}
+
+export class SlowLog {
+  /** Entries kept of each table. */
+  maxLength = 128;
+  /** Commands that take at least so long are noted. */
+  thresholdMs = 10;
+  readonly #clock: Clock;
+  readonly #tables = new Map<TableId, TableLog>();
+  #sizeBytes = 0;
+  #nextId = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(client: Client, command: SlowCommand & { readonly table: TableId }, elapsedMs: number): void {
+    const id = command.table;
+    const log = this.#tables.get(id) ?? { entries: [], sizeBytes: 0 };
+    this.#tables.set(id, log);
+    const entry = {
+      id: this.#nextId++,
+      timeSeconds: Math.floor(this.#clock.wallMs() / 1000),
+      durationMicros: Math.round(1000 * elapsedMs),
+      args: shorten(command),
+      address: client.address,
+      clientName: client.session.identity.name,
+    };
+    log.entries.push(entry);
+    this.#grow(log, sizeOf(entry));
+    while (log.entries.length > this.maxLength) this.#dropOldest(log);
+    while (this.#sizeBytes > MAX_BYTES) this.#dropOldest(this.#largest());
+  }
+
+  /** The logs of the tables that a connection may see, as one. It resets only its own. */
+  viewOf({ isSeen, isOwn }: Readonly<Record<"isSeen" | "isOwn", (table: TableId) => boolean>>): SlowLogView {
+    const seen = () => [...this.#tables].filter(([table]) => isSeen(table));
+    return {
+      list: (limit) =>
+        seen()
+          .flatMap(([, { entries }]) => entries.slice(Math.max(0, entries.length - limit)))
+          .sort((a, b) => b.id - a.id)
+          .slice(0, limit),
+      get length() {
+        return seen().reduce((sum, [, { entries }]) => sum + entries.length, 0);
+      },
+      reset: () => this.keepTables((table) => !isOwn(table)),
+    };
+  }
+
+  keepTables(isKept: (table: TableId) => boolean): void {
+    for (const [table, log] of this.#tables) {
+      if (isKept(table)) continue;
+      this.#sizeBytes -= log.sizeBytes;
+      this.#tables.delete(table);
+    }
+  }
+
+  #grow(log: TableLog, byBytes: number): void {
+    log.sizeBytes += byBytes;
+    this.#sizeBytes += byBytes;
+  }
+
+  #dropOldest(log: TableLog): void {
+    const entry = log.entries.shift();
+    if (entry !== undefined) this.#grow(log, -sizeOf(entry));
+  }
+
+  #largest(): TableLog {
+    return [...this.#tables.values()].reduce((largest, log) => (log.sizeBytes > largest.sizeBytes ? log : largest));
+  }
+}
+
+function sizeOf({ args, clientName }: SlowEntry): number {
+  return args.reduce((sum, arg) => sum + arg.length + ENTRY_BYTES, ENTRY_BYTES + clientName.length);
+}
+
+/** At most 32 arguments: an EXEC's own and, a piece each, the commands that it ran. */
+function shorten({ argv, queued = [] }: SlowCommand): Buffer[] {
+  const count = argv.count + queued.length;
+  const shown = count > MAX_ARGUMENTS ? MAX_ARGUMENTS - 1 : count;
+  const args = Array.from({ length: shown }, (_, i) =>
+    i < argv.count ? headOf(argv.view(i)) : headOf(lineOf(queued[i - argv.count] as Argv)),
+  );
+  if (shown < count) args.push(Buffer.from(`... (${count - shown} more arguments)`));
+  return args;
+}
+
+function headOf(part: Buffer): Buffer {
+  const rest = part.length - MAX_ARGUMENT_BYTES;
+  const head = Buffer.from(part.subarray(0, MAX_ARGUMENT_BYTES));
+  return rest > 0 ? Buffer.concat([head, Buffer.from(`... (${rest} more bytes)`)]) : head;
+}
+
+/** As much of a command as may be shown, in one piece. */
+function lineOf(argv: Argv): Buffer {
+  const words = Array.from({ length: Math.min(argv.count, MAX_ARGUMENTS) }, (_, i) => {
+    const word = argv.view(i).subarray(0, MAX_ARGUMENT_BYTES);
+    return i === 0 ? word : Buffer.concat([SPACE, word]);
+  });
+  return Buffer.concat(words);
+}

@@ -1,0 +1,228 @@
+/**
+ * Who a connection is, which table it sees, and what it may do.
+ * - A connection begins as a user of the table `default`. The administrator is who gave the administrator's password.
+ * - A table with a password is entered by that password, or by the administrator, whatever else is set.
+ * - A table that was entered stays open to its connection: a password that it gets or changes later is asked of others.
+ * - What was proven holds for the table it was proven for, not for its name: another table may bear that later.
+ * - Where no administrator's password is set, users of `default` may change the node's options, as in a Redis without a
+ *   password. That gives them no rights over tables that have one.
+ */
+
+import { Argv } from "../../base/argv.ts";
+import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } from "../../calls/tables.ts";
+import { readDatabase } from "../../commands/keys/databases.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { SessionAccess, UserDescription } from "../commands/session.ts";
+import type { CommandPlan } from "../dispatch/command-plan.ts";
+
+/** What a connection sends to say who it is: until it sends something else, it is nobody's. */
+const INTRODUCTIONS: ReadonlySet<string> = new Set([
+  "auth",
+  "hello",
+  "client|setinfo",
+  "client|setname",
+  "reset",
+  "quit",
+]);
+
+/** Whether an error of AUTH says that name or password are wrong. */
+export function isRefusal(error: string): boolean {
+  return error === ERRORS.wrongPassword;
+}
+
+export class Access implements SessionAccess {
+  table: TableView;
+  database = 0;
+  userName = DEFAULT_TABLE;
+  readonly #tables: Tables;
+  /** Tables that were entered by a password, or while none was wanted. */
+  readonly #entered = new Set<TableView>();
+  /** Whether `table` is one of these. */
+  #isInside = false;
+  /** Whether the connection said who it is, or began to work as it was. */
+  #hasBegun = false;
+
+  constructor(tables: Tables) {
+    this.#tables = tables;
+    this.table = tables.default;
+    this.#enterOpen();
+  }
+
+  get isAuthenticated(): boolean {
+    // Who sees no table at all has entered none, whatever it would want.
+    return this.#isInside || (this.table.exists && this.table.isOpen) || this.isAdmin;
+  }
+
+  get isAdmin(): boolean {
+    return this.userName === ADMIN_USER;
+  }
+
+  get homeName(): string {
+    return this.isAdmin ? DEFAULT_TABLE : this.userName;
+  }
+
+  get mayAdminister(): boolean {
+    if (this.isAdmin) return true;
+    if (this.#tables.hasAdmin || this.userName !== DEFAULT_TABLE) return false;
+    const { default: table } = this.#tables;
+    return table.exists && this.#mayEnter(table);
+  }
+
+  /** The table whose client the connection is; none while it is nobody's yet, and for the administrator. */
+  get owner(): TableView | undefined {
+    return this.#hasBegun && !this.isAdmin && this.isAuthenticated ? this.table : undefined;
+  }
+
+  /** To be called with the full name of each command that the connection was allowed. */
+  noteCommand(name: string): void {
+    if (!this.#hasBegun && !INTRODUCTIONS.has(name)) this.#hasBegun = true;
+  }
+
+  /** Whether the connection may see, hold up and close the clients of a table, or those that are nobody's yet. */
+  governs(owner: TableView | undefined): boolean {
+    if (this.isAdmin || (owner !== undefined && owner === this.owner)) return true;
+    if (!this.mayAdminister) return false;
+    // Who is nobody's yet may be about to log in where this connection has no rights.
+    return owner === undefined ? !this.#tables.hasLoginBeside(this.#tables.default) : owner.isOpen;
+  }
+
+  /** The tables that it has given the password of, or has entered while they wanted none. */
+  get entered(): readonly TableView[] {
+    return [...this.#entered];
+  }
+
+  /** Whether SELECT would let it into a table. */
+  couldEnter(table: TableView | undefined): boolean {
+    return this.isAdmin || (table !== undefined && this.#mayEnter(table));
+  }
+
+  /**
+   * The table whose clients may see a command of this connection in MONITOR and SLOWLOG. What the administrator, or a
+   * connection that is nobody's yet, says about itself is no table's business.
+   */
+  audienceOf({ shape, isTransactionControl }: CommandPlan): TableView | undefined {
+    if (shape !== undefined || isTransactionControl) return this.table;
+    const { default: table } = this.#tables;
+    return this.owner ?? (this.#tables.hasLoginBeside(table) ? undefined : table);
+  }
+
+  /** The tables that `governs` is true for. */
+  governed(): readonly TableView[] {
+    return this.#tables.all().filter((table) => this.governs(table));
+  }
+
+  /** Looks the table up by its name again. Another one than before has to be entered anew. */
+  refresh(): void {
+    const table = this.#tables.named(this.table.name);
+    if (table === undefined || table === this.table) return;
+    this.table = table;
+    this.#isInside = this.#entered.has(table);
+    this.#enterOpen();
+  }
+
+  /** Undefined when the password is right, else the error. `user` undefined: the table `default`. */
+  authenticate(user: string | undefined, password: Buffer): string | undefined {
+    if (user === ADMIN_USER) {
+      if (!this.#tables.isAdminPassword(password)) return ERRORS.wrongPassword;
+      this.userName = ADMIN_USER;
+      return undefined;
+    }
+    const table = this.#tables.named(user ?? DEFAULT_TABLE);
+    if (user === undefined && table?.isOpen === true) return ERRORS.noPasswordSet;
+    // Compared for tables that do not exist, too: the time of the answer tells nobody which ones do.
+    const isRight = matchesAny(table?.passwordHashes ?? [], password);
+    if (table === undefined || !(table.isOpen || isRight)) return ERRORS.wrongPassword;
+    this.userName = table.name;
+    this.#hasBegun = true;
+    this.#entered.clear();
+    this.#enter(table);
+    return undefined;
+  }
+
+  select(word: string): string | undefined {
+    const place = this.findSelected(word, this.database);
+    if (typeof place === "string") return place;
+    const error = this.#selectTable(place.tableName);
+    if (error === undefined) this.database = place.database;
+    return error;
+  }
+
+  /**
+   * Where SELECT leads from a database of the present table, or its error. A number stays in the table, but SELECT 0 in
+   * database 0 enters the table that the connection logged in to, as it did before there were databases.
+   */
+  findSelected(word: string, from: number): { readonly tableName: string; readonly database: number } | string {
+    if (!/^-?\d+$/.test(word)) return { tableName: word, database: 0 };
+    const database = readDatabase(Argv.of(word), 0);
+    if (typeof database === "string") return database;
+    if (database !== 0 && this.table.exists && this.table.featureLevel < NEW_COMMANDS_LEVEL) {
+      return levelTooLowText(`select ${database}`, NEW_COMMANDS_LEVEL);
+    }
+    return { tableName: database === 0 && from === 0 ? this.homeName : this.table.name, database };
+  }
+
+  knowsUser(name: string): boolean {
+    if (name === ADMIN_USER || name === this.userName || name === this.table.name) return true;
+    const table = this.#tables.named(name);
+    return table !== undefined && this.governs(table);
+  }
+
+  users(): readonly UserDescription[] {
+    const users = this.#tables.all().filter((table) => table.name === this.userName || this.governs(table));
+    const described = users.map(({ name, isOpen, passwordHashes }) => ({
+      name,
+      isOpen,
+      passwordHashes: this.isAdmin ? passwordHashes : [],
+      mayAdminister: name === DEFAULT_TABLE && !this.#tables.hasAdmin,
+    }));
+    if (!this.isAdmin) return described;
+    const { adminPasswordHashes: passwordHashes } = this.#tables;
+    return [{ name: ADMIN_USER, isOpen: false, passwordHashes, mayAdminister: true }, ...described];
+  }
+
+  /** For the session of a script, whose client has entered the table: it has the rights of that table's user. */
+  actFor(table: TableView): void {
+    this.userName = table.name;
+    this.#hasBegun = true;
+    this.#entered.clear();
+    this.#enter(table);
+  }
+
+  /** As after connecting. */
+  reset(): void {
+    this.#entered.clear();
+    this.#isInside = false;
+    this.#hasBegun = false;
+    this.database = 0;
+    this.userName = DEFAULT_TABLE;
+    this.table = this.#tables.default;
+    this.#enterOpen();
+  }
+
+  #selectTable(name: string): string | undefined {
+    const table = this.#tables.named(name);
+    if (table === undefined) return `ERR no such table '${name.slice(0, 64)}'`;
+    if (this.#mayEnter(table)) this.#enter(table);
+    else if (this.isAdmin) {
+      // By its rights, which end when it logs in as somebody else.
+      this.table = table;
+      this.#isInside = false;
+    } else return `NOPERM this connection may not enter table '${table.name}': AUTH ${table.name} <password>`;
+    return undefined;
+  }
+
+  #mayEnter(table: TableView): boolean {
+    return table.isOpen || this.#entered.has(table);
+  }
+
+  #enter(table: TableView): void {
+    this.#entered.add(table);
+    this.#isInside = true;
+    this.table = table;
+  }
+
+  #enterOpen(): void {
+    if (this.table.exists && this.table.isOpen) this.#enter(this.table);
+  }
+}

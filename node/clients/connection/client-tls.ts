@@ -1,0 +1,136 @@
+/**
+ * Whether clients may or must use TLS, and the certificate that they are shown. Its files are read from the first moment
+ * that TLS is on, and then again and again: a renewal is used for new connections, and a bad one leaves the old one in use.
+ * Refuses to turn TLS on without a certificate that can be used.
+ */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Clock } from "../../base/clock.ts";
+import { messageOf, OperatingError } from "../../base/errors.ts";
+import { FollowedFile } from "../../base/followed-file.ts";
+import type { Service } from "../../base/lifecycle.ts";
+import type { Logger } from "../../base/log.ts";
+import { decodeText } from "../../base/text-encoding.ts";
+import { createServerCredentials, type TlsCredentials, type TlsSource } from "../../base/tls-credentials.ts";
+import { findValidityFault } from "../../base/validity.ts";
+import type { NodeOptions } from "../../options/node-options.ts";
+import type { Parameter } from "../admin/config.ts";
+import { listOptionParameters } from "../admin/option-parameters.ts";
+
+export type ClientTlsOptions = Pick<NodeOptions, "tlsMode" | "tlsDir">;
+
+export class ClientTls implements Service, TlsSource {
+  mode: ClientTlsOptions["tlsMode"];
+  /** Changes of the files that were not taken. */
+  refusalCount = 0;
+  /** Is called when the mode becomes `required`. */
+  onRequired: (() => void) | undefined;
+  readonly #directory: string;
+  readonly #deps: { readonly clock: Clock; readonly log: Logger };
+  readonly #listeners = new Set<() => void>();
+  #files: FollowedFile<string> | undefined;
+  #current: TlsCredentials | undefined;
+
+  constructor({ tlsMode, tlsDir }: ClientTlsOptions, deps: { readonly clock: Clock; readonly log: Logger }) {
+    this.mode = tlsMode;
+    this.#directory = tlsDir;
+    this.#deps = deps;
+  }
+
+  /** @throws OperatingError while TLS was never on. */
+  get current(): TlsCredentials {
+    if (this.#current !== undefined) return this.#current;
+    throw new OperatingError("NotStarted", "the client port's TLS certificate is not loaded yet");
+  }
+
+  /** When the certificate in use ends, ms since 1970; 0 where there is none. */
+  get untilMs(): number {
+    return this.#current?.validity?.untilMs ?? 0;
+  }
+
+  onRenewed(run: () => void): () => void {
+    this.#listeners.add(run);
+    return () => this.#listeners.delete(run);
+  }
+
+  /** @throws OperatingError `MissingOption`, `CannotRead` or `BadCertificate` where TLS is on. */
+  async start(): Promise<void> {
+    if (this.mode !== "disabled") this.#follow();
+  }
+
+  async stop(): Promise<void> {
+    await this.#files?.stop();
+  }
+
+  /** `tls-mode` of CONFIG. */
+  listParameters(): Parameter[] {
+    const tlsMode = (mode: ClientTls["mode"]) => {
+      this.mode = mode;
+      if (mode === "required") this.onRequired?.();
+    };
+    return listOptionParameters<"tlsMode">({ tlsMode: this.mode }, { tlsMode }).map((parameter) => ({
+      ...parameter,
+      check: (value) => parameter.check?.(value) ?? (value === "disabled" ? undefined : this.#findObstacle()),
+    }));
+  }
+
+  #findObstacle(): string | undefined {
+    try {
+      this.#follow();
+      return undefined;
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  #follow(): void {
+    if (this.#files !== undefined) return;
+    if (this.#directory === "") {
+      throw new OperatingError("MissingOption", "TLS for clients needs --tls-dir, with tls.crt and tls.key");
+    }
+    const { clock, log } = this.#deps;
+    const onChange = () => {
+      log.info({ until: new Date(this.untilMs).toISOString() }, "reloaded the client port's TLS certificate");
+      for (const listener of [...this.#listeners]) listener();
+    };
+    const onFault = (error: string) => {
+      this.refusalCount++;
+      log.error({ error }, "cannot reload the client port's TLS certificate: keeping the old one");
+    };
+    this.#files = new FollowedFile({ read: () => this.#take(), onChange, onFault }, clock);
+    void this.#files.start();
+    // The node starts all the same, because a renewal may come at any moment.
+    const fault = this.#findUntimely(this.current);
+    if (fault !== undefined) log.error({}, `${fault}: clients refuse it`);
+  }
+
+  /** Takes the files if they are new and good, and answers the certificate that is in use then. */
+  #take(): string {
+    const names = { cert: join(this.#directory, "tls.crt"), key: join(this.#directory, "tls.key") };
+    const [cert, key] = [readText(names.cert), readText(names.key)];
+    const before = this.#current;
+    if (before?.material.cert === cert && before.material.key === key) return cert;
+    const next = createServerCredentials({ cert, key }, { ...names, ca: "" });
+    const fault = this.#findUntimely(next);
+    if (fault !== undefined && before !== undefined && this.#findUntimely(before) === undefined) {
+      throw new OperatingError("BadCertificate", fault);
+    }
+    this.#current = next;
+    return cert;
+  }
+
+  #findUntimely({ validity }: TlsCredentials): string | undefined {
+    const fault = validity && findValidityFault(validity, this.#deps.clock.wallMs());
+    return fault && `${join(this.#directory, "tls.crt")} ${fault}`;
+  }
+}
+
+function readText(path: string): string {
+  try {
+    return decodeText(readFileSync(path));
+  } catch (cause) {
+    const text = `cannot read ${path}: ${messageOf(cause)}; --tls-dir must hold tls.crt and tls.key`;
+    throw new OperatingError("CannotRead", text, { cause });
+  }
+}

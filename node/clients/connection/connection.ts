@@ -1,0 +1,511 @@
+/**
+ * One client's socket: bytes in, commands to the dispatcher, replies out in order, once a turn.
+ * Invariants
+ * 1. Replies leave in the order of their commands, and none before its turn is in the log.
+ * 2. While a command waits (stalled), nothing behind it runs; what the client sends meanwhile is read up to a limit.
+ * 3. A client that does not read its replies is not read either, whether they come from here or from peers; beyond the
+ *    output limits it is closed. Nor does it run on while more than a little waits behind a reply that is not known yet.
+ * 4. It has a share of each turn, in time and in bytes of replies. The rest of its pipeline waits in the backlog.
+ */
+
+import type { Socket } from "node:net";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { socketAddress } from "../../base/host-port.ts";
+import { noteChunk } from "../../base/large-reads.ts";
+import type { Logger } from "../../base/log.ts";
+import { type Backlog, SLICE_MS } from "../../calls/backlog.ts";
+import { NO_CLAIM } from "../../calls/claims.ts";
+import type { Caller } from "../../calls/lane.ts";
+import type { OpenCall } from "../../calls/open-call.ts";
+import { errorReply } from "../../calls/refusals.ts";
+import { LARGE_BYTES, type SlotCall } from "../../calls/slot-call.ts";
+import type { Lapse, Turn, TurnParticipant } from "../../calls/turn.ts";
+import { Decoder } from "../../resp/decoder.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { sizeOfPieces } from "../../wire/pieces.ts";
+import type { Statistics } from "../admin/statistics.ts";
+import type { BufferUse, Client, Verdict } from "../client.ts";
+import { CommandRun } from "../dispatch/command-run.ts";
+import type { Dispatcher } from "../dispatch/dispatcher.ts";
+import { ReplyQueue } from "../state/reply-queue.ts";
+import type { ClientSession } from "../state/session.ts";
+import type { ClientMemory } from "./client-memory.ts";
+import { Input, type Uploads } from "./input.ts";
+import { MemoryUse, type MemoryUser } from "./memory-use.ts";
+import { Output } from "./output.ts";
+import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits, replyCutoffBytes } from "./output-limits.ts";
+
+/** Output of one connection in one turn, after which it waits for the next: others get their share. */
+const TURN_OUTPUT_BYTES = 1024 * 1024;
+/** So much input is run without a break, as in Redis. */
+const UNBROKEN_INPUT_BYTES = 16 * 1024;
+/** Writes that a client sent before it closed are still executed, if they are at most one read and take no longer. */
+const ORPHAN_BYTES = 64 * 1024;
+const ORPHAN_MS = 5_000;
+/** A command that took longer may have read the disk on this thread. */
+const SLOW_COMMAND_MS = 0.025;
+
+export interface ConnectionDeps {
+  readonly dispatcher: Dispatcher;
+  readonly turn: Turn;
+  readonly backlog: Backlog;
+  readonly uploads: Uploads;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly statistics: Statistics;
+  readonly outputLimits: (session: ClientSession) => OutputLimits;
+  readonly memory: ClientMemory;
+  readonly onClosed: (connection: Connection) => void;
+}
+
+export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
+  readonly session: ClientSession;
+  readonly queue = new ReplyQueue(this);
+  readonly connectedMs: number;
+  readonly address: string;
+  readonly localAddress: string;
+  blocking: Pick<OpenCall, "isBlocked" | "unblock"> | undefined;
+  /** What came since a command waits for a leader: it waits by itself. */
+  #laterBytes = 0;
+  lastActiveMs: number;
+  lastCommand = "NULL";
+  readonly #socket: Socket;
+  readonly #deps: ConnectionDeps;
+  readonly #decoder = new Decoder();
+  readonly #guard = new OutputGuard();
+  readonly #memory: MemoryUse;
+  readonly #command: CommandRun;
+  readonly #input: Input;
+  readonly #output: Output;
+  /** What its commands have taken of this turn. */
+  #turnMs = 0;
+  /** Commands whose keys were read ahead and that are not over, the current one included. */
+  #peekedCount = 0;
+  #isInTurn = false;
+  #isRunning = false;
+  /** What its running command has pushed to it. That follows the command's reply. */
+  #ownPushes: Buffer[] | undefined;
+  /** Whether the decoder's command is to be dispatched again. */
+  #isDeferred = false;
+  #state: "ready" | "untilEmpty" | "untilWoken" | "untilTurnEnd" | "untilDrained" | "closing" | "closed" = "ready";
+  #hasEnded = false;
+  #isDraining = false;
+  /** Set once the socket is closed while commands are left: it ends them in any case. */
+  #orphanTimer: Timer | undefined;
+
+  constructor(socket: Socket, session: ClientSession, deps: ConnectionDeps) {
+    this.#socket = socket;
+    this.session = session;
+    this.#deps = deps;
+    this.#input = new Input(socket, deps.uploads, () => this.#isInputFull());
+    this.#output = new Output(socket, deps.statistics, () => this.#onDrain());
+    session.lane.caller = this;
+    session.receiver = this;
+    this.#memory = new MemoryUse(this, deps);
+    this.#command = new CommandRun(this, { decoder: this.#decoder, memory: this.#memory }, deps);
+    this.connectedMs = deps.clock.monotonicMs();
+    this.lastActiveMs = this.connectedMs;
+    this.address = socketAddress(socket.remoteAddress, socket.remotePort);
+    this.localAddress = socketAddress(socket.localAddress, socket.localPort);
+  }
+
+  /** Begins to read. */
+  open(): void {
+    const socket = this.#socket;
+    socket.setNoDelay(true);
+    socket.on("data", (chunk: Buffer) => this.#onData(chunk));
+    socket.on("end", () => this.#onEnd());
+    socket.on("error", () => socket.destroy());
+    socket.on("close", () => this.#onClose());
+  }
+
+  get bufferUse(): BufferUse {
+    const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
+    return { inputBytes: this.#decoder.heldBytes, outputBytes, pendingCount: this.queue.length };
+  }
+
+  wake(): void {
+    this.session.lane.goOn();
+    this.#deps.turn.whenIdle(() => {
+      if (this.#state === "untilWoken") this.#resume();
+    });
+  }
+
+  push(bytes: Buffer): void {
+    if (!this.#isRunning) this.#placePush(bytes);
+    else if (this.#ownPushes === undefined) this.#ownPushes = [bytes];
+    else this.#ownPushes.push(bytes);
+  }
+
+  #placePush(bytes: Buffer): void {
+    if (this.#state === "closing" || this.#state === "closed") return;
+    const { queue } = this;
+    // A blocking command may wait for ever, and nothing is before it.
+    if (queue.isEmpty || (queue.length === 1 && this.blocking?.isBlocked)) this.#output.addPush(bytes);
+    else queue.add().answer([bytes]);
+    this.#joinTurn();
+  }
+
+  close(why?: string): void {
+    if (this.#state === "closed") return;
+    if (why !== undefined) {
+      this.#deps.log.warn({ client: this.session.id, address: this.address, why, ...this.bufferUse }, "closed client");
+    }
+    this.#socket.destroy();
+    this.#release();
+  }
+
+  /** The node stops: it closes at a moment when nothing is unanswered. Once `isOverdue`, it takes no more commands. */
+  drain(isOverdue: boolean): void {
+    this.#isDraining = true;
+    this.session.endWaits();
+    if (isOverdue) this.#onEnd();
+    else this.#joinTurn();
+  }
+
+  /** Closes what is idle or over its limits. To be called about once a second. */
+  sweep(nowMs: number, idleMs: number): void {
+    const awaitsReply = this.blocking?.isBlocked || (!this.queue.isEmpty && this.#output.unsentBytes === 0);
+    const isWaiting = awaitsReply || this.session.isSubscribed || this.session.isMonitor;
+    const isIdle = idleMs > 0 && !isWaiting && nowMs - this.lastActiveMs > idleMs;
+    if (isIdle) this.close("idle for longer than the parameter timeout allows");
+    else this.#checkOutput();
+    if (this.#state !== "closed") this.#memory.note();
+  }
+
+  get isNoEvict(): boolean {
+    return this.session.isNoEvict;
+  }
+
+  onRoom(): void {
+    if (this.#state === "ready") this.#socket.resume();
+  }
+
+  countBytes(): number {
+    const waitingBytes = this.#output.unsentBytes + this.queue.heldBytes;
+    const { lane, transaction } = this.session;
+    // Open calls lie in the decoder's buffers. A few small ones are not worth counting anew in each turn.
+    const inputBytes = Math.max(this.#decoder.reservedBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
+    return inputBytes + waitingBytes + transaction.queuedBytes;
+  }
+
+  hasRoomFor(reply: "next" | "behind" | "long"): boolean {
+    const heldBytes = reply === "behind" ? this.queue.heldBytes : 0;
+    return this.#output.unsentBytes + this.#output.turnBytes + heldBytes <= HIGH_WATER_BYTES;
+  }
+
+  isPaused(call: SlotCall): boolean {
+    return this.#deps.dispatcher.isCallPaused(this, call);
+  }
+
+  onProgress(): void {
+    if (this.#hasEnded) this.#leaveBlocked();
+  }
+
+  #isInputFull(): boolean {
+    const memory = this.#memory;
+    return this.#state === "ready" ? memory.mustWait() : this.#decoder.bufferedBytes > memory.stalledInputBytes;
+  }
+
+  onHeadReady(): void {
+    this.#deps.turn.whenIdle(() => this.#sendReady());
+  }
+
+  takeHead(buf: Buffer, start: number, end: number): boolean {
+    const { turn } = this.#deps;
+    if (turn.isBusy || this.#state === "closed") return false;
+    this.#addReply(buf, start, end);
+    this.#joinTurn();
+    return true;
+  }
+
+  #addReply(buf: Buffer, start: number, end: number): void {
+    const at = this.#deps.turn.place(buf, start, end);
+    this.#memory.noteReply(end - start);
+    this.#output.addRange(at, at + end - start, 0);
+  }
+
+  /** Moves the replies that are known now to the turn. */
+  #sendReady(): void {
+    if (this.#state === "closed") return;
+    for (let place = this.queue.takeReady(); place !== undefined; place = this.queue.takeReady()) {
+      const { isMuted, reply = [] } = place;
+      if (isMuted) continue;
+      if (sizeOfPieces(reply) <= LARGE_BYTES) for (const piece of reply) this.#addReply(piece, 0, piece.length);
+      else {
+        // A reply in many pieces has asked for its memory piece by piece, and the next one will do so, too.
+        this.#memory.noteReply(reply[0]?.length ?? 0);
+        this.#output.addLong(reply);
+      }
+    }
+    this.#joinTurn();
+    if (!this.queue.isEmpty || this.#state !== "untilEmpty") return;
+    // Replies of peers fill the output as well as its own do: the end of the turn tells whether the client reads.
+    if (this.hasRoomFor("next")) this.#resume();
+    else this.#state = "untilTurnEnd";
+  }
+
+  onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void {
+    this.#isInTurn = false;
+    if (this.#state === "closed") return;
+    const output = this.#output;
+    const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
+    this.#turnMs = 0;
+    if (lapse !== undefined) this.queue.putBack(output.takeHeld(reply, lapse));
+    output.write(reply, error);
+    if (this.queue.hasUnlogged) this.queue.settle(error, lapse);
+    if (!this.#checkOutput()) return;
+    this.#memory.note();
+    if (!this.queue.isEmpty) this.session.lane.goOn();
+    if (this.#isDraining && !this.#hasEnded && (this.#isAnswered || this.blocking?.isBlocked)) this.#onEnd();
+    if (this.#state === "closing") {
+      if (this.queue.isEmpty && !this.#isInTurn) this.#finish();
+    } else if (output.unsentBytes > HIGH_WATER_BYTES || (this.#deps.memory.isFull && output.isDraining)) {
+      if (this.#state === "ready" || this.#state === "untilTurnEnd") this.#state = "untilDrained";
+    } else if (this.#state === "untilTurnEnd") {
+      if (hadShare && this.#decoder.bufferedBytes > 0) {
+        this.#state = "untilWoken";
+        this.#deps.backlog.add(() => this.wake());
+      } else this.#resume();
+    }
+  }
+
+  get outputLimitBytes(): number {
+    return replyCutoffBytes(this.#deps.outputLimits(this.session));
+  }
+
+  get #isAnswered(): boolean {
+    return this.queue.isEmpty && !this.#isDeferred && this.#decoder.bufferedBytes === 0;
+  }
+
+  get #isOverTime(): boolean {
+    return this.#turnMs > SLICE_MS && this.#decoder.bufferedBytes > UNBROKEN_INPUT_BYTES;
+  }
+
+  #resume(): void {
+    this.#state = "ready";
+    this.#run();
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#hasEnded) return;
+    this.#decoder.mayReserve = !this.#deps.memory.isFull;
+    this.#decoder.feed(chunk);
+    this.#deps.statistics.inputBytes += chunk.length;
+    this.#deps.statistics.readCount++;
+    if (this.session.lane.waitDeadlineMs !== 0) this.#laterBytes += chunk.length;
+    if (this.#state === "ready") this.#run();
+    // What is whole is executed by now.
+    if (this.#decoder.heldBytes > 0) {
+      this.#decoder.detach();
+      this.#memory.note();
+      this.#input.adjust();
+    }
+    this.#input.noteRead(chunk.length);
+    noteChunk(chunk);
+  }
+
+  /** Runs the commands that are there, as far as their order allows. */
+  #run(): void {
+    const { turn, clock } = this.#deps;
+    if (turn.isFull) {
+      // Others have filled the turn: this one runs in the next.
+      this.#state = "untilTurnEnd";
+      this.#joinTurn();
+      return;
+    }
+    turn.isWriting = true;
+    this.#isRunning = true;
+    const { reply } = turn;
+    const decoder = this.#decoder;
+    const { lane } = this.session;
+    let start = reply.length;
+    let count = 0;
+    this.lastActiveMs = clock.monotonicMs();
+    while (this.#state === "ready") {
+      const got = this.#next();
+      if (got === "error") count += this.#fail(decoder.error);
+      if (got !== "command") break;
+      const mark = reply.begin();
+      const isSkipped = this.session.replyMode === "skip";
+      reply.protocol = this.session.protocol;
+      lane.claim = NO_CLAIM;
+      const verdict = this.#command.dispatch(decoder.argv, mark);
+      reply.end();
+      if (verdict === "done") {
+        this.#count(mark);
+        if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
+        else if (this.queue.isEmpty) {
+          turn.claims.add(mark, reply.length, lane.claim);
+          count++;
+        } else {
+          this.#output.addRange(start, mark, count);
+          this.queue.addUnlogged({ bytes: Buffer.from(reply.buf.subarray(mark, reply.length)), claim: lane.claim });
+          reply.rewind(mark);
+          start = reply.length;
+          count = 0;
+          if (this.queue.heldBytes > HIGH_WATER_BYTES) this.#state = "untilEmpty";
+        }
+        if (this.session.isClosing) this.#state = "closing";
+        else if (reply.length - start > TURN_OUTPUT_BYTES || this.#isOverTime || turn.isFull) {
+          if (this.#state === "ready") this.#state = "untilTurnEnd";
+        }
+      } else this.#stall(verdict, isSkipped);
+      if (this.#ownPushes !== undefined) {
+        this.#output.addRange(start, reply.length, count);
+        start = reply.length;
+        count = 0;
+        for (const bytes of this.#ownPushes) this.#placePush(bytes);
+        this.#ownPushes = undefined;
+      }
+    }
+    this.#isRunning = false;
+    if (this.#state === "ready" && this.#hasEnded) this.#state = "closing";
+    this.#output.addRange(start, reply.length, count);
+    if (this.#output.turnBytes > 0 || this.queue.hasUnlogged || this.#state !== "ready") this.#joinTurn();
+    turn.isWriting = false;
+    if (this.#hasEnded) this.#leaveBlocked();
+    if (this.#state === "ready" && this.#socket.isPaused()) this.#input.adjust();
+  }
+
+  /** Counts and times the command whose reply has just been written from `mark` on. */
+  #count(mark: number): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const elapsedMs = nowMs - this.lastActiveMs;
+    this.lastActiveMs = nowMs;
+    this.#turnMs += elapsedMs;
+    this.#command.count(mark, elapsedMs);
+    if (elapsedMs > SLOW_COMMAND_MS && this.session.lane.world.local.readAhead.hasReadDisk()) this.#readAhead();
+  }
+
+  /** Decodes the next command, unless the last one is to be dispatched again. */
+  #next(): "command" | "more" | "error" {
+    if (this.#isDeferred) {
+      this.#isDeferred = false;
+      return "command";
+    }
+    const decoder = this.#decoder;
+    const { session } = this;
+    do {
+      decoder.limits = session.limits;
+      const got = decoder.next();
+      if (got === "more" || got === "error") return got;
+    } while (this.#orphanTimer !== undefined && this.#deps.dispatcher.isRead(decoder.argv));
+    if (this.#peekedCount > 0) this.#peekedCount--;
+    // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
+    if (this.#laterBytes > decoder.bufferedBytes && session.lane.isIdle) {
+      this.#laterBytes = 0;
+      session.lane.waitDeadlineMs = 0;
+    }
+    return "command";
+  }
+
+  #stall(verdict: Exclude<Verdict, "done">, isSkipped: boolean): void {
+    const hasPlace = verdict === "later" || verdict === "stall";
+    if (hasPlace && this.session.replyMode !== "on") {
+      if (this.queue.last !== undefined) this.queue.last.isMuted = true;
+      if (isSkipped) this.session.endSkip();
+    }
+    if (verdict === "later") return;
+    if (verdict === "stall" && this.session.lane.isWorking) this.#readAhead();
+    this.#isDeferred = !hasPlace;
+    this.#state = verdict === "retry" ? "untilWoken" : "untilEmpty";
+  }
+
+  /** If its command has had to wait for the disk, those behind it probably will too. */
+  #readAhead(): void {
+    if (this.#peekedCount > 0 || this.#decoder.bufferedBytes === 0) return;
+    this.#peekedCount = 1 + this.#deps.dispatcher.peek(this, this.#decoder);
+  }
+
+  /** Takes back a reply that the client does not want. */
+  #mute(mark: number, isSkipped: boolean): void {
+    this.#deps.turn.reply.rewind(mark);
+    if (isSkipped) this.session.endSkip();
+  }
+
+  /** Writes a protocol error; answers the number of replies that this made in the turn's buffer. */
+  #fail(text: string): number {
+    this.#state = "closing";
+    this.#deps.statistics.protocolErrors++;
+    if (this.queue.isEmpty) {
+      this.#deps.turn.reply.error(text);
+      return 1;
+    }
+    this.queue.add().answer([errorReply(text)]);
+    return 0;
+  }
+
+  #joinTurn(): void {
+    if (this.#isInTurn) return;
+    this.#isInTurn = true;
+    this.#deps.turn.join(this);
+  }
+
+  /** False where the client had to be closed. */
+  #checkOutput(): boolean {
+    const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
+    const why = this.#guard.check(outputBytes, this.#deps.outputLimits(this.session), this.#deps.clock);
+    if (why !== undefined) this.close(why);
+    return why === undefined;
+  }
+
+  #onDrain(): void {
+    if (this.#state === "closed") return;
+    this.#memory.note();
+    this.session.lane.goOn();
+    if (this.#state === "untilDrained") this.#resume();
+  }
+
+  /** The client sends no more: what it asked for is answered, what waits for data is forgotten. */
+  #onEnd(): void {
+    this.#hasEnded = true;
+    if (this.#state === "closed") return;
+    this.session.endWaits();
+    this.#leaveBlocked();
+    if (this.#state === "ready") this.#state = "closing";
+    this.#joinTurn();
+  }
+
+  /**
+   * The client sends no more and would wait for ever, as nobody could tell that it has left: its blocking command is
+   * given up without a reply, unless a peer has served it already. Nothing behind it is run.
+   */
+  #leaveBlocked(): void {
+    if (!this.blocking?.isBlocked || this.#state === "closed") return;
+    this.#state = "closing";
+    this.blocking.unblock("silently");
+  }
+
+  /** Closes both ways once all is sent: a client that goes on sending must not keep the connection. */
+  #finish(): void {
+    if (this.#isDraining && !this.#socket.destroyed) {
+      this.#output.linger(this.#deps.clock);
+      return;
+    }
+    this.#output.end();
+    if (this.#hasEnded && this.#output.unsentBytes === 0) this.#release();
+  }
+
+  /** A client that closes without reading resets the connection, perhaps while the rest of its pipeline waits its turn. */
+  #onClose(): void {
+    const leftBytes = this.#decoder.bufferedBytes;
+    if (this.#isAnswered || leftBytes > ORPHAN_BYTES || this.#state === "closed" || this.#state === "untilDrained") {
+      this.#release();
+      return;
+    }
+    this.#orphanTimer = this.#deps.clock.after(ORPHAN_MS, () => this.#release());
+    this.#output.discard();
+    this.#onEnd();
+    this.session.lane.cancel(({ call }) => call.kind === "command" && !call.isWrite);
+  }
+
+  #release(): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
+    this.#orphanTimer?.cancel();
+    this.session.release();
+    this.#memory.note(0);
+    this.#deps.onClosed(this);
+  }
+}

@@ -1,0 +1,80 @@
+/** When one connection's socket is read: not while its input has no room, and not beyond a turn's share of uploads. */
+
+import type { Socket } from "node:net";
+import type { Turn } from "../../calls/turn.ts";
+
+/** A read of this size says that the client has sent more. */
+const FULL_READ_BYTES = 32 * 1024;
+/** The same over TLS, which gives a record of at most 16 KiB at a time. */
+const FULL_TLS_READ_BYTES = 8 * 1024;
+/** What such reads of all clients may bring in a turn. The event loop would read 2 MiB from each socket. */
+const TURN_UPLOAD_BYTES = 256 * 1024;
+/** Clients that are read on in one turn after they had to wait. Each gets at least two reads of 64 KiB. */
+const RESUMED_A_TURN = 1;
+
+/** The large reads of all clients of a node. */
+export class Uploads {
+  readonly #turn: Turn;
+  /** At most one for each client, in the order in which they were stopped. */
+  readonly #waiting: (() => void)[] = [];
+  #turnBytes = 0;
+  #isInTurn = false;
+
+  constructor(turn: Turn) {
+    this.#turn = turn;
+  }
+
+  /** Counts a read, and says whether its client may be read on in this turn. */
+  admits(sizeBytes: number): boolean {
+    this.#joinTurn();
+    this.#turnBytes += sizeBytes;
+    return this.#turnBytes <= TURN_UPLOAD_BYTES;
+  }
+
+  wait(resume: () => void): void {
+    this.#waiting.push(resume);
+  }
+
+  onTurnEnd(): void {
+    this.#isInTurn = false;
+    this.#turnBytes = 0;
+    for (const resume of this.#waiting.splice(0, RESUMED_A_TURN)) resume();
+    if (this.#waiting.length > 0) this.#joinTurn();
+  }
+
+  #joinTurn(): void {
+    if (!this.#isInTurn) this.#turn.join(this);
+    this.#isInTurn = true;
+  }
+}
+
+export class Input {
+  readonly #socket: Socket;
+  readonly #uploads: Uploads;
+  readonly #isFull: () => boolean;
+  readonly #fullReadBytes: number;
+  #isWaiting = false;
+
+  constructor(socket: Socket, uploads: Uploads, isFull: () => boolean) {
+    this.#socket = socket;
+    this.#uploads = uploads;
+    this.#isFull = isFull;
+    this.#fullReadBytes = "encrypted" in socket ? FULL_TLS_READ_BYTES : FULL_READ_BYTES;
+  }
+
+  /** Reads on, or stops reading, as there is room. */
+  adjust(): void {
+    if (this.#isWaiting || this.#isFull()) this.#socket.pause();
+    else if (this.#socket.isPaused()) this.#socket.resume();
+  }
+
+  noteRead(sizeBytes: number): void {
+    if (sizeBytes < this.#fullReadBytes || this.#uploads.admits(sizeBytes) || this.#isWaiting) return;
+    this.#isWaiting = true;
+    this.#socket.pause();
+    this.#uploads.wait(() => {
+      this.#isWaiting = false;
+      this.adjust();
+    });
+  }
+}

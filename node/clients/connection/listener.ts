@@ -1,0 +1,238 @@
+/**
+ * The client port: accepts connections up to the highest number, beyond it those of administrators, and once a second
+ * closes those that are idle or do not read. Stopping lets what is on its way be answered, for a bounded time.
+ * While TLS is on, connections pass its gate first, so that even a refusal is said in the way that the client speaks.
+ */
+
+import { createServer, type Server, type Socket } from "node:net";
+import { type Clock, every, type Timer } from "../../base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
+import { hostPort } from "../../base/host-port.ts";
+import type { Service } from "../../base/lifecycle.ts";
+import type { Logger } from "../../base/log.ts";
+import { poolReads } from "../../base/pooled-socket.ts";
+import { errorReply } from "../../calls/refusals.ts";
+import type { ClientList } from "../admin/client-list.ts";
+import type { Statistics } from "../admin/statistics.ts";
+import { ClientSession, type SessionServices } from "../state/session.ts";
+import { ADMIN_CONNECTIONS, AdminDoor } from "./admin-door.ts";
+import type { ClientTls } from "./client-tls.ts";
+import { Connection, type ConnectionDeps } from "./connection.ts";
+import { isLoopback, PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts";
+import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
+
+/** How long connections may finish what they wait for when the node stops. */
+const DRAIN_MS = 2_000;
+/** For so long of that time, a client that always has commands on their way is still read. */
+const DRAIN_READ_MS = 500;
+const SWEEP_MS = 1_000;
+/** How long a client that is refused may take to read why. */
+const REFUSED_MS = 1_000;
+/** Clients that are told so at once; more are closed without a word, since each of them is an open file. */
+const MAX_REFUSED = 16;
+/** Connections that the system keeps while we do not accept: Redis's tcp-backlog. */
+const BACKLOG = 511;
+/** Redis's tcp-keepalive: a half-open connection is noticed after it. */
+export const KEEP_ALIVE_MS = 300_000;
+
+const TLS_REQUIRED_TEXT = "ERR this port requires TLS: connect with rediss://, or with redis-cli --tls";
+
+/** What can be changed while it runs. */
+export interface ListenerSettings {
+  maxClients: number;
+  /** Idle connections are closed after so long; 0: never. */
+  idleMs: number;
+  /** Whether connections of other machines are refused while the table `default` wants no password. */
+  isProtected: boolean;
+  /** New connections that are silent for so long are probed; 0: never. */
+  keepAliveMs: number;
+}
+
+export interface ListenerDeps {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly clients: ClientList;
+  readonly statistics: Statistics;
+  readonly services: SessionServices;
+  readonly connection: Omit<ConnectionDeps, "onClosed">;
+  readonly settings: ListenerSettings;
+  readonly tls: ClientTls;
+}
+
+export class Listener implements Service {
+  readonly #address: { readonly host: string; readonly port: number };
+  readonly #deps: ListenerDeps;
+  readonly #server: Server;
+  #hasLoggedProtection = false;
+  readonly #connections = new Set<Connection>();
+  /** Those of them that use TLS. */
+  readonly #secure = new Set<Connection>();
+  readonly #adminDoor: AdminDoor;
+  readonly #gate: TlsGate;
+  #timer: Timer | undefined;
+  #onEmpty: (() => void) | undefined;
+  #refusedCount = 0;
+
+  constructor(address: { readonly host: string; readonly port: number }, deps: ListenerDeps) {
+    this.#address = address;
+    this.#deps = deps;
+    const { clock, clients, services, tls, log } = deps;
+    const onWrongPassword = (address: string) => clients.noteWrongAdmin(address);
+    this.#adminDoor = new AdminDoor({ clock, tables: services.tables, onWrongPassword });
+    this.#gate = new TlsGate(tls, { clock, log, onPassed: (socket, hasPlace) => this.#admit(socket, hasPlace) });
+    tls.onRequired = () => this.#drainPlain();
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
+  }
+
+  /** The port in use, once started. */
+  get port(): number {
+    const address = this.#server.address();
+    return typeof address === "object" && address !== null ? address.port : this.#address.port;
+  }
+
+  get tlsCounts(): { readonly plainClients: number; readonly failedHandshakes: number } {
+    return { plainClients: this.#connections.size - this.#secure.size, failedHandshakes: this.#gate.failureCount };
+  }
+
+  /** @throws OperatingError `ListenFailed` when the port cannot be taken. */
+  start(): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const { host, port } = this.#address;
+    this.#server.once("error", (error) => {
+      const hint =
+        codeOf(error) === "EADDRINUSE" ? "another process uses it: stop it or choose another port" : messageOf(error);
+      reject(
+        new OperatingError("ListenFailed", `cannot listen for clients on ${hostPort(host, port)}: ${hint}`, {
+          cause: error,
+        }),
+      );
+    });
+    this.#server.listen({ host, port, backlog: BACKLOG }, () => {
+      this.#timer = every(this.#deps.clock, SWEEP_MS, this.#sweep);
+      resolve();
+    });
+    return promise;
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#server.close();
+    this.#gate.close();
+    this.#adminDoor.close();
+    if (this.#connections.size === 0) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onEmpty = resolve;
+    for (const connection of [...this.#connections]) connection.drain(false);
+    const reading = this.#deps.clock.after(DRAIN_READ_MS, () => {
+      for (const connection of [...this.#connections]) connection.drain(true);
+    });
+    const timer = this.#deps.clock.after(DRAIN_MS, resolve);
+    if (this.#connections.size > 0) await promise;
+    reading.cancel();
+    timer.cancel();
+    for (const connection of [...this.#connections]) connection.close();
+  }
+
+  #accept(socket: Socket): void {
+    const { statistics, settings, tls } = this.#deps;
+    statistics.connectionCount++;
+    const hasPlace = this.#takenCount < settings.maxClients;
+    if (tls.mode === "disabled") this.#admit(poolReads(socket), hasPlace);
+    else this.#gate.enter(socket, hasPlace);
+  }
+
+  get #takenCount(): number {
+    return this.#deps.clients.count + this.#gate.placeCount;
+  }
+
+  /** @param hasPlace whether it was within `maxclients` when it came. */
+  #admit(socket: Socket, hasPlace: boolean): void {
+    const { settings, services } = this.#deps;
+    if (settings.isProtected && services.tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
+      if (!this.#hasLoggedProtection) this.#deps.log.warn({ address: socket.remoteAddress }, PROTECTED_HINT);
+      this.#hasLoggedProtection = true;
+      this.#refuse(socket, PROTECTED_TEXT);
+      return;
+    }
+    const hasRoom = () => this.#takenCount < settings.maxClients + ADMIN_CONNECTIONS;
+    if (this.#lacksTls(socket)) this.#refuse(socket, TLS_REQUIRED_TEXT);
+    else if (hasPlace || this.#takenCount < settings.maxClients) this.#open(socket);
+    else if (!hasRoom()) this.#refuse(socket);
+    else {
+      const admit = () => (hasRoom() && !this.#lacksTls(socket) ? this.#open(socket) : this.#refuse(socket));
+      this.#adminDoor.ask(socket, { admit, refuse: () => this.#refuse(socket) });
+    }
+  }
+
+  #lacksTls(socket: Socket): boolean {
+    return this.#deps.tls.mode === "required" && !("encrypted" in socket);
+  }
+
+  /** TLS has become required. Plain connections are answered what they have asked, and then closed. */
+  #drainPlain(): void {
+    const { clock } = this.#deps;
+    const plain = [...this.#connections].filter((connection) => !this.#secure.has(connection));
+    const each = (act: (connection: Connection) => void) => () => {
+      for (const connection of plain) if (this.#connections.has(connection)) act(connection);
+    };
+    // Not in this turn, since one of them may be running the CONFIG SET.
+    clock.after(
+      0,
+      each((connection) => connection.drain(false)),
+    );
+    clock.after(
+      DRAIN_READ_MS,
+      each((connection) => connection.drain(true)),
+    );
+    clock.after(
+      DRAIN_MS,
+      each((connection) => connection.close()),
+    );
+  }
+
+  #open(socket: Socket): void {
+    const { clients, settings, services } = this.#deps;
+    if (settings.keepAliveMs > 0) socket.setKeepAlive(true, settings.keepAliveMs);
+    const session = new ClientSession(clients.nextId(), services);
+    const connection = new Connection(socket, session, { ...this.#deps.connection, onClosed: this.#forget });
+    this.#connections.add(connection);
+    if ("encrypted" in socket) this.#secure.add(connection);
+    clients.add(connection);
+    connection.open();
+  }
+
+  /** Tells the client, and lets go of the socket whatever it does: one that is not read would never end. */
+  #refuse(socket: Socket, text = "ERR max number of clients reached"): void {
+    this.#deps.statistics.rejectedConnections++;
+    socket.on("error", () => socket.destroy());
+    // Those that wait at the gate without a place share these open files.
+    if (this.#refusedCount >= MAX_REFUSED - (this.#deps.tls.mode === "disabled" ? 0 : MAX_SURPLUS)) {
+      socket.destroy();
+      return;
+    }
+    this.#refusedCount++;
+    const timer = this.#deps.clock.after(REFUSED_MS, () => socket.destroy());
+    socket.on("close", () => {
+      this.#refusedCount--;
+      timer.cancel();
+    });
+    socket.resume();
+    socket.end(errorReply(text));
+  }
+
+  readonly #forget = (connection: Connection): void => {
+    this.#connections.delete(connection);
+    this.#secure.delete(connection);
+    this.#deps.clients.remove(connection);
+    if (this.#connections.size === 0) this.#onEmpty?.();
+  };
+
+  readonly #sweep = (): void => {
+    const { clock, statistics, settings } = this.#deps;
+    statistics.tick();
+    const nowMs = clock.monotonicMs();
+    for (const connection of [...this.#connections]) connection.sweep(nowMs, settings.idleMs);
+    this.#deps.connection.memory.tick();
+  };
+}

@@ -1,0 +1,145 @@
+/**
+ * One connection's part in the memory of all clients: tells what it holds, and says when it is to wait because the others
+ * and it hold too much.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Clock } from "../../base/clock.ts";
+import { replyLimit } from "../../resp/limits.ts";
+import type { ClientMemory, MemoryHolder } from "./client-memory.ts";
+
+/** What a client may hold however full the memory of all is: ordinary commands that come in two pieces. */
+const FREE_BYTES = 16 * 1024;
+/** Input that is kept for a connection whose command waits; then it is not read any more. */
+const STALLED_INPUT_BYTES = 1024 * 1024;
+/** The least room for what a command reads and answers, without which it waits. */
+const LEAST_ROOM_BYTES = 1024 * 1024;
+/** Commands of more bytes wait for room, too, whatever the others hold: while they are executed some three more copies are made. */
+const LARGE_BYTES = 1024 * 1024;
+const COPIES = 3;
+/** These copy their value only once, page by page into the cache. */
+const STORES_STRING = /^(set|setnx|p?setex)$/i;
+/** Of a large value that is read from the database and answered. */
+const READ_COPIES = 3;
+/** How long a command waits for room, and how often it looks. */
+const ROOM_WAIT_MS = 5_000;
+const ROOM_LOOK_MS = 50;
+/** What is done without room all the same: by these an administrator finds and closes who fills the memory. */
+const WITHOUT_ROOM: ReadonlySet<string> = new Set([
+  "auth",
+  "client",
+  "config",
+  "hello",
+  "info",
+  "ping",
+  "quit",
+  "reset",
+]);
+
+/** Replies above this size can make garbage faster than it is collected, so the room is looked at after every few MiB of them. */
+const SIZEABLE_BYTES = 4096;
+const CHECK_EVERY_BYTES = 4 * 1024 * 1024;
+
+/** The connection, as this sees it. */
+export interface MemoryUser {
+  /** What it holds now. */
+  countBytes(): number;
+  readonly isNoEvict: boolean;
+  /** There is room to read on. */
+  onRoom(): void;
+  /** A command that waits for room is to be tried again. */
+  wake(): void;
+  close(why: string): void;
+}
+
+export class MemoryUse implements MemoryHolder {
+  heldBytes = 0;
+  readonly #user: MemoryUser;
+  readonly #memory: ClientMemory;
+  readonly #clock: Clock;
+  /** Of the last reply. */
+  #replyBytes = 0;
+  /** When a command that waits for room is refused; 0 while none does. */
+  #deadlineMs = 0;
+
+  constructor(user: MemoryUser, deps: { readonly memory: ClientMemory; readonly clock: Clock }) {
+    this.#user = user;
+    this.#memory = deps.memory;
+    this.#clock = deps.clock;
+  }
+
+  get isNoEvict(): boolean {
+    return this.#user.isNoEvict;
+  }
+
+  /** Input behind a command that waits, beyond which the client is not read. */
+  get stalledInputBytes(): number {
+    return this.#memory.isFull ? FREE_BYTES : STALLED_INPUT_BYTES;
+  }
+
+  onRoom(): void {
+    this.#user.onRoom();
+  }
+
+  close(why: string): void {
+    this.#user.close(why);
+  }
+
+  /** Counts anew. */
+  note(heldBytes = this.#user.countBytes()): void {
+    const changeBytes = heldBytes - this.heldBytes;
+    if (changeBytes === 0) return;
+    this.heldBytes = heldBytes;
+    this.#memory.note(this, changeBytes);
+  }
+
+  /** Whether the client is not to be read now; `onRoom` is called later. */
+  mustWait(): boolean {
+    return this.heldBytes > FREE_BYTES && this.#memory.mustWait(this);
+  }
+
+  /**
+   * Whether a command is to be admitted first: a quick look for each command. Many small ones that came or are answered together need no
+   * more room than one by one.
+   * @param heldBytes of the buffer that it lies in.
+   */
+  wantsAdmission(argv: Argv, heldBytes: number): boolean {
+    const { isFull, uncheckedBytes } = this.#memory;
+    if (this.#replyBytes > SIZEABLE_BYTES && uncheckedBytes > CHECK_EVERY_BYTES) return true;
+    return isFull || this.#replyBytes > LARGE_BYTES || (heldBytes > LARGE_BYTES && argv.sizeBytes() > LARGE_BYTES);
+  }
+
+  /** What one command of the client was answered: it may well ask for as much again. */
+  noteReply(sizeBytes: number): void {
+    this.#replyBytes = sizeBytes;
+    if (sizeBytes > SIZEABLE_BYTES) this.#memory.uncheckedBytes += sizeBytes;
+    if (sizeBytes > this.#memory.largestReplyBytes) this.#memory.largestReplyBytes = sizeBytes;
+  }
+
+  /**
+   * Whether a command may run; `wait`: `wake` is called soon; `refuse`: clients' buffers have filled this node's memory for too
+   * long. Nobody is cut off for it.
+   */
+  admit(argv: Argv): "run" | "wait" | "refuse" {
+    const sizeBytes = argv.sizeBytes();
+    const nowMs = this.#clock.monotonicMs();
+    const { largestReplyBytes } = this.#memory;
+    const replyBytes = Math.max(LEAST_ROOM_BYTES, READ_COPIES * largestReplyBytes);
+    const neededBytes =
+      replyBytes * this.#memory.countAdmitted(nowMs) +
+      (sizeBytes > LARGE_BYTES ? (STORES_STRING.test(argv.text(0)) ? 1 : COPIES) * sizeBytes : 0);
+    const hasRoom = replyLimit.hasRoom(neededBytes);
+    if (hasRoom) this.#memory.uncheckedBytes = 0;
+    if (hasRoom || WITHOUT_ROOM.has(argv.text(0).toLowerCase())) {
+      this.#deadlineMs = 0;
+      return "run";
+    }
+    if (this.#deadlineMs === 0) this.#deadlineMs = nowMs + ROOM_WAIT_MS;
+    if (nowMs >= this.#deadlineMs) {
+      this.#deadlineMs = 0;
+      return "refuse";
+    }
+    this.#clock.after(ROOM_LOOK_MS, () => this.#user.wake());
+    return "wait";
+  }
+}

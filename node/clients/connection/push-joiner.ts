@@ -1,0 +1,23 @@
+/**
+ * Makes one buffer of the pushes that a connection gets in a turn. Subscribers of the same channels get the same pushes,
+ * so the last result is given out again.
+ */
+
+import type { Reply } from "../../calls/replies.ts";
+
+export class PushJoiner {
+  #pushes: Reply = [];
+  #joined: Buffer = Buffer.alloc(0);
+
+  join(pushes: Reply): Buffer {
+    if (pushes.length === 1) return pushes[0] as Buffer;
+    const last = this.#pushes;
+    let isSame = last.length === pushes.length;
+    for (let i = 0; isSame && i < last.length; i++) isSame = last[i] === pushes[i];
+    if (!isSame) {
+      this.#pushes = pushes;
+      this.#joined = Buffer.concat(pushes);
+    }
+    return this.#joined;
+  }
+}

@@ -1,0 +1,75 @@
+/** What surrounds each command of a connection: its admission to memory, its faults, and its statistics. */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Logger } from "../../base/log.ts";
+import { failureText, NO_MEMORY } from "../../calls/refusals.ts";
+import type { Turn } from "../../calls/turn.ts";
+import type { Decoder } from "../../resp/decoder.ts";
+import type { Statistics } from "../admin/statistics.ts";
+import type { Client, Verdict } from "../client.ts";
+import type { MemoryUse } from "../connection/memory-use.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+
+const MINUS = 45;
+
+export interface CommandRunDeps {
+  readonly dispatcher: Dispatcher;
+  readonly turn: Turn;
+  readonly log: Logger;
+  readonly statistics: Statistics;
+}
+
+export class CommandRun {
+  readonly #client: Client;
+  readonly #decoder: Decoder;
+  readonly #memory: MemoryUse;
+  readonly #deps: CommandRunDeps;
+
+  constructor(client: Client, parts: { readonly decoder: Decoder; readonly memory: MemoryUse }, deps: CommandRunDeps) {
+    this.#client = client;
+    this.#decoder = parts.decoder;
+    this.#memory = parts.memory;
+    this.#deps = deps;
+  }
+
+  /** Dispatches a command whose reply is to begin at `mark`. */
+  dispatch(argv: Argv, mark: number): Verdict {
+    if (this.#memory.wantsAdmission(argv, this.#decoder.heldBytes)) {
+      const verdict = this.#memory.admit(argv);
+      if (verdict === "wait") return "retry";
+      if (verdict === "refuse") return this.#refuseForMemory();
+    }
+    try {
+      return this.#deps.dispatcher.dispatch(this.#client, argv);
+    } catch (error) {
+      const { turn, dispatcher, log } = this.#deps;
+      turn.reply.rewind(mark);
+      turn.reply.end();
+      turn.reply.error(failureText(error, log.child({ command: dispatcher.plan?.command.name })));
+      return "done";
+    }
+  }
+
+  /** Counts the command whose reply has just been written from `mark` on. */
+  count(mark: number, elapsedMs: number): void {
+    const { dispatcher, turn, statistics } = this.#deps;
+    const { buf, length } = turn.reply;
+    this.#memory.noteReply(length - mark);
+    const { plan } = dispatcher;
+    const isError = length > mark && buf[mark] === MINUS;
+    const error = isError ? statistics.countError(buf.subarray(mark, length), this.#client, plan) : undefined;
+    if (plan === undefined) return;
+    statistics.count(plan, elapsedMs, error);
+    if (elapsedMs >= statistics.slowMs && plan.isSlowLogged) {
+      statistics.noteSlow(this.#client, { plan, argv: this.#decoder.argv }, elapsedMs);
+    }
+  }
+
+  #refuseForMemory(): Verdict {
+    this.#client.session.transaction.spoil();
+    // The plan is still that of the command before, which must not be counted again.
+    this.#deps.dispatcher.plan = undefined;
+    this.#deps.turn.reply.error(NO_MEMORY);
+    return "done";
+  }
+}

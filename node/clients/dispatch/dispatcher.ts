@@ -1,0 +1,334 @@
+/**
+ * Decides what becomes of each command of a client: it is refused, queued in a transaction, run by the connection's
+ * own commands, or made a call in the connection's lane (calls/lane.ts), which keeps the order of execution.
+ * Replies come in the order of the commands. Only commands for one slot that cannot block are dispatched while earlier
+ * ones are unanswered; all others wait for the queue of replies to be empty.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { Calls } from "../../calls/calls.ts";
+import type { CommandShape } from "../../calls/command-shape.ts";
+import { errorReply, execAbortText, failureText, movedText, noTableText, RESTORING } from "../../calls/refusals.ts";
+import { render } from "../../calls/replies.ts";
+import type { RunningScripts } from "../../calls/scripts/running-scripts.ts";
+import {
+  acrossCall,
+  type CommandCall,
+  commandCall,
+  isBlocking,
+  type SlotCall,
+  type TaskCall,
+} from "../../calls/slot-call.ts";
+import type { Turn } from "../../calls/turn.ts";
+import { goesKeyByKey } from "../../commands/multi-slot/key-by-key.ts";
+import type { CommandRegistry } from "../../commands/registry.ts";
+import type { Command, SessionCommand } from "../../commands/table/command.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS } from "../../commands/table/key-slots.ts";
+import { levelTooLowText, MAX_FEATURE_LEVEL, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { redisSlotOf } from "../../meta/slot.ts";
+import type { Decoder } from "../../resp/decoder.ts";
+import { ERRORS, noPermissionText } from "../../resp/error-texts.ts";
+import type { AwaitedCommand, Statistics } from "../admin/statistics.ts";
+import type { Client, Verdict } from "../client.ts";
+import type { Session } from "../commands/session.ts";
+import { setsOnlyTable } from "../commands/table-parameters.ts";
+import type { PendingReply } from "../state/reply-queue.ts";
+import { CommandPlan } from "./command-plan.ts";
+import type { Observers } from "./observers.ts";
+import type { ClientPause } from "./pause.ts";
+import { peekPipeline } from "./pipeline-peek.ts";
+import { isShutOut } from "./restore-gate.ts";
+import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
+import { hangUpWhenSpread } from "./spread-meanwhile.ts";
+
+const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+
+export interface DispatcherDeps {
+  readonly registry: CommandRegistry<Session>;
+  readonly calls: Calls;
+  readonly pause: ClientPause;
+  readonly observers: Observers;
+  readonly statistics: Statistics;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class Dispatcher {
+  /** The plan of the command dispatched last; undefined where none ran: it was refused or queued. */
+  plan: CommandPlan | undefined;
+  readonly plans: ReadonlyMap<unknown, CommandPlan>;
+  readonly #registry: CommandRegistry<Session>;
+  readonly #turn: Turn;
+  readonly #pause: ClientPause;
+  readonly #observers: Observers;
+  readonly #running: RunningScripts;
+  readonly #scripts: ScriptGate;
+  readonly #deps: DispatcherDeps;
+
+  constructor(deps: DispatcherDeps) {
+    this.#deps = deps;
+    this.#registry = deps.registry;
+    this.#turn = deps.calls.turn;
+    this.#pause = deps.pause;
+    this.#observers = deps.observers;
+    this.#running = deps.calls.scripting.running;
+    this.#scripts = new ScriptGate(deps.calls.scripting);
+    this.plans = new Map(deps.registry.all.map((command) => [command, new CommandPlan(command)]));
+  }
+
+  /** Runs one command of a client. `argv` is read before this returns, unless the verdict is to dispatch it again. */
+  dispatch(client: Client, argv: Argv): Verdict {
+    return this.#observers.isActive ? this.#observers.dispatch(client, argv, this) : this.run(client, argv);
+  }
+
+  /** As `dispatch`, unobserved. */
+  run(client: Client, argv: Argv): Verdict {
+    const { session } = client;
+    const { reply } = this.#turn;
+    argv.database = session.access.database;
+    const found = this.#registry.resolve(argv);
+    if (typeof found === "string") {
+      this.plan = undefined;
+      return this.#refuseAny(client, argv, found);
+    }
+    let plan = this.plan?.command === found ? this.plan : (this.plans.get(found) as CommandPlan);
+    this.plan = plan;
+    client.lastCommand = plan.command.name;
+    if (!session.access.table.exists) session.findTable();
+    if (!plan.isNoAuth && !session.access.isAuthenticated) {
+      const error = refusalOfStranger(session.access, plan);
+      if (error !== undefined) return this.#refuseAny(client, argv, error);
+    }
+    session.access.noteCommand(plan.command.name);
+    if (plan.isAdmin && !session.access.mayAdminister && !setsOnlyTable(found.name, argv))
+      return this.#refuse(client, noPermissionText(found.name));
+    if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
+      const error = refusalByLevel(found, argv, session.access.table.featureLevel);
+      if (error !== undefined && found.name !== FLUSH_OF_NOTHING.name) return this.#refuse(client, error);
+      if (error !== undefined) plan = new CommandPlan(FLUSH_OF_NOTHING);
+    }
+    if (session.isSubscribed && session.protocol === 2 && !plan.isForSubscribers) {
+      const code = plan.isExec ? "EXECABORT Transaction discarded because of:" : "ERR";
+      return this.#refuse(client, `${code} Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
+    }
+    if (session.access.table.isRestoring && isShutOut(session, plan)) return this.#refuseAny(client, argv, RESTORING);
+    const busy = this.#running.isAny ? this.#scripts.refusalWhileBusy(session.access.table, found) : undefined;
+    // The script may be this client's own, and what it has sent behind that runs afterwards.
+    if (busy !== undefined) return client.queue.isEmpty ? this.#refuseAny(client, argv, busy) : "whenEmpty";
+    if (session.transaction.isOpen && !plan.isTransactionControl) {
+      const error = session.transaction.queue(plan, argv);
+      if (error !== undefined) return this.#refuse(client, error);
+      this.#scripts.noteQueued(session.access.table, found.name, argv);
+      this.plan = undefined;
+      reply.simple("QUEUED");
+      return "done";
+    }
+    // Whoever pauses clients must not keep others from saying who they are.
+    if (this.#pause.isActive && !plan.isNoAuth) {
+      const commands = plan.isExec ? session.transaction.queued : [{ plan, argv }];
+      const isWrite = commands.some(
+        (one) => one.plan.isPausedAsWrite && !this.#scripts.declaresNoWrites(client, one.plan.command.name, one.argv),
+      );
+      if (this.isPaused(client, isWrite)) return "retry";
+    }
+    const { shape } = plan;
+    return shape === undefined ? this.#runSession(client, plan, argv) : this.#runData(client, shape, argv);
+  }
+
+  /** See peekPipeline. */
+  peek(client: Client, decoder: Decoder): number {
+    return peekPipeline(decoder, client.session, {
+      registry: this.#registry,
+      readAhead: client.session.lane.world.local.readAhead,
+    });
+  }
+
+  /** Whether CLIENT PAUSE holds a command of the client. Then the client is woken when the pause ends. */
+  isPaused(client: Client, isWrite: boolean): boolean {
+    const isHeld = this.#pause.isActive && this.#pause.holds(client.session.access.owner?.id, isWrite);
+    if (isHeld) this.#pause.wait(client);
+    return isHeld;
+  }
+
+  /** As `isPaused`, for a call that has had to wait. */
+  isCallPaused(client: Client, call: SlotCall): boolean {
+    if (!this.#pause.isActive) return false;
+    const isHarmless =
+      call.kind === "command" && this.#scripts.declaresNoWrites(client, call.shape.command.name, call.argv);
+    return this.isPaused(client, call.isWrite && !isHarmless);
+  }
+
+  /** Whether the command only reads data. */
+  isRead(argv: Argv): boolean {
+    return this.planOf(argv)?.shape?.isWrite === false;
+  }
+
+  planOf(argv: Argv): CommandPlan | undefined {
+    return this.plans.get(this.#registry.resolve(argv));
+  }
+
+  refuse(client: Client, text: string, plan: CommandPlan): Verdict {
+    this.plan = plan;
+    return this.#refuse(client, text);
+  }
+
+  #runData(client: Client, shape: CommandShape, argv: Argv): Verdict {
+    const { session, queue } = client;
+    const { table } = session.access;
+    let slot = shape.slotOfKeys(argv, table.slots);
+    if (!table.exists) return this.#refuse(client, noTableText(table.name));
+    let isAcross = false;
+    if (slot < 0) {
+      if (slot === LONG_KEY) return this.#refuse(client, ERRORS.keyTooLong);
+      isAcross = slot === SEVERAL_SLOTS && table.isTogether;
+      const isOverTable = slot === NO_KEYS && shape.command.fanOut !== undefined && (table.slots > 1 || shape.isWalk);
+      if (isOverTable || (slot === SEVERAL_SLOTS && !isAcross)) {
+        if (canSplit(shape, slot)) return this.#runSplit(client, shape, argv);
+        if (goesKeyByKey(shape.command) && table.featureLevel >= NEW_COMMANDS_LEVEL) {
+          return this.#runKeyByKey(client, shape, argv);
+        }
+        return this.#refuse(client, ERRORS.crossSlot);
+      }
+      slot = 0;
+    }
+    const { lane, protocol } = session;
+    if (!queue.isEmpty && (shape.mayBlock(argv) || lane.isHeldUp || !lane.window.hasRoomBeside(queue.length))) {
+      return "whenEmpty";
+    }
+    const call = isAcross
+      ? acrossCall({ table, slot, protocol }, shape, argv)
+      : commandCall({ table, slot, protocol }, shape, argv);
+    // A follower may still have a value whose invalidation the leader has sent already.
+    if (session.isReadOnly && queue.isEmpty && lane.origin === undefined) {
+      const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
+      if (verdict !== undefined) return verdict;
+    }
+    const moved = table.isRedirecting ? this.#redirection(call) : undefined;
+    if (moved !== undefined) return this.#refuse(client, moved);
+    if (shape.isWrite) session.written.note(table.id, slot);
+    if (call.isAcross && shape.isWrite && table.isTogether) session.written.noteAll(table.id);
+    return this.#call(client, call);
+  }
+
+  #runSplit(client: Client, shape: CommandShape, argv: Argv): Verdict {
+    if (!client.queue.isEmpty) return "whenEmpty";
+    const { access, written, protocol } = client.session;
+    const { table } = access;
+    if (shape.isWrite) written.noteAll(table.id);
+    return this.#call(client, this.#deps.calls.split.callOf({ table, protocol, shape, argv: argv.shared() }));
+  }
+
+  #runKeyByKey(client: Client, shape: CommandShape, argv: Argv): Verdict {
+    if (!client.queue.isEmpty) return "whenEmpty";
+    const { access, written, protocol, lane } = client.session;
+    const { table } = access;
+    const onWritten = (slot: number, epoch: number) => {
+      written.note(table.id, slot);
+      lane.noteWrite(epoch);
+    };
+    const what = { table, protocol, shape, argv: argv.own() };
+    const wait = this.#deps.calls.newSpreadWait(what, { onWritten, hangUp: (why) => client.close(why) });
+    client.blocking = wait;
+    return this.#call(client, wait.call);
+  }
+
+  #call(client: Client, call: CommandCall | TaskCall): Verdict {
+    const open = client.session.lane.call(call, this.#turn.reply);
+    if (open === undefined) return "done";
+    const plan = this.plan as CommandPlan;
+    const place = this.#takePlace({ client, plan, argv: call.argv, begunMs: client.lastActiveMs });
+    open.begin(waitsAcross(call) ? hangUpWhenSpread(place) : place);
+    if (isBlocking(call)) client.blocking = open;
+    // What follows a change of functions may go to another node, which must have heard of it.
+    if (call.kind === "task" || (call.isAcross && plan.command.keys.kind === "none")) return "stall";
+    return isBlocking(call) || client.session.lane.isHeldUp ? "stall" : "later";
+  }
+
+  /** The MOVED for a call whose slot a peer leads. */
+  #redirection({ table, slot, shape, argv }: CommandCall): string | undefined {
+    const route = this.#deps.calls.routes.table?.find(table.id, slot);
+    if (route?.kind !== "redirect") return undefined;
+    const position = shape.keyPositions(argv)?.[0] ?? 0;
+    if (position === 0 && shape.isProgram) return undefined;
+    const redisSlot = redisSlotOf(argv.buf, argv.start(position), argv.end(position));
+    return movedText(redisSlot, route.node.announceHost, route.node.announcePort);
+  }
+
+  /** The place of a reply that comes later. The command is counted and timed then. */
+  #takePlace(command: AwaitedCommand): PendingReply {
+    const place = command.client.queue.add();
+    place.watch(this.#deps.statistics, command);
+    return place;
+  }
+
+  #runSession(client: Client, plan: CommandPlan, argv: Argv): Verdict {
+    if (!client.queue.isEmpty) return "whenEmpty";
+    const { session, lastActiveMs: begunMs } = client;
+    const { reply } = this.#turn;
+    const queued = plan.isExec ? session.transaction.queued : [];
+    const mark = reply.length;
+    const later = (plan.command as SessionCommand<Session>).execute(session, argv, reply);
+    if (later === undefined) {
+      if (queued.length > 0) this.#countQueued({ client, plan, argv, begunMs, queued }, mark);
+      return "done";
+    }
+    const place = this.#takePlace({ client, plan, argv: argv.own(), begunMs, queued });
+    void later
+      .then((write) => render(session.protocol, write))
+      .catch((error: unknown) => errorReply(failureText(error, this.#deps.log)))
+      .then((bytes) => place.answer([bytes]));
+    return "stall";
+  }
+
+  #countQueued(exec: AwaitedCommand, mark: number): void {
+    const { buf, length } = this.#turn.reply;
+    const elapsedMs = this.#deps.clock.monotonicMs() - exec.begunMs;
+    this.#deps.statistics.countQueued(exec, buf.subarray(mark, length), elapsedMs);
+  }
+
+  /** An EXEC that is refused ends its transaction. */
+  #refuseAny(client: Client, argv: Argv, text: string): Verdict {
+    const { transaction } = client.session;
+    const isExec = argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "exec";
+    if (isExec && transaction.isOpen) transaction.discard();
+    return this.#refuse(client, isExec ? execAbortText(text.replace(/^ERR /, "")) : text);
+  }
+
+  #refuse(client: Client, text: string): Verdict {
+    client.session.transaction.spoil();
+    if (this.plan !== undefined) this.plan.rejectedCount++;
+    this.plan = undefined;
+    this.#turn.reply.error(text);
+    return "done";
+  }
+}
+
+/**
+ * What is done also where the connection's table is not there: an open one may be entered by its name, and what was begun in
+ * a table that was deleted meanwhile is ended.
+ */
+const WITHOUT_TABLE: ReadonlySet<string> = new Set(["select", "exec", "discard", "unwatch"]);
+
+function refusalOfStranger({ table }: Client["session"]["access"], plan: CommandPlan): string | undefined {
+  return !table.exists && WITHOUT_TABLE.has(plan.command.name) ? undefined : ERRORS.noAuth;
+}
+
+/** The error for a command, or an option of it, that some node of the cluster may not know yet. */
+function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: number): string | undefined {
+  if (command.level > featureLevel) return levelTooLowText(command.name, command.level);
+  const option = command.scope === "data" ? command.laterOption : undefined;
+  const isEarly = option !== undefined && option.level > featureLevel && option.isUsed(argv);
+  return isEarly ? levelTooLowText(option.name, option.level) : undefined;
+}
+
+/** Whether it may wait for keys of several slots as one, and would go key by key in a spread table. */
+function waitsAcross(call: CommandCall | TaskCall): boolean {
+  return call.kind === "command" && call.isAcross && isBlocking(call) && goesKeyByKey(call.shape.command);
+}
+
+/** @param slot NO_KEYS or SEVERAL_SLOTS. */
+function canSplit({ command: { fanOut } }: CommandShape, slot: number): boolean {
+  return fanOut !== undefined && (slot === SEVERAL_SLOTS) === (fanOut.over === "keys");
+}

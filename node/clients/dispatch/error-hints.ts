@@ -1,0 +1,77 @@
+/**
+ * Logs the cause of errors whose text must equal Redis's and therefore cannot name it (docs/develop/errors.md).
+ * Each hint is logged at most once a minute for each table. Keys and passwords are never logged.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { TableView } from "../../calls/tables.ts";
+import { ERRORS, NO_PERMISSION } from "../../resp/error-texts.ts";
+
+const INTERVAL_MS = 60_000;
+/** Beyond this many pairs of hint and table, the pair that was logged longest ago is forgotten. */
+const MAX_TRACKED = 1024;
+/** Enough of a reply to recognise every error below. */
+const COMPARED_BYTES = 96;
+
+type Table = Pick<TableView, "name" | "exists" | "wantsTogether">;
+
+interface Recipient {
+  readonly address: string;
+  readonly session: { readonly access: { readonly table: Table } };
+}
+
+const crossSlotHint = ({ wantsTogether }: Table) =>
+  wantsTogether
+    ? "keys of several slots were refused: the table's slots are not on the same nodes yet, see 'pika status'"
+    : "keys of several slots were refused: give the keys one {hash tag}, or set 'leaders: Together' for the table";
+
+/** By the beginning of the error. A hint is undefined where the error needs no explanation. */
+const HINTS: readonly (readonly [string, (table: Table) => string | undefined])[] = [
+  [ERRORS.crossSlot, crossSlotHint],
+  [ERRORS.nonLocalKey, crossSlotHint],
+  [ERRORS.slotNotServed, () => "a command was refused: its slot has no leader that serves, see 'pika status'"],
+  [ERRORS.clusterDown, () => "a command was refused: this node cannot reach the slot's leader"],
+  [ERRORS.outOfMemory, () => "a command was refused: client buffers fill this node's memory, see maxmemory-clients"],
+  [NO_PERMISSION, () => "a command was refused: it needs AUTH admin <password>"],
+  [
+    ERRORS.noAuth,
+    ({ exists }) => (exists ? undefined : "a command was refused: the table does not exist, log in to another one"),
+  ],
+  [
+    ERRORS.noPasswordSet,
+    () => "AUTH was refused: the table 'default' has no password, and other tables need AUTH <table> <password>",
+  ],
+];
+
+export class ErrorHints {
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #logged = new Map<string, { readonly atMs: number; suppressed: number }>();
+
+  constructor(clock: Clock, log: Logger) {
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** @param reply an error reply in RESP. */
+  note(reply: Buffer, client: Recipient, command: string): void {
+    const { table } = client.session.access;
+    const text = reply.toString("latin1", 1, COMPARED_BYTES);
+    const hint = HINTS.find(([start]) => text.startsWith(start.slice(0, COMPARED_BYTES - 1)))?.[1](table);
+    if (hint === undefined) return;
+    const key = `${table.name} ${hint}`;
+    const last = this.#logged.get(key);
+    const atMs = this.#clock.monotonicMs();
+    if (last !== undefined && atMs - last.atMs < INTERVAL_MS) {
+      last.suppressed++;
+      return;
+    }
+    this.#logged.delete(key);
+    this.#logged.set(key, { atMs, suppressed: 0 });
+    const [oldest] = this.#logged.keys();
+    if (this.#logged.size > MAX_TRACKED && oldest !== undefined) this.#logged.delete(oldest);
+    const fields = { table: table.name, address: client.address, command };
+    this.#log.info({ ...fields, reply: text.slice(0, text.indexOf(" ")), suppressed: last?.suppressed ?? 0 }, hint);
+  }
+}

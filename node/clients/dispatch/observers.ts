@@ -1,0 +1,127 @@
+/**
+ * What looks at commands as they are dispatched: tracking, which notes the keys of a read before it is made, and MONITOR.
+ * While neither is used, the dispatcher tests one flag for both.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { CallOrigin } from "../../calls/call-origin.ts";
+import type { Calls } from "../../calls/calls.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { ClientList } from "../admin/client-list.ts";
+import type { Parameter } from "../admin/config.ts";
+import { Monitors } from "../admin/monitors.ts";
+import type { AwaitedCommand } from "../admin/statistics.ts";
+import type { Client, Verdict } from "../client.ts";
+import type { QueuedCommand } from "../state/exec-reply.ts";
+import { Trackers } from "../tracking/trackers.ts";
+import { DEFAULT_MAX_KEYS, Tracking } from "../tracking/tracking.ts";
+import type { CommandPlan } from "./command-plan.ts";
+import { watchScript } from "./script-watch.ts";
+
+/** Each level of tracking, and each monitor's output, may take an eighth of what all clients may, and at most this. */
+const MAX_TRACKING_BYTES = 128 * 1024 * 1024;
+const MAX_MONITOR_BYTES = 32 * 1024 * 1024;
+const MONITOR_HAS_NO_KEYS = "ERR Replica can't interact with the keyspace";
+
+/** The dispatcher, as its observers use it. */
+export interface ObservedDispatcher {
+  /** Of the command dispatched last, if it ran. */
+  readonly plan: CommandPlan | undefined;
+  planOf(argv: Argv): CommandPlan | undefined;
+  run(client: Client, argv: Argv): Verdict;
+  refuse(client: Client, text: string, plan: CommandPlan): Verdict;
+}
+
+export interface ObserversDeps {
+  readonly clock: Clock;
+  readonly calls: Calls;
+  readonly clients: ClientList;
+  /** What all clients together may hold. */
+  readonly clientBytes: number;
+}
+
+export class Observers {
+  isActive = false;
+  readonly trackers: Trackers;
+  readonly monitors: Monitors;
+  readonly #tracking: Tracking;
+  /** The queued commands of each EXEC that is shown with its reply, since a watch may keep them from running. */
+  readonly #watchedExecs = new WeakSet<readonly QueuedCommand[]>();
+
+  constructor({ clientBytes, ...deps }: ObserversDeps) {
+    const onChange = () => {
+      this.isActive = this.trackers.count > 0 || this.monitors.isActive;
+    };
+    this.#tracking = new Tracking({ ...deps, limitBytes: Math.min(MAX_TRACKING_BYTES, clientBytes / 8) });
+    this.trackers = new Trackers(this.#tracking, deps.clients, onChange);
+    this.monitors = new Monitors({ ...deps, limitBytes: Math.min(MAX_MONITOR_BYTES, clientBytes / 8), onChange });
+    const { scripting, tables, local } = deps.calls;
+    scripting.runner.watch = (id, script, given) => {
+      const origin = (given as CallOrigin | undefined) ?? local.origin;
+      const table = origin !== undefined || this.isActive ? tables.get(id as TableId) : undefined;
+      return table && watchScript({ table, script, origin }, { tracking: this.#tracking, monitors: this.monitors });
+    };
+  }
+
+  get parameters(): readonly Parameter[] {
+    const apply = (value: string) => {
+      this.#tracking.maxKeys = Math.max(0, Number(value));
+      this.#tracking.checkLimits();
+    };
+    return [{ name: "tracking-table-max-keys", value: String(DEFAULT_MAX_KEYS), kind: "number", apply }];
+  }
+
+  infoLines(section: string): Readonly<Record<string, number>> {
+    if (section === "clients") return { tracking_clients: this.trackers.count };
+    if (section !== "stats") return {};
+    const { keys, readers, prefixes } = this.#tracking.counts;
+    return { tracking_total_keys: keys, tracking_total_items: readers, tracking_total_prefixes: prefixes };
+  }
+
+  dispatch(client: Client, argv: Argv, dispatcher: ObservedDispatcher): Verdict {
+    const { session } = client;
+    const { trackers, monitors } = this;
+    if (trackers.of(session) === undefined && !monitors.isActive) return dispatcher.run(client, argv);
+    const { transaction } = session;
+    const plan = dispatcher.planOf(argv);
+    if (plan?.shape !== undefined && monitors.has(session)) return dispatcher.refuse(client, MONITOR_HAS_NO_KEYS, plan);
+    if (!session.access.table.exists) session.findTable();
+    trackers.followTable(session);
+    const tracker = trackers.of(session);
+    if (tracker && plan && session.access.isAuthenticated) trackers.noteCommand(tracker, plan, argv);
+    const queued = plan?.isExec ? transaction.queued : [];
+    if (transaction.isWatching && queued.length > 0) this.#watchedExecs.add(queued);
+    const { place } = monitors;
+    const verdict = dispatcher.run(client, argv);
+    if (verdict === "retry" || verdict === "whenEmpty") return verdict;
+    if (tracker !== undefined && !transaction.isOpen && !plan?.command.name.startsWith("client|")) {
+      tracker.isCachingSaid = false;
+    }
+    if (plan?.shape === undefined) trackers.followTable(session);
+    if (monitors.has(session)) monitors.announce();
+    if (plan !== undefined && dispatcher.plan === plan && !this.#watchedExecs.has(queued)) {
+      this.#show(client, [...queued, { plan, argv }], place);
+    }
+    return verdict;
+  }
+
+  /** An EXEC has its reply. */
+  noteExec(exec: AwaitedCommand, hasRun: boolean): void {
+    const { client, queued = [] } = exec;
+    if (this.#watchedExecs.has(queued)) this.#show(client, hasRun ? [...queued, exec] : [exec], this.monitors.place);
+  }
+
+  #show(client: Client, commands: readonly QueuedCommand[], place: number): void {
+    const { monitors } = this;
+    if (!monitors.isActive) return;
+    const laterCount = monitors.place - place;
+    for (const { plan, argv } of commands) {
+      if (!plan.isMonitored) continue;
+      // The end of a transaction stands behind the lines of its scripts.
+      if (plan.command.name === "select" && commands.length === 1) argv.database = client.session.access.database;
+      const source = { table: client.session.access.audienceOf(plan), name: client.address };
+      monitors.add(source, argv, monitors.place - (plan.isExec ? 0 : laterCount));
+    }
+  }
+}

@@ -1,0 +1,40 @@
+/** Looks at the commands that a client has sent behind one that waits for the disk, and has their keys read meanwhile. */
+
+import { READ_AHEAD_KEYS, type ReadAhead } from "../../calls/read-ahead.ts";
+import type { CommandRegistry } from "../../commands/registry.ts";
+import { Decoder } from "../../resp/decoder.ts";
+import type { Session } from "../commands/session.ts";
+import type { ClientSession } from "../state/session.ts";
+
+/** No more is decoded twice. It also bounds the bytes that a pipeline of SETs reads ahead. */
+const PEEK_BYTES = 64 * 1024;
+
+const PROBED_COMMANDS = 3;
+
+export interface PeekDeps {
+  readonly registry: CommandRegistry<Session>;
+  readonly readAhead: ReadAhead;
+}
+
+/** Returns for how many commands it need not be called again. Errors are left to the connection's own decoder. */
+export function peekPipeline(source: Decoder, session: ClientSession, { registry, readAhead }: PeekDeps): number {
+  const { table, database, isAuthenticated } = session.access;
+  if (!isAuthenticated) return READ_AHEAD_KEYS;
+  const decoder = new Decoder(session.limits);
+  decoder.feed(source.undecoded(PEEK_BYTES));
+  let count = 0;
+  for (
+    let leftCount = READ_AHEAD_KEYS;
+    leftCount > 0 && count < READ_AHEAD_KEYS && decoder.next() === "command";
+    count++
+  ) {
+    const { argv } = decoder;
+    const command = registry.resolve(argv);
+    argv.database = database;
+    if (typeof command !== "string" && command.scope === "data")
+      leftCount -= readAhead.start(table, { command, argv }, leftCount);
+    // The keys are cached, or the disk is fast. Looking on would cost more than it can gain.
+    if (count === PROBED_COMMANDS && leftCount === READ_AHEAD_KEYS) return READ_AHEAD_KEYS;
+  }
+  return count;
+}

@@ -1,0 +1,109 @@
+/**
+ * Keeps clients out of a table that a restore is filling, and runs PKRESTORE for the restore's connections.
+ * The gate is checked where a client's command enters, so a command that passed it needs no pass at the leader it is forwarded to.
+ * Invariant: BEGIN is answered only when every live node has closed the table, and END and ABORT only when they have opened it.
+ */
+
+import { type Clock, delay } from "../../base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
+import { noTableText } from "../../calls/refusals.ts";
+import type { Tables, TableView } from "../../calls/tables.ts";
+import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../meta/backup-api.ts";
+import type { ClientList } from "../admin/client-list.ts";
+import type { SessionRestore } from "../commands/restore-port.ts";
+import type { ClientSession } from "../state/session.ts";
+import type { CommandPlan } from "./command-plan.ts";
+
+/** Sends a step to the managers. @throws OperatingError with their code, and their message as `data.refusal`. */
+export type RelayRestoreStep = (step: RestoreStep) => Promise<RestoreStepReply>;
+
+export interface RestoreGateDeps {
+  readonly clock: Clock;
+  readonly tables: Tables;
+  readonly clients: ClientList;
+}
+
+/** A step is sent so often before the client gets TRYAGAIN. */
+const MAX_ATTEMPTS = 3;
+const RETRY_MS = 100;
+/** The manager's refusals that a retry does not change. */
+const FINAL_CODES: ReadonlySet<unknown> = new Set(["RestoreRefused", "NotFound", "BadRequest"]);
+
+/** Whether the command is refused, given that the connection's table is being restored. */
+export function isShutOut({ access, restoredTable, transaction }: ClientSession, plan: CommandPlan): boolean {
+  if (restoredTable === access.table) return false;
+  return plan.isExec ? transaction.queued.some((queued) => queued.plan.usesData) : plan.usesData;
+}
+
+export class RestoreGate {
+  readonly #deps: RestoreGateDeps;
+  #relay: RelayRestoreStep | undefined;
+  #closed: ReadonlySet<TableView> = new Set();
+  /** Tables that this node has asked to close, and that other nodes may still serve. */
+  readonly #unconfirmed = new WeakSet<TableView>();
+
+  constructor(deps: RestoreGateDeps) {
+    this.#deps = deps;
+    deps.tables.onUpdate(() => this.#releaseBlocked());
+  }
+
+  /** A node without managers never calls it. */
+  useManagers(relay: RelayRestoreStep): void {
+    this.#relay = relay;
+  }
+
+  viewOf(session: ClientSession): SessionRestore {
+    return { run: (action, progress) => this.#run(session, { table: session.access.table.id, action, progress }) };
+  }
+
+  async #run(session: ClientSession, step: RestoreStep): ReturnType<SessionRestore["run"]> {
+    const { table } = session.access;
+    const { action } = step;
+    if (!table.exists) return { error: noTableText(table.name) };
+    if (this.#relay === undefined)
+      return { error: "NOTSUPPORTED PKRESTORE is not supported by a node without managers" };
+    if (table.featureLevel < BACKUP_LEVEL)
+      return { error: `NOTSUPPORTED PKRESTORE is not supported below feature level ${BACKUP_LEVEL}` };
+    const isKnown = table.isRestoring && (action === "state" || (action === "begin" && !this.#unconfirmed.has(table)));
+    if (action === "begin" && !isKnown) this.#unconfirmed.add(table);
+    const result = isKnown ? { state: "restoring" as const } : await this.#ask(this.#relay, step);
+    if (action === "state" || action === "report") return result;
+    if ("error" in result && result.error.startsWith("TRYAGAIN")) return result;
+    this.#unconfirmed.delete(table);
+    if ("state" in result) session.restoredTable = action === "begin" ? table : undefined;
+    return result;
+  }
+
+  async #ask(relay: RelayRestoreStep, step: RestoreStep): ReturnType<SessionRestore["run"]> {
+    // A report is best effort, and must not hold up the restore's connection.
+    const attempts = step.action === "report" ? 1 : MAX_ATTEMPTS;
+    for (let attempt = 1; ; attempt++) {
+      let reason = "not all nodes have the table's new state yet";
+      try {
+        const { state, isApplied } = await relay(step);
+        if (isApplied) return { state };
+      } catch (error) {
+        const refusal = error instanceof OperatingError ? error.data.refusal : undefined;
+        if (FINAL_CODES.has(codeOf(error))) return { error: `ERR ${refusal ?? messageOf(error)}` };
+        reason = String(refusal ?? `no manager answered: ${messageOf(error)}`);
+      }
+      if (attempt === attempts) return { error: `TRYAGAIN ${reason}` };
+      await delay(this.#deps.clock, RETRY_MS);
+    }
+  }
+
+  /** A client that was blocked before the table was closed would take elements from the restored keys. */
+  #releaseBlocked(): void {
+    const before = this.#closed;
+    this.#closed = new Set(this.#deps.tables.all().filter((table) => table.isRestoring));
+    const justClosed = this.#closed.difference(before);
+    if (justClosed.size === 0) return;
+    for (const client of [...this.#deps.clients.all()]) {
+      const { session, blocking, queue } = client;
+      if (blocking === undefined || !justClosed.has(session.access.table)) continue;
+      if (blocking.isBlocked) blocking.unblock("restoring");
+      // Its command may still be waiting for a leader or for the disk, and would block afterwards.
+      else if (!queue.isEmpty) client.close("its table is closed for a restore");
+    }
+  }
+}

@@ -1,0 +1,87 @@
+/** The commands of the connection and the node that a script may call. It runs at a leader, far from its client's connection. */
+
+import { Argv } from "../../base/argv.ts";
+import { present } from "../../base/assert.ts";
+import type { Calls } from "../../calls/calls.ts";
+import { render } from "../../calls/replies.ts";
+import type { CommandRegistry } from "../../commands/registry.ts";
+import type { SessionCommand } from "../../commands/table/command.ts";
+import type { TableId } from "../../meta/ids.ts";
+import { isErrorReply } from "../../resp/reply-scan.ts";
+import { refusal } from "../../scripts/limits.ts";
+import { readReplyValue } from "../../scripts/reply-values.ts";
+import type { CallingScript, CommandDirectory, NodeCommand } from "../../scripts/script-context.ts";
+import type { Announcer } from "../../shard/announcer.ts";
+import { createClusterView } from "../admin/cluster-view.ts";
+import type { InfoText } from "../admin/info.ts";
+import type { Session } from "../commands/session.ts";
+import { ClientSession, type SessionServices } from "../state/session.ts";
+
+/** Their answer depends on no connection and no table. */
+const OF_NO_CONNECTION = /^(ping|echo|time|lastsave|lolwut|command|command\|\w+|cluster\|(keyslot|myid)|\w+\|help)$/;
+/** The rest of what Redis allows in scripts. Each gets a session of its own in the script's table. */
+const OF_TABLE = /^(readonly|readwrite|asking|(pubsub|slowlog|memory)\|.+|cluster\|(?!reset$).+)$/;
+
+interface NodeCommandDeps {
+  readonly registry: CommandRegistry<Session>;
+  readonly info: InfoText;
+  readonly calls: Calls;
+  readonly announcer: Announcer;
+  readonly services: () => SessionServices;
+}
+
+export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory {
+  const { registry, info, announcer, services } = deps;
+  let shared: Session | undefined;
+  const sharedSession = () => {
+    shared ??= new ClientSession(0, services());
+    return shared;
+  };
+  const nodeCommands = new Map<string, NodeCommand>();
+  for (const { name, execute } of registry.all.filter(
+    (one): one is SessionCommand<Session> => one.scope === "session",
+  )) {
+    if (OF_NO_CONNECTION.test(name)) {
+      nodeCommands.set(name, { execute: (_, argv, reply) => execute(sharedSession(), argv, reply) });
+    } else if (OF_TABLE.test(name)) {
+      nodeCommands.set(name, { execute: (script, argv, reply) => execute(sessionOf(script, deps), argv, reply) });
+    }
+  }
+  nodeCommands.set("info", {
+    execute: (_, argv, reply) => {
+      const sections = Array.from({ length: argv.count - 1 }, (_, i) => argv.text(i + 1).toLowerCase());
+      reply.verbatim("txt", info.writeAtOnce(sections));
+    },
+  });
+  nodeCommands.set("publish", publishing(announcer, false));
+  nodeCommands.set("spublish", publishing(announcer, true));
+  return { resolve: (argv) => registry.resolve(argv), nodeCommands };
+}
+
+function sessionOf(script: CallingScript, { calls, services }: NodeCommandDeps): Session {
+  const table = present(calls.tables.get(script.table as TableId), "the table of a script that runs");
+  // A call of its own would wait for the script, which holds the table.
+  const listKeys = () => {
+    const keys = render(2, (reply) => script.callData(Argv.of("keys", "*"), reply));
+    if (isErrorReply(keys)) throw refusal(String(readReplyValue(keys)));
+    return Promise.resolve(keys);
+  };
+  const clusterOf = () => createClusterView(calls, () => table, listKeys);
+  const session = new ClientSession(0, { ...services(), clusterOf });
+  session.access.actFor(table);
+  return session;
+}
+
+function publishing(announcer: Announcer, isSharded: boolean): NodeCommand {
+  return {
+    hasEffect: true,
+    execute: (script, argv, reply) => {
+      const table = script.table as TableId;
+      const publication = { isSharded, channel: argv.view(1), message: argv.view(2) };
+      const count = announcer.countListeners(table, publication);
+      if (typeof count === "string") return reply.error(count);
+      script.afterCommit(() => announcer.announce(table, publication), argv.sizeBytes());
+      return reply.integer(count);
+    },
+  };
+}

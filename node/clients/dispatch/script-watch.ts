@@ -1,0 +1,58 @@
+/** What tracking and MONITOR learn of one run of a script, at the node that runs it. */
+
+import type { Argv } from "../../base/argv.ts";
+import type { CallOrigin } from "../../calls/call-origin.ts";
+import type { TableView } from "../../calls/tables.ts";
+import type { Command } from "../../commands/table/command.ts";
+import { findKeys } from "../../commands/table/key-slots.ts";
+import type { PreparedScript } from "../../scripts/attendance.ts";
+import type { ScriptWatch } from "../../scripts/script-context.ts";
+import type { Monitors } from "../admin/monitors.ts";
+import type { Tracking } from "../tracking/tracking.ts";
+
+/** The commands of one script that are kept until it ends. Those beyond are counted as not shown. */
+const MAX_KEPT_BYTES = 4 * 1024 * 1024;
+/** Counted for each of them beside its arguments. */
+const COMMAND_BYTES = 256;
+/** The declared keys follow the script and their number. */
+const FIRST_KEY = 3;
+
+export interface WatchedScript {
+  readonly table: TableView;
+  readonly script: PreparedScript;
+  /** Undefined unless its client tracks. */
+  readonly origin: CallOrigin | undefined;
+}
+
+export function watchScript(
+  { table, script, origin }: WatchedScript,
+  { tracking, monitors }: { readonly tracking: Tracking; readonly monitors: Monitors },
+): ScriptWatch | undefined {
+  const isMonitored = monitors.isWatched(table);
+  if (origin === undefined && !isMonitored) return undefined;
+  const kept: Argv[] = [];
+  let keptBytes = 0;
+  let missedCount = 0;
+  let declared = Array.from({ length: origin ? script.keyCount : 0 }, (_, i) => script.argv.view(FIRST_KEY + i));
+  // A read is noted at once, since a later write of the same transaction must invalidate it.
+  const noteRead = (command: Command<never>, argv: Argv, by: CallOrigin) => {
+    for (const key of [...declared, ...findKeys(command.keys, argv)]) {
+      tracking.noteScriptRead(table.id, key.toString("latin1"), by);
+    }
+    declared = [];
+  };
+  return {
+    onCommand: (command, argv) => {
+      if (origin !== undefined && command.flags.includes("readonly")) noteRead(command, argv, origin);
+      if (!isMonitored) return;
+      keptBytes += argv.sizeBytes() + COMMAND_BYTES;
+      if (keptBytes <= MAX_KEPT_BYTES) kept.push(argv.own());
+      else missedCount++;
+    },
+    // A script may begin several times, and only the run that counts is shown.
+    onCommit: () => {
+      for (const argv of kept) monitors.add({ table, name: "lua" }, argv);
+      if (missedCount > 0) monitors.noteMissed(table, missedCount);
+    },
+  };
+}

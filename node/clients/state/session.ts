@@ -1,0 +1,256 @@
+/**
+ * ClientSession: the state of one connection beside its socket, and the port Session over it.
+ * The parts that are the same for all connections (configuration, catalog, …) are handed in; those that depend on
+ * the connection's table and rights are made for it.
+ */
+
+import type { Lane } from "../../calls/lane.ts";
+import { DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
+import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
+import type { Protocol } from "../../resp/reply.ts";
+import { Access, isRefusal } from "../auth/access.ts";
+import type { SessionRestore } from "../commands/restore-port.ts";
+import type { SessionScripts } from "../commands/scripting-port.ts";
+import type {
+  ClientDirectory,
+  ClientIdentity,
+  ClusterView,
+  CommandCatalog,
+  ConfigParameters,
+  LatencyEventsView,
+  LoginCommand,
+  NodeControl,
+  ReplyMode,
+  Session,
+  SlowLogView,
+} from "../commands/session.ts";
+import type { SessionMonitor, SessionTracking } from "../commands/tracking-port.ts";
+import type { Subscriber } from "../pubsub/subscriber.ts";
+import { Transaction } from "./transactions.ts";
+import { Visitor, type Visitors } from "./visits.ts";
+import { WrittenSlots } from "./written-slots.ts";
+
+/** In place of a name in the records of a login whose password is the name of a user. */
+const SWAPPED = "(the password in place of the name)";
+
+/** What is the same for all connections, or made for each by a function of the session. */
+export interface SessionServices {
+  readonly tables: Tables;
+  readonly visitors: Visitors;
+  readonly newLane: () => Lane;
+  readonly config: ConfigParameters;
+  readonly commands: CommandCatalog;
+  readonly subscriberOf: (session: ClientSession) => Subscriber;
+  readonly clientsOf: (session: ClientSession) => ClientDirectory;
+  readonly slowLogOf: (session: ClientSession) => SlowLogView;
+  readonly latencyEventsOf: (session: ClientSession) => LatencyEventsView;
+  readonly trackingOf: (session: ClientSession) => SessionTracking;
+  readonly monitorOf: (session: ClientSession) => SessionMonitor;
+  readonly clusterOf: (session: ClientSession) => ClusterView;
+  readonly scriptsOf: (session: ClientSession) => SessionScripts;
+  readonly restoreOf: (session: ClientSession) => SessionRestore;
+  readonly nodeOf: (session: ClientSession) => NodeControl;
+}
+
+/** A connection, for those who send it what it has not asked for. */
+export interface PushReceiver {
+  /**
+   * Sends whole RESP values, which nobody changes any more and which other connections may get too. They leave with the
+   * end of a turn, behind the replies to all commands so far but one that blocks, and count against the output limits.
+   * What must wait for the log is pushed from `Turn.whenSafe`.
+   */
+  push(bytes: Buffer): void;
+  close(why?: string): void;
+}
+
+export class ClientSession implements Session {
+  readonly id: number;
+  readonly access: Access;
+  readonly lane: Lane;
+  readonly transaction: Transaction;
+  /** For WAIT. */
+  readonly written = new WrittenSlots();
+  readonly identity: ClientIdentity = { name: "", libraryName: "", libraryVersion: "" };
+  /** Set by its connection. */
+  receiver: PushReceiver | undefined;
+  protocol: Protocol = 2;
+  replyMode: ReplyMode = "on";
+  isClosing = false;
+  isReadOnly = false;
+  /** How often its present read has missed on a follower. */
+  missCount = 0;
+  isSubscribed = false;
+  isNoEvict = false;
+  /** The table that PKRESTORE BEGIN has let it into. */
+  restoredTable: TableView | undefined;
+  readonly #services: SessionServices;
+  #subscriber: Subscriber | undefined;
+  #visitor: Visitor | undefined;
+  #clients: ClientDirectory | undefined;
+  #slowLog: SlowLogView | undefined;
+  #tracking: SessionTracking | undefined;
+  #monitor: SessionMonitor | undefined;
+  #cluster: ClusterView | undefined;
+  #node: NodeControl | undefined;
+  #leaving: AbortController | undefined;
+  #modeAfterSkip: ReplyMode = "on";
+
+  constructor(id: number, services: SessionServices) {
+    this.id = id;
+    this.#services = services;
+    this.access = new Access(services.tables);
+    this.lane = services.newLane();
+    this.transaction = new Transaction(this);
+  }
+
+  get config(): ConfigParameters {
+    return this.#services.config;
+  }
+
+  get commands(): CommandCatalog {
+    return this.#services.commands;
+  }
+
+  get pubsub(): Subscriber {
+    this.#subscriber ??= this.#services.subscriberOf(this);
+    return this.#subscriber;
+  }
+
+  get visitor(): Visitor {
+    this.#visitor ??= new Visitor(this, this.#services.visitors);
+    return this.#visitor;
+  }
+
+  get clients(): ClientDirectory {
+    this.#clients ??= this.#services.clientsOf(this);
+    return this.#clients;
+  }
+
+  get slowLog(): SlowLogView {
+    this.#slowLog ??= this.#services.slowLogOf(this);
+    return this.#slowLog;
+  }
+
+  get latencyEvents(): LatencyEventsView {
+    return this.#services.latencyEventsOf(this);
+  }
+
+  get tracking(): SessionTracking {
+    this.#tracking ??= this.#services.trackingOf(this);
+    return this.#tracking;
+  }
+
+  get monitor(): SessionMonitor {
+    this.#monitor ??= this.#services.monitorOf(this);
+    return this.#monitor;
+  }
+
+  get isMonitor(): boolean {
+    return this.#monitor?.isOn === true;
+  }
+
+  get cluster(): ClusterView {
+    this.#cluster ??= this.#services.clusterOf(this);
+    return this.#cluster;
+  }
+
+  get scripts(): SessionScripts {
+    return this.#services.scriptsOf(this);
+  }
+
+  get restore(): SessionRestore {
+    return this.#services.restoreOf(this);
+  }
+
+  get node(): NodeControl {
+    this.#node ??= this.#services.nodeOf(this);
+    return this.#node;
+  }
+
+  /** The connection's table is not there: another may have come by its name. What is open or watched stays in the old one. */
+  findTable(): void {
+    if (!this.transaction.isOpen && !this.transaction.isWatching) this.access.refresh();
+  }
+
+  /** Aborts when the connection ends, or the client sends no more. */
+  get leaving(): AbortSignal {
+    this.#leaving ??= new AbortController();
+    return this.#leaving.signal;
+  }
+
+  /** What waits for followers is answered now. */
+  endWaits(): void {
+    this.#leaving?.abort();
+    this.#leaving = undefined;
+  }
+
+  /** What the connection may send now. */
+  get limits(): DecoderLimits {
+    if (!this.access.table.exists) this.findTable();
+    return this.access.isAuthenticated ? FULL_LIMITS : UNAUTHENTICATED_LIMITS;
+  }
+
+  login(command: LoginCommand, user: string | undefined, password: Buffer): string | undefined {
+    const { userName } = this.access;
+    const error = this.access.authenticate(user, password);
+    if (this.access.userName !== userName && !this.access.isAdmin) this.#subscriber?.revoke();
+    if (error === undefined) this.#visitor?.follow();
+    if (error === undefined || !isRefusal(error)) return error;
+    const { tables } = this.#services;
+    const name = user ?? DEFAULT_TABLE;
+    const target = tables.findUser(name);
+    // Who mixed the two up gave the password as the name: that must not be written down.
+    const isSwapped = target === "unknown" && tables.findUser(password.toString()) !== "unknown";
+    this.clients.refusedLogins.note(target, isSwapped ? SWAPPED : name, command);
+    return error;
+  }
+
+  setProtocol(protocol: Protocol): void {
+    this.protocol = protocol;
+  }
+
+  setReplyMode(mode: ReplyMode): void {
+    // A command whose own reply is skipped says what becomes of the next ones.
+    if (this.replyMode === "skip" && mode !== "on") this.#modeAfterSkip = mode;
+    else this.replyMode = mode;
+  }
+
+  /** The command whose reply was skipped is done. */
+  endSkip(): void {
+    this.replyMode = this.#modeAfterSkip;
+    this.#modeAfterSkip = "on";
+  }
+
+  setNoEvict(isOn: boolean): void {
+    this.isNoEvict = isOn;
+  }
+
+  closeAfterReply(): void {
+    this.isClosing = true;
+  }
+
+  reset(): void {
+    this.transaction.discard();
+    this.#subscriber?.reset();
+    this.#tracking?.disable();
+    this.#monitor?.end();
+    this.access.reset();
+    this.identity.name = "";
+    this.protocol = 2;
+    this.isReadOnly = false;
+    this.replyMode = "on";
+    this.#modeAfterSkip = "on";
+    this.isNoEvict = false;
+    this.restoredTable = undefined;
+  }
+
+  /** Lets go of what others hold for the connection. */
+  release(): void {
+    this.transaction.discard();
+    this.endWaits();
+    this.lane.cancel();
+    this.#tracking?.disable();
+    this.#monitor?.end();
+    this.pubsub.release();
+  }
+}

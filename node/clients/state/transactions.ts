@@ -1,0 +1,206 @@
+/**
+ * MULTI, WATCH and what was queued, of one connection. They become calls in calls/exec.ts.
+ * Invariants: unless the table's slots lead together, all keys of a transaction and of its watches lie in one slot, else
+ * CROSSSLOT; after a command that
+ * could not be queued EXEC answers EXECABORT; EXEC and DISCARD end the watches too; all runs in one table, so what
+ * would enter another is refused.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { ExecCalls } from "../../calls/exec.ts";
+import type { Lane } from "../../calls/lane.ts";
+import type { CallTarget } from "../../calls/slot-call.ts";
+import type { LaterReply } from "../../commands/table/command.ts";
+import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../../commands/table/key-slots.ts";
+import { slotOf } from "../../meta/slot.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { commandLimit } from "../../resp/limits.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import type { BatchStep } from "../../shard/executor.ts";
+import type { Access } from "../auth/access.ts";
+import type { Session, SessionTransaction } from "../commands/session.ts";
+import type { CommandPlan } from "../dispatch/command-plan.ts";
+import { completeExec, type QueuedCommand } from "./exec-reply.ts";
+import type { WrittenSlots } from "./written-slots.ts";
+
+/** What a transaction may hold: a client that queues more is refused, as it would fill the node's memory. */
+const QUEUED_BYTES = 256 * 1024 * 1024;
+/** Counted for each queued command beside its arguments. */
+const COMMAND_BYTES = 128;
+const NO_REPLIES = Buffer.from("*0\r\n");
+
+/** The connection, as its transactions see it. */
+interface TransactionSession extends Session {
+  readonly access: Access;
+  readonly lane: Lane;
+  readonly written: WrittenSlots;
+}
+
+export class Transaction implements SessionTransaction {
+  isOpen = false;
+  isExecuting = false;
+  readonly #session: TransactionSession;
+  readonly #calls: ExecCalls;
+  #commands: QueuedCommand[] = [];
+  #slot = NO_KEYS;
+  /** Of the next command that is queued. A SELECT is executed behind the data commands, so it takes effect here first. */
+  #database = 0;
+  #isSpoilt = false;
+  #queuedBytes = 0;
+
+  constructor(session: TransactionSession) {
+    this.#session = session;
+    this.#calls = new ExecCalls(session.lane);
+  }
+
+  get queuedCount(): number {
+    return this.#commands.length;
+  }
+
+  /** What EXEC would run now. */
+  get queued(): readonly QueuedCommand[] {
+    return this.#commands;
+  }
+
+  /** Of what is queued. */
+  get queuedBytes(): number {
+    return this.#queuedBytes;
+  }
+
+  get isWatching(): boolean {
+    return this.#calls.watchedSlot >= 0;
+  }
+
+  begin(): void {
+    this.isOpen = true;
+    this.#database = this.#session.access.database;
+  }
+
+  /** A command was refused: EXEC will answer EXECABORT, so what was queued is let go and no more is kept. */
+  spoil(): void {
+    if (!this.isOpen) return;
+    this.#isSpoilt = true;
+    this.#commands = [];
+    this.#queuedBytes = 0;
+  }
+
+  /** Queues a command; answers undefined or the error text, which spoils the transaction. */
+  queue(plan: CommandPlan, argv: Argv): string | undefined {
+    const error = this.#refusal(plan, argv);
+    if (error !== undefined) {
+      this.spoil();
+      return error;
+    }
+    if (this.#isSpoilt) return undefined;
+    const owned = argv.own();
+    owned.database = this.#database;
+    if (plan.command.name === "select") {
+      const place = this.#session.access.findSelected(argv.text(1), this.#database);
+      if (typeof place !== "string") this.#database = place.database;
+    }
+    this.#queuedBytes += owned.buf.length + COMMAND_BYTES;
+    this.#commands.push({ plan, argv: owned });
+    return undefined;
+  }
+
+  discard(): void {
+    this.#close();
+    this.unwatch();
+  }
+
+  execute(reply: ReplyWriter): void | Promise<LaterReply> {
+    if (this.#isSpoilt) {
+      this.discard();
+      reply.error(ERRORS.execAbort);
+      return;
+    }
+    const commands = this.#commands;
+    const steps: BatchStep[] = [];
+    for (const { plan, argv } of commands) if (plan.shape) steps.push({ command: plan.shape.command, argv });
+    // Commands whose keys make no sense have no slot, and give their errors on any.
+    const target = this.#targetOf(this.isWatching ? this.#calls.watchedSlot : Math.max(0, this.#slot));
+    this.#close();
+    if (steps.length > 0 && target.table.isTogether) this.#session.written.noteAll(target.table.id);
+    else if (steps.length > 0) this.#session.written.note(target.table.id, target.slot);
+    if (steps.length === 0 || steps.length < commands.length) return this.#executeMixed(target, commands, steps);
+    return this.#calls.execute(target, steps, reply)?.then(asLaterReply);
+  }
+
+  watch(argv: Argv, reply: ReplyWriter): void | Promise<LaterReply> {
+    const keys = Array.from({ length: argv.count - 1 }, (_, i) => Buffer.from(argv.view(i + 1)));
+    const { table } = this.#session.access;
+    const slots = keys.map((key) => slotOf(key, 0, key.length, table.slots));
+    const slot = this.isWatching ? this.#calls.watchedSlot : (slots[0] ?? 0);
+    if (table.isTogether || slots.every((one) => one === slot)) {
+      const watched = keys.map((key) => ({ database: argv.database, key }));
+      return this.#calls.watch(this.#targetOf(slot), watched, reply)?.then(asLaterReply);
+    }
+    reply.error(ERRORS.crossSlot);
+  }
+
+  unwatch(): void {
+    this.#calls.unwatch();
+  }
+
+  async #executeMixed(target: CallTarget, commands: QueuedCommand[], steps: BatchStep[]): Promise<LaterReply> {
+    this.isExecuting = true;
+    try {
+      const data = steps.length > 0 || this.isWatching ? await this.#calls.executeLogged(target, steps) : NO_REPLIES;
+      this.unwatch();
+      return await completeExec(this.#session, commands, data);
+    } finally {
+      this.isExecuting = false;
+    }
+  }
+
+  #targetOf(slot: number): CallTarget {
+    return { table: this.#session.access.table, slot, protocol: this.#session.protocol };
+  }
+
+  #refusal(plan: CommandPlan, argv: Argv): string | undefined {
+    if (plan.isNoMulti) return ERRORS.notInTransaction;
+    if (this.#queuedBytes > Math.min(QUEUED_BYTES, (2 * commandLimit.bytes) / 3))
+      return "ERR the transaction is too large to be queued";
+    const { table } = this.#session.access;
+    if (plan.shape === undefined)
+      return this.#leavesTable(plan.command.name, argv) ? ERRORS.notInTransaction : undefined;
+    let slot = plan.shape.slotOfKeys(argv, table.slots);
+    if (slot === LONG_KEY) return ERRORS.keyTooLong;
+    if (table.isTogether) {
+      if (this.#slot === NO_KEYS && slot >= 0) this.#slot = slot;
+      return undefined;
+    }
+    if (slot === UNCLEAR_KEYS || (slot === NO_KEYS && table.slots === 1)) slot = table.slots === 1 ? 0 : this.#slot;
+    if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && plan.shape.command.fanOut !== undefined))
+      return ERRORS.crossSlot;
+    if (slot === NO_KEYS) return undefined;
+    const isOther = this.#slot !== NO_KEYS && this.#slot !== slot;
+    if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) return ERRORS.crossSlot;
+    this.#slot = slot;
+    return undefined;
+  }
+
+  /** Whether a command of the connection may enter another table: what is queued behind it would still run in this one. */
+  #leavesTable(name: string, argv: Argv): boolean {
+    if (name === "auth") return true;
+    if (name === "select") {
+      const place = this.#session.access.findSelected(argv.text(1), this.#database);
+      return typeof place !== "string" && place.tableName !== this.#session.access.table.name;
+    }
+    if (name !== "hello") return false;
+    for (let i = 2; i < argv.count; i++) if (argv.text(i).toUpperCase() === "AUTH") return true;
+    return false;
+  }
+
+  #close(): void {
+    this.isOpen = false;
+    this.#commands = [];
+    this.#slot = NO_KEYS;
+    this.#isSpoilt = false;
+    this.#queuedBytes = 0;
+  }
+}
+
+function asLaterReply(bytes: Buffer): LaterReply {
+  return (reply) => reply.raw(bytes);
+}

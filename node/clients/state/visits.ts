@@ -1,0 +1,137 @@
+/**
+ * How a connection listens to tables other than its own, for keyspace notifications and tracking. Each of its
+ * subscriptions (a `Wish`) has a visit to each table that it matches.
+ *
+ * Invariant: a connection visits only tables that it could enter. That is looked at again after each login, and whenever
+ * a table comes, goes, or gets or loses its password.
+ */
+
+import type { Tables, TableView } from "../../calls/tables.ts";
+
+/** What the visits of one table's clients may take at one node: about 40,000 with short names. */
+export const MAX_VISIT_BYTES = 16 * 1024 * 1024;
+/** Counted for a visit beside the names that it listens to. */
+const VISIT_BYTES = 400;
+export const TOO_MANY_VISITS =
+  "ERR the clients of this table have too many subscriptions or tracking prefixes in other tables on this node";
+
+export interface Wish {
+  /** The table in which the connection has said it. Its clients share one limit. */
+  readonly home: TableView;
+  /** A table's name, or `*`. A wish that names none is the administrator's for all other tables, and means nothing for anybody else. */
+  readonly tableName: string | undefined;
+  readonly nameBytes: number;
+  /** Begins to listen to a table. Returns what ends that. */
+  visit(table: TableView): () => void;
+}
+
+export interface VisitorSession {
+  readonly access: { readonly isAdmin: boolean; couldEnter(table: TableView): boolean };
+  readonly receiver: { close(why?: string): void } | undefined;
+}
+
+/** What the visitors of one node share. */
+export class Visitors {
+  readonly tables: Tables;
+  /** Those that have wishes. */
+  readonly active = new Set<Visitor>();
+  readonly usedBytes = new WeakMap<TableView, number>();
+
+  constructor(tables: Tables) {
+    this.tables = tables;
+    tables.onEntryChange(() => {
+      for (const visitor of this.active) visitor.follow();
+    });
+  }
+}
+
+export class Visitor {
+  readonly #session: VisitorSession;
+  readonly #all: Visitors;
+  readonly #wishes = new Map<Wish, Map<TableView, () => void>>();
+
+  constructor(session: VisitorSession, all: Visitors) {
+    this.#session = session;
+    this.#all = all;
+  }
+
+  /** Whether these wishes of one home may be added. */
+  hasRoomFor(wishes: readonly Wish[]): boolean {
+    const tablesOf = this.#lookUp();
+    const sizeBytes = wishes.reduce((sum, wish) => sum + tablesOf(wish).length * (wish.nameBytes + VISIT_BYTES), 0);
+    return wishes[0] === undefined || this.#usedBytes(wishes[0]) + sizeBytes <= MAX_VISIT_BYTES;
+  }
+
+  add(wishes: readonly Wish[]): void {
+    if (wishes.length === 0) return;
+    for (const wish of wishes) this.#wishes.set(wish, new Map());
+    this.#all.active.add(this);
+    this.#fulfil(wishes);
+  }
+
+  remove(wish: Wish): void {
+    this.#keepOnly(wish, []);
+    this.#wishes.delete(wish);
+    if (this.#wishes.size === 0) this.#all.active.delete(this);
+  }
+
+  /** The tables that the connection could enter may be others now. */
+  follow(): void {
+    this.#fulfil([...this.#wishes.keys()]);
+  }
+
+  #fulfil(wishes: readonly Wish[]): void {
+    const tablesOf = this.#lookUp();
+    for (const wish of wishes) this.#keepOnly(wish, tablesOf(wish));
+    for (const wish of wishes) {
+      const visits = this.#wishes.get(wish) as Map<TableView, () => void>;
+      for (const table of tablesOf(wish)) {
+        if (visits.has(table)) continue;
+        if (this.#usedBytes(wish) + wish.nameBytes + VISIT_BYTES > MAX_VISIT_BYTES) {
+          this.#session.receiver?.close(
+            "its table's clients have too many subscriptions or tracking prefixes in other tables",
+          );
+          return;
+        }
+        this.#count(wish, 1);
+        visits.set(table, wish.visit(table));
+      }
+    }
+  }
+
+  #keepOnly(wish: Wish, tables: readonly TableView[]): void {
+    const visits = this.#wishes.get(wish);
+    if (visits === undefined || visits.size === 0) return;
+    const kept = new Set(tables);
+    for (const [table, end] of visits) {
+      if (kept.has(table)) continue;
+      visits.delete(table);
+      this.#count(wish, -1);
+      end();
+    }
+  }
+
+  /** Gives the tables that a wish is about. All wishes for `*` share one look through the tables. */
+  #lookUp(): (wish: Wish) => readonly TableView[] {
+    const { tables } = this.#all;
+    const { access } = this.#session;
+    let enterable: readonly TableView[] | undefined;
+    return ({ home, tableName }) => {
+      if (tableName === undefined) return access.isAdmin ? tables.all().filter((table) => table !== home) : [];
+      if (tableName !== "*") {
+        const table = tables.named(tableName);
+        return table !== undefined && access.couldEnter(table) ? [table] : [];
+      }
+      enterable ??= tables.all().filter((table) => access.couldEnter(table));
+      return enterable;
+    };
+  }
+
+  #usedBytes({ home }: Wish): number {
+    return this.#all.usedBytes.get(home) ?? 0;
+  }
+
+  #count(wish: Wish, change: 1 | -1): void {
+    this.#all.usedBytes.set(wish.home, this.#usedBytes(wish) + change * (wish.nameBytes + VISIT_BYTES));
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * BITCOUNT and BITPOS, which walk over a range of a string. A hole costs them one piece however long it is, and a range
+ * with many chunks is walked in the steps of a long read (reply-part.ts).
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { countSetBits, findBit } from "../../datatypes/bit-search.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { stringSize } from "../../datatypes/string.ts";
+import { listPieces, loadPieces } from "../../datatypes/string-pieces.ts";
+import { LEAF_MAX_BYTES } from "../../engine/page.ts";
+import { RECORD_STRING } from "../../engine/record-format.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger, readInteger } from "../argument-reader.ts";
+import { WHOLE_REPLY } from "../steps/reply-part.ts";
+import { requireMemory, UNMEASURED_BYTES } from "../steps/work-memory.ts";
+import type { DataContext } from "../table/command.ts";
+
+const BAD_BIT = "ERR The bit argument must be 1 or 0.";
+const BIT = optionWord("bit");
+const BYTE = optionWord("byte");
+/** Pieces that are read together. */
+const BATCH_PIECES = 128;
+/** A walk that cannot run in steps asks for memory each time that it has read so many pieces. */
+const MEASURED_PIECES = UNMEASURED_BYTES / LEAF_MAX_BYTES;
+
+/** The bits [from, to) of a string; empty where `from` is not below `to`. */
+interface BitRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Bits of a string that lie in `buf` from bit `start` on, or in a hole. */
+interface BitPiece extends BitRange {
+  readonly buf: Buffer | undefined;
+  readonly start: number;
+}
+
+const NO_BITS: BitRange = { from: 0, to: 0 };
+const record = new LiveRecord();
+
+export function executeBitcount(context: DataContext): void {
+  const { argv, reply, tx, part = WHOLE_REPLY } = context;
+  if (!record.findArgument(tx, argv, 1)) {
+    reply.integer(0);
+    return;
+  }
+  const range = record.type === RECORD_STRING ? readCountedRange(argv) : ERRORS.wrongType;
+  if (typeof range === "string") {
+    reply.error(range);
+    return;
+  }
+  let count = part.from === 0 ? 0 : part.tally;
+  const isOver = walkBits(context, range, ({ from, to, buf, start }) => {
+    if (buf !== undefined) count += countSetBits(buf, start, start + to - from);
+    return true;
+  });
+  if (isOver) reply.integer(count);
+  else part.tally = count;
+}
+
+export function executeBitpos(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  const bit = readInteger(argv, 2);
+  if (bit !== 0 && bit !== 1) {
+    reply.error(bit === undefined ? ERRORS.notInteger : BAD_BIT);
+    return;
+  }
+  if (!record.findArgument(tx, argv, 1)) {
+    reply.integer(bit === 1 ? -1 : 0);
+    return;
+  }
+  const range = record.type === RECORD_STRING ? readSearchedRange(argv) : ERRORS.wrongType;
+  if (typeof range === "string") {
+    reply.error(range);
+    return;
+  }
+  let position = -1;
+  const isOver = walkBits(context, range, (piece) => {
+    position = findInPiece(bit, piece);
+    return position < 0;
+  });
+  if (!isOver) return;
+  // Where no end was given, the zeros behind the string belong to the range.
+  const isBehind = position < 0 && bit === 0 && argv.count < 5 && range.from < range.to;
+  reply.integer(isBehind ? range.to : position);
+}
+
+function findInPiece(bit: 0 | 1, { from, to, buf, start }: BitPiece): number {
+  if (buf === undefined) return bit === 0 ? from : -1;
+  const found = findBit(bit, buf, start, start + to - from);
+  return found < 0 ? -1 : from + found - start;
+}
+
+function readCountedRange(argv: Argv): BitRange | string {
+  if (argv.count === 2) return chooseBits(0, -1, 8);
+  if (argv.count !== 4 && argv.count !== 5) return ERRORS.syntax;
+  const first = readInteger(argv, 2);
+  const last = readInteger(argv, 3);
+  if (first === undefined || last === undefined) return ERRORS.notInteger;
+  if (first < 0 && last < 0 && first > last) return NO_BITS;
+  const unitBits = readUnitBits(argv, 4);
+  return unitBits === undefined ? ERRORS.syntax : chooseBits(Number(first), Number(last), unitBits);
+}
+
+function readSearchedRange(argv: Argv): BitRange | string {
+  if (argv.count > 6) return ERRORS.syntax;
+  const first = argv.count > 3 ? readClampedInteger(argv, 3) : 0;
+  if (first === undefined) return ERRORS.notInteger;
+  const unitBits = readUnitBits(argv, 5);
+  if (unitBits === undefined) return ERRORS.syntax;
+  const last = argv.count > 4 ? readClampedInteger(argv, 4) : -1;
+  return last === undefined ? ERRORS.notInteger : chooseBits(first, last, unitBits);
+}
+
+/** The bits of the unit that argument `index` names; a byte where the command ends before it. */
+function readUnitBits(argv: Argv, index: number): number | undefined {
+  if (index >= argv.count || isWord(argv, index, BYTE)) return 8;
+  return isWord(argv, index, BIT) ? 1 : undefined;
+}
+
+/** The bits of the units from `first` to `last`, which count from the end where they are negative. */
+function chooseBits(first: number, last: number, unitBits: number): BitRange {
+  const count = (8 * stringSize(record)) / unitBits;
+  const from = Math.max(0, first < 0 ? count + first : first);
+  const to = Math.min(count, Math.max(0, last < 0 ? count + last : last) + 1);
+  return from < to ? { from: from * unitBits, to: to * unitBits } : NO_BITS;
+}
+
+/**
+ * Visits the pieces of a range of `record` that belong to this execution, until `visit` answers false.
+ * Answers whether the walk is over; if not, the next step goes on with it.
+ */
+function walkBits(context: DataContext, range: BitRange, visit: (piece: BitPiece) => boolean): boolean {
+  const { argv, reply, tx, part = WHOLE_REPLY } = context;
+  const first = Math.floor(range.from / 8);
+  const end = Math.ceil(range.to / 8);
+  const maxPieces = part.maxBytes / LEAF_MAX_BYTES;
+  let position = first + part.from;
+  let measureAt = MEASURED_PIECES;
+  for (let count = 0; position < end && count < maxPieces; ) {
+    // Most searches end in their first piece, so that is read alone.
+    const maxCount = position === first ? 1 : Math.min(BATCH_PIECES, maxPieces - count);
+    const pieces = listPieces(tx, record, { from: position, to: end, maxCount });
+    loadPieces(tx, record, pieces);
+    for (const { from, to, buf, start } of pieces) {
+      const fromBit = Math.max(8 * from, range.from);
+      const piece = { from: fromBit, to: Math.min(8 * to, range.to), buf, start: 8 * (start - from) + fromBit };
+      position = visit(piece) ? to : end;
+      if (position === end) break;
+    }
+    count += pieces.length;
+    if (count < measureAt) continue;
+    // A transaction keeps the pages that it has read, and copies them into the cache when it ends.
+    requireMemory(reply, argv.text(0).toLowerCase(), (count + MEASURED_PIECES) * LEAF_MAX_BYTES);
+    measureAt += MEASURED_PIECES;
+  }
+  part.chooseUpTo(position - first, end - first);
+  return position === end;
+}

@@ -1,0 +1,37 @@
+/**
+ * The extras of blocking commands' rows: where the timeout is, what a time-out replies, and the same command over just
+ * one of its keys, which is what serves a client that waited for several keys and what is logged.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { readClampedInteger } from "../argument-reader.ts";
+import type { CommandExtras } from "../table/command-rows.ts";
+import { readTimeoutMs } from "./blocking-timeout.ts";
+
+/** BLMOVE and BRPOPLPUSH wait for their first key. */
+export const BLOCKING_MOVE: CommandExtras = {
+  timeoutMs: (argv) => readTimeoutMs(argv, argv.count - 1),
+  replyTimeout: (reply) => reply.nilArray(),
+};
+
+/** BLPOP, BRPOP, BZPOPMIN and BZPOPMAX wait for any of their keys. */
+export const BLOCKING_POP: CommandExtras = { ...BLOCKING_MOVE, overKey: popOverKey };
+
+/** BLMPOP and BZMPOP take their timeout first, and then the number of their keys. */
+export const BLOCKING_MULTI_POP: CommandExtras = {
+  timeoutMs: (argv) => readTimeoutMs(argv, 1),
+  replyTimeout: (reply) => reply.nilArray(),
+  overKey: numberedPopOverKey,
+};
+
+/** Of `BLPOP key [key …] timeout` and its like. */
+function popOverKey(argv: Argv, key: Buffer): Argv {
+  return argv.derive(argv.view(0), key, argv.view(argv.count - 1));
+}
+
+/** Of `BLMPOP timeout numkeys key [key …] LEFT|RIGHT [COUNT count]` and its like; the arguments make sense. */
+function numberedPopOverKey(argv: Argv, key: Buffer): Argv {
+  const behind = 3 + (readClampedInteger(argv, 2) ?? 0);
+  const options = Array.from({ length: argv.count - behind }, (_, i) => argv.view(behind + i));
+  return argv.derive(argv.view(0), argv.view(1), 1, key, ...options);
+}

@@ -1,0 +1,93 @@
+/**
+ * READY tells how much a pop or a read of streams would find in one key, and takes nothing. Nodes ask it of each other for
+ * clients that wait for keys of several slots. No client can send it.
+ *
+ *     READY NOW|WAIT LIST|ZSET key              +3         three elements
+ *     READY NOW|WAIT STREAM key id [group]      +3 17-0    three entries, behind the id that `id` stands for
+ *
+ * NOW answers the error that the pop or the read would. WAIT blocks while the count is 0, also on a key of another type.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { List } from "../../datatypes/list.ts";
+import { Zset } from "../../datatypes/zset.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord } from "../argument-reader.ts";
+import { countReadable } from "../stream/stream-reads.ts";
+import { BLOCK, type DataCommand, type DataContext } from "../table/command.ts";
+import { createRecord, keyRange } from "../table/command-rows.ts";
+
+const list = new List();
+const zset = new Zset();
+const WAIT = optionWord("wait");
+const LIST = optionWord("list");
+const STREAM = optionWord("stream");
+const KEY = 3;
+const ID = 4;
+const GROUP = 5;
+
+/** The answer of READY. */
+export interface Readiness {
+  readonly count: number;
+  /** Of a stream: the id behind which it is read. */
+  readonly start?: string | undefined;
+}
+
+/** Reads a reply of READY that is no error. */
+export function parseReadiness(reply: Buffer): Readiness {
+  const [count, start] = reply.toString("latin1", 1, reply.length - 2).split(" ");
+  return { count: Number(count), start };
+}
+
+const asksToWait = (argv: Argv) => isWord(argv, 1, WAIT);
+const hasGroup = (argv: Argv) => argv.count > GROUP;
+
+/** A text is the error. */
+function measure(context: DataContext): Readiness | string {
+  const { argv, tx } = context;
+  if (isWord(argv, 2, STREAM)) {
+    if (argv.count <= ID) return ERRORS.syntax;
+    return countReadable(context, { keyIndex: KEY, groupIndex: hasGroup(argv) ? GROUP : 0, isWoken: asksToWait(argv) });
+  }
+  const collection = isWord(argv, 2, LIST) ? list : zset;
+  if (collection.open(tx, argv, KEY)) return { count: collection.count() };
+  return asksToWait(argv) ? { count: 0 } : ERRORS.wrongType;
+}
+
+function execute(context: DataContext): typeof BLOCK | void {
+  const { argv, reply } = context;
+  const found = measure(context);
+  if (typeof found === "string") return reply.error(found);
+  if (found.count === 0 && asksToWait(argv)) return BLOCK;
+  reply.simple(found.start === undefined ? `${found.count}` : `${found.count} ${found.start}`);
+}
+
+/** Without the flag `readonly` it is no hit or miss of the keyspace. */
+export const readyCommand: DataCommand = createRecord(
+  [
+    "ready",
+    -4,
+    ["blocking", "fast"],
+    keyRange(KEY, KEY),
+    execute,
+    {
+      timeoutMs: () => 0,
+      overKey: (argv) => argv,
+      reading: {
+        asksToWait,
+        executeWoken: execute,
+        queueOf: (argv) => `ready ${argv.text(2)} ${argv.count > ID ? argv.text(argv.count - 1) : ""} ${argv.count}`,
+        start: undefined,
+        announcesTaker: (argv) => hasGroup(argv) || !isWord(argv, 2, STREAM),
+        needsKey: hasGroup,
+      },
+    },
+  ],
+  {
+    scope: "data",
+    group: "generic",
+    level: NEW_COMMANDS_LEVEL,
+    docs: "7.0.0 | O(log N) | Tells how much a pop or a read of streams would find in a key.",
+  },
+);

@@ -1,0 +1,101 @@
+/**
+ * Pika's scans over a range of keys or fields in byte order: their arguments, and one page of their result.
+ * A reply is `[next, [name…]]` or `[next, [name, value, …]]`. `next` starts the following page, and is empty after the last.
+ *
+ * Names are stored in the order of their hashes, so a page is made by looking at all names and keeping the first ones.
+ * Source: ScanxCmd, PKScanRangeCmd and their kin in Pika 3.5 and 4.0 (github.com/OpenAtomFoundation/pika).
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { compareRanges } from "../../base/bytes.ts";
+import { matchesAll, matchesGlob } from "../../datatypes/glob.ts";
+import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/shortlist.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+
+const MATCH = optionWord("match");
+const COUNT = optionWord("count");
+const LIMIT = optionWord("limit");
+const DEFAULT_LIMIT = 10;
+
+/** `start [MATCH …] [COUNT …]`, or `start end [MATCH …] [LIMIT …]` in either direction. HSCANX takes a count of 0, too. */
+export type RangeSyntax = "scanx" | "hscanx" | "forward" | "reverse" | "hashReverse";
+
+export interface NameRange {
+  readonly isReverse: boolean;
+  /** The first and the last name that may come, in the direction of the scan. Empty for no bound. */
+  readonly start: Bytes;
+  readonly end: Bytes;
+  /** Undefined where everything matches. */
+  readonly pattern: Bytes | undefined;
+  readonly limit: number;
+}
+
+/** Reads from argument 2 on; a text is the error. The bytes lie in the arguments' buffer. */
+export function readNameRange(argv: Argv, syntax: RangeSyntax): NameRange | string {
+  const bytesAt = (index: number) => ({ buf: argv.buf, start: argv.start(index), end: argv.end(index) });
+  const isReverse = syntax === "reverse" || syntax === "hashReverse";
+  const hasEnd = syntax === "forward" || isReverse;
+  let pattern: Bytes | undefined;
+  let limit = DEFAULT_LIMIT;
+  for (let at = hasEnd ? 4 : 3; at < argv.count; at += 2) {
+    if (at + 1 === argv.count) return ERRORS.syntax;
+    if (isWord(argv, at, MATCH)) pattern = matchesAll(bytesAt(at + 1)) ? undefined : bytesAt(at + 1);
+    else if (isWord(argv, at, hasEnd ? LIMIT : COUNT)) {
+      const read = readClampedInteger(argv, at + 1);
+      if (read === undefined || (read <= 0 && syntax !== "hscanx")) return ERRORS.notInteger;
+      limit = read;
+    } else return ERRORS.syntax;
+  }
+  if (limit < 0) return ERRORS.syntax;
+  const [start, end] = [bytesAt(2), hasEnd ? bytesAt(3) : NO_BYTES];
+  const range = { isReverse, start, end, pattern, limit };
+  const isInverted = !isEmpty(start) && !isEmpty(end) && compareInOrder(range, start, end) > 0;
+  // Pika answers an empty page where the bounds of PKHRSCANRANGE are the wrong way round.
+  return isInverted && syntax !== "hashReverse" ? "ERR Invalid argument: error in given range" : range;
+}
+
+/** A list for one page: it has room for the name that starts the next one. */
+export function createPage({ limit, isReverse }: NameRange, checkRoom: (sizeBytes: number) => void): Shortlist {
+  return new Shortlist({ limit: limit + 1, isDescending: isReverse, checkRoom });
+}
+
+/** Whether the name lies within the bounds and matches the pattern. */
+export function isInRange(range: NameRange, name: Bytes): boolean {
+  const { start, end, pattern } = range;
+  if (!isEmpty(start) && compareInOrder(range, name, start) < 0) return false;
+  if (!isEmpty(end) && compareInOrder(range, name, end) > 0) return false;
+  return pattern === undefined || matchesGlob(pattern, name);
+}
+
+/** Writes the reply for a complete page. `replyValue` writes what follows the name that the page stands on. */
+export function replyPage(
+  reply: ReplyWriter,
+  { page, limit }: { readonly page: Shortlist; readonly limit: number },
+  replyValue?: () => void,
+): void {
+  const order = page.order();
+  const replyName = (index: number) => {
+    page.stand(index);
+    reply.bulk(page.name.buf, page.name.start, page.name.end);
+  };
+  reply.array(2);
+  if (order.length > limit) replyName(order[limit] as number);
+  else reply.bulkText("");
+  const shown = order.subarray(0, limit);
+  reply.array(replyValue === undefined ? shown.length : 2 * shown.length);
+  for (const index of shown) {
+    replyName(index);
+    replyValue?.();
+  }
+}
+
+function compareInOrder({ isReverse }: NameRange, one: Bytes, other: Bytes): number {
+  const order = compareRanges(one.buf, one.start, one.end, other.buf, other.start, other.end);
+  return isReverse ? -order : order;
+}
+
+function isEmpty({ start, end }: Bytes): boolean {
+  return start === end;
+}

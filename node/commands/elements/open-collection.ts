@@ -1,0 +1,12 @@
+/** The first step of most commands over a list, hash, set or sorted set. */
+
+import type { Collection } from "../../datatypes/collection.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { DataContext } from "../table/command.ts";
+
+/** Opens the key that is argument `index`. Replies WRONGTYPE and returns false where the key holds another type. */
+export function openCollection({ argv, reply, tx }: DataContext, collection: Collection, index = 1): boolean {
+  if (collection.open(tx, argv, index)) return true;
+  reply.error(ERRORS.wrongType);
+  return false;
+}

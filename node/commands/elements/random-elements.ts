@@ -1,0 +1,130 @@
+/**
+ * SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. A positive count asks for so many different elements, and a negative one for that
+ * many draws, in which elements may come again. Elements are picked by position, O(log n) each, from the entry's seed.
+ */
+
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import type { ByteRange, Collection } from "../../datatypes/collection.ts";
+import { samplePositions } from "../../datatypes/sampling.ts";
+import { ERRORS, outsideRangeText } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { isWord, readInteger } from "../argument-reader.ts";
+import type { DataContext } from "../table/command.ts";
+import { openCollection } from "./open-collection.ts";
+
+/** Draws with repetition that one command may ask for: more would only fill memory with its reply. */
+const MAX_DRAWS = 2 ** 20;
+const MAX_COUNT = 2n ** 63n - 1n;
+
+/** What picking wants of a collection. */
+interface PickedCollection extends Collection {
+  readonly element: ByteRange;
+  seek(index: number): void;
+  next(): boolean;
+  places(): Int32Array | undefined;
+  goTo(place: number): void;
+}
+
+/** The option that asks for each element's value, and how the value of the element stood on is answered. */
+interface PickedValues {
+  readonly word: Uint8Array;
+  readonly reply: (reply: ReplyWriter) => void;
+}
+
+/** Answers with random elements of the collection at argument 1. */
+export function* executeRandomPick(context: DataContext, collection: PickedCollection, values?: PickedValues): Steps {
+  const { argv, reply, tx } = context;
+  if (argv.count > 2) {
+    yield* pickSeveral(context, collection, values);
+    return;
+  }
+  if (!openCollection(context, collection)) return;
+  if (!collection.exists()) {
+    reply.nil();
+    return;
+  }
+  collection.seek(tx.random.nextBelow(collection.count()));
+  collection.next();
+  reply.bulk(collection.element.buf, collection.element.start, collection.element.end);
+}
+
+function* pickSeveral(context: DataContext, collection: PickedCollection, values: PickedValues | undefined): Steps {
+  const { argv, reply } = context;
+  const replyValue = argv.count === 4 && values && isWord(argv, 3, values.word) ? values.reply : undefined;
+  const count = readRandomCount(context, replyValue !== undefined);
+  if (count === undefined) return;
+  if (argv.count > 3 && replyValue === undefined) {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  if (!openCollection(context, collection)) return;
+  const isPaired = replyValue !== undefined && reply.protocol === 3;
+  const replies = countRandom(collection, count);
+  reply.array(replyValue !== undefined && !isPaired ? 2 * replies : replies);
+  const visit = () => {
+    const start = reply.length;
+    if (isPaired) reply.array(2);
+    reply.bulk(collection.element.buf, collection.element.start, collection.element.end);
+    replyValue?.(reply);
+    return reply.length - start;
+  };
+  yield* visitRandom(context, collection, { count, visit });
+}
+
+/**
+ * The count at argument 2, brought into the safe range; undefined after an error reply.
+ * With values Redis takes only half of the range, because the reply has twice as many elements.
+ */
+function readRandomCount({ argv, reply }: DataContext, hasValues: boolean): number | undefined {
+  const count = readInteger(argv, 2);
+  if (count === undefined) {
+    reply.error(ERRORS.notInteger);
+    return undefined;
+  }
+  if (count === -MAX_COUNT - 1n) {
+    reply.error(outsideRangeText(-MAX_COUNT, MAX_COUNT));
+    return undefined;
+  }
+  const isTooFar = hasValues && (count > MAX_COUNT / 2n || count < -MAX_COUNT / 2n);
+  if (isTooFar || count < -MAX_DRAWS) {
+    reply.error(ERRORS.outOfRange);
+    return undefined;
+  }
+  return typeof count === "bigint" ? Number.MAX_SAFE_INTEGER : count;
+}
+
+/** How many elements `visitRandom` visits. */
+function countRandom(collection: PickedCollection, count: number): number {
+  if (collection.count() === 0) return 0;
+  return count < 0 ? -count : Math.min(count, collection.count());
+}
+
+/** Stands on one element after the other, as `count` wants them, and calls `visit`, which returns the bytes written. */
+function* visitRandom(
+  { tx }: DataContext,
+  collection: PickedCollection,
+  { count, visit }: { readonly count: number; readonly visit: () => number },
+): Steps {
+  const total = collection.count();
+  if (count < 0 && total > 0) {
+    const places = count < -1 ? collection.places() : undefined;
+    for (let i = 0; i < -count; i++) {
+      const position = tx.random.nextBelow(total);
+      if (places === undefined) collection.seek(position);
+      else collection.goTo(places[position] as number);
+      collection.next();
+      if (isPauseDue(visit())) yield;
+    }
+  } else if (count >= total) {
+    collection.seek(0);
+    while (collection.next()) if (isPauseDue(visit())) yield;
+  } else {
+    let standing = -1;
+    for (const position of samplePositions(tx.random, count, total)) {
+      if (position !== standing + 1 || standing < 0) collection.seek(position);
+      collection.next();
+      standing = position;
+      if (isPauseDue(visit())) yield;
+    }
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * A Transaction that passes everything on, and notes what one command does to each key that it looks up. Keyspace
+ * notifications are derived from that (event-rules.ts), so the commands know nothing of them.
+ */
+
+import { streamFacts } from "../../datatypes/stream-facts.ts";
+import { recordExpireAtMs } from "../../engine/record-format.ts";
+import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "../../engine/transaction.ts";
+
+const ABSENT = -1;
+const view = new View();
+
+/** One key in one command. */
+export class KeyStory {
+  readonly database: number;
+  /** One character a byte. */
+  readonly key: string;
+  /** Before the command: it had a value; it had a record whose time was over; its value had an expiry. */
+  readonly wasLive: boolean;
+  readonly wasExpired: boolean;
+  readonly hadExpiry: boolean;
+  /** After it. */
+  isLive: boolean;
+  /** Its record was written or deleted. */
+  isWritten = false;
+  /** The names of the `streamFacts` that grew while it was the key looked up last. */
+  facts: (keyof typeof streamFacts)[] | undefined;
+
+  constructor(name: Pick<KeyStory, "database" | "key">, expireAtMs: number, nowMs: number) {
+    this.database = name.database;
+    this.key = name.key;
+    this.wasExpired = expireAtMs > 0 && expireAtMs <= nowMs;
+    this.wasLive = expireAtMs !== ABSENT && !this.wasExpired;
+    this.hadExpiry = expireAtMs > nowMs;
+    this.isLive = this.wasLive;
+  }
+}
+
+export class KeyJournal implements Transaction {
+  readonly nowMs: Transaction["nowMs"];
+  readonly random: Transaction["random"];
+  readonly hashKey: Transaction["hashKey"];
+  /** Whether any record or page was written. */
+  hasWritten = false;
+  readonly #tx: Transaction;
+  /** In the order of their first lookup. */
+  readonly #stories = new Map<string, KeyStory>();
+  #last: KeyStory | undefined;
+  #facts = { ...streamFacts };
+
+  constructor(tx: Transaction) {
+    this.#tx = tx;
+    this.nowMs = tx.nowMs;
+    this.random = tx.random;
+    this.hashKey = tx.hashKey;
+  }
+
+  get database(): number {
+    return this.#tx.database;
+  }
+
+  set database(database: number) {
+    this.#tx.database = database;
+  }
+
+  /** The command has ended. */
+  close(): readonly KeyStory[] {
+    this.#noteFacts();
+    return [...this.#stories.values()];
+  }
+
+  /** Undefined for a key that was not looked up. */
+  find(database: number, key: string): KeyStory | undefined {
+    return this.#stories.get(`${database}:${key}`);
+  }
+
+  readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
+    const isStored = this.#tx.readRecord(buf, start, end, out);
+    const { database } = this;
+    const key = buf.toString("latin1", start, end);
+    this.#noteFacts();
+    this.#last = this.find(database, key);
+    if (this.#last === undefined) {
+      this.#last = new KeyStory(
+        { database, key },
+        isStored ? recordExpireAtMs(out.buf, out.start) : ABSENT,
+        this.nowMs,
+      );
+      this.#stories.set(`${database}:${key}`, this.#last);
+    }
+    return isStored;
+  }
+
+  writeRecord(key: Pick<View, "buf" | "start" | "end">, head: Buffer, body: Buffer, start: number, end: number): void {
+    this.#noteWrite(key, true);
+    this.#tx.writeRecord(key, head, body, start, end);
+  }
+
+  deleteRecord(buf: Buffer, start: number, end: number): void {
+    this.#noteWrite({ buf, start, end }, false);
+    this.#tx.deleteRecord(buf, start, end);
+  }
+
+  newTreeId(): TreeId {
+    return this.#tx.newTreeId();
+  }
+
+  readPage(tree: TreeId, page: PageNumber, out: View): void {
+    this.#tx.readPage(tree, page, out);
+  }
+
+  missAlso(tree: TreeId, page: PageNumber): boolean {
+    return this.#tx.missAlso?.(tree, page) ?? false;
+  }
+
+  writePage(tree: TreeId, page: PageNumber, bytes: Buffer): void {
+    this.hasWritten = true;
+    this.#tx.writePage(tree, page, bytes);
+  }
+
+  editPage(tree: TreeId, page: PageNumber, change: PageChange): View {
+    this.hasWritten = true;
+    return this.#tx.editPage(tree, page, change);
+  }
+
+  deletePage(tree: TreeId, page: PageNumber): void {
+    this.hasWritten = true;
+    this.#tx.deletePage(tree, page);
+  }
+
+  discardTree(tree: TreeId): void {
+    this.#tx.discardTree(tree);
+  }
+
+  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number {
+    return this.#tx.scanRecords(fromHash, visit);
+  }
+
+  recordCount(): number {
+    return this.#tx.recordCount();
+  }
+
+  expiringCount(): number {
+    return this.#tx.expiringCount();
+  }
+
+  flushDatabase(): void {
+    this.#tx.flushDatabase();
+  }
+
+  flushAll(): void {
+    this.#tx.flushAll();
+  }
+
+  swapDatabases(one: number, other: number): void {
+    this.#tx.swapDatabases(one, other);
+  }
+
+  #noteWrite({ buf, start, end }: Pick<View, "buf" | "start" | "end">, isLive: boolean): void {
+    const key = buf.toString("latin1", start, end);
+    if (this.find(this.database, key) === undefined) this.readRecord(buf, start, end, view);
+    const story = this.find(this.database, key) as KeyStory;
+    story.isWritten = true;
+    story.isLive = isLive;
+    this.hasWritten = true;
+  }
+
+  #noteFacts(): void {
+    const story = this.#last;
+    for (const name of FACTS) {
+      if (story !== undefined && streamFacts[name] !== this.#facts[name]) story.facts = [...(story.facts ?? []), name];
+      this.#facts[name] = streamFacts[name];
+    }
+  }
+}
+
+const FACTS = Object.keys(streamFacts) as (keyof typeof streamFacts)[];

@@ -1,0 +1,123 @@
+/**
+ * GEOSEARCH, GEOSEARCHSTORE and the four forms of GEORADIUS: one search for all. With COUNT it keeps only so many members
+ * in memory. Members at the same distance stay in the order in which they were read.
+ */
+
+import { finishSteps, isPauseDue, type Steps } from "../../base/steps.ts";
+import { findCandidates, type GeoArea, metersWithin } from "../../datatypes/geo-area.ts";
+import { metersBetween, pointOfScore } from "../../datatypes/geo-point.ts";
+import { ScoredMembers } from "../../datatypes/scored-members.ts";
+import { NO_BYTES, Shortlist } from "../../datatypes/shortlist.ts";
+import { Zset } from "../../datatypes/zset.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { openCollection } from "../elements/open-collection.ts";
+import { type Gathering, gather, gatherInSteps } from "../steps/gathering.ts";
+import { inSteps } from "../steps/in-steps.ts";
+import type { DataCommand, DataContext } from "../table/command.ts";
+import { defineCommands, ONE_KEY, TWO_KEYS } from "../table/command-rows.ts";
+import { replyDistance, replyPoint } from "./geo-numbers.ts";
+import { GeoRequest, radiusKeys, type SearchForm } from "./geo-request.ts";
+
+/** For the searches that only read. They run from a snapshot of the key (gathering.ts), so writes need not wait for them. */
+const shared = new Zset();
+
+interface Search {
+  readonly zset: Zset;
+  readonly request: GeoRequest;
+  readonly area: GeoArea;
+}
+
+/** Opens the key. Undefined after an error reply. */
+function readSearch(context: DataContext, form: SearchForm, zset: Zset): Search | undefined {
+  if (!openCollection(context, zset, form.stores === "first" ? 2 : 1)) return undefined;
+  const request = new GeoRequest(context.argv, form, zset);
+  const area = request.read();
+  if (typeof area !== "string") return { zset, request, area };
+  context.reply.error(area);
+  return undefined;
+}
+
+function executeRead(context: DataContext, form: SearchForm): void {
+  const { reply } = context;
+  const search = readSearch(context, form, shared);
+  const found = search && gather(context, shared, () => beginSearch(search, reply));
+  if (search !== undefined && found !== undefined) finishSteps(replyFound(reply, search, found));
+}
+
+function* executeWrite(context: DataContext, form: SearchForm, { zset, result }: { zset: Zset; result: Zset }): Steps {
+  const { argv, reply, tx } = context;
+  const search = readSearch(context, form, zset);
+  if (search === undefined) return;
+  const found = yield* gatherInSteps(zset, beginSearch(search, reply));
+  if (search.request.storeIndex === 0) return yield* replyFound(reply, search, found);
+  const members = yield* scoreFound(search, found);
+  result.openEmpty(tx, argv, search.request.storeIndex);
+  if (members.count > 0) yield* result.fill(members);
+  result.closeReplacing();
+  reply.integer(members.count);
+}
+
+/** A row has the member as its payload and the member's score as its note. */
+function beginSearch({ zset, request, area }: Search, reply: ReplyWriter): Gathering {
+  const { count, order, isAny } = request;
+  const list = new Shortlist({ limit: count, isDescending: order === "desc", checkRoom: reply.checkRoom });
+  const take = () => {
+    const meters = metersWithin(area, pointOfScore(zset.score));
+    if (meters === undefined) return true;
+    list.offer({ score: order === undefined ? 0 : meters, name: NO_BYTES, payload: zset.element, note: zset.score });
+    return !isAny || list.count < count;
+  };
+  return { spans: findCandidates(zset, area), list, take };
+}
+
+function* replyFound(reply: ReplyWriter, { request, area }: Search, found: Shortlist): Steps {
+  const { hasDistance, hasScore, hasPoint } = request;
+  const fieldCount = 1 + Number(hasDistance) + Number(hasScore) + Number(hasPoint);
+  reply.array(found.count);
+  for (const index of yield* found.orderInSteps()) {
+    found.stand(index);
+    const { payload: member, note: score } = found;
+    if (fieldCount > 1) reply.array(fieldCount);
+    reply.bulk(member.buf, member.start, member.end);
+    if (hasDistance) replyDistance(reply, distanceOf(area, score));
+    if (hasScore) reply.integer(BigInt(Math.trunc(score)));
+    if (hasPoint) replyPoint(reply, pointOfScore(score));
+    if (isPauseDue(member.end - member.start)) yield;
+  }
+}
+
+function* scoreFound({ request, area }: Search, found: Shortlist): Steps<ScoredMembers> {
+  const members = new ScoredMembers();
+  for (const index of yield* found.orderInSteps()) {
+    found.stand(index);
+    const { payload: member, note: score } = found;
+    members.add(member.buf, member.start, member.end, request.storesDistance ? distanceOf(area, score) : score);
+    if (isPauseDue(member.end - member.start)) yield;
+  }
+  return members;
+}
+
+/** From the centre, in the unit of the search. */
+function distanceOf(area: GeoArea, score: number): number {
+  return metersBetween(area.centre, pointOfScore(score)) / area.metersPerUnit;
+}
+
+function makeSearch(head: SearchForm["head"], stores: SearchForm["stores"]): DataCommand["execute"] {
+  if (stores === "never") return (context) => executeRead(context, { head, stores });
+  const makeTools = () => ({ zset: new Zset(), result: new Zset() });
+  return inSteps(makeTools, (context, tools) => executeWrite(context, { head, stores }, tools));
+}
+
+export const geoSearchCommands = defineCommands(
+  "geo",
+  [
+    ["geosearch", -7, ["readonly"], ONE_KEY, makeSearch("none", "never")],
+    ["geosearchstore", -8, ["write", "denyoom"], TWO_KEYS, makeSearch("none", "first")],
+    ["georadius", -6, ["write", "denyoom"], radiusKeys("point"), makeSearch("point", "option")],
+    ["georadius_ro", -6, ["readonly"], ONE_KEY, makeSearch("point", "never")],
+    ["georadiusbymember", -5, ["write", "denyoom"], radiusKeys("member"), makeSearch("member", "option")],
+    ["georadiusbymember_ro", -5, ["readonly"], ONE_KEY, makeSearch("member", "never")],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

@@ -1,0 +1,135 @@
+/** The geo commands that work on given members of a sorted set. Searches are in geo-search.ts. */
+
+import type { Argv } from "../../base/argv.ts";
+import { type GeoPoint, geohashOf, metersBetween, pointOfScore, scoreOfPoint } from "../../datatypes/geo-point.ts";
+import { Zset } from "../../datatypes/zset.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord } from "../argument-reader.ts";
+import { openCollection } from "../elements/open-collection.ts";
+import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
+import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { readPoint, readUnit, replyDistance, replyPoint } from "./geo-numbers.ts";
+import { geoSearchCommands } from "./geo-search.ts";
+
+const zset = new Zset();
+const NX = optionWord("nx");
+const XX = optionWord("xx");
+const CH = optionWord("ch");
+
+interface AddOptions {
+  isNx: boolean;
+  isXx: boolean;
+  isCh: boolean;
+  /** The argument with the first longitude. */
+  first: number;
+}
+
+/** Undefined for a syntax error. */
+function readAddOptions(argv: Argv): AddOptions | undefined {
+  const options = { isNx: false, isXx: false, isCh: false, first: 2 };
+  for (; options.first < argv.count; options.first++) {
+    if (isWord(argv, options.first, NX)) options.isNx = true;
+    else if (isWord(argv, options.first, XX)) options.isXx = true;
+    else if (isWord(argv, options.first, CH)) options.isCh = true;
+    else break;
+  }
+  const rest = argv.count - options.first;
+  return rest === 0 || rest % 3 !== 0 || (options.isNx && options.isXx) ? undefined : options;
+}
+
+/** The scores of all points from argument `first` on, or the error text of the first one that is wrong. */
+function readScores(argv: Argv, first: number): number[] | string {
+  const scores: number[] = [];
+  for (let at = first; at < argv.count; at += 3) {
+    const point = readPoint(argv, at);
+    if (typeof point === "string") return point;
+    scores.push(scoreOfPoint(point));
+  }
+  return scores;
+}
+
+function executeGeoadd(context: DataContext): void {
+  const { argv, reply } = context;
+  const options = readAddOptions(argv);
+  const scores = options === undefined ? ERRORS.syntax : readScores(argv, options.first);
+  if (typeof scores === "string") {
+    reply.error(scores);
+    return;
+  }
+  if (!openCollection(context, zset)) return;
+  const { isNx, isXx, isCh, first } = options as AddOptions;
+  let count = 0;
+  for (const [i, score] of scores.entries()) {
+    const start = argv.start(first + 3 * i + 2);
+    const end = argv.end(first + 3 * i + 2);
+    const isThere = zset.find(argv.buf, start, end);
+    if (isThere ? isNx || zset.score === score : isXx) continue;
+    if (isThere) zset.update(argv.buf, start, end, score);
+    else zset.add(argv.buf, start, end, score);
+    if (isCh || !isThere) count++;
+  }
+  zset.close();
+  reply.integer(count);
+}
+
+/** Where the member of argument `index` is; undefined where the set does not have it. */
+function findPoint(argv: Argv, index: number): GeoPoint | undefined {
+  return zset.find(argv.buf, argv.start(index), argv.end(index)) ? pointOfScore(zset.score) : undefined;
+}
+
+function executeGeopos(context: DataContext): void {
+  const { argv, reply } = context;
+  if (!openCollection(context, zset)) return;
+  reply.array(argv.count - 2);
+  for (let i = 2; i < argv.count; i++) {
+    const point = findPoint(argv, i);
+    if (point === undefined) reply.nilArray();
+    else replyPoint(reply, point);
+  }
+}
+
+function executeGeohash(context: DataContext): void {
+  const { argv, reply } = context;
+  if (!openCollection(context, zset)) return;
+  reply.array(argv.count - 2);
+  for (let i = 2; i < argv.count; i++) {
+    const point = findPoint(argv, i);
+    if (point === undefined) reply.nil();
+    else reply.bulkText(geohashOf(point));
+  }
+}
+
+function executeGeodist(context: DataContext): void {
+  const { argv, reply } = context;
+  const metersPerUnit = argv.count === 4 ? 1 : argv.count === 5 ? readUnit(argv, 4) : ERRORS.syntax;
+  if (typeof metersPerUnit === "string") {
+    reply.error(metersPerUnit);
+    return;
+  }
+  if (!openCollection(context, zset)) return;
+  const from = findPoint(argv, 2);
+  const to = findPoint(argv, 3);
+  if (from === undefined || to === undefined) reply.nil();
+  else replyDistance(reply, metersBetween(from, to) / metersPerUnit);
+}
+
+const GEOADD_SLICING: ElementSlicing = {
+  width: 3,
+  reply: "sum",
+  findFirst: (argv) => readAddOptions(argv)?.first ?? argv.count,
+};
+
+export const geoCommands: readonly DataCommand[] = [
+  ...defineCommands(
+    "geo",
+    [
+      ["geoadd", -5, ["write", "denyoom"], ONE_KEY, executeGeoadd, { slicing: GEOADD_SLICING }],
+      ["geopos", -2, ["readonly"], ONE_KEY, executeGeopos],
+      ["geohash", -2, ["readonly"], ONE_KEY, executeGeohash],
+      ["geodist", -4, ["readonly"], ONE_KEY, executeGeodist],
+    ],
+    NEW_COMMANDS_LEVEL,
+  ),
+  ...geoSearchCommands,
+];

@@ -1,0 +1,42 @@
+/** Pika's HSCANX, PKHSCANRANGE and PKHRSCANRANGE: fields of a hash in byte order. Each call reads the whole hash. */
+
+import { Hash } from "../../datatypes/hash.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { createPage, isInRange, type RangeSyntax, readNameRange, replyPage } from "../elements/name-range.ts";
+import { openCollection } from "../elements/open-collection.ts";
+import { gather } from "../steps/gathering.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+
+const hash = new Hash();
+
+function executeHashRange(context: DataContext, syntax: RangeSyntax): void {
+  const { argv, reply } = context;
+  const range = readNameRange(argv, syntax);
+  if (typeof range === "string") {
+    reply.error(range);
+    return;
+  }
+  if (!openCollection(context, hash)) return;
+  const page = gather(context, hash, () => {
+    const list = createPage(range, reply.checkRoom);
+    const take = () => {
+      if (isInRange(range, hash.element)) list.offer({ score: 0, name: hash.element, payload: hash.value, note: 0 });
+      return true;
+    };
+    return { spans: [{ from: 0, to: hash.count() }], list, take };
+  });
+  if (page === undefined) return;
+  const { payload } = page;
+  replyPage(reply, { page, limit: range.limit }, () => reply.bulk(payload.buf, payload.start, payload.end));
+}
+
+export const hashRangeCommands = defineCommands(
+  "hash",
+  [
+    ["hscanx", -3, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "hscanx")],
+    ["pkhscanrange", -4, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "forward")],
+    ["pkhrscanrange", -4, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "hashReverse")],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

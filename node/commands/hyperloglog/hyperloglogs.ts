@@ -1,0 +1,112 @@
+/**
+ * PFADD, PFCOUNT and PFMERGE. Unlike in Redis, PFCOUNT does not write its result into the value: a read makes no log
+ * entry here. It takes a valid cached count as Redis does, and otherwise computes the same number each time.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { estimateCount, RankHistogram } from "../../datatypes/hll-estimate.ts";
+import { INDEX_BITS, placeElement, REGISTER_COUNT } from "../../datatypes/hll-hash.ts";
+import { HyperLogLog } from "../../datatypes/hyperloglog.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { RECORD_STRING } from "../../engine/record-format.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { DataContext } from "../table/command.ts";
+import { ALL_KEYS, defineCommands, ONE_KEY } from "../table/command-rows.ts";
+
+const NOT_HYPERLOGLOG = "WRONGTYPE Key is not a valid HyperLogLog string value.";
+const CORRUPT = "INVALIDOBJ Corrupted HLL object detected";
+/** From so many arguments on, PFADD notes the ranks that it has tried, because each try walks over a sparse value. */
+const MANY_ARGUMENTS = 256;
+
+const record = new LiveRecord();
+const value = new HyperLogLog();
+const histogram = new RankHistogram();
+/** One byte for each register, for the command at hand. */
+const ranks = new Uint8Array(REGISTER_COUNT);
+
+/** Opens the key in argument `index` as `value`. False where it has replied with an error. */
+function openArgument({ argv, reply, tx }: DataContext, index: number): boolean {
+  if (record.findArgument(tx, argv, index) && record.type !== RECORD_STRING) reply.error(ERRORS.wrongType);
+  else if (!value.open(tx, record)) reply.error(NOT_HYPERLOGLOG);
+  else return true;
+  return false;
+}
+
+/** Makes `ranks` the union of all keys. Answers whether one of them is dense; undefined where it has replied with an error. */
+function mergeArguments(context: DataContext): { readonly hasDense: boolean } | undefined {
+  let hasDense = false;
+  ranks.fill(0);
+  for (let index = 1; index < context.argv.count; index++) {
+    if (!openArgument(context, index)) return undefined;
+    if (!value.mergeInto(ranks)) {
+      context.reply.error(CORRUPT);
+      return undefined;
+    }
+    hasDense ||= value.isDense;
+  }
+  return { hasDense };
+}
+
+function executePfadd(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  if (!openArgument(context, 1)) return;
+  const tried = argv.count >= MANY_ARGUMENTS ? ranks.fill(0) : undefined;
+  let isChanged = !record.exists;
+  for (let at = 2; at < argv.count; at++) {
+    const place = placeElement(argv.buf, argv.start(at), argv.end(at));
+    const index = place & (REGISTER_COUNT - 1);
+    const rank = place >>> INDEX_BITS;
+    if (tried !== undefined) {
+      if ((tried[index] as number) >= rank) continue;
+      tried[index] = rank;
+    }
+    const outcome = value.raise(index, rank);
+    if (outcome === "corrupt") {
+      reply.error(CORRUPT);
+      return;
+    }
+    isChanged ||= outcome === "raised";
+  }
+  if (isChanged) value.store(tx, record);
+  reply.integer(isChanged ? 1 : 0);
+}
+
+function executePfcount(context: DataContext): void {
+  const { argv, reply } = context;
+  if (argv.count > 2) {
+    if (mergeArguments(context) !== undefined) reply.integer(estimateCount(histogram.clear().addAll(ranks)));
+    return;
+  }
+  if (!openArgument(context, 1)) return;
+  const count = value.count();
+  if (count === undefined) reply.error(CORRUPT);
+  else reply.integer(count);
+}
+
+function executePfmerge(context: DataContext): void {
+  const union = mergeArguments(context);
+  if (union === undefined || !openArgument(context, 1)) return;
+  if (union.hasDense) value.becomeDense(ranks);
+  else {
+    // The bytes of a sparse value depend on the order in which its registers were raised. This is Redis's.
+    for (let index = 0; index < REGISTER_COUNT; index++) {
+      const rank = ranks[index] as number;
+      if (rank === 0) continue;
+      const outcome = value.raise(index, rank);
+      assert(outcome !== "corrupt", "a value that could be merged is not corrupt");
+    }
+  }
+  value.store(context.tx, record);
+  context.reply.ok();
+}
+
+export const hyperLogLogCommands = defineCommands(
+  "hyperloglog",
+  [
+    ["pfadd", -2, ["write", "denyoom", "fast"], ONE_KEY, executePfadd],
+    ["pfcount", -2, ["readonly"], ALL_KEYS, executePfcount],
+    ["pfmerge", -2, ["write", "denyoom"], ALL_KEYS, executePfmerge],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

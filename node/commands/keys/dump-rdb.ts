@@ -1,0 +1,186 @@
+/**
+ * Each type's value as a payload in Redis's format, and back. DUMP writes the plain encodings, which Redis makes compact
+ * when it restores them. A payload is walked once to check it and once more to store it, because a command that fails
+ * changes nothing, and a copy of all elements would double the memory.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { assert, present } from "../../base/assert.ts";
+import { RDB_TYPE, RdbWriter } from "../../base/rdb-payload.ts";
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import type { ByteRange, Collection } from "../../datatypes/collection.ts";
+import { DuplicateNames } from "../../datatypes/duplicate-names.ts";
+import { Hash } from "../../datatypes/hash.ts";
+import { List } from "../../datatypes/list.ts";
+import { COLLECTION_ENCODINGS, type CollectionEncoding, RdbElement } from "../../datatypes/rdb-elements.ts";
+import { type RdbReader, refuseUnless } from "../../datatypes/rdb-reader.ts";
+import { readRdbStream, STREAM_VERSIONS } from "../../datatypes/rdb-stream-reader.ts";
+import { writeRdbStream } from "../../datatypes/rdb-stream-writer.ts";
+import { RDB_VERSION } from "../../datatypes/rdb-versions.ts";
+import type { LiveRecord } from "../../datatypes/record.ts";
+import { RedisSet } from "../../datatypes/set.ts";
+import { readStreamContents, writeStreamContents } from "../../datatypes/stream-contents.ts";
+import { stringSize, visitStringInSteps, writeStringInSteps } from "../../datatypes/string.ts";
+import { Zset } from "../../datatypes/zset.ts";
+import { SCORE_BYTES } from "../../datatypes/zset-score.ts";
+import {
+  RECORD_HASH,
+  RECORD_LIST,
+  RECORD_SET,
+  RECORD_STREAM,
+  RECORD_STRING,
+  RECORD_ZSET,
+} from "../../engine/record-format.ts";
+import type { Transaction } from "../../engine/transaction.ts";
+
+/** The key of DUMP or RESTORE, which `record` has just looked up. */
+export interface DumpedKey {
+  readonly tx: Transaction;
+  readonly argv: Argv;
+  readonly record: LiveRecord;
+}
+
+/** Makes a value that was checked the key's, in place of what it held. @param expireAtMs 0 for never. */
+export type StoreValue = (expireAtMs: number) => Steps;
+
+interface CollectionForm {
+  readonly collection: Collection;
+  readonly rdbType: number;
+  /** Writes the element of a position in the open collection. Positions come in order, from 0. */
+  write(writer: RdbWriter, position: number): void;
+  /** Adds an element that it does not have. */
+  add(element: RdbElement): void;
+}
+
+const KEY_INDEX = 1;
+
+/** Each call makes a collection of its own, because other commands run during the pauses. */
+const FORMS: Readonly<Record<number, () => CollectionForm>> = {
+  [RECORD_LIST]: (list = new List()) => ({
+    collection: list,
+    rdbType: RDB_TYPE.list,
+    write(writer, position) {
+      if (position === 0) list.standOn(0);
+      else list.move(false);
+      writeRange(writer, list.element);
+    },
+    add: ({ name }) => list.insert(list.count(), name.buf, name.start, name.end),
+  }),
+  [RECORD_SET]: (set = new RedisSet()) => ({
+    collection: set,
+    rdbType: RDB_TYPE.set,
+    write: (writer, position) => writeNext(writer, set, position),
+    add: ({ name }) => set.add(name.buf, name.start, name.end),
+  }),
+  [RECORD_HASH]: (hash = new Hash()) => ({
+    collection: hash,
+    rdbType: RDB_TYPE.hash,
+    write(writer, position) {
+      writeNext(writer, hash, position);
+      writeRange(writer, hash.value);
+    },
+    add: ({ name, value }) => hash.put(name.buf, name.start, name.end, value.buf, value.start, value.end),
+  }),
+  [RECORD_ZSET]: (zset = new Zset()) => ({
+    collection: zset,
+    rdbType: RDB_TYPE.zset,
+    write(writer, position) {
+      writeNext(writer, zset, position);
+      writer.double(zset.score);
+    },
+    add({ name: { buf, start, end }, score }) {
+      if (!zset.find(buf, start, end)) zset.add(buf, start, end, score);
+    },
+  }),
+};
+
+function writeNext(writer: RdbWriter, collection: RedisSet | Hash | Zset, position: number): void {
+  if (position === 0) collection.seek(0);
+  collection.next();
+  writeRange(writer, collection.element);
+}
+
+function writeRange(writer: RdbWriter, { buf, start, end }: Pick<ByteRange, "buf" | "start" | "end">): void {
+  writer.string(buf, start, end);
+}
+
+/** The payload of the key's live value. */
+export function* dumpAsRdb(key: DumpedKey): Steps<Buffer> {
+  const { tx, record } = key;
+  let writer: RdbWriter;
+  if (record.type === RECORD_STRING) writer = yield* dumpString(tx, record);
+  else if (record.type === RECORD_STREAM) writer = yield* writeRdbStream(readStreamContents(tx, record));
+  else writer = yield* dumpCollection(key);
+  return yield* writer.finishInSteps(RDB_VERSION);
+}
+
+function* dumpCollection({ tx, argv, record }: DumpedKey): Steps<RdbWriter> {
+  const { collection, rdbType, write } = present(FORMS[record.type], "a way to dump a stored type")();
+  const writer = new RdbWriter(rdbType);
+  collection.open(tx, argv, KEY_INDEX);
+  writer.length(collection.count());
+  for (let position = 0; position < collection.count(); position++) {
+    const start = writer.bytes.length;
+    write(writer, position);
+    if (isPauseDue(writer.bytes.length - start)) yield;
+  }
+  return writer;
+}
+
+function* dumpString(tx: Transaction, record: LiveRecord): Steps<RdbWriter> {
+  const writer = new RdbWriter(RDB_TYPE.string);
+  if (!record.isTree) writer.string(record.buf, record.payloadStart, record.payloadEnd);
+  else {
+    writer.beginString(stringSize(record));
+    yield* visitStringInSteps(tx, record, (buf, start, end) => writer.bytes.raw(buf, start, end));
+  }
+  return writer;
+}
+
+/** Checks the value that `reader` stands before, and changes nothing. @throws RefusedPayload */
+export function* checkRdbValue(key: DumpedKey, rdbType: number, reader: RdbReader): Steps<StoreValue> {
+  const { tx, argv, record } = key;
+  if (rdbType === RDB_TYPE.string) {
+    const { buf, start, end } = reader.string();
+    return (expireAtMs) => {
+      record.expireAtMs = expireAtMs;
+      return writeStringInSteps(tx, record, { buf, start, end });
+    };
+  }
+  const streamVersion = STREAM_VERSIONS[rdbType];
+  if (streamVersion !== undefined) {
+    const contents = yield* readRdbStream(reader, streamVersion);
+    return function* (expireAtMs) {
+      record.expireAtMs = expireAtMs;
+      assert(yield* writeStreamContents(tx, record, contents), "a stream that was checked can be stored");
+    };
+  }
+  const encoding = COLLECTION_ENCODINGS[rdbType];
+  refuseUnless(encoding !== undefined);
+  yield* checkElements(tx, encoding, reader);
+  const { collection, add } = present(FORMS[encoding.type], "a way to restore a collection")();
+  return function* (expireAtMs) {
+    const element = new RdbElement();
+    collection.openEmpty(tx, argv, KEY_INDEX);
+    collection.record.expireAtMs = expireAtMs;
+    yield* encoding.walk(reader, element, () => add(element));
+    collection.closeReplacing();
+  };
+}
+
+function* checkElements(tx: Transaction, { type, walk }: CollectionEncoding, reader: RdbReader): Steps {
+  const element = new RdbElement();
+  const { name, value } = element;
+  const duplicates = type === RECORD_LIST ? undefined : new DuplicateNames(tx.hashKey);
+  let sizeBytes = 0;
+  yield* walk(reader.fork(), element, () => {
+    sizeBytes += 1 + name.end - name.start;
+    if (type === RECORD_HASH) sizeBytes += 1 + value.end - value.start;
+    if (type === RECORD_ZSET) sizeBytes += SCORE_BYTES;
+    reader.admit(sizeBytes);
+    duplicates?.add(name);
+  });
+  refuseUnless(sizeBytes > 0);
+  if (duplicates === undefined) return;
+  refuseUnless(!(yield* duplicates.hasAny((visit) => walk(reader.fork(), element, () => visit(name)))));
+}

@@ -1,0 +1,152 @@
+/**
+ * DUMP and RESTORE: values as payloads that other tables, clusters and Redis take (docs/formats/dump.md). There are two
+ * formats: Redis's (dump-rdb.ts), and the first format, which is this project's own (dump-values.ts).
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { RDB_FOOTER_BYTES, readRdbVersionInSteps } from "../../base/rdb-payload.ts";
+import { PAUSE_BYTES, type Steps } from "../../base/steps.ts";
+import { DumpReader, encodeDump } from "../../datatypes/dump-format.ts";
+import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../../datatypes/expiry.ts";
+import { RdbReader, RefusedPayload } from "../../datatypes/rdb-reader.ts";
+import { isKnownRdbVersion, readRdbType } from "../../datatypes/rdb-versions.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import { type AtCommit, inSteps } from "../steps/in-steps.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { checkRdbValue, dumpAsRdb, type StoreValue } from "./dump-rdb.ts";
+import { createSizeGuard } from "./dump-room.ts";
+import { valueDumpOf } from "./dump-values.ts";
+
+const REPLACE = optionWord("REPLACE");
+const ABSTTL = optionWord("ABSTTL");
+const IDLETIME = optionWord("IDLETIME");
+const FREQ = optionWord("FREQ");
+const PAYLOAD_INDEX = 3;
+const MAX_FREQUENCY = 255;
+
+/** A node of 0.1.0 can neither serve nor replay a RESTORE of Redis's format. */
+function isRdbKnownToAll({ stamp }: DataContext): boolean {
+  return stamp === undefined || stamp.level >= NEW_COMMANDS_LEVEL;
+}
+
+function* executeDump(context: DataContext, record: LiveRecord): Steps {
+  const { argv, reply, tx } = context;
+  if (!record.findArgument(tx, argv, 1)) {
+    reply.nil();
+    return;
+  }
+  // The first format has no streams, and a leader can hold one a moment before it hears of the new level.
+  const value = isRdbKnownToAll(context) ? undefined : valueDumpOf(record.type);
+  const payload =
+    value === undefined
+      ? yield* dumpAsRdb({ tx, argv, record })
+      : encodeDump(record.type, (writer) => value.dump(tx, argv, writer));
+  reply.bulkBegin(payload.length, 0);
+  for (let at = 0; at < payload.length; at += PAUSE_BYTES) {
+    if (at > 0) yield;
+    reply.raw(payload, at, Math.min(payload.length, at + PAUSE_BYTES));
+  }
+  reply.bulkEnd();
+}
+
+interface RestoreOptions {
+  isReplacing: boolean;
+  isAbsolute: boolean;
+}
+
+/** Reads RESTORE's options; a text is the error. Idle time and frequency are checked and not kept. */
+function readRestoreOptions(argv: Argv): RestoreOptions | string {
+  const options = { isReplacing: false, isAbsolute: false };
+  let hint = 0;
+  for (let i = 4; i < argv.count; i++) {
+    const hasMore = i + 1 < argv.count;
+    if (isWord(argv, i, REPLACE)) options.isReplacing = true;
+    else if (isWord(argv, i, ABSTTL)) options.isAbsolute = true;
+    else if (hasMore && isWord(argv, i, IDLETIME) && hint !== 2) {
+      const value = readInteger(argv, ++i);
+      if (value === undefined) return ERRORS.notInteger;
+      if (value < 0) return ERRORS.invalidIdleTime;
+      hint = 1;
+    } else if (hasMore && isWord(argv, i, FREQ) && hint !== 1) {
+      const value = readInteger(argv, ++i);
+      if (value === undefined) return ERRORS.notInteger;
+      if (value < 0 || value > MAX_FREQUENCY) return ERRORS.invalidFrequency;
+      hint = 2;
+    } else return ERRORS.syntax;
+  }
+  return options;
+}
+
+function* executeRestore(context: DataContext, record: LiveRecord): Steps<AtCommit | void> {
+  const { argv, reply, tx } = context;
+  const options = readRestoreOptions(argv);
+  if (typeof options === "string") {
+    reply.error(options);
+    return;
+  }
+  if (record.findArgument(tx, argv, 1) && !options.isReplacing) {
+    reply.error(ERRORS.busyKey);
+    return;
+  }
+  const ttl = readInteger(argv, 2);
+  if (ttl === undefined || ttl < 0) {
+    reply.error(ttl === undefined ? ERRORS.notInteger : ERRORS.invalidTtl);
+    return;
+  }
+  const store = yield* checkPayload(context, record);
+  if (typeof store === "string") {
+    reply.error(store);
+    return;
+  }
+  const unit = options.isAbsolute ? UNIX_MILLISECONDS : MILLISECONDS;
+  const expiryFrom = (nowMs: number) => (ttl === 0 ? 0 : (toAbsoluteMs(ttl, unit, nowMs) ?? Number.MAX_SAFE_INTEGER));
+  const expireAtMs = expiryFrom(tx.nowMs);
+  if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
+  else yield* store(expireAtMs);
+  reply.ok();
+  // A relative expiry counts from the time of the log entry.
+  return (later) => {
+    const laterMs = expiryFrom(later.nowMs);
+    if (laterMs !== expireAtMs && record.findArgument(later, argv, 1)) record.writeExpiry(later, laterMs);
+  };
+}
+
+/** What stores the payload's value, or the error text. The first format is tried first, so that old logs replay as they ran. */
+function* checkPayload(context: DataContext, record: LiveRecord): Steps<StoreValue | string> {
+  const { argv, tx } = context;
+  const reader = DumpReader.open(argv.buf, argv.start(PAYLOAD_INDEX), argv.end(PAYLOAD_INDEX));
+  if (reader === undefined) return yield* checkRdbPayload(context, record);
+  const value = valueDumpOf(reader.type);
+  if (value === undefined || !value.isValid(reader)) return ERRORS.badDumpData;
+  reader.rewind();
+  return function* (expireAtMs) {
+    value.restore(tx, argv, { reader, expireAtMs });
+    yield;
+  };
+}
+
+function* checkRdbPayload(context: DataContext, record: LiveRecord): Steps<StoreValue | string> {
+  const { argv, reply, tx } = context;
+  const start = argv.start(PAYLOAD_INDEX);
+  const end = argv.end(PAYLOAD_INDEX);
+  const version = yield* readRdbVersionInSteps(argv.buf, start, end);
+  if (version === undefined || !isKnownRdbVersion(version)) return ERRORS.badDump;
+  if (!isRdbKnownToAll(context)) return levelTooLowText("restore", NEW_COMMANDS_LEVEL);
+  const admit = createSizeGuard(end - start, reply);
+  const reader = new RdbReader({ buf: argv.buf, start, end: end - RDB_FOOTER_BYTES }, admit);
+  try {
+    return yield* checkRdbValue({ tx, argv, record }, readRdbType(reader, version), reader);
+  } catch (thrown) {
+    if (thrown instanceof RefusedPayload) return thrown.message;
+    throw thrown;
+  }
+}
+
+export const dumpCommands = defineCommands("generic", [
+  ["dump", 2, ["readonly"], ONE_KEY, inSteps(() => new LiveRecord(), executeDump)],
+  ["restore", -4, ["write", "denyoom"], ONE_KEY, inSteps(() => new LiveRecord(), executeRestore)],
+]);

@@ -1,0 +1,104 @@
+/** The commands that set, ask and remove expiry times. A time that has come deletes the key, as in Redis. */
+
+import type { Argv } from "../../base/argv.ts";
+import {
+  type ExpireCondition,
+  isPast,
+  MILLISECONDS,
+  mayExpireAt,
+  remainingMs,
+  SECONDS,
+  type TimeUnit,
+  toAbsoluteMs,
+  toSeconds,
+  UNIX_MILLISECONDS,
+  UNIX_SECONDS,
+} from "../../datatypes/expiry.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { ERRORS, invalidExpireText, unsupportedOptionText } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+
+const record = new LiveRecord();
+const NX = optionWord("NX");
+const XX = optionWord("XX");
+const GT = optionWord("GT");
+const LT = optionWord("LT");
+const NO_CONDITION: ExpireCondition = { nx: false, xx: false, gt: false, lt: false };
+
+const NO_KEY = -2;
+const NO_EXPIRY = -1;
+
+/** Reads NX XX GT LT from argument 3 on; a text is the error. */
+function readCondition(argv: Argv): ExpireCondition | string {
+  if (argv.count === 3) return NO_CONDITION;
+  const condition = { nx: false, xx: false, gt: false, lt: false };
+  for (let i = 3; i < argv.count; i++) {
+    if (isWord(argv, i, NX)) condition.nx = true;
+    else if (isWord(argv, i, XX)) condition.xx = true;
+    else if (isWord(argv, i, GT)) condition.gt = true;
+    else if (isWord(argv, i, LT)) condition.lt = true;
+    else return unsupportedOptionText(argv.text(i));
+  }
+  if (condition.nx && (condition.xx || condition.gt || condition.lt)) return ERRORS.expireNxWithOthers;
+  if (condition.gt && condition.lt) return ERRORS.expireGtWithLt;
+  return condition;
+}
+
+function makeExpire(name: string, unit: TimeUnit): (context: DataContext) => void {
+  return ({ argv, reply, tx }) => {
+    const condition = readCondition(argv);
+    if (typeof condition === "string") {
+      reply.error(condition);
+      return;
+    }
+    const amount = readInteger(argv, 2);
+    const wantedMs = amount === undefined ? undefined : toAbsoluteMs(amount, unit, tx.nowMs);
+    if (wantedMs === undefined) {
+      reply.error(amount === undefined ? ERRORS.notInteger : invalidExpireText(name));
+      return;
+    }
+    if (!record.findArgument(tx, argv, 1) || !mayExpireAt(condition, record.expireAtMs, wantedMs)) {
+      reply.integer(0);
+      return;
+    }
+    if (isPast(wantedMs, tx.nowMs)) record.delete(tx);
+    else record.writeExpiry(tx, wantedMs);
+    reply.integer(1);
+  };
+}
+
+/** A command that answers about the expiry: `describe` gets the absolute time and now. */
+function makeQuery(describe: (expireAtMs: number, nowMs: number) => number): (context: DataContext) => void {
+  return ({ argv, reply, tx }) => {
+    if (!record.findArgument(tx, argv, 1)) reply.integer(NO_KEY);
+    else if (record.expireAtMs === 0) reply.integer(NO_EXPIRY);
+    else reply.integer(describe(record.expireAtMs, tx.nowMs));
+  };
+}
+
+function remainingSeconds(expireAtMs: number, nowMs: number): number {
+  return toSeconds(remainingMs(expireAtMs, nowMs));
+}
+
+function executePersist({ argv, reply, tx }: DataContext): void {
+  if (!record.findArgument(tx, argv, 1) || record.expireAtMs === 0) {
+    reply.integer(0);
+    return;
+  }
+  record.writeExpiry(tx, 0);
+  reply.integer(1);
+}
+
+export const expireCommands = defineCommands("generic", [
+  ["expire", -3, ["write", "fast"], ONE_KEY, makeExpire("expire", SECONDS)],
+  ["pexpire", -3, ["write", "fast"], ONE_KEY, makeExpire("pexpire", MILLISECONDS)],
+  ["expireat", -3, ["write", "fast"], ONE_KEY, makeExpire("expireat", UNIX_SECONDS)],
+  ["pexpireat", -3, ["write", "fast"], ONE_KEY, makeExpire("pexpireat", UNIX_MILLISECONDS)],
+  ["ttl", 2, ["readonly", "fast"], ONE_KEY, makeQuery(remainingSeconds)],
+  ["pttl", 2, ["readonly", "fast"], ONE_KEY, makeQuery(remainingMs)],
+  ["expiretime", 2, ["readonly", "fast"], ONE_KEY, makeQuery(toSeconds)],
+  ["pexpiretime", 2, ["readonly", "fast"], ONE_KEY, makeQuery((expireAtMs) => expireAtMs)],
+  ["persist", 2, ["write", "fast"], ONE_KEY, executePersist],
+]);

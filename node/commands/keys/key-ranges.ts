@@ -1,0 +1,66 @@
+/**
+ * Pika's SCANX, PKSCANRANGE and PKRSCANRANGE: keys of one type in byte order.
+ * What is executed here reads a whole slot at once, as an EXEC must. Outside of one, calls/key-range-walk.ts answers in steps.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { NO_BYTES } from "../../datatypes/shortlist.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { createPage, isInRange, type NameRange, readNameRange, replyPage } from "../elements/name-range.ts";
+import { replyString } from "../string/string-reply.ts";
+import type { DataContext } from "../table/command.ts";
+import { type CommandExtras, defineCommands, NO_KEYS } from "../table/command-rows.ts";
+import { typeNamed } from "./type-name.ts";
+
+const TYPES: ReadonlySet<string> = new Set(["string", "hash", "list", "set", "zset"]);
+const WITH_VALUES = "string_with_value";
+const record = new LiveRecord();
+
+export interface KeyRange extends NameRange {
+  /** As TYPE answers it. */
+  readonly type: string;
+  readonly hasValues: boolean;
+}
+
+/** Reads any of the three commands; a text is the error. */
+export function readKeyRange(argv: Argv): KeyRange | string {
+  const name = argv.text(0).toLowerCase();
+  const word = argv.lengthOf(1) > WITH_VALUES.length ? "" : argv.text(1).toLowerCase();
+  const hasValues = word === WITH_VALUES && name !== "scanx";
+  if (!hasValues && !TYPES.has(word)) return "ERR invalid DB for ''";
+  const range = readNameRange(argv, name === "scanx" ? "scanx" : name === "pkscanrange" ? "forward" : "reverse");
+  return typeof range === "string" ? range : { ...range, type: hasValues ? "string" : word, hasValues };
+}
+
+function executeKeyRange({ argv, reply, tx }: DataContext): void {
+  const range = readKeyRange(argv);
+  if (typeof range === "string") {
+    reply.error(range);
+    return;
+  }
+  const type = typeNamed(range.type);
+  const page = createPage(range, reply.checkRoom);
+  tx.scanRecords(0, (name, value) => {
+    const isWanted = record.read(tx, value) && record.type === type && isInRange(range, name);
+    if (isWanted) page.offer({ score: 0, name, payload: NO_BYTES, note: 0 });
+    return true;
+  });
+  const replyValue = () => {
+    record.find(tx, page.name.buf, page.name.start, page.name.end);
+    replyString(tx, reply, record);
+  };
+  replyPage(reply, { page, limit: range.limit }, range.hasValues ? replyValue : undefined);
+}
+
+const OVER_TABLE: CommandExtras = { fanOut: { over: "leaders", join: "keyRange" } };
+
+export const keyRangeCommands = defineCommands(
+  "generic",
+  [
+    ["scanx", -3, ["readonly"], NO_KEYS, executeKeyRange, OVER_TABLE],
+    ["pkscanrange", -4, ["readonly"], NO_KEYS, executeKeyRange, OVER_TABLE],
+    ["pkrscanrange", -4, ["readonly"], NO_KEYS, executeKeyRange, OVER_TABLE],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

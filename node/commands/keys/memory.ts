@@ -1,0 +1,53 @@
+/**
+ * MEMORY USAGE: what a key takes, estimated from its record and the sizes that its trees' descriptors tell
+ * (docs/formats/keys.md); nothing is sampled, nothing is read but the record. What MEMORY tells of the node is in memory-report.ts.
+ * Source: redis.io/docs/latest/commands/memory-usage.
+ */
+
+import { readU32, readU48 } from "../../base/bytes.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { LEAF_MAX_BYTES } from "../../engine/page.ts";
+import { descriptorsOffset, RECORD_STREAM } from "../../engine/record-format.ts";
+import { DESCRIPTOR_BYTES } from "../../engine/tree-pages.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, SUBCOMMAND_KEY } from "../table/command-rows.ts";
+
+/** Of a record or a page in the cache: its header, and its place in the index. */
+const ENTRY_BYTES = 48;
+/** Where a descriptor tells the next page number, and the bytes of its elements. */
+const NEXT_PAGE_OFFSET = 12;
+const SIZE_OFFSET = 26;
+
+const record = new LiveRecord();
+
+function executeUsage({ argv, reply, tx }: DataContext): void {
+  if (argv.count !== 3 && !(argv.count === 5 && argv.text(3).toLowerCase() === "samples")) {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  if (argv.count === 5 && !/^\d{1,9}$/.test(argv.text(4))) {
+    reply.error(/^-\d{1,9}$/.test(argv.text(4)) ? ERRORS.syntax : ERRORS.notInteger);
+    return;
+  }
+  if (!record.findArgument(tx, argv, 2)) {
+    reply.nil();
+    return;
+  }
+  let sizeBytes = ENTRY_BYTES + argv.lengthOf(2) + record.payloadSize;
+  if (record.isTree) {
+    const { buf, payloadStart, payloadEnd, type } = record;
+    for (let at = payloadStart + descriptorsOffset(type); at + DESCRIPTOR_BYTES <= payloadEnd; at += DESCRIPTOR_BYTES) {
+      const treeBytes = readU48(buf, at + SIZE_OFFSET);
+      // A capped stream has let go of most pages that it ever had, so its page numbers tell nothing.
+      const pageCount =
+        type === RECORD_STREAM ? 1 + Math.floor(treeBytes / LEAF_MAX_BYTES) : readU32(buf, at + NEXT_PAGE_OFFSET) - 1;
+      sizeBytes += treeBytes + ENTRY_BYTES * pageCount;
+    }
+  }
+  reply.integer(sizeBytes);
+}
+
+export const memoryUsageCommands = defineCommands("server", [
+  ["memory|usage", -3, ["readonly"], SUBCOMMAND_KEY, executeUsage],
+]);

@@ -1,0 +1,88 @@
+/** RENAME, RENAMENX and COPY: a value goes to another key of the same slot, its expiry with it. */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Steps } from "../../base/steps.ts";
+import { copyValue, moveValue } from "../../datatypes/move-value.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isSameArgument, isWord, optionWord } from "../argument-reader.ts";
+import { inSteps } from "../steps/in-steps.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, TWO_KEYS } from "../table/command-rows.ts";
+import { readDatabase } from "./databases.ts";
+
+const makeRecords = () => ({ source: new LiveRecord(), target: new LiveRecord() });
+const { source, target } = makeRecords();
+const DB = optionWord("DB");
+const REPLACE = optionWord("REPLACE");
+
+function executeRename({ argv, reply, tx }: DataContext): void {
+  if (!source.findArgument(tx, argv, 1)) {
+    reply.error(ERRORS.noSuchKey);
+    return;
+  }
+  if (!isSameArgument(argv, 1, 2)) {
+    target.findArgument(tx, argv, 2);
+    moveValue(tx, source, target);
+  }
+  reply.ok();
+}
+
+function executeRenamenx({ argv, reply, tx }: DataContext): void {
+  if (!source.findArgument(tx, argv, 1)) {
+    reply.error(ERRORS.noSuchKey);
+    return;
+  }
+  if (isSameArgument(argv, 1, 2) || target.findArgument(tx, argv, 2)) {
+    reply.integer(0);
+    return;
+  }
+  moveValue(tx, source, target);
+  reply.integer(1);
+}
+
+/** Reads COPY's options, or answers the error text. */
+function readCopyOptions(argv: Argv, from: number, level: number): { isReplacing: boolean; to: number } | string {
+  let isReplacing = false;
+  let to = from;
+  for (let i = 3; i < argv.count; i++) {
+    if (isWord(argv, i, REPLACE)) isReplacing = true;
+    else if (isWord(argv, i, DB) && i + 1 < argv.count) {
+      const database = readDatabase(argv, ++i);
+      if (typeof database === "string") return database;
+      if (database !== 0 && level < NEW_COMMANDS_LEVEL) return levelTooLowText("copy db", NEW_COMMANDS_LEVEL);
+      to = database;
+    } else return ERRORS.syntax;
+  }
+  return { isReplacing, to };
+}
+
+function* executeCopy(
+  { argv, reply, tx, stamp }: DataContext,
+  { source, target }: ReturnType<typeof makeRecords>,
+): Steps {
+  const from = tx.database;
+  // The entry's level decides, because an EXEC of level 1 was logged together with the COPY … DB that it refused.
+  const options = readCopyOptions(argv, from, stamp?.level ?? NEW_COMMANDS_LEVEL);
+  if (typeof options === "string") {
+    reply.error(options);
+    return;
+  }
+  if (options.to === from && isSameArgument(argv, 1, 2)) {
+    reply.error(ERRORS.sameObject);
+    return;
+  }
+  const isThere = source.findArgument(tx, argv, 1);
+  tx.database = options.to;
+  const isCopied = isThere && (!target.findArgument(tx, argv, 2) || options.isReplacing);
+  if (isCopied) yield* copyValue(tx, source, target);
+  tx.database = from;
+  reply.integer(Number(isCopied));
+}
+
+export const renameCommands = defineCommands("generic", [
+  ["rename", 3, ["write"], TWO_KEYS, executeRename],
+  ["renamenx", 3, ["write", "fast"], TWO_KEYS, executeRenamenx],
+  ["copy", -3, ["write", "denyoom"], TWO_KEYS, inSteps(makeRecords, executeCopy)],
+]);

@@ -1,0 +1,68 @@
+/** The options of SORT and SORT_RO, and which keys they name. */
+
+import type { Argv } from "../../base/argv.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import type { KeySpec } from "../table/command.ts";
+import { readPattern, type SortPattern } from "./sort-pattern.ts";
+
+const ASC = optionWord("asc");
+const DESC = optionWord("desc");
+const ALPHA = optionWord("alpha");
+const LIMIT = optionWord("limit");
+const STORE = optionWord("store");
+const BY = optionWord("by");
+const GET = optionWord("get");
+
+export class SortOptions {
+  isDescending = false;
+  isAlpha = false;
+  /** False after any BY without a `*`, even where another BY follows. */
+  isSorted = true;
+  offset = 0;
+  /** Negative for all. */
+  count = -1;
+  /** The argument with the key to store into; 0 for none. */
+  storeIndex = 0;
+  by: SortPattern = { kind: "element" };
+  readonly gets: SortPattern[] = [];
+}
+
+/** The options, or the error text. */
+export function readSortOptions(argv: Argv, mayStore: boolean): SortOptions | string {
+  const options = new SortOptions();
+  for (let at = 2; at < argv.count; at++) {
+    const left = argv.count - at - 1;
+    if (isWord(argv, at, ASC)) options.isDescending = false;
+    else if (isWord(argv, at, DESC)) options.isDescending = true;
+    else if (isWord(argv, at, ALPHA)) options.isAlpha = true;
+    else if (left >= 1 && mayStore && isWord(argv, at, STORE)) options.storeIndex = ++at;
+    else if (left >= 1 && isWord(argv, at, GET)) options.gets.push(readPattern(argv.view(++at)));
+    else if (left >= 1 && isWord(argv, at, BY)) {
+      const pattern = readPattern(argv.view(++at));
+      options.isSorted &&= pattern.kind === "key";
+      options.by = options.isSorted ? pattern : { kind: "element" };
+    } else if (left >= 2 && isWord(argv, at, LIMIT)) {
+      const offset = readClampedInteger(argv, ++at);
+      const count = readClampedInteger(argv, ++at);
+      if (offset === undefined || count === undefined) return ERRORS.notInteger;
+      options.offset = offset;
+      options.count = count;
+    } else return ERRORS.syntax;
+  }
+  return options;
+}
+
+/** Options that are wrong name no keys: the command gives its error before it reads any. */
+export function sortKeys(mayStore: boolean): KeySpec {
+  const find = (argv: Argv): readonly number[] => {
+    const options = readSortOptions(argv, mayStore);
+    return typeof options === "string" || options.storeIndex === 0 ? [1] : [1, options.storeIndex];
+  };
+  const findPrefixes = (argv: Argv): readonly Buffer[] => {
+    const options = readSortOptions(argv, mayStore);
+    if (typeof options === "string") return [];
+    return [options.by, ...options.gets].flatMap((pattern) => (pattern.kind === "key" ? [pattern.prefix] : []));
+  };
+  return { kind: "find", find, findPrefixes };
+}

@@ -1,0 +1,79 @@
+/**
+ * The patterns behind SORT's BY and GET, and what one gives for an element. `#` is the element itself. In `weight_*` the
+ * first `*` stands for the element, and the result is a string's key. `user_*->age` is a field of a hash.
+ * A key that is absent or of another type gives nothing, and so does a pattern without `*`.
+ *
+ * Whether all keys of a pattern lie in the command's slot is checked before it runs (calls/command-shape.ts).
+ */
+
+import { Argv } from "../../base/argv.ts";
+import { copyRange } from "../../base/bytes.ts";
+import { Hash } from "../../datatypes/hash.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { Scratch } from "../../datatypes/scratch.ts";
+import type { Bytes } from "../../datatypes/shortlist.ts";
+import { stringSize, visitString } from "../../datatypes/string.ts";
+import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
+import { RECORD_STRING } from "../../engine/record-format.ts";
+import type { DataContext } from "../table/command.ts";
+
+interface KeyPattern {
+  readonly kind: "key";
+  readonly prefix: Buffer;
+  readonly suffix: Buffer;
+  readonly field: Buffer | undefined;
+}
+
+export type SortPattern = { readonly kind: "element" | "nothing" } | KeyPattern;
+
+const STAR = 42;
+const NUMBER_SIGN = 35;
+
+const record = new LiveRecord();
+const hash = new Hash();
+/** The bytes of a key must stay until the transaction ends. */
+const scratch = new Scratch();
+const key = new Argv();
+
+/** The parts lie in `bytes`. As in Redis, `#`, `*` and `->` mean nothing behind a zero byte. */
+export function readPattern(bytes: Buffer): SortPattern {
+  const text = bytes.includes(0) ? bytes.subarray(0, bytes.indexOf(0)) : bytes;
+  const star = text.indexOf(STAR);
+  if (star < 0) return { kind: text.length === 1 && text[0] === NUMBER_SIGN ? "element" : "nothing" };
+  const arrow = text.indexOf("->", star);
+  const hasField = arrow >= 0 && arrow + 2 < text.length;
+  return {
+    kind: "key",
+    prefix: bytes.subarray(0, star),
+    suffix: bytes.subarray(star + 1, hasField ? arrow : bytes.length),
+    field: hasField ? bytes.subarray(arrow + 2) : undefined,
+  };
+}
+
+/** What the pattern gives for an element. It is valid until the next call. */
+export function lookUp(context: DataContext, pattern: SortPattern, element: Bytes): Bytes | undefined {
+  if (pattern.kind !== "key") return pattern.kind === "element" ? element : undefined;
+  const { prefix, suffix, field } = pattern;
+  const sizeBytes = prefix.length + element.end - element.start + suffix.length;
+  if (sizeBytes > MAX_USER_KEY_BYTES) return undefined;
+  const start = scratch.take(sizeBytes);
+  let end = copyRange(prefix, 0, prefix.length, scratch.buf, start);
+  end = copyRange(element.buf, element.start, element.end, scratch.buf, end);
+  key.reset(scratch.buf);
+  key.push(start, copyRange(suffix, 0, suffix.length, scratch.buf, end));
+  if (field === undefined) return readString(context);
+  return hash.open(context.tx, key, 0) && hash.find(field, 0, field.length) ? hash.value : undefined;
+}
+
+function readString({ tx, reply }: DataContext): Bytes | undefined {
+  if (!record.findArgument(tx, key, 0) || record.type !== RECORD_STRING) return undefined;
+  if (!record.isTree) return { buf: record.buf, start: record.payloadStart, end: record.payloadEnd };
+  const sizeBytes = stringSize(record);
+  reply.checkRoom(sizeBytes);
+  const buf = Buffer.allocUnsafe(sizeBytes);
+  let at = 0;
+  visitString(tx, { record, start: 0, end: sizeBytes }, (piece, start, end) => {
+    at = copyRange(piece, start, end, buf, at);
+  });
+  return { buf, start: 0, end: sizeBytes };
+}

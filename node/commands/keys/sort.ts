@@ -1,0 +1,217 @@
+/**
+ * SORT and SORT_RO. The result depends on the elements alone, never on how a set happens to be stored:
+ * - ALPHA compares bytes, in no locale.
+ * - Equal numbers are ordered by their elements. Equal texts of BY … ALPHA keep the order of a list, and are ordered by
+ *   their elements in a set or a sorted set.
+ * - A set has no order to keep, so `BY nosort` sorts it as ALPHA does.
+ * With LIMIT, only `offset + count` elements are kept in memory.
+ */
+
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { List } from "../../datatypes/list.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { RedisSet } from "../../datatypes/set.ts";
+import { type Bytes, NO_BYTES, Shortlist, type ShortlistRow } from "../../datatypes/shortlist.ts";
+import { Zset } from "../../datatypes/zset.ts";
+import type { PositionRange } from "../../datatypes/zset-bounds.ts";
+import { RECORD_SET, RECORD_ZSET } from "../../engine/record-format.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { parseDouble } from "../argument-reader.ts";
+import { openCollection } from "../elements/open-collection.ts";
+import { inSteps } from "../steps/in-steps.ts";
+import type { DataCommand, DataContext } from "../table/command.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { readSortOptions, type SortOptions, sortKeys } from "./sort-options.ts";
+import { lookUp, type SortPattern } from "./sort-pattern.ts";
+
+const NOT_DOUBLE = "ERR One or more scores can't be converted into double";
+/** C reports a smaller number as out of range. */
+const MIN_NORMAL = 2.2250738585072014e-308;
+const ELEMENT_ALONE: readonly SortPattern[] = [{ kind: "element" }];
+/** What a stored element takes beside its bytes. */
+const ELEMENT_BYTES = 8;
+
+const makeTools = () => ({
+  record: new LiveRecord(),
+  list: new List(),
+  set: new RedisSet(),
+  zset: new Zset(),
+  result: new List(),
+});
+
+type Source = List | RedisSet | Zset;
+
+/** The elements of the result, before GET is applied to them. */
+interface Selection {
+  readonly count: number;
+  /** The next of them, valid until the next call. */
+  readonly next: () => Bytes;
+}
+
+function* executeSort(context: DataContext, tools: ReturnType<typeof makeTools>, mayStore: boolean): Steps {
+  const { argv, reply, tx } = context;
+  const { record, list, set, zset, result } = tools;
+  const options = readSortOptions(argv, mayStore);
+  if (typeof options === "string") {
+    reply.error(options);
+    return;
+  }
+  record.findArgument(tx, argv, 1);
+  const source = record.type === RECORD_SET ? set : record.type === RECORD_ZSET ? zset : list;
+  if (!openCollection(context, source)) return;
+  if (source === set && !options.isSorted) options.isSorted = options.isAlpha = true;
+  const selection = options.isSorted ? yield* selectSorted(context, source, options) : selectInOrder(source, options);
+  if (selection === undefined) reply.error(NOT_DOUBLE);
+  else if (options.storeIndex > 0) yield* storeSelection(context, selection, { options, result });
+  else yield* replySelection(context, selection, options);
+}
+
+/** The positions of the ordered elements that LIMIT leaves. */
+function windowOf(source: Source, { offset, count }: SortOptions): PositionRange {
+  const size = source.count();
+  const from = Math.min(Math.max(offset, 0), size);
+  return { from, to: count < 0 ? size : Math.min(from + count, size) };
+}
+
+/** Reads only the elements that are wanted. */
+function selectInOrder(source: Source, options: SortOptions): Selection {
+  const { from, to } = windowOf(source, options);
+  return { count: to - from, next: walk(source, { skippedCount: from, isBackward: options.isDescending }) };
+}
+
+/** Undefined where a weight is no number, even that of an element outside of LIMIT. */
+function* selectSorted(context: DataContext, source: Source, options: SortOptions): Steps<Selection | undefined> {
+  const { from, to } = windowOf(source, options);
+  const rows = new Shortlist({
+    limit: from < to ? to : 1,
+    isDescending: options.isDescending,
+    ordersPayloads: !(source instanceof List),
+    checkRoom: context.reply.checkRoom,
+  });
+  const nextElement = walk(source, { skippedCount: 0, isBackward: false });
+  for (let left = source.count(); left > 0; left--) {
+    const element = nextElement();
+    const weight = lookUp(context, options.by, element);
+    const sizeBytes = element.end - element.start + (weight ? weight.end - weight.start : 0);
+    const row = makeRow(options, element, weight);
+    if (row === undefined) return undefined;
+    if (rows.add(row)) yield* rows.cut();
+    if (isPauseDue(sizeBytes)) yield;
+  }
+  const order = yield* rows.orderInSteps();
+  let position = from;
+  const next = () => {
+    rows.stand(order[position++] as number);
+    return isByText(options) ? rows.payload : rows.name;
+  };
+  return { count: to - from, next };
+}
+
+function isByText({ isAlpha, by }: SortOptions): boolean {
+  return isAlpha && by.kind === "key";
+}
+
+/** A missing weight is 0 among numbers, and comes before all texts. */
+function makeRow(options: SortOptions, element: Bytes, weight: Bytes | undefined): ShortlistRow | undefined {
+  if (isByText(options)) return { score: weight ? 1 : 0, name: weight ?? NO_BYTES, payload: element, note: 0 };
+  const score = options.isAlpha || weight === undefined ? 0 : parseWeight(weight);
+  return score === undefined ? undefined : { score, name: element, payload: NO_BYTES, note: 0 };
+}
+
+/** More lenient than a score: spaces may come first, a zero byte ends the number, and the empty text is 0. */
+function parseWeight({ buf, start, end }: Bytes): number | undefined {
+  let last = start;
+  while (last < end && buf[last] !== 0) last++;
+  if (last === start) return 0;
+  let first = start;
+  while (first < last && isSpace(buf[first] as number)) first++;
+  const value = parseDouble(buf, first, last);
+  return value && Math.abs(value) < MIN_NORMAL ? undefined : value;
+}
+
+function isSpace(byte: number): boolean {
+  return byte === 32 || (byte >= 9 && byte <= 13);
+}
+
+/** Returns a function that gives one element after the other, as long as there is one. A set is walked forward only. */
+function walk(
+  source: Source,
+  { skippedCount, isBackward }: { skippedCount: number; isBackward: boolean },
+): () => Bytes {
+  let isFirst = true;
+  return () => {
+    if (source instanceof List) {
+      if (isFirst) source.standOn(isBackward ? source.count() - 1 - skippedCount : skippedCount);
+      else source.move(isBackward);
+    } else if (source instanceof Zset && isBackward) {
+      if (isFirst) source.seekBack(source.count() - skippedCount);
+      source.previous();
+    } else {
+      if (isFirst) source.seek(skippedCount);
+      source.next();
+    }
+    isFirst = false;
+    return source.element;
+  };
+}
+
+function patternsOf({ gets }: SortOptions): readonly SortPattern[] {
+  return gets.length > 0 ? gets : ELEMENT_ALONE;
+}
+
+function* replySelection(context: DataContext, selection: Selection, options: SortOptions): Steps {
+  const { reply } = context;
+  const patterns = patternsOf(options);
+  reply.array(selection.count * patterns.length);
+  for (let left = selection.count; left > 0; left--) {
+    const element = selection.next();
+    for (const pattern of patterns) {
+      const value = lookUp(context, pattern, element);
+      if (value === undefined) reply.nil();
+      else reply.bulk(value.buf, value.start, value.end);
+      if (isPauseDue(value ? value.end - value.start : 0)) yield;
+    }
+  }
+}
+
+/** The destination changes only at the end, so it may be the source or a key of a pattern. */
+function* storeSelection(
+  context: DataContext,
+  selection: Selection,
+  { options, result }: { options: SortOptions; result: List },
+): Steps {
+  const { argv, reply, tx } = context;
+  const patterns = patternsOf(options);
+  let sizeBytes = 0;
+  let checkedBytes = 0;
+  result.openEmpty(tx, argv, options.storeIndex);
+  for (let left = selection.count; left > 0; left--) {
+    const element = selection.next();
+    for (const pattern of patterns) {
+      const { buf, start, end } = lookUp(context, pattern, element) ?? NO_BYTES;
+      // GET can name one large value any number of times, so the result may be far larger than all that is stored.
+      sizeBytes += end - start + ELEMENT_BYTES;
+      if (sizeBytes > 2 * checkedBytes) {
+        reply.checkRoom(sizeBytes);
+        checkedBytes = sizeBytes;
+      }
+      result.insert(result.count(), buf, start, end);
+      if (isPauseDue(end - start)) yield;
+    }
+  }
+  result.closeReplacing();
+  reply.integer(selection.count * patterns.length);
+}
+
+function makeSort(mayStore: boolean): DataCommand["execute"] {
+  return inSteps(makeTools, (context, tools) => executeSort(context, tools, mayStore));
+}
+
+export const sortCommands = defineCommands(
+  "generic",
+  [
+    ["sort", -2, ["write", "denyoom"], sortKeys(true), makeSort(true)],
+    ["sort_ro", -2, ["readonly"], sortKeys(false), makeSort(false)],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

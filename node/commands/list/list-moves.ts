@@ -1,0 +1,84 @@
+/**
+ * LMOVE, RPOPLPUSH and their blocking forms: an element goes from an end of one list to an end of another, or of the
+ * same. Both lists are checked before anything changes.
+ */
+
+import { List } from "../../datatypes/list.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isSameArgument, isWord, optionWord } from "../argument-reader.ts";
+import { BLOCKING_MOVE } from "../blocking/blocking-hooks.ts";
+import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
+import { openCollection } from "../elements/open-collection.ts";
+import { BLOCK, type DataContext } from "../table/command.ts";
+import { defineCommands, TWO_KEYS } from "../table/command-rows.ts";
+
+const source = new List();
+const target = new List();
+const LEFT = optionWord("left");
+const RIGHT = optionWord("right");
+
+interface Ends {
+  readonly isFromLeft: boolean;
+  readonly isToLeft: boolean;
+}
+
+const RIGHT_TO_LEFT: Ends = { isFromLeft: false, isToLeft: true };
+
+/** Reads LEFT or RIGHT twice, from argument 3 on; undefined where it is something else. */
+function readEnds({ argv }: DataContext): Ends | undefined {
+  const isFromLeft = isWord(argv, 3, LEFT);
+  const isToLeft = isWord(argv, 4, LEFT);
+  if (!isFromLeft && !isWord(argv, 3, RIGHT)) return undefined;
+  if (!isToLeft && !isWord(argv, 4, RIGHT)) return undefined;
+  return { isFromLeft, isToLeft };
+}
+
+/** Moves an element of argument 1 to argument 2 and replies with it. False, with no reply, where there is none. */
+function move(context: DataContext, ends: Ends): boolean {
+  const { argv, reply } = context;
+  if (!openCollection(context, source)) return true;
+  if (!source.exists()) return false;
+  const isSame = isSameArgument(argv, 1, 2);
+  if (!isSame && !openCollection(context, target, 2)) return true;
+  const total = source.count();
+  const from = ends.isFromLeft ? 0 : total - 1;
+  source.get(from);
+  const { buf, start, end } = source.element;
+  const moved = Buffer.from(buf.subarray(start, end));
+  reply.bulk(moved);
+  if (!isSame) {
+    source.removeRange(from, from + 1);
+    target.insert(ends.isToLeft ? 0 : target.count(), moved, 0, moved.length);
+    target.close();
+    source.close();
+  } else if (total > 1 && ends.isFromLeft !== ends.isToLeft) {
+    source.removeRange(from, from + 1);
+    source.insert(ends.isToLeft ? 0 : total - 1, moved, 0, moved.length);
+    source.close();
+  }
+  return true;
+}
+
+function executeMove(context: DataContext, ends: Ends | undefined): void {
+  if (ends === undefined) context.reply.error(ERRORS.syntax);
+  else if (!move(context, ends)) context.reply.nil();
+}
+
+function executeBlockingMove(context: DataContext, ends: Ends | undefined): typeof BLOCK | undefined {
+  const { argv, reply } = context;
+  const timeoutMs = readTimeoutMs(argv, argv.count - 1);
+  const error = ends === undefined ? ERRORS.syntax : timeoutMs;
+  if (typeof error === "string") reply.error(error);
+  else if (ends !== undefined && !move(context, ends)) return BLOCK;
+  return undefined;
+}
+
+const executeBlmove = (context: DataContext) => executeBlockingMove(context, readEnds(context));
+const executeBrpoplpush = (context: DataContext) => executeBlockingMove(context, RIGHT_TO_LEFT);
+
+export const listMoveCommands = defineCommands("list", [
+  ["lmove", 5, ["write", "denyoom"], TWO_KEYS, (context) => executeMove(context, readEnds(context))],
+  ["rpoplpush", 3, ["write", "denyoom"], TWO_KEYS, (context) => executeMove(context, RIGHT_TO_LEFT)],
+  ["blmove", 6, ["write", "denyoom", "blocking"], TWO_KEYS, executeBlmove, BLOCKING_MOVE],
+  ["brpoplpush", 4, ["write", "denyoom", "blocking"], TWO_KEYS, executeBrpoplpush, BLOCKING_MOVE],
+]);

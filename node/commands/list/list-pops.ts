@@ -1,0 +1,108 @@
+/**
+ * LMPOP, and the pops that wait: BLPOP, BRPOP, BLMPOP. A blocking command that finds nothing answers BLOCK; who runs
+ * it waits and runs it again, or replies the time-out.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { List } from "../../datatypes/list.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { BLOCKING_MULTI_POP, BLOCKING_POP } from "../blocking/blocking-hooks.ts";
+import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
+import { BLOCK, type DataContext } from "../table/command.ts";
+import { type CommandExtras, defineCommands, keyRange } from "../table/command-rows.ts";
+import { numberedKeys } from "../table/numbered-keys.ts";
+import { popFirstElements, popLastElements } from "./list-reply.ts";
+
+const list = new List();
+const LEFT = optionWord("left");
+const RIGHT = optionWord("right");
+const COUNT = optionWord("count");
+
+interface PopRequest {
+  readonly firstKey: number;
+  readonly keyCount: number;
+  readonly isLeft: boolean;
+  /** At most so many elements, in an array; 0: one, as it is. */
+  readonly count: number;
+}
+
+/** Reads `numkeys key [key …] LEFT|RIGHT [COUNT count]` from argument `from` on; a text is the error. */
+function readRequest(argv: Argv, from: number): PopRequest | string {
+  const keyCount = readClampedInteger(argv, from);
+  if (keyCount === undefined || keyCount < 1) return ERRORS.numkeysNotPositive;
+  const where = from + 1 + keyCount;
+  if (where >= argv.count) return ERRORS.syntax;
+  const isLeft = isWord(argv, where, LEFT);
+  if (!isLeft && !isWord(argv, where, RIGHT)) return ERRORS.syntax;
+  const firstKey = from + 1;
+  if (argv.count === where + 1) return { firstKey, keyCount, isLeft, count: 1 };
+  if (argv.count === where + 2 || !isWord(argv, where + 1, COUNT)) return ERRORS.syntax;
+  const count = readClampedInteger(argv, where + 2);
+  if (count === undefined || count < 1) return ERRORS.countNotPositive;
+  return argv.count > where + 3 ? ERRORS.syntax : { firstKey, keyCount, isLeft, count };
+}
+
+/** Pops from the first list that has elements. "nothing", and no reply, where none has; an error counts as a reply. */
+function popFirst(context: DataContext, request: PopRequest): "replied" | "nothing" {
+  const { argv, reply, tx } = context;
+  for (let i = request.firstKey; i < request.firstKey + request.keyCount; i++) {
+    if (!list.open(tx, argv, i)) {
+      reply.error(ERRORS.wrongType);
+      return "replied";
+    }
+    if (!list.exists()) continue;
+    const count = Math.min(Math.max(1, request.count), list.count());
+    reply.array(2);
+    reply.bulk(argv.buf, argv.start(i), argv.end(i));
+    if (request.count > 0) reply.array(count);
+    if (request.isLeft) popFirstElements(reply, list, count);
+    else popLastElements(reply, list, count);
+    return "replied";
+  }
+  return "nothing";
+}
+
+function executePopSeveral(context: DataContext): void {
+  const request = readRequest(context.argv, 1);
+  if (typeof request === "string") context.reply.error(request);
+  else if (popFirst(context, request) === "nothing") context.reply.nilArray();
+}
+
+/** Runs a blocking pop whose timeout is argument `timeout`. */
+function executeBlocking(
+  context: DataContext,
+  timeout: number,
+  request: PopRequest | string,
+): typeof BLOCK | undefined {
+  const timeoutMs = readTimeoutMs(context.argv, timeout);
+  if (typeof request === "string") context.reply.error(request);
+  else if (typeof timeoutMs === "string") context.reply.error(timeoutMs);
+  else if (popFirst(context, request) === "nothing") return BLOCK;
+  return undefined;
+}
+
+function executeBlockingPop(context: DataContext, isLeft: boolean): typeof BLOCK | undefined {
+  const timeout = context.argv.count - 1;
+  return executeBlocking(context, timeout, { firstKey: 1, keyCount: timeout - 1, isLeft, count: 0 });
+}
+
+function executeBlmpop(context: DataContext): typeof BLOCK | undefined {
+  return executeBlocking(context, 1, readRequest(context.argv, 2));
+}
+
+/** BLMPOP reports a mistake in its other arguments before one in its timeout. */
+const BLMPOP_WAIT: CommandExtras = {
+  ...BLOCKING_MULTI_POP,
+  timeoutMs: (argv) => {
+    const request = readRequest(argv, 2);
+    return typeof request === "string" ? request : readTimeoutMs(argv, 1);
+  },
+};
+
+export const listPopCommands = defineCommands("list", [
+  ["lmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executePopSeveral],
+  ["blpop", -3, ["write", "blocking"], keyRange(1, -2), (context) => executeBlockingPop(context, true), BLOCKING_POP],
+  ["brpop", -3, ["write", "blocking"], keyRange(1, -2), (context) => executeBlockingPop(context, false), BLOCKING_POP],
+  ["blmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBlmpop, BLMPOP_WAIT],
+]);

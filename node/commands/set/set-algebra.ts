@@ -1,0 +1,122 @@
+/**
+ * SINTER, SUNION, SDIFF, their STORE forms and SINTERCARD. Members come in the order of (hash, member), one at a
+ * time, so that results of any size are replied or stored without being gathered first.
+ */
+
+import type { Steps } from "../../base/steps.ts";
+import {
+  DifferenceMerge,
+  IntersectionMerge,
+  type MemberMerge,
+  type MergeSource,
+  orderBySize,
+  UnionMerge,
+  visitMerged,
+} from "../../datatypes/member-merge.ts";
+import { MemberStream } from "../../datatypes/member-stream.ts";
+import { RedisSet } from "../../datatypes/set.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { inSteps, noTools } from "../steps/in-steps.ts";
+import type { DataCommand, DataContext } from "../table/command.ts";
+import { ALL_KEYS, defineCommands } from "../table/command-rows.ts";
+import { numberedKeys } from "../table/numbered-keys.ts";
+
+type Operation = "intersection" | "union" | "difference";
+
+const LIMIT = optionWord("limit");
+
+/** Opens the sets of arguments [from, to); undefined after replying WRONGTYPE. */
+function openSets({ argv, reply, tx }: DataContext, from: number, to: number): MergeSource[] | undefined {
+  const sources: MergeSource[] = [];
+  for (let i = from; i < to; i++) {
+    const stream = MemberStream.ofSet(tx, argv, i);
+    if (stream === undefined) {
+      reply.error(ERRORS.wrongType);
+      return undefined;
+    }
+    sources.push({ stream, weight: 1 });
+  }
+  return sources;
+}
+
+function merge(operation: Operation, sources: readonly MergeSource[]): MemberMerge {
+  if (operation === "union") return new UnionMerge(sources, "max");
+  if (operation === "difference") return new DifferenceMerge(sources);
+  return new IntersectionMerge(orderBySize(sources), "max");
+}
+
+function* replyMerged(context: DataContext, operation: Operation): Steps {
+  const { argv, reply } = context;
+  const sources = openSets(context, 1, argv.count);
+  if (sources === undefined) return;
+  const members = merge(operation, sources);
+  const mark = reply.mark();
+  const { element } = members;
+  const count = yield* visitMerged(members, () => reply.bulk(element.buf, element.start, element.end));
+  const from = reply.mark();
+  reply.set(count);
+  reply.putBefore(mark, from);
+}
+
+function* storeMerged(context: DataContext, operation: Operation, result: RedisSet): Steps {
+  const { argv, reply, tx } = context;
+  const sources = openSets(context, 2, argv.count);
+  if (sources === undefined) return;
+  const members = merge(operation, sources);
+  result.openEmpty(tx, argv, 1);
+  const { element } = members;
+  yield* visitMerged(members, () => result.append(element.buf, element.start, element.end));
+  result.closeReplacing();
+  reply.integer(result.count());
+}
+
+function* executeSintercard(context: DataContext): Steps {
+  const { argv, reply } = context;
+  const keyCount = readClampedInteger(argv, 1);
+  if (keyCount === undefined || keyCount < 1) {
+    reply.error(ERRORS.numkeysNotPositive);
+    return;
+  }
+  if (keyCount > argv.count - 2) {
+    reply.error(ERRORS.numkeysTooMany);
+    return;
+  }
+  let limit = 0;
+  for (let i = 2 + keyCount; i < argv.count; i += 2) {
+    if (!isWord(argv, i, LIMIT) || i + 1 === argv.count) {
+      reply.error(ERRORS.syntax);
+      return;
+    }
+    const value = readClampedInteger(argv, i + 1);
+    if (value === undefined || value < 0) {
+      reply.error(ERRORS.limitNegative);
+      return;
+    }
+    limit = value;
+  }
+  const sources = openSets(context, 2, 2 + keyCount);
+  if (sources === undefined) return;
+  reply.integer(yield* visitMerged(merge("intersection", sources), () => {}, limit));
+}
+
+function makeReader(operation: Operation): DataCommand["execute"] {
+  return inSteps(noTools, (context) => replyMerged(context, operation), { keepsReply: true });
+}
+
+function makeStore(operation: Operation): DataCommand["execute"] {
+  return inSteps(
+    () => new RedisSet(),
+    (context, result) => storeMerged(context, operation, result),
+  );
+}
+
+export const setAlgebraCommands = defineCommands("set", [
+  ["sinter", -2, ["readonly"], ALL_KEYS, makeReader("intersection")],
+  ["sunion", -2, ["readonly"], ALL_KEYS, makeReader("union")],
+  ["sdiff", -2, ["readonly"], ALL_KEYS, makeReader("difference")],
+  ["sinterstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("intersection")],
+  ["sunionstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("union")],
+  ["sdiffstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("difference")],
+  ["sintercard", -3, ["readonly", "movablekeys"], numberedKeys(1, 0), inSteps(noTools, executeSintercard)],
+]);

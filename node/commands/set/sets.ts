@@ -1,0 +1,200 @@
+/**
+ * The set commands that work on one set, and SMOVE. What combines sets is in set-algebra.ts.
+ * SADD, SREM and SISMEMBER work on the bytes where they lie: no strings, closures or objects are made.
+ */
+
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { samplePositions } from "../../datatypes/sampling.ts";
+import { RedisSet } from "../../datatypes/set.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isSameArgument, parseInteger, readClampedInteger } from "../argument-reader.ts";
+import { executeElementScan } from "../elements/element-scan.ts";
+import { openCollection } from "../elements/open-collection.ts";
+import { executeRandomPick } from "../elements/random-elements.ts";
+import { INTSET_MAX_ENTRIES } from "../keys/encoding.ts";
+import { inSteps } from "../steps/in-steps.ts";
+import { beginPart, WHOLE_REPLY } from "../steps/reply-part.ts";
+import type { DataCommand, DataContext } from "../table/command.ts";
+import { byElements, defineCommands, ONE_KEY, TWO_KEYS } from "../table/command-rows.ts";
+import { setAlgebraCommands } from "./set-algebra.ts";
+
+const set = new RedisSet();
+const destination = new RedisSet();
+
+function isMember({ argv }: DataContext, index: number): boolean {
+  return set.has(argv.buf, argv.start(index), argv.end(index));
+}
+
+function replyElement({ reply }: DataContext, { element }: RedisSet): void {
+  reply.bulk(element.buf, element.start, element.end);
+}
+
+function executeSadd(context: DataContext): void {
+  if (!openCollection(context, set)) return;
+  const { argv, reply } = context;
+  let added = 0;
+  for (let i = 2; i < argv.count; i++) if (set.add(argv.buf, argv.start(i), argv.end(i))) added++;
+  set.close();
+  reply.integer(added);
+}
+
+function executeSrem(context: DataContext): void {
+  if (!openCollection(context, set)) return;
+  const { argv, reply } = context;
+  let removed = 0;
+  for (let i = 2; i < argv.count && set.exists(); i++) {
+    if (set.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
+  }
+  set.close();
+  reply.integer(removed);
+}
+
+function executeSismember(context: DataContext): void {
+  if (openCollection(context, set)) context.reply.integer(isMember(context, 2) ? 1 : 0);
+}
+
+function executeSmismember(context: DataContext): void {
+  if (!openCollection(context, set)) return;
+  const count = context.argv.count;
+  context.reply.array(count - 2);
+  for (let i = 2; i < count; i++) context.reply.integer(isMember(context, i) ? 1 : 0);
+}
+
+function executeScard(context: DataContext): void {
+  if (openCollection(context, set)) context.reply.integer(set.count());
+}
+
+function executeSmembers(context: DataContext): void {
+  if (openCollection(context, set)) replyAll(context);
+}
+
+function replyAll(context: DataContext, all = set): void {
+  const part = beginPart(context, all);
+  if (part.from === 0) context.reply.set(part.count);
+  const integers = part.from === 0 && part.to === part.count ? readIntegers(all) : undefined;
+  if (integers !== undefined) {
+    for (const integer of integers.sort((a, b) => (a < b ? -1 : 1))) context.reply.bulkText(String(integer));
+    return;
+  }
+  all.seek(part.from);
+  for (let i = part.from; part.has(i) && all.next(); i++) replyElement(context, all);
+}
+
+/** The members of a set that Redis keeps as an intset. It lists these in ascending order, and programs come to rely on that. */
+function readIntegers(all: RedisSet): (number | bigint)[] | undefined {
+  if (all.count() > INTSET_MAX_ENTRIES) return undefined;
+  const integers: (number | bigint)[] = [];
+  for (all.seek(0); all.next(); ) {
+    const integer = parseInteger(all.element.buf, all.element.start, all.element.end);
+    if (integer === undefined) return undefined;
+    integers.push(integer);
+  }
+  return integers;
+}
+
+function executeSmove(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  if (!openCollection(context, set)) return;
+  if (!set.exists()) {
+    reply.integer(0);
+    return;
+  }
+  if (isSameArgument(argv, 1, 2)) {
+    reply.integer(isMember(context, 3) ? 1 : 0);
+    return;
+  }
+  if (!destination.open(tx, argv, 2)) {
+    reply.error(ERRORS.wrongType);
+    return;
+  }
+  if (!set.remove(argv.buf, argv.start(3), argv.end(3))) {
+    reply.integer(0);
+    return;
+  }
+  destination.add(argv.buf, argv.start(3), argv.end(3));
+  set.close();
+  destination.close();
+  reply.integer(1);
+}
+
+function* executeSpop(context: DataContext, popped: RedisSet): Steps {
+  const { argv, reply, tx } = context;
+  if (argv.count > 3) {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  if (argv.count === 3) return yield* popSeveral(context, popped);
+  if (!openCollection(context, popped)) return;
+  if (!popped.exists()) {
+    reply.nil();
+    return;
+  }
+  const position = tx.random.nextBelow(popped.count());
+  popped.seek(position);
+  popped.next();
+  replyElement(context, popped);
+  popped.removeAt(position);
+  popped.close();
+}
+
+function* popSeveral(context: DataContext, popped: RedisSet): Steps {
+  const { argv, reply, tx } = context;
+  const count = readClampedInteger(argv, 2);
+  if (count === undefined || count < 0) {
+    reply.error(ERRORS.notPositive);
+    return;
+  }
+  if (!openCollection(context, popped)) return;
+  const { element } = popped;
+  if (count >= popped.count()) {
+    if (popped.count() <= INTSET_MAX_ENTRIES) replyAll({ ...context, part: WHOLE_REPLY }, popped);
+    else {
+      reply.set(popped.count());
+      for (popped.seek(0); popped.next(); ) {
+        replyElement(context, popped);
+        if (isPauseDue(element.end - element.start)) yield;
+      }
+    }
+    popped.delete();
+    return;
+  }
+  const positions = samplePositions(tx.random, count, popped.count());
+  reply.set(count);
+  for (const position of positions) {
+    popped.seek(position);
+    popped.next();
+    replyElement(context, popped);
+    if (isPauseDue(element.end - element.start)) yield;
+  }
+  for (let i = count - 1; i >= 0; i--) {
+    popped.removeAt(positions[i] as number);
+    if (isPauseDue()) yield;
+  }
+  popped.close();
+}
+
+function* executeSrandmember(context: DataContext, picked: RedisSet): Steps {
+  // Redis refuses further arguments here before it reads the count, and after that for hashes and sorted sets.
+  if (context.argv.count > 3) context.reply.error(ERRORS.syntax);
+  else yield* executeRandomPick(context, picked);
+}
+
+function executeSscan(context: DataContext): void {
+  executeElementScan(context, set);
+}
+
+export const setCommands: readonly DataCommand[] = [
+  ...defineCommands("set", [
+    ["sadd", -3, ["write", "denyoom", "fast"], ONE_KEY, executeSadd, byElements(1, "sum")],
+    ["srem", -3, ["write", "fast"], ONE_KEY, executeSrem, byElements(1, "sum")],
+    ["sismember", 3, ["readonly", "fast"], ONE_KEY, executeSismember],
+    ["smismember", -3, ["readonly", "fast"], ONE_KEY, executeSmismember],
+    ["scard", 2, ["readonly", "fast"], ONE_KEY, executeScard],
+    ["smembers", 2, ["readonly"], ONE_KEY, executeSmembers],
+    ["smove", 4, ["write", "fast"], TWO_KEYS, executeSmove],
+    ["spop", -2, ["write", "random", "fast"], ONE_KEY, inSteps(() => new RedisSet(), executeSpop)],
+    ["srandmember", -2, ["readonly", "random"], ONE_KEY, inSteps(() => new RedisSet(), executeSrandmember)],
+    ["sscan", -3, ["readonly"], ONE_KEY, executeSscan],
+  ]),
+  ...setAlgebraCommands,
+];

@@ -1,0 +1,23 @@
+/**
+ * Refuses a command that is a few bytes long and would take more memory than the node has, such as BITOP NOT of a hole
+ * of 512 MiB. What a node has is no part of a slot's state, so this must not be an error reply among those of an EXEC
+ * that is logged. It ends the whole transaction as a reply that is too long does, and never ends a replay.
+ */
+
+import { OperatingError } from "../../base/errors.ts";
+import { replyLimit } from "../../resp/limits.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+
+/** Every node has room for so much, and measuring memory costs more than a small command. */
+export const UNMEASURED_BYTES = 4 * 1024 * 1024;
+
+/** @throws OperatingError `ReplyTooLong` with the error reply `text`, unless the command is being replayed. */
+export function refuseWork(reply: ReplyWriter, text: string): void {
+  if (reply.isLimited) throw new OperatingError("ReplyTooLong", text);
+}
+
+/** Refuses the command, as `refuseWork` does, where the node has no memory for `sizeBytes` more. */
+export function requireMemory(reply: ReplyWriter, name: string, sizeBytes: number): void {
+  if (sizeBytes <= UNMEASURED_BYTES || !reply.isLimited || replyLimit.hasRoom(sizeBytes)) return;
+  refuseWork(reply, `OOM '${name}' needs ${sizeBytes} more bytes of memory, which this node does not have now`);
+}

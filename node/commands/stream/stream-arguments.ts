@@ -1,0 +1,98 @@
+/** What the stream commands read from their arguments alike: ids, intervals, and the key with its group. A text is the error. */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Stream } from "../../datatypes/stream.ts";
+import type { StreamGroup } from "../../datatypes/stream-group.ts";
+import { MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../datatypes/stream-id.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { DataContext } from "../table/command.ts";
+
+export const INVALID_ID = "ERR Invalid stream ID specified as stream command argument";
+
+const MAX_ID_TEXT_BYTES = 127;
+/** An error shows this much of a name: the whole of any key. */
+const MAX_SHOWN_BYTES = 65_536;
+
+/** Both ends belong to it. */
+export interface IdInterval {
+  readonly first: StreamId;
+  readonly last: StreamId;
+}
+
+/** Whether argument `index` is this one character. */
+export function isSign(argv: Argv, index: number, sign: string): boolean {
+  return argv.lengthOf(index) === 1 && argv.buf[argv.start(index)] === sign.charCodeAt(0);
+}
+
+/** The text of an argument that should be an id. It is empty where the argument is too long for one. */
+export function readIdText(argv: Argv, index: number, extraBytes = 0): string {
+  return argv.lengthOf(index) > MAX_ID_TEXT_BYTES + extraBytes ? "" : argv.text(index);
+}
+
+/** An id in digits. One without a sequence number is the first of its millisecond. */
+export function readStreamId(argv: Argv, index: number): StreamId | undefined {
+  return parseId(readIdText(argv, index), 0n);
+}
+
+/** The ids from argument `first` on, up to the first argument that is none. */
+export function readStreamIds(argv: Argv, first: number): StreamId[] {
+  const ids: StreamId[] = [];
+  for (let i = first; i < argv.count; i++) {
+    const id = readStreamId(argv, i);
+    if (id === undefined) break;
+    ids.push(id);
+  }
+  return ids;
+}
+
+/** An id, or `-` or `+` for the smallest and the largest. */
+export function readAnyId(argv: Argv, index: number, missingSequence: bigint): StreamId | undefined {
+  if (isSign(argv, index, "-")) return 0n;
+  return isSign(argv, index, "+") ? MAX_ID : parseId(readIdText(argv, index), missingSequence);
+}
+
+/** The first or the last id of an interval. `(` before an id leaves that id out. */
+export function readBound(argv: Argv, index: number, side: "start" | "end"): StreamId | string {
+  const missingSequence = side === "start" ? 0n : MAX_ID_PART;
+  const text = readIdText(argv, index, 1);
+  if (!text.startsWith("(")) return readAnyId(argv, index, missingSequence) ?? INVALID_ID;
+  const excluded = parseId(text.slice(1), missingSequence);
+  if (excluded === undefined) return INVALID_ID;
+  const id = side === "start" ? excluded + 1n : excluded - 1n;
+  return id < 0n || id > MAX_ID ? `ERR invalid ${side} ID for the interval` : id;
+}
+
+export function readInterval(argv: Argv, startIndex: number, endIndex: number): IdInterval | string {
+  const first = readBound(argv, startIndex, "start");
+  if (typeof first === "string") return first;
+  const last = readBound(argv, endIndex, "end");
+  return typeof last === "string" ? last : { first, last };
+}
+
+/** An argument as an error shows it. */
+export function showArgument(argv: Argv, index: number): string {
+  return argv.view(index).toString("latin1", 0, MAX_SHOWN_BYTES);
+}
+
+export function noKeyOrGroupText(argv: Argv, keyIndex: number, groupIndex: number): string {
+  return `NOGROUP No such key '${showArgument(argv, keyIndex)}' or consumer group '${showArgument(argv, groupIndex)}'`;
+}
+
+/** For a subcommand whose key, in argument 2, lacks the group in argument 3. */
+export function noGroupText(argv: Argv): string {
+  return `NOGROUP No such consumer group '${showArgument(argv, 3)}' for key name '${showArgument(argv, 2)}'`;
+}
+
+/** Opens the key in argument 1, and finds its group in argument 2. */
+export function openGroup({ argv, tx }: DataContext, stream: Stream): StreamGroup | string {
+  if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
+  return stream.findGroup(argv.view(2)) ?? noKeyOrGroupText(argv, 1, 2);
+}
+
+/** Makes a command of a function that either writes its reply or answers the text of an error. */
+export function withErrorText(execute: (context: DataContext) => string | void): (context: DataContext) => void {
+  return (context) => {
+    const error = execute(context);
+    if (typeof error === "string") context.reply.error(error);
+  };
+}

@@ -1,0 +1,196 @@
+/**
+ * XCLAIM and XAUTOCLAIM: pending entries go to another consumer, who is made only when one does. A pending entry that the
+ * stream no longer has is forgotten instead.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { Stream } from "../../datatypes/stream.ts";
+import type { Pending, StreamGroup } from "../../datatypes/stream-group.ts";
+import type { StreamId } from "../../datatypes/stream-id.ts";
+import { View } from "../../engine/transaction.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger, readInteger } from "../argument-reader.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import {
+  INVALID_ID,
+  openGroup,
+  readBound,
+  readStreamId,
+  readStreamIds,
+  showArgument,
+  withErrorText,
+} from "./stream-arguments.ts";
+import { replyCounted, replyEntryOf, replyId } from "./stream-reply.ts";
+
+const stream = new Stream();
+const entry = new View();
+const FORCE = optionWord("force");
+const JUSTID = optionWord("justid");
+const IDLE = optionWord("idle");
+const TIME = optionWord("time");
+const RETRYCOUNT = optionWord("retrycount");
+const LASTID = optionWord("lastid");
+const COUNT = optionWord("count");
+const DEFAULT_COUNT = 100;
+const MAX_COUNT = (2n ** 63n - 1n) / 16n;
+/** XAUTOCLAIM looks at so many pending entries for each that it may claim. */
+const LOOKS_A_CLAIM = 10;
+
+/** One command's claims for the consumer in argument 3. The fields are its options. */
+class Claims {
+  minIdleMs = 0;
+  isIdOnly = false;
+  isForced = false;
+  deliveredMs: number;
+  /** Below 0 the deliveries are counted on. */
+  deliveryCount = -1n;
+  lastId: StreamId = 0n;
+  readonly #context: DataContext;
+  #owner: number | undefined;
+
+  constructor(context: DataContext) {
+    this.#context = context;
+    this.deliveredMs = context.tx.nowMs;
+  }
+
+  isDue({ deliveredMs }: Pending): boolean {
+    return this.minIdleMs <= 0 || this.#context.tx.nowMs - deliveredMs >= this.minIdleMs;
+  }
+
+  /** Claims an entry of the stream and writes it to the reply. One that was not pending counts as delivered once. */
+  take(group: StreamGroup, id: StreamId, before: Pending | undefined): void {
+    const { argv, reply, tx } = this.#context;
+    this.#owner ??= group.seeConsumer(argv.view(3), tx.nowMs);
+    const counted = (before?.deliveryCount ?? 1n) + (this.isIdOnly ? 0n : 1n);
+    const deliveryCount = this.deliveryCount < 0n ? counted : this.deliveryCount;
+    group.putPending({ id, owner: this.#owner, deliveredMs: this.deliveredMs, deliveryCount }, before);
+    if (this.isIdOnly) replyId(reply, id);
+    else replyEntryOf(reply, stream.entries, id);
+  }
+}
+
+/** Reads XCLAIM's options from argument `first` on into `claims`. Answers the error, if there is one. */
+function readClaimOptions({ argv, tx }: DataContext, first: number, claims: Claims): string | undefined {
+  for (let at = first; at < argv.count; at++) {
+    const hasValue = at + 1 < argv.count;
+    if (isWord(argv, at, FORCE)) claims.isForced = true;
+    else if (isWord(argv, at, JUSTID)) claims.isIdOnly = true;
+    else if (hasValue && isWord(argv, at, LASTID)) {
+      const id = readStreamId(argv, ++at);
+      if (id === undefined) return INVALID_ID;
+      claims.lastId = id;
+    } else if (hasValue && [IDLE, TIME, RETRYCOUNT].some((word) => isWord(argv, at, word))) {
+      const value = readInteger(argv, at + 1);
+      if (value === undefined) return `ERR Invalid ${argv.text(at).toUpperCase()} option argument for XCLAIM`;
+      if (isWord(argv, at, RETRYCOUNT)) claims.deliveryCount = BigInt(value);
+      else {
+        const timeMs = isWord(argv, at, IDLE) ? tx.nowMs - Number(value) : Number(value);
+        claims.deliveredMs = timeMs < 0 || timeMs > tx.nowMs ? tx.nowMs : timeMs;
+      }
+      at++;
+    } else return `ERR Unrecognized XCLAIM option '${showArgument(argv, at)}'`;
+  }
+  return undefined;
+}
+
+/** Answers how many were claimed. */
+function claimEach(group: StreamGroup, ids: readonly StreamId[], claims: Claims): number {
+  let count = 0;
+  for (const id of ids) {
+    const pending = group.findPending(id);
+    if (!stream.entries.find(id, entry)) {
+      if (pending !== undefined) group.deletePending(pending);
+    } else if (pending === undefined ? claims.isForced : claims.isDue(pending)) {
+      claims.take(group, id, pending);
+      count++;
+    }
+  }
+  return count;
+}
+
+function executeXclaim(context: DataContext): string | void {
+  const { argv, reply } = context;
+  const group = openGroup(context, stream);
+  if (typeof group === "string") return group;
+  const minIdleMs = readClampedInteger(argv, 4);
+  if (minIdleMs === undefined) return "ERR Invalid min-idle-time argument for XCLAIM";
+  const claims = new Claims(context);
+  claims.minIdleMs = minIdleMs;
+  const ids = readStreamIds(argv, 5);
+  const error = readClaimOptions(context, 5 + ids.length, claims);
+  if (error !== undefined) return error;
+  if (claims.lastId > group.lastId) {
+    group.lastId = claims.lastId;
+    group.store();
+  }
+  replyCounted(reply, () => claimEach(group, ids, claims));
+  stream.saveGroups();
+}
+
+interface Sweep {
+  readonly first: StreamId;
+  /** Of claimed and forgotten entries together. */
+  readonly maxCount: number;
+}
+
+function readSweep(argv: Argv, claims: Claims): Sweep | string {
+  const minIdleMs = readClampedInteger(argv, 4);
+  if (minIdleMs === undefined) return "ERR Invalid min-idle-time argument for XAUTOCLAIM";
+  claims.minIdleMs = minIdleMs;
+  const first = readBound(argv, 5, "start");
+  if (typeof first === "string") return first;
+  let maxCount = DEFAULT_COUNT;
+  for (let at = 6; at < argv.count; at++) {
+    if (isWord(argv, at, JUSTID)) claims.isIdOnly = true;
+    else if (at + 1 < argv.count && isWord(argv, at, COUNT)) {
+      const count = readInteger(argv, ++at);
+      if (count === undefined || count < 1 || count > MAX_COUNT) return "ERR COUNT must be > 0";
+      maxCount = Number(count);
+    } else return ERRORS.syntax;
+  }
+  return { first, maxCount };
+}
+
+/** Chooses without changing anything, since a change would end the walk. `next` is where the next call goes on, or 0. */
+function chooseSwept(group: StreamGroup, { first, maxCount }: Sweep, claims: Claims) {
+  const due: Pending[] = [];
+  const gone: Pending[] = [];
+  let looksLeft = LOOKS_A_CLAIM * maxCount;
+  for (const pending of group.pending(first)) {
+    if (looksLeft-- === 0 || due.length + gone.length === maxCount) return { due, gone, next: pending.id };
+    if (!stream.entries.find(pending.id, entry)) gone.push(pending);
+    else if (claims.isDue(pending)) due.push(pending);
+  }
+  return { due, gone, next: 0n };
+}
+
+function executeXautoclaim(context: DataContext): string | void {
+  const { argv, reply } = context;
+  const claims = new Claims(context);
+  const sweep = readSweep(argv, claims);
+  if (typeof sweep === "string") return sweep;
+  const group = openGroup(context, stream);
+  if (typeof group === "string") return group;
+  const { due, gone, next } = chooseSwept(group, sweep, claims);
+  reply.array(3);
+  replyId(reply, next);
+  reply.array(due.length);
+  for (const pending of due) claims.take(group, pending.id, pending);
+  reply.array(gone.length);
+  for (const pending of gone) {
+    group.deletePending(pending);
+    replyId(reply, pending.id);
+  }
+  stream.saveGroups();
+}
+
+export const streamClaimCommands = defineCommands(
+  "stream",
+  [
+    ["xclaim", -6, ["write", "fast"], ONE_KEY, withErrorText(executeXclaim)],
+    ["xautoclaim", -6, ["write", "fast"], ONE_KEY, withErrorText(executeXautoclaim)],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

@@ -1,0 +1,53 @@
+/** What XREADGROUP gives a consumer of one stream: entries that are new to the group, or its own pending ones again. */
+
+import type { Stream } from "../../datatypes/stream.ts";
+import type { Pending, StreamGroup } from "../../datatypes/stream-group.ts";
+import { readId, type StreamId } from "../../datatypes/stream-id.ts";
+import { advanceGroup, advanceGroupAtLevel2, LAG_LEVEL } from "../../datatypes/stream-lag.ts";
+import type { DataContext } from "../table/command.ts";
+import { type Positions, replyEntryAt, replyEntryOf } from "./stream-reply.ts";
+
+interface Recipient {
+  readonly stream: Stream;
+  readonly group: StreamGroup;
+  /** The consumer's number. */
+  readonly owner: number;
+}
+
+/** Replies the entries at some positions, at least one. They become pending unless they count as acknowledged. */
+export function deliverNew(
+  { reply, tx, stamp }: DataContext,
+  { stream, group, owner }: Recipient,
+  { from, to, isAcknowledged }: Positions & { readonly isAcknowledged: boolean },
+): void {
+  const { entries } = stream;
+  const { cursor } = entries;
+  const advance = (stamp?.level ?? LAG_LEVEL) >= LAG_LEVEL ? advanceGroup : advanceGroupAtLevel2;
+  reply.array(to - from);
+  for (let rank = from; rank < to; rank++) {
+    if (rank === from) entries.seek(from);
+    else cursor.next();
+    const id = readId(cursor.key.buf, cursor.key.start);
+    replyEntryAt(reply, cursor);
+    advance(stream, group, { id, rank });
+    // After XGROUP SETID the entry may be pending already, also for another consumer.
+    if (!isAcknowledged)
+      group.putPending({ id, owner, deliveredMs: tx.nowMs, deliveryCount: 1n }, group.findPending(id));
+  }
+  group.store();
+}
+
+/** Replies the consumer's pending entries from an id on. Those that the stream still has count as delivered once more. */
+export function deliverAgain(
+  { reply, tx }: DataContext,
+  { stream, group, owner }: Recipient,
+  { first, maxCount }: { readonly first: StreamId; readonly maxCount: number },
+): void {
+  const chosen: Pending[] = [];
+  for (const pending of group.pending(first, owner)) if (chosen.push(pending) === maxCount) break;
+  reply.array(chosen.length);
+  for (const pending of chosen) {
+    if (!replyEntryOf(reply, stream.entries, pending.id)) continue;
+    group.putPending({ ...pending, deliveredMs: tx.nowMs, deliveryCount: pending.deliveryCount + 1n }, pending);
+  }
+}

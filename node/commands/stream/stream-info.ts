@@ -1,0 +1,159 @@
+/**
+ * XINFO: what a stream, its groups and their consumers are like. There is no radix tree here: `radix-tree-keys` counts the
+ * nodes that approximate trimming goes by, and `radix-tree-nodes` is one more.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { Stream } from "../../datatypes/stream.ts";
+import type { StreamGroup } from "../../datatypes/stream-group.ts";
+import { formatId } from "../../datatypes/stream-id.ts";
+import { progressOf } from "../../datatypes/stream-lag.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, SUBCOMMAND_KEY } from "../table/command-rows.ts";
+import { noGroupText, withErrorText } from "./stream-arguments.ts";
+import { replyEntries, replyEntryAt, replyId } from "./stream-reply.ts";
+
+const stream = new Stream();
+const FULL = optionWord("full");
+const COUNT = optionWord("count");
+const DEFAULT_FULL_COUNT = 10;
+
+/** Undefined is nil, and a function writes the value itself. */
+type Fact = number | bigint | string | Buffer | undefined | (() => void);
+
+function replyFacts(reply: ReplyWriter, facts: Readonly<Record<string, Fact>>): void {
+  const named = Object.entries(facts);
+  reply.map(named.length);
+  for (const [name, fact] of named) {
+    reply.bulkText(name);
+    if (fact === undefined) reply.nil();
+    else if (typeof fact === "function") fact();
+    else if (typeof fact === "string") reply.bulkText(fact);
+    else if (typeof fact === "object") reply.bulk(fact);
+    else reply.integer(fact);
+  }
+}
+
+function describeStream(): Record<string, Fact> {
+  const nodeCount = stream.countNodes();
+  return {
+    length: stream.length,
+    "radix-tree-keys": nodeCount,
+    "radix-tree-nodes": nodeCount + 1,
+    "last-generated-id": formatId(stream.lastId),
+    "max-deleted-entry-id": formatId(stream.maxDeletedId),
+    "entries-added": stream.entriesAdded,
+    "recorded-first-entry-id": formatId(stream.firstId()),
+  };
+}
+
+function describeProgress(group: StreamGroup): Record<string, Fact> {
+  const { entriesRead, lag } = progressOf(stream, group);
+  return { "last-delivered-id": formatId(group.lastId), "entries-read": entriesRead, lag };
+}
+
+function replyEntryOrNil(reply: ReplyWriter, rank: number): void {
+  if (stream.entries.seek(rank)) replyEntryAt(reply, stream.entries.cursor);
+  else reply.nil();
+}
+
+/** The count of the pending entries of a group or of one consumer, and the first `maxCount` of them. */
+function describePending(reply: ReplyWriter, group: StreamGroup, shown: { maxCount: number; owner?: number }) {
+  const count = group.countPending(shown.owner);
+  const pending = (): void => {
+    let left = Math.min(count, shown.maxCount);
+    reply.array(left);
+    for (const { id, owner, deliveredMs, deliveryCount } of group.pending(0n, shown.owner)) {
+      reply.array(shown.owner === undefined ? 4 : 3);
+      replyId(reply, id);
+      if (shown.owner === undefined) reply.bulk(group.nameOf(owner));
+      reply.integer(deliveredMs);
+      reply.integer(deliveryCount);
+      if (--left === 0) break;
+    }
+  };
+  return { "pel-count": count, pending };
+}
+
+function replyFullGroup(reply: ReplyWriter, group: StreamGroup, maxCount: number): void {
+  replyFacts(reply, {
+    name: group.name,
+    ...describeProgress(group),
+    ...describePending(reply, group, { maxCount }),
+    consumers: () => {
+      reply.array(group.countConsumers());
+      for (const { name, number: owner, seenMs } of group.consumers()) {
+        replyFacts(reply, { name, "seen-time": seenMs, ...describePending(reply, group, { maxCount, owner }) });
+      }
+    },
+  });
+}
+
+/** How many elements of each list `FULL [COUNT n]` shows, or the error. */
+function readFullCount(argv: Argv): number | string {
+  const isWellFormed = isWord(argv, 3, FULL) && (argv.count === 4 || (argv.count === 6 && isWord(argv, 4, COUNT)));
+  if (!isWellFormed) return wrongSubcommandText(argv.text(1), "XINFO");
+  const count = argv.count === 6 ? readClampedInteger(argv, 5) : DEFAULT_FULL_COUNT;
+  if (count === undefined) return ERRORS.notInteger;
+  return count < 0 ? DEFAULT_FULL_COUNT : count || Number.POSITIVE_INFINITY;
+}
+
+function executeStream({ argv, reply }: DataContext): string | void {
+  if (argv.count === 3) {
+    return replyFacts(reply, {
+      ...describeStream(),
+      groups: stream.countGroups(),
+      "first-entry": () => replyEntryOrNil(reply, 0),
+      "last-entry": () => replyEntryOrNil(reply, stream.length - 1),
+    });
+  }
+  const maxCount = readFullCount(argv);
+  if (typeof maxCount === "string") return maxCount;
+  replyFacts(reply, {
+    ...describeStream(),
+    entries: () => replyEntries(reply, stream.entries, { from: 0, to: Math.min(stream.length, maxCount) }),
+    groups: () => {
+      reply.array(stream.countGroups());
+      for (const group of stream.groups()) replyFullGroup(reply, group, maxCount);
+    },
+  });
+}
+
+function executeGroups({ reply }: DataContext): void {
+  reply.array(stream.countGroups());
+  for (const group of stream.groups()) {
+    const counts = { consumers: group.countConsumers(), pending: group.countPending() };
+    replyFacts(reply, { name: group.name, ...counts, ...describeProgress(group) });
+  }
+}
+
+function executeConsumers({ argv, reply, tx }: DataContext): string | void {
+  const group = stream.findGroup(argv.view(3));
+  if (group === undefined) return noGroupText(argv);
+  reply.array(group.countConsumers());
+  for (const { name, number, seenMs } of group.consumers()) {
+    replyFacts(reply, { name, pending: group.countPending(number), idle: Math.max(0, tx.nowMs - seenMs) });
+  }
+}
+
+/** Makes a subcommand of a function that needs the stream in argument 2 open. */
+function overStream(execute: (context: DataContext) => string | void): (context: DataContext) => void {
+  return withErrorText((context) => {
+    if (!stream.open(context.tx, context.argv, 2)) return ERRORS.wrongType;
+    return stream.exists ? execute(context) : ERRORS.noSuchKey;
+  });
+}
+
+export const streamInfoCommands = defineCommands(
+  "stream",
+  [
+    ["xinfo|stream", -3, ["readonly"], SUBCOMMAND_KEY, overStream(executeStream)],
+    ["xinfo|groups", 3, ["readonly"], SUBCOMMAND_KEY, overStream(executeGroups)],
+    ["xinfo|consumers", 4, ["readonly"], SUBCOMMAND_KEY, overStream(executeConsumers)],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

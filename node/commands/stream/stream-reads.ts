@@ -1,0 +1,215 @@
+/**
+ * XREAD and XREADGROUP. With BLOCK, one that finds nothing answers BLOCK and has changed nothing, not even made its consumer.
+ * When a key of it is written, the same command runs over that key alone. For XREADGROUP that is what the log gets.
+ */
+
+import { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
+import { Stream } from "../../datatypes/stream.ts";
+import { formatId, MAX_ID, type StreamId } from "../../datatypes/stream-id.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { BLOCK, type DataContext } from "../table/command.ts";
+import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
+import { INVALID_ID, isSign, noKeyOrGroupText, readStreamId } from "./stream-arguments.ts";
+import { deliverAgain, deliverNew } from "./stream-delivery.ts";
+import { hasBlockOption, RESUMED, type ReadRequest, readRequest, STREAMS_KEYS } from "./stream-read-request.ts";
+import { replyEntries } from "./stream-reply.ts";
+
+const stream = new Stream();
+/** What `>` stands for. Redis takes the largest id for the same. */
+const UNDELIVERED = MAX_ID;
+/** A reader without COUNT that had to wait gets at most so many entries, as in Redis. */
+export const WOKEN_COUNT = 1000;
+
+const LAST_WITH_GROUP =
+  "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
+const UNDELIVERED_WITHOUT_GROUP =
+  "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
+
+/** Of the last execution that answered BLOCK: the ids that it waits behind, if it had `$` among them. */
+let blockedStart: string | undefined;
+
+/** Checks the key at `keyIndex`, and answers the id that it is read behind, or the error. */
+function readStart(
+  { argv, tx }: DataContext,
+  request: Pick<ReadRequest, "groupIndex" | "keyCount" | "isResumed">,
+  keyIndex: number,
+): StreamId | string {
+  const { groupIndex } = request;
+  const idIndex = keyIndex + request.keyCount;
+  if (!stream.open(tx, argv, keyIndex) && !request.isResumed) return ERRORS.wrongType;
+  if (groupIndex > 0 && stream.findGroup(argv.view(groupIndex)) === undefined) {
+    return `${noKeyOrGroupText(argv, keyIndex, groupIndex)} in XREADGROUP with GROUP option`;
+  }
+  if (isSign(argv, idIndex, ">")) return groupIndex > 0 ? UNDELIVERED : UNDELIVERED_WITHOUT_GROUP;
+  if (!isSign(argv, idIndex, "$")) return readStreamId(argv, idIndex) ?? INVALID_ID;
+  if (groupIndex > 0) return LAST_WITH_GROUP;
+  return stream.exists ? stream.lastId : 0n;
+}
+
+/** Writes the key of the open stream and its entries behind `start`. False, with nothing done, where it has none to give. */
+function serveStream(context: DataContext, request: ReadRequest, key: { index: number; start: StreamId }): boolean {
+  const { argv, reply } = context;
+  const group = request.groupIndex > 0 ? stream.findGroup(argv.view(request.groupIndex)) : undefined;
+  const isHistory = group !== undefined && key.start !== UNDELIVERED;
+  const from = isHistory ? 0 : stream.countUpTo(group?.lastId ?? key.start);
+  if (!isHistory && from === stream.length) return false;
+  if (reply.protocol === 2) reply.array(2);
+  reply.bulk(argv.buf, argv.start(key.index), argv.end(key.index));
+  const maxCount = request.maxCount || Number.POSITIVE_INFINITY;
+  const positions = { from, to: Math.min(stream.length, from + maxCount) };
+  if (group === undefined) {
+    replyEntries(reply, stream.entries, positions);
+    return true;
+  }
+  const owner = group.seeConsumer(argv.view(request.groupIndex + 1), context.tx.nowMs);
+  if (isHistory) deliverAgain(context, { stream, group, owner }, { first: key.start + 1n, maxCount });
+  else deliverNew(context, { stream, group, owner }, { ...positions, isAcknowledged: request.isAcknowledged });
+  stream.saveGroups();
+  return true;
+}
+
+/** Replies, unless there is nothing to read. All keys are checked before any group is changed. */
+function serve(context: DataContext, request: ReadRequest): typeof BLOCK | string | undefined {
+  const { argv, reply, tx } = context;
+  const starts: StreamId[] = [];
+  let hasOpenStart = false;
+  for (let index = request.firstKey; starts.length < request.keyCount; index++) {
+    const start = readStart(context, request, index);
+    if (typeof start === "string") return start;
+    starts.push(start);
+    hasOpenStart ||= isSign(argv, index + request.keyCount, "$");
+  }
+  const mark = reply.mark();
+  let servedCount = 0;
+  for (const [i, start] of starts.entries()) {
+    const index = request.firstKey + i;
+    if (request.keyCount > 1) stream.open(tx, argv, index);
+    if (stream.exists && serveStream(context, request, { index, start })) servedCount++;
+  }
+  if (servedCount === 0) {
+    blockedStart = hasOpenStart ? starts.map(formatId).join(" ") : undefined;
+    return BLOCK;
+  }
+  const header = reply.mark();
+  if (reply.protocol === 2) reply.array(servedCount);
+  else reply.map(servedCount);
+  reply.putBefore(mark, header);
+  return undefined;
+}
+
+function executeRead(context: DataContext, isOfGroup: boolean): typeof BLOCK | void {
+  const request = readRequest(context.argv, isOfGroup);
+  if (typeof request === "string") return context.reply.error(request);
+  const result = serve(context, request);
+  if (typeof result === "string") context.reply.error(result);
+  else if (result === BLOCK) return request.timeoutMs === undefined ? context.reply.nilArray() : BLOCK;
+}
+
+/** The request of a command that has blocked. */
+function requestOf(argv: Argv, isOfGroup: boolean): ReadRequest {
+  const request = readRequest(argv, isOfGroup);
+  assert(typeof request !== "string", "the arguments of a command that waits make sense");
+  return request;
+}
+
+/** XREAD waits on while its key is absent or holds another type. */
+function executeWokenRead(context: DataContext): typeof BLOCK | void {
+  return serve(context, requestOf(context.argv, false)) === undefined ? undefined : BLOCK;
+}
+
+function executeWokenGroupRead(context: DataContext): typeof BLOCK | void {
+  const { argv, reply } = context;
+  const result = serve(context, requestOf(argv, true));
+  if (typeof result !== "string") return result;
+  reply.error(lostGroupText());
+}
+
+/** Why a consumer cannot wait on for the open stream. */
+function lostGroupText(): string {
+  if (!stream.exists) return "UNBLOCKED the stream key no longer exists";
+  return "NOGROUP the consumer group this client was blocked on no longer exists";
+}
+
+/**
+ * How many entries a read would find in the key at `keyIndex`, whose id is the next argument, and behind which id. A read of
+ * a consumer's history always answers, so it counts 1. A text is the error.
+ */
+export function countReadable(
+  context: DataContext,
+  { keyIndex, groupIndex, isWoken }: { keyIndex: number; groupIndex: number; isWoken: boolean },
+): { count: number; start: string } | string {
+  const start = readStart(context, { groupIndex, keyCount: 1, isResumed: isWoken && groupIndex === 0 }, keyIndex);
+  if (typeof start === "string") return isWoken && groupIndex > 0 ? lostGroupText() : start;
+  const group = groupIndex > 0 ? stream.findGroup(context.argv.view(groupIndex)) : undefined;
+  if (group !== undefined && start !== UNDELIVERED) return { count: 1, start: formatId(start) };
+  const count = stream.exists ? stream.length - stream.countUpTo(group?.lastId ?? start) : 0;
+  return { count, start: formatId(start) };
+}
+
+function overKey(argv: Argv, key: Buffer, isOfGroup: boolean): Argv {
+  const { groupIndex, isAcknowledged, maxCount, firstKey, keyCount } = requestOf(argv, isOfGroup);
+  let index = firstKey;
+  while (key.compare(argv.buf, argv.start(index), argv.end(index)) !== 0) index++;
+  const options: (string | Buffer)[] = isOfGroup ? ["GROUP", argv.view(groupIndex), argv.view(groupIndex + 1)] : [];
+  if (isAcknowledged) options.push("NOACK");
+  return argv.derive(
+    argv.view(0),
+    ...options,
+    "COUNT",
+    maxCount || WOKEN_COUNT,
+    "STREAMS",
+    key,
+    argv.view(index + keyCount),
+  );
+}
+
+/** The arguments of a read that is resumed behind other ids, which `start` has with a space between them. */
+function withStart(argv: Argv, start: string): Argv {
+  const ids = start.split(" ");
+  const kept = Array.from({ length: argv.count - ids.length - 1 }, (_, i) => argv.view(i + 1));
+  const resumed = Argv.join([argv.view(0), RESUMED, ...kept, ...ids.map((id) => Buffer.from(id))]);
+  resumed.database = argv.database;
+  return resumed;
+}
+
+function waitOf(isOfGroup: boolean): CommandExtras {
+  return {
+    timeoutMs: (argv) => {
+      const request = readRequest(argv, isOfGroup);
+      return typeof request === "string" ? request : (request.timeoutMs ?? 0);
+    },
+    replyTimeout: (reply) => reply.nilArray(),
+    overKey: (argv, key) => overKey(argv, key, isOfGroup),
+    reading: {
+      asksToWait: hasBlockOption,
+      executeWoken: isOfGroup ? executeWokenGroupRead : executeWokenRead,
+      queueOf: (argv) => (isOfGroup ? `group ${argv.text(2)}` : `behind ${argv.text(argv.count - 1)}`),
+      start: isOfGroup ? undefined : { resolved: () => blockedStart, apply: withStart },
+    },
+  };
+}
+
+export const streamReadCommands = defineCommands(
+  "stream",
+  [
+    [
+      "xread",
+      -4,
+      ["readonly", "blocking", "movablekeys"],
+      STREAMS_KEYS,
+      (context) => executeRead(context, false),
+      waitOf(false),
+    ],
+    [
+      "xreadgroup",
+      -7,
+      ["write", "blocking", "movablekeys"],
+      STREAMS_KEYS,
+      (context) => executeRead(context, true),
+      waitOf(true),
+    ],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

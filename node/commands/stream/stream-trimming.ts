@@ -1,0 +1,69 @@
+/** The options that XADD and XTRIM share, and the trimming that they ask for. */
+
+import type { Argv } from "../../base/argv.ts";
+import { NODE_ENTRIES, type Stream } from "../../datatypes/stream.ts";
+import type { StreamId } from "../../datatypes/stream-id.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { INVALID_ID, isSign, readStreamId } from "./stream-arguments.ts";
+
+const MAXLEN = optionWord("maxlen");
+const MINID = optionWord("minid");
+const LIMIT = optionWord("limit");
+/** What `~` removes at most where no LIMIT is given. */
+const DEFAULT_LIMIT = 100 * NODE_ENTRIES;
+
+export class Trimming {
+  #maxLength: number | undefined;
+  #minId: StreamId | undefined;
+  #isApproximate = false;
+  /** 0 for no limit. */
+  #limit: number | undefined;
+
+  get isAsked(): boolean {
+    return this.#maxLength !== undefined || this.#minId !== undefined;
+  }
+
+  /** Reads the option at `index`. Answers the argument behind it, `index` where it is none of these, or an error. */
+  readOption(argv: Argv, index: number): number | string {
+    if (index + 1 === argv.count) return index;
+    if (isWord(argv, index, LIMIT)) {
+      this.#limit = readClampedInteger(argv, index + 1);
+      if (this.#limit === undefined) return ERRORS.notInteger;
+      return this.#limit < 0 ? "ERR The LIMIT argument must be >= 0." : index + 2;
+    }
+    const isByLength = isWord(argv, index, MAXLEN);
+    if (!isByLength && !isWord(argv, index, MINID)) return index;
+    if (this.isAsked) return "ERR syntax error, MAXLEN and MINID options at the same time are not compatible";
+    const mayHaveSign = index + 2 < argv.count;
+    this.#isApproximate = mayHaveSign && isSign(argv, index + 1, "~");
+    const at = this.#isApproximate || (mayHaveSign && isSign(argv, index + 1, "=")) ? index + 2 : index + 1;
+    if (!isByLength) {
+      this.#minId = readStreamId(argv, at);
+      return this.#minId === undefined ? INVALID_ID : at + 1;
+    }
+    this.#maxLength = readClampedInteger(argv, at);
+    if (this.#maxLength === undefined) return ERRORS.notInteger;
+    return this.#maxLength < 0 ? "ERR The MAXLEN argument must be >= 0." : at + 1;
+  }
+
+  /** The error where the options do not go together. */
+  check(isRequired: boolean): string | undefined {
+    if (!this.isAsked && this.#limit) {
+      return "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy";
+    }
+    if (!this.isAsked && isRequired) return "ERR syntax error, XTRIM must be called with a trimming strategy";
+    if (this.#limit === undefined || this.#isApproximate) return undefined;
+    return "ERR syntax error, LIMIT cannot be used without the special ~ option";
+  }
+
+  /** Answers how many entries it has removed. */
+  apply(stream: Stream): number {
+    const excess =
+      this.#maxLength === undefined
+        ? stream.entries.countBelow(this.#minId ?? 0n)
+        : Math.max(0, stream.length - this.#maxLength);
+    const limit = this.#isApproximate ? (this.#limit ?? DEFAULT_LIMIT) : 0;
+    return stream.trim(limit === 0 ? excess : Math.min(excess, limit), this.#isApproximate);
+  }
+}

@@ -1,0 +1,170 @@
+/** The commands that change the entries of a stream: XADD, XDEL, XTRIM, and XSETID for its counters. */
+
+import type { Argv } from "../../base/argv.ts";
+import { Stream } from "../../datatypes/stream.ts";
+import { MAX_ID, makeId, msOfId, parseId, type StreamId } from "../../datatypes/stream-id.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import type { DataContext } from "../table/command.ts";
+import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { INVALID_ID, isSign, readIdText, readStreamId, readStreamIds, withErrorText } from "./stream-arguments.ts";
+import { replyId } from "./stream-reply.ts";
+import { Trimming } from "./stream-trimming.ts";
+
+const stream = new Stream();
+const NOMKSTREAM = optionWord("nomkstream");
+const ENTRIESADDED = optionWord("entriesadded");
+const MAXDELETEDID = optionWord("maxdeletedid");
+
+/** `*`, `ms-*`, or a whole id. */
+type WantedId = { readonly form: "any" } | { readonly form: "inMs" | "exact"; readonly id: StreamId };
+
+const ANY_ID: WantedId = { form: "any" };
+
+interface Addition {
+  readonly trimming: Trimming;
+  readonly mayCreate: boolean;
+  readonly wanted: WantedId;
+  readonly firstField: number;
+}
+
+function readWantedId(argv: Argv, index: number): WantedId | undefined {
+  if (isSign(argv, index, "*")) return ANY_ID;
+  const text = readIdText(argv, index);
+  const form = text.endsWith("-*") ? "inMs" : "exact";
+  const id = parseId(form === "inMs" ? `${text.slice(0, -1)}0` : text, 0n);
+  return id === undefined ? undefined : { form, id };
+}
+
+function readAddition(argv: Argv): Addition | string {
+  const trimming = new Trimming();
+  let mayCreate = true;
+  let at = 2;
+  while (at < argv.count) {
+    const next = trimming.readOption(argv, at);
+    if (typeof next === "string") return next;
+    if (next > at) at = next;
+    else if (isWord(argv, at, NOMKSTREAM)) {
+      mayCreate = false;
+      at++;
+    } else break;
+  }
+  const wanted = at < argv.count ? readWantedId(argv, at) : ANY_ID;
+  if (wanted === undefined) return INVALID_ID;
+  const error = trimming.check(false);
+  if (error !== undefined) return error;
+  const fieldCount = argv.count - at - 1;
+  if (fieldCount < 2 || fieldCount % 2 !== 0) return wrongArityText("xadd");
+  if (wanted.form === "exact" && wanted.id === 0n) return "ERR The ID specified in XADD must be greater than 0-0";
+  return { trimming, mayCreate, wanted, firstField: at + 1 };
+}
+
+/** The id of the next entry, or the error. */
+function chooseId(wanted: WantedId, lastId: StreamId, nowMs: number): StreamId | string {
+  if (lastId === MAX_ID) return "ERR The stream has exhausted the last possible ID, unable to add more items";
+  const least = wanted.form === "any" ? makeId(BigInt(nowMs), 0n) : wanted.id;
+  if (least > lastId) return least;
+  const next = lastId + 1n;
+  if (wanted.form === "any" || (wanted.form === "inMs" && msOfId(next) === msOfId(least))) return next;
+  return "ERR The ID specified in XADD is equal or smaller than the target stream top item";
+}
+
+function executeXadd({ argv, reply, tx }: DataContext): string | void {
+  const addition = readAddition(argv);
+  if (typeof addition === "string") return addition;
+  if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
+  if (!stream.exists && !addition.mayCreate) return reply.nil();
+  const id = chooseId(addition.wanted, stream.exists ? stream.lastId : 0n, tx.nowMs);
+  if (typeof id === "string") return id;
+  if (!stream.exists) stream.create(tx);
+  stream.append(id, { source: argv, first: addition.firstField });
+  addition.trimming.apply(stream);
+  stream.save();
+  replyId(reply, id);
+}
+
+function executeXtrim({ argv, reply, tx }: DataContext): string | void {
+  const trimming = new Trimming();
+  for (let at = 2; at < argv.count; ) {
+    const next = trimming.readOption(argv, at);
+    if (typeof next === "string") return next;
+    if (next === at) return ERRORS.syntax;
+    at = next;
+  }
+  const error = trimming.check(true);
+  if (error !== undefined) return error;
+  if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
+  const removed = stream.exists ? trimming.apply(stream) : 0;
+  if (removed > 0) stream.save();
+  reply.integer(removed);
+}
+
+function executeXdel({ argv, reply, tx }: DataContext): string | void {
+  if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
+  if (!stream.exists) return reply.integer(0);
+  const ids = readStreamIds(argv, 2);
+  if (ids.length < argv.count - 2) return INVALID_ID;
+  let deleted = 0;
+  for (const id of ids) if (stream.delete(id)) deleted++;
+  if (deleted > 0) stream.save();
+  reply.integer(deleted);
+}
+
+interface Counters {
+  readonly lastId: StreamId;
+  entriesAdded?: bigint;
+  /** 0 leaves it as it is. */
+  maxDeletedId: StreamId;
+}
+
+function readCounters(argv: Argv): Counters | string {
+  const lastId = readStreamId(argv, 2);
+  if (lastId === undefined) return INVALID_ID;
+  const counters: Counters = { lastId, maxDeletedId: 0n };
+  for (let at = 3; at < argv.count; at += 2) {
+    if (at + 1 === argv.count) return ERRORS.syntax;
+    if (isWord(argv, at, ENTRIESADDED)) {
+      const added = readInteger(argv, at + 1);
+      if (added === undefined) return ERRORS.notInteger;
+      if (added < 0) return "ERR entries_added must be positive";
+      counters.entriesAdded = BigInt(added);
+    } else if (isWord(argv, at, MAXDELETEDID)) {
+      const id = readStreamId(argv, at + 1);
+      if (id === undefined) return INVALID_ID;
+      if (id > lastId) return "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id";
+      counters.maxDeletedId = id;
+    } else return ERRORS.syntax;
+  }
+  return counters;
+}
+
+function executeXsetid({ argv, reply, tx }: DataContext): string | void {
+  const counters = readCounters(argv);
+  if (typeof counters === "string") return counters;
+  if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
+  if (!stream.exists) return ERRORS.noSuchKey;
+  const { lastId, entriesAdded, maxDeletedId } = counters;
+  if (stream.countUpTo(lastId) < stream.length) {
+    return "ERR The ID specified in XSETID is smaller than the target stream top item";
+  }
+  if (entriesAdded !== undefined && entriesAdded < stream.length) {
+    return "ERR The entries_added specified in XSETID is smaller than the target stream length";
+  }
+  stream.lastId = lastId;
+  stream.entriesAdded = entriesAdded ?? stream.entriesAdded;
+  if (maxDeletedId !== 0n) stream.maxDeletedId = maxDeletedId;
+  stream.save();
+  reply.ok();
+}
+
+export const streamWriteCommands = defineCommands(
+  "stream",
+  [
+    ["xadd", -5, ["write", "denyoom", "fast"], ONE_KEY, withErrorText(executeXadd)],
+    ["xtrim", -4, ["write"], ONE_KEY, withErrorText(executeXtrim)],
+    ["xdel", -3, ["write", "fast"], ONE_KEY, withErrorText(executeXdel)],
+    ["xsetid", -3, ["write", "denyoom", "fast"], ONE_KEY, withErrorText(executeXsetid)],
+  ],
+  NEW_COMMANDS_LEVEL,
+);

@@ -1,0 +1,36 @@
+/** Replies with string values: inline ones straight from the record, long ones page by page without a copy between. */
+
+import type { LiveRecord } from "../../datatypes/record.ts";
+import { stringSize, visitString } from "../../datatypes/string.ts";
+import type { Transaction } from "../../engine/transaction.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { WHOLE_REPLY } from "../steps/reply-part.ts";
+import type { DataContext } from "../table/command.ts";
+
+/** Replies with the whole string that `record`, which exists and is a string, holds. */
+export function replyString(tx: Transaction, reply: ReplyWriter, record: LiveRecord): void {
+  if (record.isTree) replyStringRange({ tx, reply }, { record, start: 0, end: stringSize(record) });
+  else reply.bulk(record.buf, record.payloadStart, record.payloadEnd);
+}
+
+/** Bytes [start, end) of a string; they must lie within it. */
+export interface StringRange {
+  readonly record: LiveRecord;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Replies with a range of a string, or with as much of that as the context's part allows. */
+export function replyStringRange(
+  { tx, reply, part = WHOLE_REPLY }: Omit<DataContext, "argv">,
+  { record, start, end }: StringRange,
+): void {
+  if (!record.isTree) {
+    reply.bulk(record.buf, record.payloadStart + start, record.payloadStart + end);
+    return;
+  }
+  const { from, to, count } = part.chooseBytes(end - start);
+  if (from === 0) reply.bulkBegin(count, to);
+  visitString(tx, { record, start: start + from, end: start + to }, (buf, first, last) => reply.raw(buf, first, last));
+  if (to === count) reply.bulkEnd();
+}

@@ -1,0 +1,253 @@
+/**
+ * The string commands that read or write one whole value: GET, SET and their kin, among them Pika's PKSETEXAT and DELVX.
+ * GET and SET without options are the hottest commands of all: they make no strings, closures or objects.
+ */
+
+import { isPast, MILLISECONDS, SECONDS, type TimeUnit } from "../../datatypes/expiry.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { stringSize, visitString, writeString } from "../../datatypes/string.ts";
+import { RECORD_STRING } from "../../engine/record-format.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { readClampedInteger } from "../argument-reader.ts";
+import type { DataCommand, DataContext, LaterOption } from "../table/command.ts";
+import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { readExpireAt, SetOptions } from "./set-options.ts";
+import { stringBatchCommands } from "./string-batches.ts";
+import { stringCounterCommands } from "./string-counters.ts";
+import { stringRangeCommands } from "./string-ranges.ts";
+import { replyString, replyStringRange } from "./string-reply.ts";
+
+const record = new LiveRecord();
+const options = new SetOptions();
+/** Pika keeps times in 32 bits, and refuses this one and all later ones. */
+const PIKA_END_SECONDS = 0x7fff_ffff;
+
+const SET_VX: LaterOption = {
+  name: "set vx",
+  level: NEW_COMMANDS_LEVEL,
+  isUsed: (argv) => argv.count > 4 && options.readForSet(argv) && options.expectedIndex > 0,
+};
+
+function executeGet(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  if (!record.findArgument(tx, argv, 1)) reply.nil();
+  else if (record.type !== RECORD_STRING) reply.error(ERRORS.wrongType);
+  else if (record.isTree) replyStringRange(context, { record, start: 0, end: stringSize(record) });
+  else reply.bulk(record.buf, record.payloadStart, record.payloadEnd);
+}
+
+/** For writes: looks up argument 1 and replies with its whole value, nil or WRONGTYPE. False after WRONGTYPE. */
+function replyCurrent({ argv, reply, tx }: DataContext): boolean {
+  if (!record.findArgument(tx, argv, 1)) {
+    reply.nil();
+    return true;
+  }
+  if (record.type !== RECORD_STRING) {
+    reply.error(ERRORS.wrongType);
+    return false;
+  }
+  replyString(tx, reply, record);
+  return true;
+}
+
+function executeSet(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  if (argv.count > 3) {
+    executeSetWithOptions(context);
+    return;
+  }
+  record.findArgument(tx, argv, 1);
+  record.expireAtMs = 0;
+  writeString(tx, record, argv.buf, argv.start(2), argv.end(2));
+  reply.ok();
+}
+
+function executeSetWithOptions(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  if (!options.readForSet(argv) || (options.expectedIndex > 0 && !knowsVx(context))) {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  let expireAtMs = 0;
+  if (options.unit !== undefined) {
+    const read = readExpireAt(argv, { index: options.amountIndex, unit: options.unit, name: "set" }, tx.nowMs);
+    if (typeof read === "string") {
+      reply.error(read);
+      return;
+    }
+    expireAtMs = read;
+  }
+  if (options.expectedIndex > 0) {
+    if (!replyComparison(context, options.expectedIndex)) return;
+    storeUntil(context, 2, options.keepTtl ? record.expireAtMs : expireAtMs);
+    return;
+  }
+  if (options.get) {
+    if (!replyCurrent(context)) return;
+  } else record.findArgument(tx, argv, 1);
+  if (record.exists ? options.nx : options.xx) {
+    if (!options.get) reply.nil();
+    return;
+  }
+  if (options.keepTtl) expireAtMs = record.expireAtMs;
+  storeUntil(context, 2, expireAtMs);
+  if (!options.get) reply.ok();
+}
+
+/**
+ * To 0.1.0, VX is a syntax error, and at its level it must be one here too. Such a node forwards the command unchecked,
+ * and has logged it where it failed within an EXEC.
+ */
+function knowsVx({ stamp }: DataContext): boolean {
+  return stamp === undefined || stamp.level >= SET_VX.level;
+}
+
+/**
+ * Looks up argument 1 and compares its string with argument `index`. Replies as Pika does: 1 where they are equal, -1
+ * where they are not, 0 without the key. True after 1.
+ */
+function replyComparison({ argv, reply, tx }: DataContext, index: number): boolean {
+  if (!record.findArgument(tx, argv, 1)) {
+    reply.integer(0);
+    return false;
+  }
+  if (record.type !== RECORD_STRING) {
+    reply.error(ERRORS.wrongType);
+    return false;
+  }
+  let isEqual = stringSize(record) === argv.lengthOf(index);
+  let at = argv.start(index);
+  const compare = (buf: Buffer, start: number, end: number) => {
+    isEqual &&= buf.compare(argv.buf, at, at + end - start, start, end) === 0;
+    at += end - start;
+  };
+  if (isEqual) visitString(tx, { record, start: 0, end: stringSize(record) }, compare);
+  reply.integer(isEqual ? 1 : -1);
+  return isEqual;
+}
+
+function executeDelvx(context: DataContext): void {
+  if (replyComparison(context, 2)) record.delete(context.tx);
+}
+
+/** As in Pika, the time 0 means no expiry. */
+function executePksetexat(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  const seconds = readClampedInteger(argv, 2);
+  if (seconds === undefined || seconds >= PIKA_END_SECONDS) {
+    reply.error(ERRORS.notInteger);
+    return;
+  }
+  record.findArgument(tx, argv, 1);
+  storeUntil(context, 3, 1000 * seconds);
+  reply.ok();
+}
+
+/** Stores argument `valueIndex` in the record looked up last; a time that has come (0: never) deletes it instead. */
+function storeUntil({ argv, tx }: DataContext, valueIndex: number, expireAtMs: number): void {
+  if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) {
+    record.delete(tx);
+    return;
+  }
+  record.expireAtMs = expireAtMs;
+  writeString(tx, record, argv.buf, argv.start(valueIndex), argv.end(valueIndex));
+}
+
+function executeSetnx(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  if (record.findArgument(tx, argv, 1)) {
+    reply.integer(0);
+    return;
+  }
+  storeUntil(context, 2, 0);
+  reply.integer(1);
+}
+
+function executeSetex(context: DataContext): void {
+  setWithTime(context, SECONDS, "setex");
+}
+
+function executePsetex(context: DataContext): void {
+  setWithTime(context, MILLISECONDS, "psetex");
+}
+
+function setWithTime(context: DataContext, unit: TimeUnit, name: string): void {
+  const { argv, reply, tx } = context;
+  const expireAtMs = readExpireAt(argv, { index: 2, unit, name }, tx.nowMs);
+  if (typeof expireAtMs === "string") {
+    reply.error(expireAtMs);
+    return;
+  }
+  record.findArgument(tx, argv, 1);
+  storeUntil(context, 3, expireAtMs);
+  reply.ok();
+}
+
+function executeGetset(context: DataContext): void {
+  if (replyCurrent(context)) storeUntil(context, 2, 0);
+}
+
+function executeGetdel(context: DataContext): void {
+  if (replyCurrent(context)) record.delete(context.tx);
+}
+
+function executeGetex({ argv, reply, tx }: DataContext): void {
+  if (!options.readForGetex(argv)) {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  if (!record.findArgument(tx, argv, 1)) {
+    reply.nil();
+    return;
+  }
+  if (record.type !== RECORD_STRING) {
+    reply.error(ERRORS.wrongType);
+    return;
+  }
+  let expireAtMs = record.expireAtMs;
+  if (options.unit !== undefined) {
+    const read = readExpireAt(argv, { index: options.amountIndex, unit: options.unit, name: "getex" }, tx.nowMs);
+    if (typeof read === "string") {
+      reply.error(read);
+      return;
+    }
+    expireAtMs = read;
+  } else if (options.persist) expireAtMs = 0;
+  replyString(tx, reply, record);
+  // Giving a key the expiry that it has is a write too, for WATCH and for notifications.
+  if (options.unit === undefined && expireAtMs === record.expireAtMs) return;
+  if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
+  else record.writeExpiry(tx, expireAtMs);
+}
+
+function executeStrlen({ argv, reply, tx }: DataContext): void {
+  if (!record.findArgument(tx, argv, 1)) reply.integer(0);
+  else if (record.type !== RECORD_STRING) reply.error(ERRORS.wrongType);
+  else reply.integer(stringSize(record));
+}
+
+export const stringCommands: readonly DataCommand[] = [
+  ...defineCommands("string", [
+    ["get", 2, ["readonly", "fast"], ONE_KEY, executeGet],
+    ["set", -3, ["write", "denyoom"], ONE_KEY, executeSet, { slicing: { valueIndex: 2 }, laterOption: SET_VX }],
+    ["setnx", 3, ["write", "denyoom", "fast"], ONE_KEY, executeSetnx, { slicing: { valueIndex: 2 } }],
+    ["setex", 4, ["write", "denyoom"], ONE_KEY, executeSetex, { slicing: { valueIndex: 3 } }],
+    ["psetex", 4, ["write", "denyoom"], ONE_KEY, executePsetex, { slicing: { valueIndex: 3 } }],
+    ["getset", 3, ["write", "denyoom", "fast"], ONE_KEY, executeGetset, { slicing: { valueIndex: 2 } }],
+    ["getex", -2, ["write", "fast"], ONE_KEY, executeGetex],
+    ["getdel", 2, ["write", "fast"], ONE_KEY, executeGetdel],
+    ["strlen", 2, ["readonly", "fast"], ONE_KEY, executeStrlen],
+  ]),
+  ...defineCommands(
+    "string",
+    [
+      ["pksetexat", 4, ["write", "denyoom"], ONE_KEY, executePksetexat, { slicing: { valueIndex: 3 } }],
+      ["delvx", 3, ["write", "fast"], ONE_KEY, executeDelvx],
+    ],
+    NEW_COMMANDS_LEVEL,
+  ),
+  ...stringRangeCommands,
+  ...stringCounterCommands,
+  ...stringBatchCommands,
+];

@@ -1,0 +1,226 @@
+/**
+ * What a command is: one declarative record that the dispatcher, the router, COMMAND and the generated
+ * reference all read. A family's file makes a list of these from rows (command-rows.ts); registry.ts joins the lists.
+ * Syntax, options and error texts are those of Redis 7 (redis.io/docs/latest/commands).
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Transaction } from "../../engine/transaction.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import type { ReplyPart } from "../steps/reply-part.ts";
+
+/**
+ * `write`: may change data (its log entry is made when the overlay is not empty). `random`: draws from the entry's seed.
+ * `denyoom`: refused when the disk or a quota is full. `blocking`: may wait for data. `noauth`: allowed before AUTH.
+ * `nomulti`: refused inside MULTI. `admin`: wants the admin user. The rest is what COMMAND INFO shows.
+ */
+export type CommandFlag =
+  | "write"
+  | "readonly"
+  | "denyoom"
+  | "admin"
+  | "noauth"
+  | "nomulti"
+  | "random"
+  | "blocking"
+  | "fast"
+  | "pubsub"
+  | "loading"
+  | "stale"
+  | "movablekeys"
+  | "allowBusy";
+
+/** Where the keys are: argument positions as in COMMAND INFO (last < 0 counts from the end), or a function. */
+export type KeySpec =
+  | { readonly kind: "none" }
+  | { readonly kind: "range"; readonly first: number; readonly last: number; readonly step: number }
+  | {
+      readonly kind: "find";
+      /** Positions of the keys, or undefined where the arguments make no sense (the command then gives its own error). */
+      readonly find: (argv: Argv) => readonly number[] | undefined;
+      /** How the names begin of further keys that it reads, and that depend on data: those of SORT's patterns. */
+      readonly findPrefixes?: (argv: Argv) => readonly Buffer[];
+    };
+
+/** How a command whose keys lie in several slots, or that has none, is split over leaders and joined. */
+export type FanOut =
+  /** Split by key (each key with the `step - 1` arguments behind it). */
+  | { readonly over: "keys"; readonly join: "array" | "sum" | "ok" }
+  /** Sent to every leader of the table, run on each slot that it leads. */
+  | { readonly over: "leaders"; readonly join: "arrays" | "sum" | "sums" | "ok" | "anyValue" }
+  /** Keys in byte order: every leader walks its slots in steps, see key-page.ts. */
+  | { readonly over: "leaders"; readonly join: "keyRange" }
+  /** SCAN: asked of one slot after the other, see scan-join.ts. */
+  | { readonly over: "cursor" };
+
+/** What a data command works with. One object serves all commands; nothing may keep it. */
+export interface DataContext {
+  readonly argv: Argv;
+  readonly reply: ReplyWriter;
+  readonly tx: Transaction;
+  /** How much of a long reply is written; all of it where this is absent. */
+  readonly part?: ReplyPart;
+  /**
+   * The feature level of the log entry that is being made or replayed; the highest where this is absent. It is absent in
+   * the steps of a long read or a sliced write, so a command that asks for it must be neither.
+   */
+  readonly stamp?: { readonly level: number };
+}
+
+/** The node's scripts and functions: the programs of the commands in scripts.ts, by their names. */
+export type ScriptHost = Readonly<
+  Record<
+    | `${"eval" | "evalsha" | "fcall"}${"" | "_ro"}`
+    | `function|${"load" | "delete" | "flush" | "restore" | "list" | "dump"}`,
+    (run: CommandRunner, argv: Argv, reply: ReplyWriter) => void
+  >
+>;
+
+/**
+ * What a command that calls others runs them with: all of them are one transaction. Whatever `call` throws but UNFINISHED,
+ * MISS included, must end the program and be thrown on. Nothing is kept then, and the program may be run again.
+ */
+export interface CommandRunner {
+  /** The id of the table. */
+  readonly table: number;
+  /** The time of all commands, ms since 1970. */
+  readonly nowMs: number;
+  readonly seed: number;
+  readonly hasWrites: boolean;
+  readonly reach: { readonly slots: number; readonly isTogether: boolean };
+  readonly scripts: ScriptHost;
+  /**
+   * Runs a data command and writes its reply. One that would block replies as at a time-out. `argv` must stay unchanged until
+   * the transaction ends. False, without a reply, where its keys are of slots that this transaction cannot have.
+   */
+  call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean;
+  /** Calls `run` once the changes are kept, which is before their turn is in the log. */
+  afterCommit(run: () => void): void;
+}
+
+/** An option that is younger than its command. */
+export interface LaterOption {
+  /** The command and the option, for the error. */
+  readonly name: string;
+  readonly level: number;
+  readonly isUsed: (argv: Argv) => boolean;
+}
+
+/** A write whose elements, given to it a few at a time, have the same effect as all at once. */
+export interface ElementSlicing {
+  /** Arguments of one element. */
+  readonly width: 1 | 2 | 3;
+  /** The command's reply: the sum of the slices' integers, the last of them, or OK. */
+  readonly reply: "sum" | "last" | "ok";
+  /** The argument at which the elements begin, where that is not 2. The count of arguments where they cannot be cut. */
+  readonly findFirst?: (argv: Argv) => number;
+}
+
+/** How a large write to the key in argument 1 is spread over turns: by its elements, or by the string that it stores. */
+export type Slicing = ElementSlicing | { readonly valueIndex: number };
+
+/** Returned by a blocking command that found nothing to serve: no reply was written, nothing was changed. */
+export const BLOCK: unique symbol = Symbol("block");
+
+/**
+ * Thrown by a runner that stays open over many event-loop iterations: the command has done a part of its work, and has written
+ * no reply. The program pauses, and then makes the same call again.
+ */
+export const UNFINISHED: unique symbol = Symbol("unfinished");
+
+/** How a read of streams waits. Unlike a pop, it may find nothing in a key from which the next waiter is served. */
+export interface BlockingRead {
+  /** Whether these arguments ask to wait at all. */
+  readonly asksToWait: (argv: Argv) => boolean;
+  /** Runs what `overKey` gives, for a waiter whose key was touched. It changes what the command itself would change. */
+  readonly executeWoken: DataCommand["execute"];
+  /** Of what `overKey` gives: where one waiter of a key finds nothing, so do all that have the same name here. */
+  readonly queueOf: (argv: Argv) => string;
+  /** Of a command that may say "from now on", which must keep its meaning when the command is run again. */
+  readonly start: OpenStart | undefined;
+  /** Whether the waiter takes nothing itself, but will send a command that does. Then the others of its queue wait on. */
+  readonly announcesTaker?: (argv: Argv) => boolean;
+  /** Whether the wait ends when its key does, although the command is no write. */
+  readonly needsKey?: (argv: Argv) => boolean;
+}
+
+export interface OpenStart {
+  /** What "now" was in the execution that has just answered BLOCK, as one line. Undefined where it did not say so. */
+  readonly resolved: () => string | undefined;
+  /** The arguments that begin there. */
+  readonly apply: (argv: Argv, resolved: string) => Argv;
+}
+
+/** Three columns: the version of Redis that introduced the command, its complexity here, and what it does. */
+export type CommandDocs = `${number}.${number}.${number} | ${string} | ${string}`;
+
+interface CommandBase {
+  /** Lower case; a subcommand's is `container|sub`. */
+  readonly name: string;
+  /** As in COMMAND INFO: n exactly, or -n at least, the name included. */
+  readonly arity: number;
+  readonly flags: readonly CommandFlag[];
+  readonly keys: KeySpec;
+  readonly group:
+    | "string"
+    | "generic"
+    | "hash"
+    | "list"
+    | "set"
+    | "sorted-set"
+    | "bitmap"
+    | "hyperloglog"
+    | "geo"
+    | "stream"
+    | "connection"
+    | "server"
+    | "transactions"
+    | "scripting"
+    | "pubsub"
+    | "cluster";
+  /** The cluster's feature level from which clients may send it. */
+  readonly level: number;
+  readonly since: string;
+  readonly summary: string;
+  readonly complexity: string;
+}
+
+/**
+ * A command over the data of one slot: synchronous, restartable, deterministic (Transaction's invariants).
+ * A client's mistake is written with `reply.error`; nothing is thrown but MISS, LONG and assertion failures.
+ */
+export interface DataCommand extends CommandBase {
+  readonly scope: "data";
+  readonly fanOut?: FanOut | undefined;
+  readonly execute: (context: DataContext) => typeof BLOCK | void;
+  /** Runs in place of `execute`. The log gets the writes that it calls, and never the command itself. */
+  readonly program?: ((run: CommandRunner, argv: Argv, reply: ReplyWriter) => void) | undefined;
+  /** See write-slices.ts. */
+  readonly slicing?: Slicing | undefined;
+  readonly laterOption?: LaterOption | undefined;
+  /** Of a blocking command: its timeout in ms (0 for ever), or the error to reply. */
+  readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
+  /**
+   * Of a blocking command that waits for any of several keys: the same over the one that has something now. A command
+   * without this waits for its first key.
+   */
+  readonly overKey?: ((argv: Argv, key: Buffer) => Argv) | undefined;
+  /** Of a blocking command: writes the reply of a time-out (and of EXEC, where it may not wait). */
+  readonly replyTimeout?: ((reply: ReplyWriter) => void) | undefined;
+  readonly reading?: BlockingRead | undefined;
+}
+
+/** Writes a reply that could not be given at once. */
+export type LaterReply = (reply: ReplyWriter) => void;
+
+/**
+ * A command of the connection or the node. `Session` is the port that clients/ implements
+ * (clients/commands/session.ts). It writes its reply, or gives a promise of what writes it: the connection waits for it,
+ * and `reply` must then not be touched. The promise must not reject.
+ */
+export interface SessionCommand<Session = unknown> extends CommandBase {
+  readonly scope: "session";
+  readonly execute: (session: Session, argv: Argv, reply: ReplyWriter) => void | Promise<LaterReply>;
+}
+
+export type Command<Session = unknown> = DataCommand | SessionCommand<Session>;

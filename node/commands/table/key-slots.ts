@@ -1,0 +1,70 @@
+/** Which slots the keys of a command lie in. */
+
+import type { Argv } from "../../base/argv.ts";
+import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
+import { slotOf } from "../../meta/slot.ts";
+import type { KeySpec } from "./command.ts";
+import { findKeyPositions } from "./key-positions.ts";
+
+/** Answers of `slotOfKeys` beside slots. */
+export const NO_KEYS = -1;
+export const SEVERAL_SLOTS = -2;
+/** The arguments make no sense: the command gives its own error, on any slot. */
+export const UNCLEAR_KEYS = -3;
+/** A key is longer than a record's can be: refused before anything runs. */
+export const LONG_KEY = -4;
+
+const NO_PREFIXES: readonly Buffer[] = [];
+
+/** The slot of all keys in a table of `slotCount` slots, or one of the answers above. */
+export function slotOfKeys(keys: KeySpec, argv: Argv, slotCount: number): number {
+  if (keys.kind === "range" && keys.first === keys.last) return slotOfKey(argv, keys.first, slotCount);
+  const slot = slotOfArguments(keys, argv, slotCount);
+  if (slot < 0 || slotCount === 1) return slot;
+  for (const prefix of findKeyPrefixes(keys, argv)) {
+    if (!hasHashTag(prefix) || slotOf(prefix, 0, prefix.length, slotCount) !== slot) return SEVERAL_SLOTS;
+  }
+  return slot;
+}
+
+/** The slot of argument `index`, or LONG_KEY. */
+export function slotOfKey(argv: Argv, index: number, slotCount: number): number {
+  if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
+  return slotCount === 1 ? 0 : slotOf(argv.buf, argv.start(index), argv.end(index), slotCount);
+}
+
+/** How the names begin of the keys that a command reads beside those in its arguments. */
+export function findKeyPrefixes(keys: KeySpec, argv: Argv): readonly Buffer[] {
+  return (keys.kind === "find" && keys.findPrefixes?.(argv)) || NO_PREFIXES;
+}
+
+/** The keys in the arguments, which share their memory. */
+export function findKeys(keys: KeySpec, argv: Argv): Buffer[] {
+  return findKeyPositions(keys, argv)?.map((index) => argv.view(index)) ?? [];
+}
+
+/** A table, as far as its transactions depend on it. */
+export interface TableReach {
+  readonly slots: number;
+  /** Whether its slots lead together, so that one transaction may have keys of all of them. */
+  readonly isTogether: boolean;
+}
+
+function slotOfArguments(keys: KeySpec, argv: Argv, slotCount: number): number {
+  const positions = findKeyPositions(keys, argv);
+  if (positions === undefined) return UNCLEAR_KEYS;
+  let found = NO_KEYS;
+  for (const index of positions) if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
+  for (const index of positions) {
+    const slot = slotOf(argv.buf, argv.start(index), argv.end(index), slotCount);
+    if (found === NO_KEYS) found = slot;
+    else if (slot !== found) return SEVERAL_SLOTS;
+  }
+  return found;
+}
+
+/** Whether a whole hash tag stands in the bytes. Then every key that begins with them has that tag. */
+function hasHashTag(prefix: Buffer): boolean {
+  const open = prefix.indexOf("{");
+  return open >= 0 && prefix.indexOf("}", open) > open + 1;
+}

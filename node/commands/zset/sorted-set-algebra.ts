@@ -1,0 +1,167 @@
+/**
+ * ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD, over sorted sets and sets (whose scores are 1).
+ * Members are merged in the order of (hash, member); replies and results want them by score, so they are gathered
+ * once, packed, and sorted.
+ */
+
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import {
+  type Aggregate,
+  DifferenceMerge,
+  IntersectionMerge,
+  type MemberMerge,
+  type MergeSource,
+  orderBySize,
+  UnionMerge,
+  visitMerged,
+} from "../../datatypes/member-merge.ts";
+import { MemberStream } from "../../datatypes/member-stream.ts";
+import { ScoredMembers } from "../../datatypes/scored-members.ts";
+import { Zset } from "../../datatypes/zset.ts";
+import { ERRORS, noInputKeyText } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger, readDouble } from "../argument-reader.ts";
+import { inSteps } from "../steps/in-steps.ts";
+import type { DataCommand, DataContext } from "../table/command.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { numberedKeys } from "../table/numbered-keys.ts";
+
+type Operation = "union" | "intersection" | "difference";
+type Purpose = "reply" | "store" | "count";
+
+interface Form {
+  /** The command's name, for errors. */
+  readonly name: string;
+  readonly operation: Operation;
+  readonly purpose: Purpose;
+}
+
+interface Request {
+  readonly sources: readonly MergeSource[];
+  readonly aggregate: Aggregate;
+  readonly hasScores: boolean;
+  /** 0 for none. */
+  readonly limit: number;
+}
+
+const WEIGHTS = optionWord("weights");
+const AGGREGATE = optionWord("aggregate");
+const WITHSCORES = optionWord("withscores");
+const LIMIT = optionWord("limit");
+const AGGREGATES = (["sum", "min", "max"] as const).map((name) => ({ name, word: optionWord(name) }));
+
+/** Reads all arguments and opens the sources; the error to reply where something is wrong. */
+function readRequest({ argv, tx }: DataContext, form: Form): Request | string {
+  const countIndex = form.purpose === "store" ? 2 : 1;
+  const keyCount = readClampedInteger(argv, countIndex);
+  if (keyCount === undefined) return ERRORS.notInteger;
+  if (keyCount < 1) return noInputKeyText(form.name);
+  if (keyCount > argv.count - countIndex - 1) return ERRORS.syntax;
+  const streams: MemberStream[] = [];
+  const behindKeys = countIndex + 1 + keyCount;
+  for (let i = countIndex + 1; i < behindKeys; i++) {
+    const stream = MemberStream.ofScored(tx, argv, i);
+    if (stream === undefined) return ERRORS.wrongType;
+    streams.push(stream);
+  }
+  return readOptions({ argv }, form, { streams, from: behindKeys });
+}
+
+function readOptions(
+  { argv }: Pick<DataContext, "argv">,
+  form: Form,
+  { streams, from }: { streams: readonly MemberStream[]; from: number },
+): Request | string {
+  const isWeighted = form.operation !== "difference" && form.purpose !== "count";
+  let sources: MergeSource[] = streams.map((stream) => ({ stream, weight: 1 }));
+  let aggregate: Aggregate = "sum";
+  let hasScores = false;
+  let limit = 0;
+  for (let i = from; i < argv.count; ) {
+    const rest = argv.count - i;
+    if (isWeighted && rest > streams.length && isWord(argv, i, WEIGHTS)) {
+      const weights = streams.map((_, k) => readDouble(argv, i + 1 + k));
+      if (weights.includes(undefined)) return ERRORS.weightNotFloat;
+      sources = streams.map((stream, k) => ({ stream, weight: weights[k] as number }));
+      i += 1 + streams.length;
+    } else if (isWeighted && rest >= 2 && isWord(argv, i, AGGREGATE)) {
+      const wanted = AGGREGATES.find(({ word }) => isWord(argv, i + 1, word));
+      if (wanted === undefined) return ERRORS.syntax;
+      aggregate = wanted.name;
+      i += 2;
+    } else if (form.purpose === "reply" && isWord(argv, i, WITHSCORES)) {
+      hasScores = true;
+      i++;
+    } else if (form.purpose === "count" && rest >= 2 && isWord(argv, i, LIMIT)) {
+      const value = readClampedInteger(argv, i + 1);
+      if (value === undefined || value < 0) return ERRORS.limitNegative;
+      limit = value;
+      i += 2;
+    } else return ERRORS.syntax;
+  }
+  return { sources, aggregate, hasScores, limit };
+}
+
+function merge(operation: Operation, { sources, aggregate }: Request): MemberMerge {
+  if (operation === "difference") return new DifferenceMerge(sources);
+  if (operation === "union") return new UnionMerge(orderBySize(sources), aggregate);
+  return new IntersectionMerge(orderBySize(sources), aggregate);
+}
+
+function* gather(members: MemberMerge): Steps<ScoredMembers> {
+  const gathered = new ScoredMembers();
+  const { element } = members;
+  yield* visitMerged(members, () => gathered.add(element.buf, element.start, element.end, members.score));
+  return gathered;
+}
+
+function* execute(context: DataContext, form: Form, result: Zset): Steps {
+  const request = readRequest(context, form);
+  if (typeof request === "string") {
+    context.reply.error(request);
+    return;
+  }
+  const members = merge(form.operation, request);
+  if (form.purpose === "count") context.reply.integer(yield* visitMerged(members, () => {}, request.limit));
+  else if (form.purpose === "store") yield* store(context, yield* gather(members), result);
+  else yield* replyMembers(context, yield* gather(members), request.hasScores);
+}
+
+function* store({ argv, reply, tx }: DataContext, members: ScoredMembers, result: Zset): Steps {
+  result.openEmpty(tx, argv, 1);
+  if (members.count > 0) yield* result.fill(members);
+  result.closeReplacing();
+  reply.integer(members.count);
+}
+
+function* replyMembers({ reply }: DataContext, members: ScoredMembers, hasScores: boolean): Steps {
+  const isPaired = hasScores && reply.protocol === 3;
+  const { element } = members;
+  reply.array(hasScores && !isPaired ? 2 * members.count : members.count);
+  for (const index of yield* members.orderByScore()) {
+    members.stand(index);
+    if (isPaired) reply.array(2);
+    reply.bulk(element.buf, element.start, element.end);
+    if (hasScores) reply.double(members.score);
+    if (isPauseDue(element.end - element.start)) yield;
+  }
+}
+
+function makeMerge(name: string, operation: Form["operation"], purpose: Form["purpose"]): DataCommand["execute"] {
+  return inSteps(
+    () => new Zset(),
+    (context, result) => execute(context, { name, operation, purpose }, result),
+  );
+}
+
+const READS = ["readonly", "movablekeys"] as const;
+const STORES = ["write", "denyoom", "movablekeys"] as const;
+
+export const sortedSetAlgebraCommands = defineCommands("sorted-set", [
+  ["zunion", -3, READS, numberedKeys(1, 0), makeMerge("zunion", "union", "reply")],
+  ["zinter", -3, READS, numberedKeys(1, 0), makeMerge("zinter", "intersection", "reply")],
+  ["zdiff", -3, READS, numberedKeys(1, 0), makeMerge("zdiff", "difference", "reply")],
+  ["zunionstore", -4, STORES, numberedKeys(2, 1), makeMerge("zunionstore", "union", "store")],
+  ["zinterstore", -4, STORES, numberedKeys(2, 1), makeMerge("zinterstore", "intersection", "store")],
+  ["zdiffstore", -4, STORES, numberedKeys(2, 1), makeMerge("zdiffstore", "difference", "store")],
+  ["zintercard", -3, READS, numberedKeys(1, 0), makeMerge("zintercard", "intersection", "count")],
+]);

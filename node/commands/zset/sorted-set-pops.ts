@@ -1,0 +1,171 @@
+/**
+ * ZPOPMIN, ZPOPMAX, ZMPOP and their blocking forms: members taken from an end of a sorted set.
+ * A blocking command that finds nothing answers BLOCK; who runs it waits and runs it again, or replies the time-out.
+ */
+
+import { finishSteps, isPauseDue, type Steps } from "../../base/steps.ts";
+import { Zset } from "../../datatypes/zset.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { BLOCKING_MULTI_POP, BLOCKING_POP } from "../blocking/blocking-hooks.ts";
+import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
+import { openCollection } from "../elements/open-collection.ts";
+import { inSteps } from "../steps/in-steps.ts";
+import { BLOCK, type DataCommand, type DataContext } from "../table/command.ts";
+import { type CommandExtras, defineCommands, keyRange, ONE_KEY } from "../table/command-rows.ts";
+import { numberedKeys } from "../table/numbered-keys.ts";
+
+const zset = new Zset();
+const MIN = optionWord("min");
+const MAX = optionWord("max");
+const COUNT = optionWord("count");
+
+type End = "min" | "max";
+
+/** Takes `count` members, which the opened set has, from an end, and replies with them. */
+function* pop(
+  reply: ReplyWriter,
+  popped: Zset,
+  { end, count, isPaired }: { end: End; count: number; isPaired: boolean },
+): Steps {
+  const total = popped.count();
+  const { element } = popped;
+  if (end === "min") popped.seek(0);
+  else popped.seekBack(total);
+  for (let i = 0; i < count; i++) {
+    if (end === "min") popped.next();
+    else popped.previous();
+    if (isPaired) reply.array(2);
+    reply.bulk(element.buf, element.start, element.end);
+    reply.double(popped.score);
+    if (isPauseDue(element.end - element.start)) yield;
+  }
+  yield* end === "min" ? popped.removeRange(0, count) : popped.removeRange(total - count, total);
+  popped.close();
+}
+
+function* executePop(context: DataContext, end: End, popped: Zset): Steps {
+  const { argv, reply } = context;
+  if (argv.count > 3) {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  const hasCount = argv.count === 3;
+  const wanted = hasCount ? readClampedInteger(argv, 2) : 1;
+  if (wanted === undefined || wanted < 0) {
+    reply.error(ERRORS.notPositive);
+    return;
+  }
+  if (!openCollection(context, popped)) return;
+  const count = Math.min(wanted, popped.count());
+  const isPaired = hasCount && reply.protocol === 3;
+  reply.array(isPaired ? count : 2 * count);
+  if (count > 0) yield* pop(reply, popped, { end, count, isPaired });
+}
+
+function makePop(end: End): DataCommand["execute"] {
+  return inSteps(
+    () => new Zset(),
+    (context, popped) => executePop(context, end, popped),
+  );
+}
+
+function executeBlockingPop(context: DataContext, end: End): typeof BLOCK | undefined {
+  const { argv, reply } = context;
+  const timeout = argv.count - 1;
+  const timeoutMs = readTimeoutMs(argv, timeout);
+  if (typeof timeoutMs === "string") {
+    reply.error(timeoutMs);
+    return undefined;
+  }
+  for (let i = 1; i < timeout; i++) {
+    if (!openCollection(context, zset, i)) return undefined;
+    if (!zset.exists()) continue;
+    reply.array(3);
+    reply.bulk(argv.buf, argv.start(i), argv.end(i));
+    finishSteps(pop(reply, zset, { end, count: 1, isPaired: false }));
+    return undefined;
+  }
+  return BLOCK;
+}
+
+interface SeveralRequest {
+  readonly firstKey: number;
+  readonly keyCount: number;
+  readonly end: End;
+  readonly count: number;
+}
+
+/** Reads `numkeys key [key …] MIN|MAX [COUNT count]` from argument `from` on; a text is the error. */
+function readSeveral({ argv }: Pick<DataContext, "argv">, from: number): SeveralRequest | string {
+  const keyCount = readClampedInteger(argv, from);
+  if (keyCount === undefined || keyCount < 1) return ERRORS.numkeysNotPositive;
+  const where = from + 1 + keyCount;
+  if (where >= argv.count) return ERRORS.syntax;
+  const isMin = isWord(argv, where, MIN);
+  if (!isMin && !isWord(argv, where, MAX)) return ERRORS.syntax;
+  let count = 1;
+  if (argv.count > where + 1) {
+    if (argv.count === where + 2 || !isWord(argv, where + 1, COUNT)) return ERRORS.syntax;
+    const value = readClampedInteger(argv, where + 2);
+    if (value === undefined || value < 1) return ERRORS.countNotPositive;
+    if (argv.count > where + 3) return ERRORS.syntax;
+    count = value;
+  }
+  return { firstKey: from + 1, keyCount, end: isMin ? "min" : "max", count };
+}
+
+/** Pops from the first set that is not empty. False, with no reply, where all are. */
+function popSeveral(context: DataContext, request: SeveralRequest): boolean {
+  const { argv, reply } = context;
+  const { firstKey, keyCount, end } = request;
+  for (let i = firstKey; i < firstKey + keyCount; i++) {
+    if (!openCollection(context, zset, i)) return true;
+    if (!zset.exists()) continue;
+    const count = Math.min(request.count, zset.count());
+    reply.array(2);
+    reply.bulk(argv.buf, argv.start(i), argv.end(i));
+    reply.array(count);
+    finishSteps(pop(reply, zset, { end, count, isPaired: true }));
+    return true;
+  }
+  return false;
+}
+
+function executeZmpop(context: DataContext): void {
+  const request = readSeveral(context, 1);
+  if (typeof request === "string") context.reply.error(request);
+  else if (!popSeveral(context, request)) context.reply.nilArray();
+}
+
+function executeBzmpop(context: DataContext): typeof BLOCK | undefined {
+  const timeoutMs = readTimeoutMs(context.argv, 1);
+  const several = readSeveral(context, 2);
+  const request = typeof several !== "string" && typeof timeoutMs === "string" ? timeoutMs : several;
+  if (typeof request === "string") {
+    context.reply.error(request);
+    return undefined;
+  }
+  return popSeveral(context, request) ? undefined : BLOCK;
+}
+
+/** BZMPOP reports a mistake in its other arguments before one in its timeout. */
+const BZMPOP_WAIT: CommandExtras = {
+  ...BLOCKING_MULTI_POP,
+  timeoutMs: (argv) => {
+    const request = readSeveral({ argv }, 2);
+    return typeof request === "string" ? request : readTimeoutMs(argv, 1);
+  },
+};
+
+const makeBlockingPop = (end: End) => (context: DataContext) => executeBlockingPop(context, end);
+
+export const sortedSetPopCommands = defineCommands("sorted-set", [
+  ["zpopmin", -2, ["write", "fast"], ONE_KEY, makePop("min")],
+  ["zpopmax", -2, ["write", "fast"], ONE_KEY, makePop("max")],
+  ["bzpopmin", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("min"), BLOCKING_POP],
+  ["bzpopmax", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("max"), BLOCKING_POP],
+  ["zmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executeZmpop],
+  ["bzmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBzmpop, BZMPOP_WAIT],
+]);

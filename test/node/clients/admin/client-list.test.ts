@@ -1,0 +1,102 @@
+import { afterEach, expect, it } from "vitest";
+import { command, Harness, type HarnessOptions, type RawClient } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let harness: Harness | undefined;
+async function start(options: HarnessOptions): Promise<Harness> {
+  harness = await new Harness(options).start();
+  return harness;
+}
+afterEach(async () => {
+  await harness?.stop();
+  harness = undefined;
+});
+
+const OPEN = { name: "default", slots: 1 };
+const ORDERS = { name: "orders", slots: 1, password: "secret" };
+const SESSIONS = { name: "sessions", slots: 1 };
+const NAMING = command("CLIENT", "SETNAME", "pool") + command("CLIENT", "SETINFO", "LIB-NAME", "lib");
+
+/** The numbers that CLIENT LIST tells a client. */
+async function seenBy(client: RawClient): Promise<readonly string[]> {
+  client.send(command("CLIENT", "LIST") + command("PING"));
+  await waitFor(() => client.received.endsWith("+PONG\r\n"));
+  const ids = [...client.received.matchAll(/\bid=(\d+)/g)].map(([, id]) => id as string);
+  client.received = "";
+  return ids.sort();
+}
+
+it("who has not begun to work is nobody's: users of the default table neither see, hold nor close them", async () => {
+  const own = await start({ tables: [OPEN, ORDERS], adminPassword: "root" });
+  const [killer, orders, admin, worker] = [await own.raw(), await own.raw(), await own.raw(), await own.raw()];
+  await worker.send(command("PING")).expect("+PONG\r\n");
+  await orders.send(command("HELLO", 2)).expect("*14\r\n");
+  await orders.until(
+    () => orders.received.endsWith("*0\r\n"),
+    3000,
+    () => orders.received,
+  );
+  orders.received = "";
+  await admin.send(NAMING).expect("+OK\r\n+OK\r\n");
+  expect(await seenBy(killer)).toEqual(["1", "4"]);
+  await killer.send(command("CLIENT", "KILL", "TYPE", "normal")).expect(":1\r\n");
+  await worker.closed();
+  await killer.send(command("CLIENT", "PAUSE", 100_000)).expect("+OK\r\n");
+  await orders
+    .send(NAMING + command("AUTH", "orders", "secret") + command("PING"))
+    .expect("+OK\r\n+OK\r\n+OK\r\n+PONG");
+  await admin.send(NAMING + command("AUTH", "admin", "root") + command("PING")).expect("+OK\r\n+OK\r\n+OK\r\n+PONG");
+});
+
+it("from its first command on, a connection belongs to the default table; the administrator sees all", async () => {
+  const own = await start({ tables: [OPEN, ORDERS, SESSIONS], adminPassword: "root" });
+  const [first, second, silent, sessions, admin] = [
+    await own.raw(),
+    await own.raw(),
+    await own.raw(),
+    await own.raw(),
+    await own.raw(),
+  ];
+  await silent.send(NAMING).expect("+OK\r\n+OK\r\n");
+  await second.send(NAMING + command("GET", "a")).expect("+OK\r\n+OK\r\n$-1\r\n");
+  await sessions.send(command("AUTH", "sessions", "any")).expect("+OK\r\n");
+  await admin.send(command("AUTH", "admin", "root")).expect("+OK\r\n");
+  expect(await seenBy(first)).toEqual(["1", "2", "4"]);
+  expect(await seenBy(sessions)).toEqual(["1", "2", "4"]);
+  expect(await seenBy(admin)).toEqual(["1", "2", "3", "4", "5"]);
+  await second.send(command("RESET")).expect("+RESET\r\n");
+  expect(await seenBy(first)).toEqual(["1", "4"]);
+});
+
+it("without an administrator's password the default table's users govern what wants no password, and nothing else", async () => {
+  const own = await start({ tables: [OPEN, ORDERS, SESSIONS] });
+  const [governor, orders, sessions, login] = [await own.raw(), await own.raw(), await own.raw(), await own.raw()];
+  await orders.send(command("AUTH", "orders", "secret")).expect("+OK\r\n");
+  await sessions.send(command("SELECT", "sessions")).expect("+OK\r\n");
+  expect(await seenBy(governor)).toEqual(["1", "3"]);
+  await governor.send(command("CLIENT", "KILL", "USER", "orders")).expect("-ERR No such user 'orders'\r\n");
+  await governor.send(command("CLIENT", "KILL", "ID", 2) + command("CLIENT", "UNBLOCK", 2)).expect(":0\r\n:0\r\n");
+  await governor.send(command("CLIENT", "PAUSE", 100_000, "WRITE")).expect("+OK\r\n");
+  await orders.send(command("SET", "a", 1) + command("CLIENT", "PAUSE", 100_000)).expect("+OK\r\n+OK\r\n");
+  sessions.send(command("SET", "a", 1));
+  orders.send(command("PING"));
+  await waitFor(() => own.nodes[0]?.server.clients.blockedCount === 2);
+  await governor.send(command("CLIENT", "UNPAUSE")).expect("+OK\r\n");
+  await sessions.expect("+OK\r\n");
+  await governor.send(command("CLIENT", "KILL", "TYPE", "normal")).expect(":1\r\n");
+  await sessions.closed();
+  expect(own.nodes[0]?.server.clients.blockedCount).toBe(1);
+  await login.send(command("AUTH", "orders", "secret")).expect("+OK\r\n");
+});
+
+it("where nobody has a password, or the default table alone, its users see and close all, as in Redis", async () => {
+  for (const password of [undefined, "own"]) {
+    const own = await start({ tables: [password === undefined ? OPEN : { ...OPEN, password }, SESSIONS] });
+    const [client, silent] = [await own.raw(), await own.raw()];
+    if (password !== undefined) await client.send(command("AUTH", password)).expect("+OK\r\n");
+    expect(await seenBy(client)).toEqual(["1", "2"]);
+    await client.send(command("CLIENT", "KILL", "TYPE", "normal")).expect(":1\r\n");
+    await silent.closed();
+    await own.stop();
+  }
+});

@@ -1,0 +1,42 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { LatencyHistogram } from "../../../../node/clients/admin/latency-histogram.ts";
+
+function histogramOf(micros: readonly number[]): LatencyHistogram {
+  const histogram = new LatencyHistogram();
+  for (const one of micros) histogram.add(one / 1000);
+  return histogram;
+}
+
+test("counts calls by doublings, as LATENCY HISTOGRAM tells them", () => {
+  expect(histogramOf([]).cumulative()).toEqual([]);
+  expect(histogramOf([0, 1, 3, 3, 12, 70, 3_000_000]).cumulative()).toEqual([
+    [1, 2],
+    [4, 4],
+    [16, 5],
+    [131, 6],
+    [4_294_967, 7],
+  ]);
+});
+
+test("a percentile is never below the truth, and at most a quarter above it", () => {
+  fc.assert(
+    fc.property(
+      fc.array(fc.integer({ min: 2, max: 100_000_000 }), { minLength: 1 }),
+      fc.integer({ min: 1, max: 100 }),
+      (micros, percent) => {
+        const truth = micros.toSorted((a, b) => a - b)[Math.ceil((micros.length * percent) / 100) - 1] as number;
+        const told = histogramOf(micros).percentileMicros(percent);
+        expect(told).toBeGreaterThanOrEqual(truth);
+        expect(told).toBeLessThanOrEqual(1.26 * truth + 1);
+      },
+    ),
+  );
+});
+
+test("what takes longer than can be told counts as the longest, and nothing is left after a reset", () => {
+  const histogram = histogramOf([1e12]);
+  expect(histogram.cumulative()).toHaveLength(1);
+  histogram.reset();
+  expect(histogram.percentileMicros(50)).toBe(0);
+});

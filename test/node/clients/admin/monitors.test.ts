@@ -1,0 +1,143 @@
+import { afterEach, expect, it } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { MAX_SHOWN_BYTES, quoteCommand } from "../../../../node/clients/admin/monitor-line.ts";
+import type { ListeningClient } from "../../../support/listening-client.ts";
+import { ListeningCluster, SteppingClock } from "../../../support/listening-cluster.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let cluster: ListeningCluster | undefined;
+afterEach(async () => {
+  await cluster?.stop();
+  cluster = undefined;
+});
+
+/** The next lines, without the clients' addresses. */
+async function linesOf(monitor: ListeningClient, count: number): Promise<string[]> {
+  return (await monitor.take(count)).map((line) => String(line).replace(/127\.0\.0\.1:\d+/, "@"));
+}
+
+it("shows what the clients of all nodes ask, once each, with the database and without passwords", async () => {
+  cluster = await new ListeningCluster().start();
+  const monitor = await cluster.client(0, "MONITOR");
+  const client = await cluster.client(2, "SELECT 3", "MSET c 1 d 2", "SLOWLOG LEN", "AUTH default secret");
+  await client.pipeline("NONSENSE", "HELLO 2 AUTH default secret SETNAME n");
+  await client.call(["ECHO", 'a "\\\r\n\t\x07\b\x00\xff']);
+  expect(await linesOf(monitor, 5)).toEqual([
+    '[3 @] "SELECT" "3"',
+    '[3 @] "MSET" "c" "1" "d" "2"',
+    '[3 @] "AUTH" "(redacted)" "(redacted)"',
+    '[3 @] "HELLO" "2" "AUTH" "(redacted)" "(redacted)" "SETNAME" "n"',
+    String.raw`[3 @] "ECHO" "a \"\\\r\n\t\a\b\x00\xff"`,
+  ]);
+});
+
+it.each(["b", "c"])("shows the commands of a transaction on %s only if they ran", async (key) => {
+  cluster = await new ListeningCluster().start();
+  const monitor = await cluster.client(0, "MONITOR");
+  const watched = [`WATCH ${key}`, "MULTI", `GET ${key}`, "EXEC"];
+  await cluster.client(0, ...watched.slice(1), ...watched, ...watched.toSpliced(1, 0, `SET ${key} 1`));
+  const names = (await linesOf(monitor, 11)).map((line) => line.split('"')[1]);
+  expect(names.join(" ")).toBe("MULTI GET EXEC WATCH MULTI GET EXEC WATCH SET MULTI EXEC");
+});
+
+it.each(["b", "c"])("shows the commands of a script on %s once, although it begins again", async (key) => {
+  cluster = await new ListeningCluster({ clock: new SteppingClock() }).start();
+  const monitor = await cluster.client(0, "MONITOR");
+  const client = await cluster.client(0);
+  // The loop takes longer than a turn, so the script is taken back and run in slices.
+  await client.call(["EVAL", "redis.call('incr', KEYS[1]) for i = 1, 3e6 do end redis.call('ping')", "1", key]);
+  expect(cluster.node(key === "b" ? 0 : 1).calls.scripting.runner.longCount).toBe(1);
+  const [script, ...called] = await linesOf(monitor, 3);
+  expect(script).toContain('"EVAL"');
+  expect(called).toEqual([`[0 lua] "incr" "${key}"`, '[0 lua] "ping"']);
+});
+
+it("shows a connection the tables that it could enter, and all to the administrator", async () => {
+  cluster = await new ListeningCluster().start();
+  const plain = await cluster.client(0, "MONITOR");
+  const ofOrders = await cluster.client(0, "AUTH orders pw", "MONITOR");
+  const admin = await cluster.client(2, "AUTH admin root", "MONITOR");
+  await cluster.client(1, "AUTH admin root", "SELECT orders", "GET secret", "SELECT open", "GET end");
+  expect(await linesOf(plain, 1)).toEqual(['[0 open:@] "GET" "end"']);
+  expect((await linesOf(ofOrders, 2)).slice(-2)).toEqual(['[0 @] "GET" "secret"', '[0 open:@] "GET" "end"']);
+  expect(await linesOf(admin, 5)).toContain('[0 orders:@] "GET" "secret"');
+});
+
+it("shows SLOWLOG and CLIENT LIST of the same tables", async () => {
+  cluster = await new ListeningCluster({ server: { slowLogMicros: 0 } }).start();
+  await cluster.client(0, "AUTH orders pw", "CLIENT SETNAME of-orders");
+  await cluster.client(0, "SELECT open", "CLIENT SETNAME of-open");
+  for (const [login, names] of [
+    ["PING", ["of-open"]],
+    ["AUTH orders pw", ["of-open", "of-orders"]],
+    ["AUTH admin root", ["of-open", "of-orders"]],
+  ] as const) {
+    const client = await cluster.client(0, login);
+    for (const line of ["SLOWLOG GET -1", "CLIENT LIST"]) {
+      expect([...new Set(JSON.stringify(await client.call(line)).match(/of-\w+/g))].sort(), line).toEqual(names);
+    }
+  }
+});
+
+it("keeps in SLOWLOG, too, what the administrator and a connection before its login say from the tables", async () => {
+  cluster = await new ListeningCluster({ server: { slowLogMicros: 0 } }).start();
+  await cluster.client(0, "CLIENT SETNAME of-orders", "AUTH orders pw");
+  const admin = await cluster.client(0, "AUTH admin root", "ECHO of-admin", "GET of-default");
+  const namesFor = async (client: ListeningClient) =>
+    new Set(JSON.stringify(await client.call("SLOWLOG GET -1")).match(/of-\w+/g));
+  expect(await namesFor(await cluster.client(0))).toEqual(new Set(["of-default"]));
+  expect(await namesFor(admin)).toEqual(new Set(["of-default", "of-admin", "of-orders"]));
+});
+
+it("works for the administrator of a cluster that has no table default", async () => {
+  cluster = await new ListeningCluster({ tables: [{ name: "orders", slots: 4, password: "pw" }] }).start();
+  const monitor = await cluster.client(0, "AUTH admin root", "MONITOR");
+  const admin = await cluster.client(1, "AUTH admin root");
+  await cluster.client(1, "AUTH orders pw", "GET k");
+  expect(await linesOf(monitor, 3)).toContain('[0 orders:@] "GET" "k"');
+  for (const line of ["EVAL return 0", "SCRIPT LOAD return", "FUNCTION STATS", "SUBSCRIBE c", "PUBLISH c m"]) {
+    expect(await admin.call(line), line).toEqual({ error: "ERR table 'default' does not exist" });
+  }
+});
+
+it("waits for its feature level", async () => {
+  cluster = await new ListeningCluster().start();
+  cluster.harness.topology.replace({ featureLevel: 1 });
+  await expect(cluster.client(0, "MONITOR")).rejects.toThrow("wait until all nodes run 0.2.0");
+});
+
+it("has no keys, goes on over a new link, and costs nothing once it has ended", async () => {
+  cluster = await new ListeningCluster().start();
+  const { nodes, links } = cluster.harness;
+  const activeCount = () => nodes.filter(({ server }) => server.observers.isActive).length;
+  const monitor = await cluster.client(0, "MONITOR");
+  expect(await monitor.call("GET a")).toEqual({ error: "ERR Replica can't interact with the keyspace" });
+  expect(await (await cluster.client(0)).call("CLIENT LIST")).toContain("flags=O");
+  links.disconnect();
+  expect(activeCount()).toBe(1);
+  await links.connect();
+  await waitFor(() => activeCount() === 3);
+  await monitor.call("RESET");
+  await waitFor(() => activeCount() === 0);
+});
+
+it("closes a monitor that does not read, and tells one how many commands a slow link has left out", async () => {
+  const memory = { clientBytes: 32 * 1024 * 1024, limitBytes: Number.POSITIVE_INFINITY };
+  cluster = await new ListeningCluster({ server: { memory } }).start();
+  const monitor = await cluster.client(0, "MONITOR");
+  const client = await cluster.client(1);
+  const long = ["SET", "c", "x".repeat(MAX_SHOWN_BYTES)];
+  const release = cluster.harness.links.hold("requests");
+  for (let i = 0; i < 12; i++) await client.call(long);
+  release();
+  const isTold = () => monitor.pushes.some((line) => /^\[0 pika:0] "\(\d+ commands were not shown/.test(String(line)));
+  await waitFor(async () => (await client.call("PING")) && isTold());
+  monitor.socket.pause();
+  const { clients } = cluster.node(0).server;
+  while (clients.count > 0) await client.call(long);
+});
+
+it("cuts a long command, and says by how much", () => {
+  const quoted = quoteCommand(Argv.of("RPUSH", "x".repeat(MAX_SHOWN_BYTES), "a", "b"));
+  expect(quoted.replace(/x+/, "x")).toBe('"RPUSH" "x... (8 more bytes)" "... (2 more arguments)"');
+});

@@ -1,0 +1,98 @@
+import { afterEach, expect, it } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { SlowLog } from "../../../../node/clients/admin/slow-log.ts";
+import type { Client } from "../../../../node/clients/client.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { decodeReplies } from "../../../support/reply-decoder.ts";
+import { command, Harness } from "../../../support/server-harness.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+let harness: Harness | undefined;
+afterEach(async () => {
+  await harness?.stop();
+  harness = undefined;
+});
+
+/** The arguments of all entries, the newest first. */
+async function listSlow(own: Harness, node: number, user?: string): Promise<unknown> {
+  const client = await own.raw(node);
+  if (user !== undefined) await client.send(command("AUTH", user, "pw")).expect("+OK\r\n");
+  client.send(command("SLOWLOG", "GET", -1) + command("ECHO", "end"));
+  await client.until(
+    () => client.received.endsWith("$3\r\nend\r\n"),
+    3000,
+    () => client.received,
+  );
+  client.socket.destroy();
+  const [entries] = decodeReplies(Buffer.from(client.received, "latin1")) as [unknown[][]];
+  return entries
+    .map((entry) => entry[3])
+    .filter((args) => !["AUTH", "SLOWLOG", "ECHO"].includes((args as string[])[0] ?? ""));
+}
+
+it.each([1, 2])("has what clients asked of the node, wherever it was executed (%i nodes)", async (nodeCount) => {
+  harness = await new Harness({ nodeCount, server: { slowLogMicros: 0 } }).start();
+  const client = await harness.raw();
+  for (const key of ["a", "b", "c", "d"]) await client.send(command("SET", key, 1)).expect("+OK\r\n");
+  await client.send(command("MGET", "a", "b")).expect("*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
+  client.send(command("MULTI") + command("GET", "a") + command("INCR", "a") + command("EXEC"));
+  await client.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$1\r\n1\r\n:2\r\n");
+  const asked = [
+    ["EXEC", "GET a", "INCR a"],
+    ["MULTI"],
+    ["MGET", "a", "b"],
+    ...["d", "c", "b", "a"].map((key) => ["SET", key, "1"]),
+  ];
+  expect(await listSlow(harness, 0)).toEqual(asked);
+  if (nodeCount > 1) expect(await listSlow(harness, 1)).toEqual([]);
+});
+
+it("one table's commands do not push out another's, and are not seen there", async () => {
+  const tables = [
+    { name: "default", slots: 4 },
+    { name: "orders", slots: 4, password: "pw" },
+  ];
+  harness = await new Harness({ tables, server: { slowLogMicros: 0 } }).start();
+  const orders = await harness.raw();
+  await orders.send(command("AUTH", "orders", "pw")).expect("+OK\r\n");
+  await orders.send(command("SET", "secret", 1)).expect("+OK\r\n");
+  const client = await harness.raw();
+  await client.send(command("PING").repeat(500)).expect("+PONG\r\n".repeat(500));
+  await client.send(command("SLOWLOG", "LEN")).expect(":128\r\n");
+  await client.send(command("SLOWLOG", "RESET")).expect("+OK\r\n");
+  expect(await listSlow(harness, 0, "orders")).toEqual([["SET", "secret", "1"]]);
+});
+
+it("a reset leaves the entries of an open table to that table, and they go when it is deleted", async () => {
+  const tables = [
+    { name: "default", slots: 4 },
+    { name: "orders", slots: 4, password: "pw" },
+  ];
+  harness = await new Harness({ tables, server: { slowLogMicros: 0 } }).start();
+  await (await harness.raw()).send(command("SET", "k", 1)).expect("+OK\r\n");
+  const orders = await harness.raw();
+  await orders.send(command("AUTH", "orders", "pw") + command("SLOWLOG", "RESET")).expect("+OK\r\n+OK\r\n");
+  expect(await listSlow(harness, 0)).toEqual([["SET", "k", "1"]]);
+  const { topology } = harness;
+  const isKept = ([id]: readonly [number, unknown]) => id !== tableId(1);
+  topology.replace({
+    tables: new Map([...topology.value.tables].filter(isKept)),
+    assignments: new Map([...topology.value.assignments].filter(isKept)),
+  });
+  expect(await listSlow(harness, 0, "orders")).toEqual([]);
+});
+
+it("takes a bounded memory, however many tables there are: the largest gives way", () => {
+  const log = new SlowLog(new VirtualClock());
+  log.maxLength = 100_000;
+  const client = { address: "a:1", session: { identity: { name: "" } } } as Client;
+  const viewOf = (id: number) => log.viewOf({ isSeen: (table) => table === id, isOwn: () => false });
+  log.add(client, { table: tableId(1), argv: Argv.of("GET", "small") }, 1);
+  const large = { table: tableId(2), argv: Argv.of(...Array.from({ length: 40 }, () => "x".repeat(1000))) };
+  for (let i = 0; i < 10_000; i++) log.add(client, large, 1);
+  expect(viewOf(1).length).toBe(1);
+  const kept = viewOf(2).list(100_000);
+  expect(kept.length).toBeGreaterThan(1000);
+  const sizeBytes = kept.reduce((sum, { args }) => sum + args.reduce((all, arg) => all + arg.length, 0), 0);
+  expect(sizeBytes).toBeLessThan(16 * 1024 * 1024);
+});

@@ -1,0 +1,340 @@
+import { createHash } from "node:crypto";
+import { afterEach, expect, it } from "vitest";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { command, Harness, type HarnessOptions } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let harness: Harness | undefined;
+async function start(options: HarnessOptions = {}): Promise<Harness> {
+  const tables = [
+    { name: "default", slots: 4 },
+    { name: "orders", slots: 2, password: "secret" },
+  ];
+  harness = await new Harness({ tables, ...options }).start();
+  return harness;
+}
+afterEach(async () => {
+  await harness?.stop();
+  harness = undefined;
+});
+
+const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
+const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
+
+it("a table's connection sees its own keys, and the clients and slow commands of the tables that it could enter", async () => {
+  const own = await start({ adminPassword: "root" });
+  const plain = await own.raw();
+  const orders = await own.raw();
+  await orders.send(command("AUTH", "orders", "secret")).expect("+OK\r\n");
+  await plain.send(command("SET", "a", 1) + command("SET", "b", 1)).expect("+OK\r\n+OK\r\n");
+  await orders.send(command("GET", "a") + command("DBSIZE") + command("KEYS", "*")).expect("$-1\r\n:0\r\n*0\r\n");
+  await orders.send(command("SET", "a", 2) + command("FLUSHALL")).expect("+OK\r\n+OK\r\n");
+  await plain.send(command("DBSIZE")).expect(":2\r\n");
+  orders.send(command("CLIENT", "LIST") + command("PING"));
+  await orders.until(
+    () => orders.received.endsWith("+PONG\r\n"),
+    3000,
+    () => orders.received,
+  );
+  expect(orders.received.match(/table=\w+/g)).toEqual(["table=default", "table=orders"]);
+  orders.received = "";
+  await orders.send(command("CLIENT", "KILL", "ID", 1)).expect(":0\r\n");
+  const admin = await own.raw();
+  await admin.send(command("AUTH", "admin", "root")).expect("+OK\r\n");
+  const logFrom = (micros: number) =>
+    admin.send(command("CONFIG", "SET", "slowlog-log-slower-than", micros)).expect("+OK\r\n");
+  await logFrom(-1);
+  await orders.send(command("SLOWLOG", "RESET")).expect("+OK\r\n");
+  await logFrom(0);
+  await plain.send(command("GET", "a")).expect("$1\r\n1\r\n");
+  await orders.send(command("GET", "secret")).expect("$-1\r\n");
+  await logFrom(-1);
+  plain.send(command("SLOWLOG", "GET"));
+  await plain.until(
+    () => plain.received.includes("$3\r\nGET\r\n$1\r\na\r\n"),
+    3000,
+    () => plain.received,
+  );
+  expect(plain.received).not.toContain("secret");
+});
+
+it("wrong passwords and unknown users get the same error", async () => {
+  const client = await (await start()).raw();
+  await client.send(command("AUTH", "orders", "wrong")).expect(WRONG);
+  await client.send(command("AUTH", "nobody", "x")).expect(WRONG);
+  await client.send(command("AUTH", "admin", "x")).expect(WRONG);
+  await client.send(command("HELLO", 3, "AUTH", "orders", "wrong")).expect(WRONG);
+});
+
+it("without a password given, a table that wants one refuses all but AUTH, HELLO, QUIT and RESET", async () => {
+  const own = await start({ tables: [{ name: "default", slots: 1, password: "pw" }] });
+  const client = await own.raw();
+  const noAuth = "-NOAUTH Authentication required.\r\n";
+  await client.send(command("GET", "a") + command("PING") + command("CLIENT", "LIST")).expect(noAuth.repeat(3));
+  await client.send(command("NOPE")).expect("-ERR unknown command 'NOPE', with args beginning with: \r\n");
+  await client.send(command("AUTH", "pw") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
+  await client.send(command("RESET") + command("GET", "a")).expect(`+RESET\r\n${noAuth}`);
+});
+
+it("with an admin password, rights and other tables want it", async () => {
+  const own = await start({ adminPassword: "root" });
+  const client = await own.raw();
+  const refused = "-NOPERM this user has no permissions to run the 'config|set' command\r\n";
+  await client.send(command("CONFIG", "SET", "timeout", 0)).expect(refused);
+  await client
+    .send(command("SELECT", "orders"))
+    .expect("-NOPERM this connection may not enter table 'orders': AUTH orders <password>\r\n");
+  await client.send(command("AUTH", "admin", "root") + command("CONFIG", "SET", "timeout", 0)).expect("+OK\r\n+OK\r\n");
+  await client
+    .send(command("SELECT", "orders") + command("SET", "a", 1) + command("SELECT", 0) + command("GET", "a"))
+    .expect("+OK\r\n+OK\r\n+OK\r\n$-1\r\n");
+  await client.send(command("SELECT", "nowhere")).expect("-ERR no such table 'nowhere'\r\n");
+});
+
+it("without one, users of the default table may change the node's options, and enter no table that has a password", async () => {
+  const client = await (await start()).raw();
+  await client.send(command("CONFIG", "SET", "timeout", 0)).expect("+OK\r\n");
+  const refused = "-NOPERM this connection may not enter table 'orders': AUTH orders <password>\r\n";
+  await client.send(command("SELECT", "orders") + command("SET", "a", 1)).expect(`${refused}+OK\r\n`);
+  const orders = await (harness as Harness).raw();
+  await orders.send(command("AUTH", "orders", "secret") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
+  await orders
+    .send(command("DEBUG", "SLEEP", 0))
+    .expect("-NOPERM this user has no permissions to run the 'debug|sleep' command\r\n");
+});
+
+it("SELECT 0 enters the table that was authenticated for; the administrator's is the default table", async () => {
+  const tables = [
+    { name: "default", slots: 1 },
+    { name: "orders", slots: 1, password: "secret" },
+    { name: "sessions", slots: 1 },
+  ];
+  const own = await start({ tables, adminPassword: "root" });
+  const [orders, sessions, admin, plain] = [await own.raw(), await own.raw(), await own.raw(), await own.raw()];
+  await orders
+    .send(command("AUTH", "orders", "secret") + command("SELECT", 0) + command("SET", "a", "of orders"))
+    .expect("+OK\r\n+OK\r\n+OK\r\n");
+  await plain.send(command("GET", "a") + command("SELECT", 0)).expect("$-1\r\n+OK\r\n");
+  await sessions
+    .send(command("AUTH", "sessions", "any") + command("SELECT", 0) + command("SET", "a", "of sessions"))
+    .expect("+OK\r\n+OK\r\n+OK\r\n");
+  // By name every table without a password is entered, and 0 leads back.
+  await orders
+    .send(command("SELECT", "sessions") + command("GET", "a") + command("SELECT", 0) + command("GET", "a"))
+    .expect("+OK\r\n$11\r\nof sessions\r\n+OK\r\n$9\r\nof orders\r\n");
+  await admin
+    .send(command("AUTH", "admin", "root") + command("SELECT", "orders") + command("GET", "a"))
+    .expect("+OK\r\n+OK\r\n$9\r\nof orders\r\n");
+  await admin.send(command("SELECT", 0) + command("GET", "a")).expect("+OK\r\n$-1\r\n");
+  // What the administrator entered is closed to who the connection is next.
+  await admin
+    .send(command("AUTH", "sessions", "any") + command("SELECT", "orders"))
+    .expect("+OK\r\n-NOPERM this connection may not enter table 'orders'");
+  // In a transaction it is taken where it enters no other table.
+  const refused = "-ERR Command not allowed inside a transaction\r\n";
+  await orders
+    .send(command("MULTI") + command("SELECT", 0) + command("EXEC") + command("SELECT", "default"))
+    .expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n+OK\r\n");
+  await orders.send(command("MULTI") + command("SELECT", 0)).expect(`+OK\r\n${refused}`);
+  await plain.send(command("SELECT", 16)).expect("-ERR DB index is out of range\r\n");
+});
+
+it("a password without a name gets the errors of Redis, whatever password and tables there are", async () => {
+  const open = await (await start()).raw();
+  const notConfigured =
+    "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?\r\n";
+  for (const password of ["secret", "wrong"]) {
+    await open.send(command("AUTH", password)).expect(notConfigured);
+    await open.send(command("AUTH", "", password)).expect(WRONG);
+  }
+  await harness?.stop();
+  for (const tables of [
+    [{ name: "default", slots: 1, password: "own" }],
+    [{ name: "orders", slots: 1, password: "secret" }],
+  ]) {
+    const client = await (await start({ tables })).raw();
+    for (const password of ["secret", "wrong"]) {
+      await client.send(command("AUTH", password)).expect(WRONG);
+    }
+    await harness?.stop();
+  }
+});
+
+/** Gives tables other passwords; undefined: none. */
+function setPasswords(own: Harness, passwords: Readonly<Record<string, string | undefined>>): void {
+  const changed = [...own.topology.value.tables.values()].map((table) => {
+    if (!Object.hasOwn(passwords, table.name)) return table;
+    const password = passwords[table.name];
+    return { ...table, passwordHashes: password === undefined ? [] : [sha256(password)] };
+  });
+  own.topology.replace({ tables: new Map(changed.map((table) => [table.id, table])) });
+}
+
+it("open connections go on when passwords are set, changed and removed, those that have not said anything yet too", async () => {
+  const tables = [
+    { name: "default", slots: 1 },
+    { name: "orders", slots: 1, password: "first" },
+    { name: "sessions", slots: 1 },
+  ];
+  const own = await start({ tables, adminPassword: "root" });
+  const [working, silent, orders, sessions, admin] = [
+    await own.raw(),
+    await own.raw(),
+    await own.raw(),
+    await own.raw(),
+    await own.raw(),
+  ];
+  await working.send(command("PING")).expect("+PONG\r\n");
+  await waitFor(() => own.nodes[0]?.server.clients.count === 5);
+  await orders.send(command("AUTH", "orders", "first")).expect("+OK\r\n");
+  await sessions.send(command("SELECT", "sessions") + command("SELECT", 0)).expect("+OK\r\n+OK\r\n");
+  await admin.send(command("AUTH", "admin", "root")).expect("+OK\r\n");
+  const goOn = async () => {
+    for (const client of [working, silent, orders, sessions]) {
+      await client.send(command("SET", "a", "x".repeat(20_000)) + command("SELECT", 0)).expect("+OK\r\n+OK\r\n");
+    }
+    await sessions.send(command("SELECT", "sessions") + command("SELECT", 0)).expect("+OK\r\n+OK\r\n");
+    await admin.send(command("CONFIG", "SET", "timeout", 0) + command("SELECT", "orders")).expect("+OK\r\n+OK\r\n");
+  };
+  setPasswords(own, { default: "new", orders: "second", sessions: "new" });
+  own.topology.replace({ adminPasswordHashes: [sha256("other")] });
+  await goOn();
+  const late = await own.raw();
+  await late.send(command("PING")).expect("-NOAUTH Authentication required.\r\n");
+  await late.send(command("AUTH", "new") + command("SELECT", "sessions")).expect("+OK\r\n-NOPERM");
+  setPasswords(own, { default: undefined, orders: undefined, sessions: undefined });
+  own.topology.replace({ adminPasswordHashes: [] });
+  await goOn();
+  // And that they were open in between makes no difference.
+  setPasswords(own, { default: "newer", orders: "third", sessions: "newer" });
+  await goOn();
+});
+
+it("two passwords are taken during a rotation, and a deleted table is gone", async () => {
+  const own = await start();
+  const client = await own.raw();
+  await client.send(command("AUTH", "orders", "secret") + command("SET", "a", 1)).expect("+OK\r\n+OK\r\n");
+  const tables = new Map([...own.topology.value.tables].filter(([, { name }]) => name !== "orders"));
+  const assignments = new Map([...own.topology.value.assignments].filter(([id]) => tables.has(id)));
+  own.topology.replace({ tables, assignments });
+  const [id] = [...own.executors.leading(2 as never)];
+  expect(id).toBeDefined();
+  for (const executor of own.executors.leading(2 as never)) executor.isServing = false;
+  await client.send(command("GET", "a")).expect("-ERR table 'orders' does not exist\r\n");
+});
+
+it("without a table default a connection has no rights, and waits for the table", async () => {
+  const own = await start({ tables: [{ name: "orders", slots: 2, password: "secret" }] });
+  const client = await own.raw();
+  await client.send(command("SELECT", "orders")).expect("-NOPERM this connection may not enter table 'orders': AUTH");
+  client.received = "";
+  await client.send(command("CONFIG", "SET", "timeout", 0)).expect("-NOAUTH Authentication required.\r\n");
+  const [known] = own.topology.value.tables.values();
+  if (known === undefined) throw new Error("no table");
+  const created = { ...known, id: tableId(7), name: "default" };
+  const later = await own.raw();
+  const unknown = "-NOAUTH Authentication required.\r\n";
+  await later.send(command("GET", "a") + command("PING")).expect(unknown.repeat(2));
+  // Nor may it see or hold up those who are about to say who they are.
+  await later
+    .send(command("CLIENT", "LIST") + command("CLIENT", "PAUSE", 100_000) + command("SLOWLOG", "GET"))
+    .expect(unknown.repeat(3));
+  own.topology.replace({ tables: new Map([...own.topology.value.tables, [created.id, created]]) });
+  const refusal = "-NOAUTH Authentication required.\r\n";
+  await later.send(command("SELECT", 0) + command("GET", "a")).expect(refusal.repeat(2));
+  await later.send(command("AUTH", "secret") + command("PING")).expect("+OK\r\n+PONG\r\n");
+});
+
+it("who never gave a password has no rights by a table default that wants one, wherever it is", async () => {
+  const own = await start({ tables: [{ name: "open", slots: 1 }] });
+  const client = await own.raw();
+  await client.send(command("SELECT", "open")).expect("+OK\r\n");
+  const [known] = own.topology.value.tables.values();
+  if (known === undefined) throw new Error("no table");
+  const created = { ...known, id: tableId(7), name: "default", passwordHashes: ["0".repeat(64)] };
+  own.topology.replace({ tables: new Map([...own.topology.value.tables, [created.id, created]]) });
+  await client.send(command("CONFIG", "SET", "timeout", 0)).expect("-NOPERM this user has no permissions");
+  client.received = "";
+  await client.send(command("SELECT", 0)).expect("-NOPERM this connection may not enter table 'default'");
+});
+
+it("a table that was deleted and made again is another one: its password is wanted anew", async () => {
+  const own = await start();
+  const client = await own.raw();
+  await client.send(command("AUTH", "orders", "secret") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
+  const { tables } = own.topology.value;
+  const remade = [...tables.values()].map((table) => (table.name === "orders" ? { ...table, id: tableId(7) } : table));
+  own.topology.replace({ tables: new Map(remade.map((table) => [table.id, table])) });
+  await client.send(command("GET", "a")).expect("-NOAUTH Authentication required.\r\n");
+  await client.send(command("AUTH", "orders", "secret") + command("PING")).expect("+OK\r\n+PONG\r\n");
+});
+
+it("whoever pauses clients of the table default keeps nobody from another table, nor the administrator", async () => {
+  const own = await start({ adminPassword: "root" });
+  const [pauser, held, orders, admin] = [await own.raw(), await own.raw(), await own.raw(), await own.raw()];
+  await admin.send(command("AUTH", "admin", "root")).expect("+OK\r\n");
+  await pauser.send(command("CLIENT", "PAUSE", 100_000)).expect("+OK\r\n");
+  held.send(command("PING"));
+  await orders.send(command("AUTH", "orders", "secret") + command("SET", "a", 1)).expect("+OK\r\n+OK\r\n");
+  const late = await own.raw();
+  await late.send(command("HELLO", 3, "AUTH", "admin", "root") + command("PING")).expect("%");
+  await waitFor(() => late.received.endsWith("+PONG\r\n"));
+  // Those it does not even see.
+  await pauser.send(command("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"));
+  await admin.send(command("PING") + command("CLIENT", "UNPAUSE")).expect("+PONG\r\n+OK\r\n");
+});
+
+it("passwords are in no slow log", async () => {
+  const own = await start({ adminPassword: "root", server: { slowLogMicros: 0 } });
+  const client = await own.raw();
+  await client.send(command("AUTH", "admin", "root") + command("SET", "a", "seen")).expect("+OK\r\n+OK\r\n");
+  const reader = await own.raw();
+  reader.send(command("SLOWLOG", "GET", 100) + command("PING"));
+  await waitFor(() => reader.received.endsWith("+PONG\r\n"));
+  expect(reader.received).toContain("seen");
+  expect(reader.received).not.toContain("root");
+});
+
+it("CLIENT PAUSE of a table's connection holds that table's clients alone, the administrator's holds all", async () => {
+  const own = await start({ adminPassword: "root" });
+  const [orders, colleague, other, admin] = [await own.raw(), await own.raw(), await own.raw(), await own.raw()];
+  for (const client of [orders, colleague]) await client.send(command("AUTH", "orders", "secret")).expect("+OK\r\n");
+  await admin.send(command("AUTH", "admin", "root")).expect("+OK\r\n");
+  await orders.send(command("CLIENT", "PAUSE", 100_000, "WRITE")).expect("+OK\r\n");
+  await other.send(command("SET", "a", 1)).expect("+OK\r\n");
+  colleague.send(command("SET", "a", 2));
+  await waitFor(() => own.nodes[0]?.server.clients.blockedCount === 1);
+  // Another table's connection cannot end it.
+  await other.send(command("CLIENT", "UNPAUSE") + command("GET", "a")).expect("+OK\r\n$1\r\n1\r\n");
+  expect(own.nodes[0]?.server.clients.blockedCount).toBe(1);
+  await admin.send(command("CLIENT", "PAUSE", 100_000, "WRITE")).expect("+OK\r\n");
+  other.send(command("SET", "a", 3));
+  await waitFor(() => own.nodes[0]?.server.clients.blockedCount === 2);
+  await orders.send(command("CLIENT", "UNPAUSE") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
+  expect(own.nodes[0]?.server.clients.blockedCount).toBe(2);
+  await orders.send(command("CLIENT", "PAUSE", 100_000, "WRITE")).expect("+OK\r\n");
+  await admin.send(command("CLIENT", "UNPAUSE")).expect("+OK\r\n");
+  await colleague.expect("+OK\r\n");
+  await other.expect("+OK\r\n");
+});
+
+it("what was begun in a table that was deleted can be ended", async () => {
+  const own = await start({ tables: [{ name: "default", slots: 1 }] });
+  const client = await own.raw();
+  await client
+    .send(command("WATCH", "a") + command("MULTI") + command("SET", "a", 1))
+    .expect("+OK\r\n+OK\r\n+QUEUED\r\n");
+  own.topology.replace({ tables: new Map(), assignments: new Map() });
+  await client.send(command("DISCARD") + command("PING")).expect("+OK\r\n+PONG\r\n");
+  await (await own.raw()).send(command("PING")).expect("-NOAUTH");
+});
+
+it("a table default that comes later takes commands of any size at once", async () => {
+  const own = await start();
+  const { tables } = own.topology.value;
+  own.topology.replace({ tables: new Map([...tables].filter(([, { name }]) => name !== "default")) });
+  const client = await own.raw();
+  await client.send(command("PING")).expect("-NOAUTH Authentication required.\r\n");
+  own.topology.replace({ tables });
+  await client.send(command("SET", "a", "x".repeat(100_000)) + command("STRLEN", "a")).expect("+OK\r\n:100000\r\n");
+});

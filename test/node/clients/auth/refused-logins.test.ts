@@ -1,0 +1,66 @@
+import { expect, it } from "vitest";
+import type { LogFields } from "../../../../node/base/log.ts";
+import { silentLogger } from "../../../../node/base/log.ts";
+import { RefusedLogins } from "../../../../node/clients/auth/refused-logins.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+const ORDERS = tableId(2);
+const SESSIONS = tableId(3);
+
+function watched() {
+  const clock = new VirtualClock();
+  const lines: LogFields[] = [];
+  const log = { ...silentLogger, warn: (fields: LogFields) => lines.push(fields) };
+  const logins = new RefusedLogins(clock, log);
+  const refuse = (target: Parameters<RefusedLogins["note"]>[0]["target"], userName: string, address = "10.0.0.1:5") =>
+    logins.note({ target, userName, command: "auth", client: `addr=${address}`, address });
+  return { clock, lines, logins, refuse };
+}
+
+it("one table's refused logins push out nobody else's, and users that do not exist share their room", () => {
+  const { clock, logins, refuse } = watched();
+  refuse(SESSIONS, "sessions");
+  clock.advance(1);
+  refuse("admin", "admin");
+  for (let i = 0; i < 1000; i++) {
+    clock.advance(61_000);
+    refuse(ORDERS, "orders");
+    refuse("unknown", `guess-${i}`);
+  }
+  const all = logins.list(() => true, 1000);
+  expect(all.filter(({ userName }) => userName === "orders")).toHaveLength(32);
+  expect(all.filter(({ userName }) => userName.startsWith("guess"))).toHaveLength(32);
+  expect(all.slice(-2).map(({ userName }) => userName)).toEqual(["admin", "sessions"]);
+  expect(logins.list((target) => target === ORDERS, 3)).toHaveLength(3);
+  logins.forget((target) => target === ORDERS);
+  expect(logins.list((target) => target === ORDERS, 3)).toEqual([]);
+  expect(logins.count).toBe(2002);
+});
+
+it("what repeats within a minute is one entry that tells of the last", () => {
+  const { clock, logins, refuse } = watched();
+  refuse(ORDERS, "orders", "10.0.0.1:5");
+  clock.advance(59_000);
+  refuse(ORDERS, "orders", "10.0.0.2:6");
+  clock.advance(500);
+  expect(logins.list(() => true, 10)).toEqual([
+    { count: 2, userName: "orders", command: "auth", client: "addr=10.0.0.2:6", ageMs: 500 },
+  ]);
+  clock.advance(61_000);
+  refuse(ORDERS, "orders");
+  expect(logins.list(() => true, 10).map(({ count }) => count)).toEqual([1, 2]);
+});
+
+it("the log has ten lines a minute about each user, and counts what it left out", () => {
+  const { clock, lines, refuse } = watched();
+  for (let i = 0; i < 25; i++) refuse(ORDERS, "orders");
+  refuse(SESSIONS, "sessions", "10.0.0.9:1");
+  expect(lines).toHaveLength(11);
+  expect(lines.at(-1)).toEqual({ address: "10.0.0.9:1", user: "sessions" });
+  clock.advance(60_000);
+  refuse(ORDERS, "orders");
+  expect(lines.at(-1)).toEqual({ address: "10.0.0.1:5", user: "orders", refusedBefore: 15 });
+  refuse("unknown", "x".repeat(100));
+  expect(lines.at(-1)).toEqual({ address: "10.0.0.1:5", user: "x".repeat(64) });
+});

@@ -1,0 +1,98 @@
+import { afterEach, expect, it } from "vitest";
+import type { LogFields } from "../../../../node/base/log.ts";
+import { silentLogger } from "../../../../node/base/log.ts";
+import { ADMIN_CONNECTIONS, MAX_WAITING } from "../../../../node/clients/connection/admin-door.ts";
+import { command, Harness, type RawClient } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const REFUSED = "-ERR max number of clients reached\r\n";
+
+let harness: Harness | undefined;
+/** A node that one team has filled. */
+async function startFull(adminPassword?: string): Promise<{ own: Harness; first: RawClient; lines: LogFields[] }> {
+  const lines: LogFields[] = [];
+  harness = await new Harness({
+    server: { maxClients: 2 },
+    log: { ...silentLogger, warn: (fields) => lines.push(fields) },
+    ...(adminPassword === undefined ? {} : { adminPassword }),
+  }).start();
+  const [first, second] = [await harness.raw(), await harness.raw()];
+  for (const client of [first, second]) await client.send(command("PING")).expect("+PONG\r\n");
+  return { own: harness, first, lines };
+}
+afterEach(async () => {
+  await harness?.stop();
+  harness = undefined;
+});
+
+it.each([
+  ["AUTH", [command("AUTH", "admin", "root")], "+OK\r\n"],
+  ["HELLO", [command("HELLO", 3, "AUTH", "admin", "root", "SETNAME", "ops")], "%7\r\n"],
+  ["a login in pieces", ["*3\r\n$4\r\nAUTH\r\n$5\r\nad", "min\r\n$4\r\nroot\r\n"], "+OK\r\n"],
+  ["a line typed by hand", ["auth admin root\r\n"], "+OK\r\n"],
+])(
+  "beyond maxclients the administrator gets in by %s, and what was sent behind it is run",
+  async (_how, pieces, reply) => {
+    const { own, first } = await startFull("root");
+    const admin = await own.raw();
+    for (const piece of pieces.slice(0, -1)) {
+      admin.send(piece);
+      // Another client's answer shows that the piece was read.
+      await first.send(command("PING")).expect("+PONG\r\n");
+    }
+    admin.send(pieces.at(-1) + command("CLIENT", "KILL", "TYPE", "normal") + command("PING"));
+    await admin.expect(reply);
+    await waitFor(() => admin.received.endsWith(":2\r\n+PONG\r\n"));
+    await first.closed();
+    await (await own.raw()).send(command("PING")).expect("+PONG\r\n");
+  },
+);
+
+it("who is not the administrator is refused as in Redis, with the first command or after a moment", async () => {
+  const { own, lines } = await startFull("root");
+  for (const sent of [
+    command("PING"),
+    command("AUTH", "root"),
+    command("AUTH", "default", "root"),
+    command("AUTH", "admin", "wrong"),
+    command("HELLO", 3),
+    command("HELLO", 9, "AUTH", "admin", "root"),
+    "*3\r\n$4\r\nAUTH\r\n$5\r\nadmin\r\n$99999\r\n",
+    "x".repeat(20_000),
+  ]) {
+    const client = await own.raw();
+    await client.send(sent).expect(REFUSED);
+    client.socket.end();
+    await client.closed();
+  }
+  expect(lines).toEqual([{ address: expect.stringMatching(/^127\.0\.0\.1:\d+$/), user: "admin" }]);
+  const silent = await own.raw();
+  await silent.expect(REFUSED);
+  const leaving = await own.raw();
+  leaving.socket.end();
+  await leaving.expect(REFUSED);
+  expect(own.nodes[0]?.server.clients.count).toBe(2);
+  expect(own.nodes[0]?.server.statistics.rejectedConnections).toBe(10);
+});
+
+it("connections that stay silent do not keep the administrator out", async () => {
+  const { own } = await startFull("root");
+  const silent: RawClient[] = [];
+  for (let i = 0; i < MAX_WAITING; i++) silent.push(await own.raw());
+  const admin = await own.raw();
+  await admin.send(command("AUTH", "admin", "root") + command("PING")).expect("+OK\r\n+PONG\r\n");
+  await silent[0]?.expect(REFUSED);
+});
+
+it("administrators beyond the limit have a limit, too", async () => {
+  const { own } = await startFull("root");
+  for (let i = 0; i < ADMIN_CONNECTIONS; i++) {
+    await (await own.raw()).send(command("AUTH", "admin", "root")).expect("+OK\r\n");
+  }
+  await (await own.raw()).expect(REFUSED);
+});
+
+it("without an administrator's password everybody is refused at once", async () => {
+  const { own } = await startFull();
+  await (await own.raw()).expect(REFUSED);
+});

@@ -1,0 +1,172 @@
+/** TLS at the client port, over real sockets: the modes, renewals, and connections that never get through the gate. */
+
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { type ConnectionOptions, connect } from "node:tls";
+import { afterEach, beforeAll, expect, test } from "vitest";
+import { REREAD_MS } from "../../../../node/base/followed-file.ts";
+import type { ClientServer } from "../../../../node/clients/client-server.ts";
+import type { ClientTlsOptions } from "../../../../node/clients/connection/client-tls.ts";
+import { GATE_MS, MAX_SURPLUS } from "../../../../node/clients/connection/tls-gate.ts";
+import { CertificateDirectory } from "../../../support/certificate-directory.ts";
+import { TestAuthority, type TestCertificate } from "../../../support/certificates.ts";
+import { command, Harness, RawClient } from "../../../support/server-harness.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const REQUIRED = "-ERR this port requires TLS: connect with rediss://, or with redis-cli --tls\r\n";
+const FULL = "-ERR max number of clients reached\r\n";
+/** The beginning of a handshake, and no more. */
+const HALF_HELLO = Buffer.from([22, 3, 1, 2, 0, 1]);
+
+let authority: TestAuthority;
+let first: TestCertificate;
+const cleanups: (() => unknown)[] = [];
+
+beforeAll(async () => {
+  authority = await TestAuthority.create("authority");
+  first = await authority.issue("first");
+});
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
+});
+
+async function start(tlsMode: ClientTlsOptions["tlsMode"], maxClients = 100) {
+  const directory = new CertificateDirectory({ ca: "", ...first });
+  const clock = new VirtualClock(Date.now());
+  const tls = { tlsMode, tlsDir: directory.path };
+  const harness = await new Harness({ clock, adminPassword: "secret", server: { tls, maxClients } }).start();
+  cleanups.push(async () => {
+    const stopped = harness.stop();
+    clock.advance(GATE_MS);
+    await stopped;
+    directory.remove();
+  });
+  const server = harness.nodes[0]?.server as ClientServer;
+  const secure = async (options: ConnectionOptions = {}) => {
+    const socket = connect({ host: "127.0.0.1", port: harness.port, ca: authority.ca, ...options });
+    cleanups.push(() => socket.destroy());
+    await once(socket, "secureConnect");
+    return Object.assign(new RawClient(socket), { shown: socket.getPeerX509Certificate()?.subject });
+  };
+  const accepted = (count: number) => waitFor(() => server.statistics.connectionCount === count);
+  return { harness, server, clock, directory, secure, accepted };
+}
+
+const ping = (client: RawClient) => client.send("PING\r\n").expect("+PONG\r\n");
+
+test("preferred serves both kinds at one port, TLS 1.2 too, with pipelines and large values", async () => {
+  const { harness, server, secure } = await start("preferred");
+  const value = "v".repeat(3_000_000);
+  for (const client of [await harness.raw(), await secure(), await secure({ maxVersion: "TLSv1.2" })]) {
+    client.send(command("SET", "k", value) + command("GET", "k") + command("DEL", "k"));
+    await client.expect(`+OK\r\n$${value.length}\r\n${value}\r\n:1\r\n`, 30_000);
+  }
+  expect([server.clients.count, server.tlsCounts.plainClients]).toEqual([3, 1]);
+});
+
+test("a client that has sent all and closed its side is still answered", async () => {
+  const { harness, secure } = await start("preferred");
+  for (const client of [await harness.raw(), await secure()]) {
+    client.socket.end("PING\r\n");
+    await client.expect("+PONG\r\n");
+    await client.closed();
+  }
+});
+
+test("from disabled over preferred to required, only plain connections end, and they are told why from then on", async () => {
+  const { harness, server, clock, secure } = await start("disabled");
+  const plain = await harness.raw();
+  await ping(plain);
+  expect(server.config.set([["tls-mode", "preferred"]])).toBeUndefined();
+  const moved = await secure();
+  await Promise.all([ping(plain), ping(moved)]);
+  await plain.send("AUTH admin secret\r\nCONFIG SET tls-mode required\r\nPING\r\n").expect("+OK\r\n+OK\r\n+PONG\r\n");
+  clock.advance(0);
+  await plain.closed();
+  const late = await harness.raw();
+  await late.send("SET late 1\r\n").expect(REQUIRED);
+  await late.closed();
+  clock.advance(GATE_MS);
+  await moved.send("EXISTS late\r\n").expect(":0\r\n");
+});
+
+test("a renewal is shown to new connections, and a bad one is not", async () => {
+  const { server, clock, directory, secure } = await start("required");
+  const old = await secure();
+  const [second, expired] = [
+    await authority.issue("second"),
+    await authority.issue("x", { fromDays: -3, untilDays: -2 }),
+  ];
+  for (const bad of [
+    { cert: second.cert, key: first.key },
+    { ...second, cert: "garbage" },
+    { cert: second.cert },
+    expired,
+  ]) {
+    directory.swap(bad);
+    clock.advance(2 * REREAD_MS);
+    expect((await secure()).shown).toBe("CN=first");
+  }
+  expect(server.tls.refusalCount).toBe(4);
+  directory.swap(second);
+  clock.advance(REREAD_MS);
+  expect((await secure()).shown).toBe("CN=second");
+  expect(server.tls.untilMs).toBe(new X509Certificate(second.cert).validToDate.getTime());
+  await ping(old);
+});
+
+test("TLS is not turned on without a certificate", async () => {
+  const { harness, server, directory } = await start("disabled");
+  directory.swap({ cert: first.cert });
+  expect(server.config.set([["tls-mode", "required"]])).toMatch(/cannot read .*tls\.key/);
+  expect(server.config.set([["tls-mode", "yes"]])).toContain("one of the following: disabled, preferred, required");
+  await ping(await harness.raw());
+  const started = (tlsDir: string) => new Harness({ server: { tls: { tlsMode: "required", tlsDir } } }).start();
+  await expect(started("")).rejects.toThrow("needs --tls-dir");
+  await expect(started(directory.path)).rejects.toThrow("--tls-dir must hold tls.crt and tls.key");
+});
+
+test("handshakes that hang count against maxclients until their time is over, and keep no administrator out", async () => {
+  const { harness, server, clock, secure, accepted } = await start("required", 2);
+  const hanging: RawClient[] = [];
+  for (let count = 1; count <= 2 + MAX_SURPLUS; count++) {
+    hanging.push((await harness.raw()).send(HALF_HELLO));
+    await accepted(count);
+  }
+  await (await secure()).send("PING\r\n").expect(FULL);
+  await hanging[2]?.closed();
+  await (await secure()).send("AUTH admin secret\r\n").expect("+OK\r\n");
+  expect(hanging.filter(({ isClosed }) => isClosed)).toHaveLength(1);
+  clock.advance(GATE_MS);
+  await Promise.all(hanging.map((client) => client.closed()));
+  await waitFor(() => server.tlsCounts.failedHandshakes === hanging.length);
+  await ping(await secure());
+});
+
+test("a place is free at once when a handshake fails or its client leaves", async () => {
+  const { harness, server, secure, accepted } = await start("required", 1);
+  await (await harness.raw()).send(`\x16${"garbage".repeat(9)}`).closed();
+  await expect(secure({ ca: (await TestAuthority.create("other")).ca })).rejects.toThrow();
+  await waitFor(() => server.tlsCounts.failedHandshakes === 2);
+  for (const bytes of [HALF_HELLO, Buffer.alloc(0)]) {
+    const leaving = await harness.raw();
+    leaving.socket.end(bytes);
+    await leaving.closed();
+  }
+  await accepted(4);
+  await waitFor(() => server.tlsCounts.failedHandshakes === 3);
+  await ping(await secure());
+});
+
+test.each([
+  ["preferred", "+PONG\r\n"],
+  ["required", REQUIRED],
+] as const)("where TLS is %s, a connection that stays silent is taken for plain", async (mode, answer) => {
+  const { harness, server, clock, accepted } = await start(mode);
+  const silent = await harness.raw();
+  await accepted(1);
+  clock.advance(GATE_MS);
+  await waitFor(() => server.clients.count + server.statistics.rejectedConnections === 1);
+  await silent.send("PING\r\n").expect(answer);
+});

@@ -1,0 +1,151 @@
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { MAX_VISIT_BYTES, TOO_MANY_VISITS } from "../../../../node/clients/state/visits.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import type { TopologyTable } from "../../../../node/meta/topology.ts";
+import type { ListeningClient } from "../../../support/listening-client.ts";
+import { ListeningCluster } from "../../../support/listening-cluster.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const TABLES = ["default", "orders", "open"];
+const OPEN = tableId(3);
+const ADMIN = "AUTH admin root";
+
+let cluster: ListeningCluster;
+beforeEach(async () => {
+  cluster = await new ListeningCluster().start();
+});
+afterEach(() => cluster.stop());
+
+/** Changes the table `open`, or deletes it. Returns what puts it back. */
+function changeOpen(change: { passwordHashes: string[] } | undefined): () => void {
+  const { topology } = cluster.harness;
+  const before = topology.value.tables;
+  const tables = new Map(before);
+  if (change === undefined) tables.delete(OPEN);
+  else tables.set(OPEN, { ...(before.get(OPEN) as TopologyTable), ...change });
+  topology.replace({ tables });
+  return () => topology.replace({ tables: before });
+}
+
+describe("keyspace notifications of other tables", () => {
+  const listen = (...lines: string[]) => cluster.client(0, "HELLO 3", ...lines);
+
+  /** Deletes `k` in each table at another node. Returns the channels on which the client has heard of it. */
+  async function heard(client: ListeningClient): Promise<unknown[]> {
+    const admin = await cluster.client(1, ADMIN);
+    const witness = await cluster.client(0, "HELLO 3", "SUBSCRIBE end");
+    const { pubsub } = cluster.node(1).server;
+    for (const [i, name] of TABLES.entries()) {
+      if ((await admin.call(`SELECT ${name}`)) !== "OK") continue;
+      await admin.call("CONFIG SET notify-keyspace-events Eg");
+      const table = tableId(i + 1);
+      if (pubsub.heardClassesOf(table) !== 0) pubsub.announce(table, { event: "del", database: 2, key: "k" });
+    }
+    // The messages of one node arrive in their order.
+    await admin.call("SELECT default");
+    await admin.call("PUBLISH end now");
+    await witness.take(1);
+    await client.call("PING");
+    return (await client.take(0)).map((push) => (push as string[]).at(-2));
+  }
+  const own = "__keyevent@2__:del";
+  const of = (...tables: string[]) => tables.map((table) => `__keyevent@${table}:2__:del`);
+
+  it.each([
+    ["an application's pattern", [], "PSUBSCRIBE __keyevent@*__:del", [own]],
+    ["an application's *", [], "PSUBSCRIBE *ke*", [own]],
+    ["the administrator's pattern", [ADMIN], "PSUBSCRIBE __key*__:*", [own, ...of("orders", "open")]],
+    ["a pattern for all tables", [], "PSUBSCRIBE __key*@*:*__:*", of("default", "open")],
+    ["the same after a login", ["AUTH orders pw"], "PSUBSCRIBE __key*@*:*__:*", of(...TABLES)],
+    ["a pattern for some tables", [], "PSUBSCRIBE __keyevent@o*:2__:del", of("open")],
+    ["a channel of an open table", [], "SUBSCRIBE __keyevent@open:2__:del", of("open")],
+    ["a channel of a table with a password", [], "SUBSCRIBE __keyevent@orders:2__:del", []],
+    ["the same of the administrator", [ADMIN], "SUBSCRIBE __keyevent@orders:2__:del", of("orders")],
+  ])("reach %s as far as it could enter them", async (_, logins, subscription, channels) => {
+    expect(await heard(await listen(...logins, subscription))).toEqual(channels);
+  });
+
+  it("follow logins, passwords and tables, and end with their subscription", async () => {
+    const client = await listen("PSUBSCRIBE __keyevent@*:*__:del");
+    const unlock = changeOpen({ passwordHashes: ["00"] });
+    expect(await heard(client)).toEqual(of("default"));
+    unlock();
+    expect(await heard(client)).toEqual(of("default", "open"));
+    changeOpen(undefined);
+    await client.call(ADMIN);
+    expect(await heard(client)).toEqual(of("default", "orders"));
+    expect(cluster.node(0).server.pubsub.describe()).toMatchObject({ pubsub_patterns: 1 });
+    await client.call("PUNSUBSCRIBE");
+    expect(await heard(client)).toEqual([]);
+    expect(cluster.node(1).server.pubsub.heardClassesOf(tableId(2))).toBe(0);
+  });
+
+  it("bring no message that is published there, whatever its channel", async () => {
+    await listen(ADMIN, "PSUBSCRIBE *");
+    const publisher = await cluster.client(1, "SELECT open");
+    expect(await publisher.pipeline("PUBLISH news m", "PUBLISH __keyevent@open:0__:del k")).toEqual([0, 0]);
+  });
+
+  it("are bounded for the clients of a table, also when tables come later", async () => {
+    const NAME_BYTES = 30;
+    const patterns = (count: number) =>
+      Array.from({ length: count }, (_, i) => `__keyspace@*:0__:${i}`.padEnd(NAME_BYTES, "x"));
+    const unlock = changeOpen({ passwordHashes: ["00"] });
+    const client = await listen();
+    const fitting = Math.floor(MAX_VISIT_BYTES / (NAME_BYTES + 400));
+    expect(await client.call(["PSUBSCRIBE", ...patterns(fitting + 1)])).toEqual({ error: TOO_MANY_VISITS });
+    // Decoding so many confirmations would take the test's client seconds.
+    client.socket.removeAllListeners("data").resume();
+    void client.call(["PSUBSCRIBE", ...patterns(fitting)]);
+    await waitFor(() => cluster.node(0).server.pubsub.describe().pubsub_patterns === fitting, { timeoutMs: 30_000 });
+    unlock();
+    await waitFor(() => client.socket.destroyed, { what: "the subscriber to be closed" });
+    expect(await heard(await listen("PSUBSCRIBE __key*@*:*__:*"))).toEqual(of("default", "open"));
+  });
+});
+
+describe("BCAST over other tables", () => {
+  const track = (login: string[], options: string) =>
+    cluster.client(0, "HELLO 3", ...login, `CLIENT TRACKING on BCAST ${options}`.trim());
+
+  /** Writes two keys that different nodes lead in each table. Returns the names that the client is told. */
+  async function told(client: ListeningClient): Promise<unknown[]> {
+    const admin = await cluster.client(0, ADMIN);
+    for (const name of TABLES) {
+      if ((await admin.call(`SELECT ${name}`)) === "OK") await admin.pipeline("SET b 1", "SET c 1");
+    }
+    await client.call("PING");
+    return (await client.take(0)).flatMap((push) => (push as string[][])[1]).sort();
+  }
+  const of = (table: string, ...keys: string[]) => keys.map((key) => `__table@${table}__:${key}`);
+
+  it.each([
+    ["an application without a prefix", [], "", ["b", "c"]],
+    ["the administrator", [ADMIN], "", [...of("open", "b", "c"), ...of("orders", "b", "c"), "b", "c"]],
+    ["a prefix of an open table", [], "PREFIX __table@open__:c PREFIX b", [...of("open", "c"), "b"]],
+    ["a prefix of a table with a password", [], "PREFIX __table@orders__:", []],
+    ["a prefix of all tables", [], "PREFIX __table@*__:c", [...of("default", "c"), ...of("open", "c")]],
+  ])("tells %s of those that it could enter", async (_, login, options, names) => {
+    expect(await told(await track(login, options))).toEqual(names);
+  });
+
+  it("says to forget all when a table can no longer be entered", async () => {
+    const client = await track([], "PREFIX __table@open__:");
+    const unlock = changeOpen({ passwordHashes: ["00"] });
+    expect(await client.take(1)).toEqual([["invalidate", null]]);
+    expect(await told(client)).toEqual([]);
+    unlock();
+    await client.call("CLIENT TRACKING on BCAST PREFIX x");
+    expect(await told(client)).toEqual(of("open", "b", "c"));
+  });
+
+  it("ends with the administrator's rights, and with tracking", async () => {
+    const client = await track([ADMIN], "");
+    await client.call("AUTH default any");
+    expect(await client.take(1)).toContainEqual(["invalidate", null]);
+    expect((await told(client)).filter((name) => name !== null)).toEqual(["b", "c"]);
+    await client.pipeline(ADMIN, "CLIENT TRACKING off");
+    expect(await told(client)).toEqual([]);
+    await waitFor(() => cluster.harness.nodes.every(({ calls }) => calls.changes.listener === undefined));
+  });
+});

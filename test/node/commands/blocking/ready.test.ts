@@ -1,0 +1,19 @@
+import { expect, it } from "vitest";
+import { readyCommand } from "../../../../node/commands/blocking/ready.ts";
+import { dataCommands } from "../../../../node/commands/registry.ts";
+import { CommandRunner } from "../../../support/run-command.ts";
+
+it("counts what a pop or a read would find, and refuses what a peer has malformed", () => {
+  const runner = new CommandRunner([...dataCommands, readyCommand]);
+  const call = (line: string) => runner.callRaw(...(line.split(" ") as [string]));
+  for (const line of ["rpush l a b", "xadd s 1 f v", "xadd s 2 f v", "xgroup create s g 1"]) {
+    call(line.replace("xgroup", "xgroup|create"));
+  }
+  expect(call("ready now list l")).toBe("+2\r\n");
+  expect(call("ready now zset l")).toMatch(/^-WRONGTYPE/);
+  expect(call("ready now stream s $")).toBe("+0 2-0\r\n");
+  expect(call("ready wait stream s 0")).toBe("+2 0-0\r\n");
+  expect(call("ready wait stream s > g")).toMatch(/^\+1 /);
+  expect(call("ready wait stream l > g")).toMatch(/^-UNBLOCKED/);
+  expect(call("ready wait stream s")).toBe("-ERR syntax error\r\n");
+});

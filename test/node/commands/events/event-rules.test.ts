@@ -1,0 +1,162 @@
+import { connect } from "node:net";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { LiveNode } from "../../../support/live-node.ts";
+import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
+import { bitmapFamily } from "../../../support/random-commands/bitmaps.ts";
+import { type CommandFamily, RandomSource } from "../../../support/random-commands/family.ts";
+import { geoFamily } from "../../../support/random-commands/geo.ts";
+import { hashFamily } from "../../../support/random-commands/hashes.ts";
+import { hyperLogLogFamily } from "../../../support/random-commands/hyperloglogs.ts";
+import { keyFamily } from "../../../support/random-commands/keys.ts";
+import { listFamily } from "../../../support/random-commands/lists.ts";
+import { setFamily } from "../../../support/random-commands/sets.ts";
+import { sortFamily } from "../../../support/random-commands/sort.ts";
+import { sortedSetFamily } from "../../../support/random-commands/sorted-sets.ts";
+import { streamFamily } from "../../../support/random-commands/streams.ts";
+import { stringFamily } from "../../../support/random-commands/strings.ts";
+import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
+import { hasRedis } from "../../../support/redis-side-by-side.ts";
+import { decodeReplies } from "../../../support/reply-decoder.ts";
+import { command, RawClient } from "../../../support/server-harness.ts";
+
+type Line = readonly string[];
+
+const FAMILIES: Readonly<Record<string, CommandFamily>> = {
+  strings: stringFamily,
+  keys: keyFamily,
+  hashes: hashFamily,
+  lists: listFamily,
+  sets: setFamily,
+  "sorted sets": sortedSetFamily,
+  bitmaps: bitmapFamily,
+  hyperloglogs: hyperLogLogFamily,
+  geo: geoFamily,
+  sort: sortFamily,
+  streams: streamFamily,
+};
+const ROUND_COMMANDS = 150;
+const MARK = "__keyevent@mark";
+const END = command("pmessage", "*", MARK, "end");
+
+/** One server with a subscriber of all events. */
+class Observed {
+  readonly client: Pick<ReplySocket, "pipeline">;
+  readonly subscriber: RawClient;
+
+  constructor(client: Pick<ReplySocket, "pipeline">, subscriber: RawClient) {
+    this.client = client;
+    this.subscriber = subscriber;
+  }
+
+  async start(): Promise<this> {
+    await this.client.pipeline([["config", "set", "notify-keyspace-events", "EAnm"]]);
+    await this.subscriber.send(command("psubscribe", "*")).expect(`*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n`);
+    return this;
+  }
+
+  /** Runs groups of commands; gives the events of each, as `database:event key`. */
+  async run(groups: readonly (readonly Line[])[]): Promise<string[][]> {
+    const commands = groups.flatMap((group) => [...group, ["publish", MARK, "next"]]);
+    const replies = await this.client.pipeline([["select", "0"], ["flushall"], ...commands, ["publish", MARK, "end"]]);
+    const { subscriber } = this;
+    await subscriber.until(
+      () => subscriber.received.endsWith(END),
+      20_000,
+      () => subscriber.received.slice(-200),
+    );
+    const events: string[][] = [[]];
+    for (const [, , channel, key] of decodeReplies(Buffer.from(subscriber.received, "latin1")) as string[][]) {
+      if (channel === MARK) events.push([]);
+      else events.at(-1)?.push(`${channel?.replace(/__keyevent@|__/g, "")} ${key}`);
+    }
+    subscriber.received = "";
+    let at = 2;
+    return groups.map(({ length }, i) => {
+      const hasFailed = replies.slice(at, at + length).some((reply) => /(^|\n)-[A-Z]/.test(reply.toString("latin1")));
+      at += length + 1;
+      return withMissesOnce(events[i] ?? [], hasFailed);
+    });
+  }
+}
+
+/**
+ * Redis looks some keys up several times in one command, and those of SORT's patterns in the order of its own sets.
+ * A command that fails may have come further there.
+ */
+function withMissesOnce(events: readonly string[], hasFailed: boolean): string[] {
+  const isMiss = (event: string) => /^\d+:keymiss /.test(event);
+  return [...new Set(hasFailed ? [] : events.filter(isMiss).sort()), ...events.filter((event) => !isMiss(event))];
+}
+
+/** Whether the two servers may differ in what is left after it: it draws, sets a time that comes during the test, or differs on purpose. */
+function isUnsteady([name = "", ...rest]: Line): boolean {
+  if (/^(spop|pk.*|delvx|scanx|hscanx)$/i.test(name) || rest.some((word) => /^(vx|~|fail)$/i.test(word))) return true;
+  if (/^(p?setex|p?expire|restore)$/i.test(name)) return isSoon(rest[1], /^(p|r)/i.test(name) ? 1 : 1000);
+  if (!/^(set|getex)$/i.test(name)) return false;
+  return (
+    rest.some((word, i) => /^(ex|px)(at)?$/i.test(word) && isSoon(rest[i + 1], /^exat$|^p/i.test(word) ? 1 : 1000)) ||
+    (/^set$/i.test(name) && rest.some((word) => /^(ex|px)at$/i.test(word)))
+  );
+}
+
+function isSoon(amount: string | undefined, unitMs: number): boolean {
+  return Number(amount) > 0 && Number(amount) * unitMs < 100_000;
+}
+
+describe.runIf(hasRedis)("keyspace events beside redis-server", () => {
+  let redis: RedisServer;
+  let node: LiveNode;
+  let client: ReplySocket;
+  let ours: Observed;
+  let theirs: Observed;
+  beforeAll(async () => {
+    [redis, node] = await Promise.all([RedisServer.start(), LiveNode.start({ slots: 4 })]);
+    client = await ReplySocket.connect(node.port);
+    ours = await new Observed(client, new RawClient(connect({ host: "127.0.0.1", port: node.port }))).start();
+    theirs = await new Observed(redis, new RawClient(connect(redis.socketPath))).start();
+  });
+  afterAll(async () => {
+    client.close();
+    for (const { subscriber } of [ours, theirs]) subscriber.socket.destroy();
+    await Promise.all([redis.stop(), node.stop()]);
+  });
+
+  async function findDifferences(groups: readonly (readonly Line[])[]): Promise<string[]> {
+    const [own, its] = await Promise.all([ours.run(groups), theirs.run(groups)]);
+    expect(its.flat().length).toBeGreaterThan(0);
+    return groups.flatMap((group, i) => {
+      const shown = group.map((line) => line.map((word) => word.slice(0, 30)).join(" ")).join("; ");
+      return `${own[i]}` === `${its[i]}` ? [] : [`${shown.slice(0, 200)}: ours [${own[i]}], theirs [${its[i]}]`];
+    });
+  }
+
+  const firstSeed = seedOr(1);
+  it.each(Object.entries(FAMILIES))(`of %s, seed ${firstSeed}`, { timeout: hangLimitMs() }, async (_name, family) => {
+    const differences: string[] = [];
+    for (let seed = firstSeed; seed < firstSeed + budget(1); seed++) {
+      const random = new RandomSource(seed);
+      const lines = Array.from({ length: ROUND_COMMANDS }, () => family.generate(random)).filter(
+        (line) => !isUnsteady(line),
+      );
+      const mayBlock = (line: Line) => /^(b[lrz]|xread)/i.test(line[0] as string);
+      const groups = lines.map((line) => (mayBlock(line) || random.chance(0.2) ? [["multi"], line, ["exec"]] : [line]));
+      differences.push(...(await findDifferences([[["select", String(seed % 3)]], ...groups])));
+    }
+    expect(differences.slice(0, 8)).toEqual([]);
+  });
+
+  it("of what the random commands leave out", async () => {
+    const many = Array.from({ length: 3000 }, (_, i) => `m${i}`).join(" ");
+    const lines = [
+      "set a 1|move a 3|select 3|copy a b db 5|copy a b db 5 replace|swapdb 3 5|del b|select 0",
+      "sadd s 1 2 3|spop s 0|spop s|spop s 5|spop s",
+      `sadd large ${many}|sadd large ${many}|srem large ${many}|set long ${"x".repeat(600_000)}`,
+      "set a 1|expire a 0|set a 1 exat 99999999999|getex a pxat 1|psetex a 999999 v|persist a",
+      "set e 1|getex e exat 99999999999|getex e exat 99999999999|getex e|getex e persist|getex e persist",
+      "multi|set x 1|rpush y 1|rename y z|lpop z|del x|exec",
+    ];
+    const script = "redis.call('set', 'p', 1) redis.call('rpush', 'q', 1) redis.call('del', 'q', 'p')";
+    const groups = lines.map((text) => text.split("|").map((line) => line.split(" ")));
+    expect(await findDifferences([...groups, [["eval", script, "0"]]])).toEqual([]);
+  });
+});

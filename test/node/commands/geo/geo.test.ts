@@ -1,0 +1,119 @@
+import { describe, expect, test } from "vitest";
+import { dataCommands } from "../../../../node/commands/registry.ts";
+import { checkCollections } from "../../../support/collection-invariants.ts";
+import { expectSameAsRedis } from "../../../support/family-beside-redis.ts";
+import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
+import { geoFamily } from "../../../support/random-commands/geo.ts";
+import { hasRedis } from "../../../support/redis-side-by-side.ts";
+import { CommandRunner } from "../../../support/run-command.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { callOf, elements, outcomeOf, runWhole } from "../../../support/test-run.ts";
+
+function start() {
+  const runner = new CommandRunner(dataCommands, { check: checkCollections });
+  const call = (line: string) => runner.call(...(line.split(" ") as [string]));
+  call("GEOADD k 0 0 zero 1 0 east 0 2 north -3 0 west");
+  return { runner, call };
+}
+
+test("a point is a score, and comes back as the middle of its cell", () => {
+  const { runner, call } = start();
+  expect(call("ZSCORE k zero")).toBe(String(2 ** 51 + 2 ** 50));
+  expect(call("GEOPOS k zero none")).toEqual([["0.00000268220901489", "0.00000126736058093"], null]);
+  expect(call("GEOHASH k zero none")).toEqual(["s0000000000", null]);
+  runner.protocol = 3;
+  expect(runner.callRaw("GEOPOS", "k", "zero")).toBe("*1\r\n*2\r\n,0.00000268220901489\r\n,0.00000126736058093\r\n");
+  expect(runner.callRaw("GEODIST", "k", "zero", "zero", "KM")).toBe("$6\r\n0.0000\r\n");
+});
+
+test("GEOADD checks all points before it adds one, and counts as ZADD does", () => {
+  const { call } = start();
+  expect(call("GEOADD k 5 5 new 0.0078125 86 bad")).toEqual({
+    error: "ERR invalid longitude,latitude pair 0.007812,86.000000",
+  });
+  expect(call("GEOADD k 1e21 -inf bad")).toEqual({
+    error: "ERR invalid longitude,latitude pair 1000000000000000000000.000000,-inf",
+  });
+  expect(call("GEOADD k NX CH CH")).toEqual({ error: "ERR syntax error" });
+  expect(call("GEOADD k XX CH 5 5 new 0 0 zero 2 0 east")).toBe(1);
+  expect(call("GEOADD k NX 5 5 new 9 9 zero")).toBe(1);
+  expect(call("GEOADD other XX 5 5 new")).toBe(0);
+  expect(call("EXISTS other")).toBe(0);
+});
+
+test("searches by circle and box, around a point or a member", () => {
+  const { call } = start();
+  expect(call("GEORADIUS_RO k 0 0 250 km DESC")).toEqual(["north", "east", "zero"]);
+  expect(call("GEORADIUSBYMEMBER_RO k east 999 km COUNT 2")).toEqual(["east", "zero"]);
+  expect(call("GEOSEARCH k FROMMEMBER zero BYBOX 700 10 km ASC")).toEqual(["zero", "east", "west"]);
+  expect(call("GEOSEARCH k FROMLONLAT 0 0 BYRADIUS inf m COUNT 9223372036854775807 ANY")).toHaveLength(4);
+});
+
+test("members at one distance keep their order, whatever COUNT and the direction are", () => {
+  const { call } = start();
+  const names = elements(60, (i) => [`m${100 + i}`]);
+  call(`GEOADD same ${names.map((name) => `1 1 ${name}`).join(" ")}`);
+  expect(call("GEORADIUS same 0 0 999 km COUNT 3")).toEqual(names.slice(0, 3));
+  expect(call("GEORADIUS same 0 0 999 km COUNT 3 DESC")).toEqual(names.slice(0, 3));
+});
+
+test("opposite points are half the equator apart", () => {
+  const { call } = start();
+  for (let latitude = 1; latitude < 40; latitude++) {
+    call(`GEOADD k 10 ${latitude} here -170 ${-latitude} there`);
+    expect(call("GEODIST k here there km")).toMatch(/^20020\.73/);
+  }
+});
+
+test("STORE replaces any value and its expiry, even the source, and an empty result deletes it", () => {
+  const { call } = start();
+  call("SET to text EX 99");
+  expect(call("GEOSEARCHSTORE to k FROMMEMBER zero BYRADIUS 150 km STOREDIST")).toBe(2);
+  expect([call("TTL to"), call("ZRANGE to 0 0 WITHSCORES")]).toEqual([-1, ["zero", "0"]]);
+  expect(call("GEORADIUSBYMEMBER k zero 150 km STORE k")).toBe(2);
+  expect(call("GEORADIUS none 0 0 1 km STORE to")).toBe(0);
+  expect(call("EXISTS to k")).toBe(1);
+});
+
+test.each([
+  ["GEORADIUS k 0 0 1 m STORE a COUNT 1 storedist b", [1, 11]],
+  ["GEORADIUS k 0 0 1 m STORE store ASC", [1, 7]],
+  ["GEORADIUSBYMEMBER store store 1 m STORE", [1]],
+])("the keys of %s", (line, positions) => {
+  const { command, argv } = callOf(line.split(" "));
+  expect(command.keys.kind === "find" && command.keys.find(argv)).toEqual(positions);
+});
+
+test("a large GEOADD and a wide search run in steps, with the result of one go, also after a crash", async () => {
+  const open = (disk: TestDisk) => new TestDataPlane(disk, { cacheBytes: 256 * 1024, segmentBytes: 1 << 20 }).lead(1);
+  const points = elements(5000, (i) => [(i % 71) / 7, (i % 73) / 7, `member${i}`]);
+  const first = await open(new TestDisk());
+  expect(outcomeOf(first.replica(0).shard, ["GEOADD", "k", "CH", ...points])).toBe("long");
+  expect(await first.run(0, "GEOADD", "k", "CH", ...points, 0, 99, "bad")).toMatch(/^-ERR invalid longitude/);
+  expect(await first.run(0, "GEOADD", "k", "CH", ...points)).toBe(":5000\r\n");
+  expect(await first.run(0, ..."GEORADIUS k 5 5 2000 km STOREDIST to".split(" "))).toBe(":5000\r\n");
+  await first.endTurn();
+  const digest = await first.replica(0).digest();
+  const node = await open(await first.die());
+  expect(await node.replica(0).digest()).toBe(digest);
+  const { shard } = node.replica(0);
+  for (const options of ["COUNT 7 WITHDIST", "DESC", "COUNT 1500 ANY", "WITHHASH"]) {
+    const search = `GEOSEARCH k FROMLONLAT 5.1 5.2 BYRADIUS 700 km ${options}`.split(" ");
+    const inSteps = await node.run(0, ...search);
+    expect(inSteps).toBe(await runWhole(shard, search));
+    expect(outcomeOf(shard, search)).toBe("long");
+  }
+  await node.plane.stop();
+});
+
+describe.runIf(hasRedis)("beside redis-server", () => {
+  /** C's sine is not always the nearest double, so a stored distance may differ in its last digits. */
+  const normalize = (reply: string, [, key]: readonly string[]) =>
+    key === "{g}distances"
+      ? reply.replace(/(?:\$\d+\r\n|,)([\d.e-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)
+      : reply;
+
+  test.each([seedOr(1), seedOr(1) + 1])("random commands, seed %i", { timeout: hangLimitMs() }, async (seed) => {
+    await expectSameAsRedis(geoFamily, { seed, count: budget(600), normalize });
+  });
+});

@@ -1,0 +1,67 @@
+import { expect, test } from "vitest";
+import { dataCommands } from "../../../../node/commands/registry.ts";
+import { randomName, randomRange } from "../../../support/name-range-model.ts";
+import { budget, seedOr } from "../../../support/random-budget.ts";
+import { RandomSource } from "../../../support/random-commands/family.ts";
+import { decodeReplies } from "../../../support/reply-decoder.ts";
+import { CommandRunner } from "../../../support/run-command.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { elements, TestRun } from "../../../support/test-run.ts";
+
+const NAMES = { from: "HSCANX", forward: "PKHSCANRANGE", reverse: "PKHRSCANRANGE" };
+const NOT_INTEGER = "ERR value is not an integer or out of range";
+const BAD_RANGE = "ERR Invalid argument: error in given range";
+
+test.each([0, 30, 900])("a hash of %i fields gives the pages of its sorted fields", (count) => {
+  const random = new RandomSource(seedOr(1) + count);
+  const runner = new CommandRunner(dataCommands);
+  const fields = new Map(Array.from({ length: count }, (_, i) => [randomName(random), `value ${i}`]));
+  runner.call("HSET", "k", ...[...fields].flat());
+  for (let round = 0; round < budget(60); round++) {
+    const { form, words, replyFor } = randomRange(random);
+    expect(runner.call(NAMES[form], "k", ...words), JSON.stringify(words)).toEqual(replyFor(fields, true));
+  }
+});
+
+test.each([
+  ["PKHSCANRANGE k b a", BAD_RANGE],
+  ["PKHSCANRANGE k a b LIMIT 0", NOT_INTEGER],
+  ["PKHSCANRANGE k a b COUNT 1", "ERR syntax error"],
+  ["PKHSCANRANGE k a b MATCH", "ERR syntax error"],
+  ["HSCANX k a COUNT x", NOT_INTEGER],
+  ["HSCANX k a COUNT -1", "ERR syntax error"],
+  ["HSCANX text a", "WRONGTYPE Operation against a key holding the wrong kind of value"],
+])("%s is refused", (line, error) => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("SET", "text", "v");
+  expect(runner.call(...(line.split(" ") as [string]))).toEqual({ error });
+});
+
+test("PKHRSCANRANGE with its bounds the wrong way round gives an empty page", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("HSET", "k", "a", 1, "b", 2);
+  expect(runner.call("PKHRSCANRANGE", "k", "a", "b")).toEqual(["", []]);
+});
+
+test("HSCANX with COUNT 0 only tells the next field", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("HSET", "k", "c", 1, "a", 2);
+  expect(runner.call("HSCANX", "k", "b", "COUNT", 0)).toEqual(["c", []]);
+});
+
+test("a large hash is read from the disk in steps, as it was at the first one", async () => {
+  const open = (disk: TestDisk) => new TestDataPlane(disk, { cacheBytes: 128 * 1024, segmentBytes: 1 << 20 }).lead(1);
+  const pairs = elements(5000, (i) => [`f${10_000 + i}`, `${i}`.padEnd(50, "v")]);
+  const first = await open(new TestDisk());
+  await first.run(0, "HSET", "k", ...pairs);
+  await first.plane.stop();
+  const node = await open(first.disk);
+  const run = new TestRun(node.replica(0).shard, ["PKHSCANRANGE", "k", "", "", "LIMIT", 300]);
+  for (let i = 0; !run.isOver; i++) {
+    await run.step();
+    await node.run(0, "HDEL", "k", `f${10_000 + i}`);
+  }
+  expect(run.parts.length).toBeGreaterThan(5);
+  expect(decodeReplies(Buffer.from(await run.finish()))).toEqual([["f10300", pairs.slice(0, 600)]]);
+  await node.plane.stop();
+});

@@ -1,0 +1,61 @@
+import { expect, test } from "vitest";
+import { dataCommands } from "../../../../node/commands/registry.ts";
+import { CommandRunner } from "../../../support/run-command.ts";
+
+const HEADER = `HYLL\x01${"\x00".repeat(10)}\x80`;
+const CORRUPT = { error: "INVALIDOBJ Corrupted HLL object detected" };
+
+test("a new value has the documented bytes, and PFCOUNT leaves a value as it is", () => {
+  const runner = new CommandRunner(dataCommands);
+  expect([runner.call("PFADD", "k"), runner.call("PFADD", "k")]).toEqual([1, 0]);
+  expect(runner.call("GET", "k")).toBe(`${HEADER}\x7f\xff`);
+  runner.call("PFADD", "k", "a", "b", "c");
+  const value = runner.call("GET", "k");
+  expect([runner.call("PFCOUNT", "k"), runner.call("GET", "k")]).toEqual([3, value]);
+  expect(runner.call("PFADD", "k", "c", "a")).toBe(0);
+  expect(runner.tx.lastChanges.size).toBe(0);
+});
+
+test("a cached count is believed for one key until a register changes", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("PFADD", "k", "a");
+  runner.call("SETRANGE", "k", 8, "\x07\x01\0\0\0\0\0\0");
+  expect([runner.call("PFCOUNT", "k"), runner.call("PFCOUNT", "k", "k")]).toEqual([263, 1]);
+  runner.call("PFADD", "k", "b");
+  expect(runner.call("PFCOUNT", "k")).toBe(2);
+});
+
+test("PFADD that finds damage keeps none of its elements", () => {
+  const runner = new CommandRunner(dataCommands);
+  const half = `${HEADER}\x5f\xff`;
+  runner.call("SET", "k", half);
+  const fitting = [..."abcdefgh"].filter((element) => runner.call("PFADD", "k", element) === 1);
+  expect(fitting.length).toSatisfy((count: number) => count > 0 && count < 8);
+  runner.call("SET", "k", half);
+  expect(runner.call("PFADD", "k", ...fitting, ..."abcdefgh")).toEqual(CORRUPT);
+  expect(runner.call("GET", "k")).toBe(half);
+});
+
+test.each([
+  ["no runs", ""],
+  ["half a run", "\x7f"],
+])("a value with %s is corrupt", (_, runs) => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("SET", "k", HEADER + runs);
+  expect([runner.call("PFADD", "k", "a"), runner.call("PFCOUNT", "k"), runner.call("PFMERGE", "d", "k")]).toEqual([
+    CORRUPT,
+    CORRUPT,
+    CORRUPT,
+  ]);
+  expect(runner.call("EXISTS", "d")).toBe(0);
+});
+
+test("of a value of 512 MiB only the header is read", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("SET", "k", HEADER + "\x3f".repeat(100_000));
+  runner.call("SETBIT", "k", 2 ** 32 - 1, 1);
+  for (const name of ["PFADD", "PFCOUNT", "PFMERGE"]) {
+    expect(runner.call(name, "k", "k")).toEqual(CORRUPT);
+    expect(runner.tx.readCount).toBe(3);
+  }
+});

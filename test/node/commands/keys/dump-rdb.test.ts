@@ -1,0 +1,185 @@
+/** DUMP and RESTORE in Redis's format, on the real engine beside a redis-server that checks payloads closely. */
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { Prng } from "../../../../node/base/prng.ts";
+import { LiveNode } from "../../../support/live-node.ts";
+import { seeds } from "../../../support/random-budget.ts";
+import { type Ask, drawValue, readStream, readValue } from "../../../support/random-values.ts";
+import { DAMAGED, EXAMPLES, STREAMS, seal } from "../../../support/rdb-examples.ts";
+import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
+import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
+
+const BAD_DATA = { error: "ERR Bad data format" };
+const BAD_FOOTER = { error: "ERR DUMP payload version or checksum are wrong" };
+
+let redis: RedisServer;
+let node: LiveNode;
+let socket: ReplySocket;
+
+const decode = ([bytes]: Buffer[]) => decodeReplies(bytes as Buffer)[0] as Decoded;
+const ours: Ask = async (...command) => decode(await socket.pipeline([command]));
+const theirs: Ask = async (...command) => decode(await redis.pipeline([command]));
+
+beforeAll(async () => {
+  redis = await RedisServer.start();
+  node = await LiveNode.start({ slots: 1 });
+  socket = await ReplySocket.connect(node.port);
+  await theirs("CONFIG", "SET", "sanitize-dump-payload", "yes");
+});
+
+afterAll(async () => {
+  socket.close();
+  await Promise.all([redis.stop(), node.stop()]);
+});
+
+test.each(EXAMPLES)("RESTORE takes %s", async (_name, version, body, type, contents) => {
+  for (const ask of version <= 10 ? [theirs, ours] : [ours]) {
+    expect(await ask("RESTORE", "k", "0", seal(body, version), "REPLACE")).toBe("OK");
+    expect(await readValue(ask, "k")).toEqual([type, contents]);
+  }
+});
+
+test.each(STREAMS)("RESTORE takes a stream of RDB version %i, and DUMP gives it back", async (version, body) => {
+  const [known, same] = STREAMS[version === 9 ? 0 : 1] as (typeof STREAMS)[0];
+  expect(await theirs("RESTORE", "k", "0", seal(same, known), "REPLACE")).toBe("OK");
+  const expected = await readStream(theirs, "k", true);
+  expect(await ours("RESTORE", "k", "100000", seal(body, version), "REPLACE")).toBe("OK");
+  expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE")).toBe("OK");
+  expect([await readStream(ours, "k", true), await readStream(theirs, "k", true)]).toEqual([expected, expected]);
+  expect(await ours("PTTL", "k")).toBeGreaterThan(0);
+});
+
+test("entries whose size just fills the groups of a back length go to Redis", async () => {
+  await ours("DEL", "k");
+  for (const size of [125, 126, 16_377, 16_378, 16_379, 2_097_146]) await ours("XADD", "k", "*", "f", "x".repeat(size));
+  expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE")).toBe("OK");
+  expect(await ours("RESTORE", "k", "0", (await theirs("DUMP", "k")) as string, "REPLACE")).toBe("OK");
+  expect(await ours("XLEN", "k")).toBe(6);
+});
+
+test("the shorter back length that Redis 8.8 gives such an entry is read too", async () => {
+  expect(
+    await ours(
+      "RESTORE",
+      "k",
+      "0",
+      seal(`14 8000004008 08400000 0100 f0fa3f0000 ${"78".repeat(16_378)} 7fff ff`, 14),
+      "REPLACE",
+    ),
+  ).toBe("OK");
+  expect(await ours("SMEMBERS", "k")).toEqual(["x".repeat(16_378)]);
+});
+
+test.each(DAMAGED)("RESTORE refuses %s, and logs nothing", async (_name, body) => {
+  await ours("SET", "k", "old");
+  const { entryCount } = node;
+  for (const ask of [theirs, ours]) expect(await ask("RESTORE", "k", "0", seal(body), "REPLACE")).toEqual(BAD_DATA);
+  expect(await ours("RESTORE", "k", "1", seal(body), "REPLACE", "ABSTTL")).toEqual(BAD_DATA);
+  expect([await ours("GET", "k"), node.entryCount]).toEqual(["old", entryCount]);
+});
+
+test.each([
+  [10, "07 81 45e25238df912c00", "modules are not supported, and the value has the type 'ReJSON-RL'"],
+  [12, "18 0100000000000000 01 01 0161 0162", "expiries of hash fields are not supported"],
+  [12, "19 0100000000000000 0e 0e000000 0300 816102 0101 0501 ff", "expiries of hash fields are not supported"],
+  [80, "16 01 0161 0162 0100000000000000", "expiries of hash fields are not supported"],
+  [13, "1a 00 00 0000 0000 0000 00 00 01 01 01", "idempotent producers of a stream are not supported"],
+  [
+    14,
+    "1b 00 00 0000 0000 0000 00 01 0167 0000 00 00 00 01",
+    "pending entries that XNACK has released are not supported",
+  ],
+  [80, "18 00", "type 24 of RDB version 80 is not supported"],
+  [14, "1c 00", "type 28 of RDB version 14 is not supported"],
+])("RESTORE refuses what cannot be held: version %i, %s: %s", async (version, body, _reason) => {
+  expect(await ours("RESTORE", "none", "0", seal(body, version))).toEqual(BAD_DATA);
+});
+
+test("a score in a pack that is no number is refused, where Redis keeps it unread", async () => {
+  expect(await ours("RESTORE", "none", "0", seal("11 0f 0f000000 0200 816102 836e616e04 ff"))).toEqual(BAD_DATA);
+});
+
+test("an unknown version, a cut and a changed byte are refused for the footer", async () => {
+  const payload = seal("00 02 6869");
+  const cut = Array.from(payload, (_, at) => payload.slice(0, at));
+  const changed = Array.from(payload, (_, at) => `${payload.slice(0, at)}\x7f${payload.slice(at + 1)}`);
+  for (const bad of [seal("00 02 6869", 15), seal("00 02 6869", 81), ...cut, ...changed]) {
+    expect(await ours("RESTORE", "none", "0", bad)).toEqual(BAD_FOOTER);
+  }
+});
+
+test("DUMP of a short string is Redis's, byte for byte", async () => {
+  for (const value of ["", "hi", "10", "-129", "32768", "-2147483648", "2147483648", "-0", "01", "-"]) {
+    for (const ask of [ours, theirs]) await ask("SET", "k", value);
+    expect(await ours("DUMP", "k")).toBe(await theirs("DUMP", "k"));
+  }
+});
+
+test.each(seeds({ first: 1, count: 2 }))("random values go from Redis to here and back, seed %i", async (seed) => {
+  const random = new Prng(seed);
+  const read = async (ask: Ask, key: string) =>
+    (await ask("TYPE", key)) === "stream" ? readStream(ask, key, true) : readValue(ask, key);
+  await theirs("CONFIG", "SET", "hash-max-listpack-value", seed % 2 === 0 ? "64" : "100000");
+  for (let round = 0; round < 25; round++) {
+    await theirs("DEL", "k");
+    await redis.pipeline(drawValue(random, "k"));
+    const expected = await read(theirs, "k");
+    expect(await ours("RESTORE", "k", "0", (await theirs("DUMP", "k")) as string, "REPLACE")).toBe("OK");
+    expect(await read(ours, "k")).toEqual(expected);
+    expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE")).toBe("OK");
+    expect(await read(theirs, "k")).toEqual(expected);
+  }
+});
+
+function mutate(random: Prng, body: Buffer): Buffer {
+  const at = random.nextUint32() % body.length;
+  const kind = random.nextUint32() % 8;
+  if (kind === 0) return Buffer.concat([body.subarray(0, at + 1), body.subarray(at + 1 + (random.nextUint32() % 9))]);
+  if (kind === 1) return Buffer.concat([body.subarray(0, at), body.subarray(random.nextUint32() % (at + 1))]);
+  const changed = Buffer.from(body);
+  const byte = body[at] as number;
+  changed[at] = [0xff, 0x80, byte + 1, byte - 1, byte ^ (1 << (at % 8)), random.nextUint32()][kind - 2] as number;
+  return changed;
+}
+
+test.each(seeds({ first: 1, count: 1 }))(
+  "a changed payload is refused, or means what it does to Redis, seed %i",
+  async (seed) => {
+    const random = new Prng(seed);
+    const bodies = EXAMPLES.map(([, version, body]) => ({ version, payload: seal(body, version) }));
+    bodies.push(...STREAMS.map(([version, body]) => ({ version, payload: seal(body, version) })));
+    for (let i = 0; i < 40; i++) {
+      await theirs("DEL", "k");
+      for (const command of drawValue(random, "k", [1, 3, 6])) await theirs(...command);
+      bodies.push({ version: 10, payload: (await theirs("DUMP", "k")) as string });
+    }
+    let takenCount = 0;
+    for (let round = 0; round < 800; round++) {
+      const { version, payload } = bodies[round % bodies.length] as (typeof bodies)[0];
+      let body: Buffer = Buffer.from(payload.slice(0, -10), "latin1");
+      for (let left = 1 + (random.nextUint32() % 2); left > 0; left--) body = mutate(random, body);
+      const { entryCount } = node;
+      const reply = await ours("RESTORE", "k", "0", seal(body, version), "REPLACE");
+      const shown = body.toString("hex", 0, 300);
+      if (reply !== "OK") {
+        expect([reply, node.entryCount], shown).toEqual([
+          { error: expect.stringMatching(/^ERR Bad data format/) },
+          entryCount,
+        ]);
+        continue;
+      }
+      takenCount++;
+      // What we hold goes to Redis in any case. It keeps a pack's scores unsorted, and takes no later version.
+      const isComparable = version <= 10 && body[0] !== 12 && body[0] !== 17;
+      const sent = isComparable ? seal(body, version) : ((await ours("DUMP", "k")) as string);
+      expect(await theirs("RESTORE", "k", "0", sent, "REPLACE"), shown).toBe("OK");
+      expect(await readValue(ours, "k"), shown).toEqual(await readValue(theirs, "k"));
+    }
+    expect(takenCount).toBeGreaterThan(50);
+  },
+);
+
+test("all of that replays to the same data", async () => {
+  const { live, replayed } = await node.digests();
+  expect([replayed, node.complaints]).toEqual([live, []]);
+});

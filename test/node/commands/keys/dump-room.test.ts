@@ -1,0 +1,100 @@
+/** What RESTORE decides by the feature level and by memory, and that a replay comes to the same. */
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { LARGE_ENTRY_BYTES } from "../../../../node/binlog/entry.ts";
+import { createSizeGuard, MAX_RESTORED_BYTES } from "../../../../node/commands/keys/dump-room.ts";
+import { levelTooLowText } from "../../../../node/meta/protocol-version.ts";
+import { commandLimit, replyLimit } from "../../../../node/resp/limits.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { LiveNode } from "../../../support/live-node.ts";
+import { packedRun, seal } from "../../../support/rdb-examples.ts";
+import { ReplySocket } from "../../../support/redis-server.ts";
+import { decodeReplies } from "../../../support/reply-decoder.ts";
+
+const FIRST_FORMAT = Buffer.from("016869000135d1c178", "hex").toString("latin1");
+const REDIS_FORMAT = seal("00 02 6869");
+const TOO_LOW = { error: levelTooLowText("restore", 2) };
+const NO_ROOM = { error: expect.stringMatching(/^OOM the payload unpacks to \d+ bytes or more/) };
+const before = { command: { ...commandLimit }, reply: { ...replyLimit } };
+
+let level: number;
+let node: LiveNode;
+let socket: ReplySocket;
+
+const send = async (...commands: string[][]) => decodeReplies(Buffer.concat(await socket.pipeline(commands)));
+const bomb = (runs: number) => seal(Buffer.concat([Buffer.of(0), packedRun(runs)]));
+
+beforeEach(async () => {
+  level = 2;
+  node = await LiveNode.start({ slots: 1, level: () => level });
+  socket = await ReplySocket.connect(node.port);
+});
+
+afterEach(async () => {
+  const { live, replayed } = await node.digests();
+  Object.assign(commandLimit, before.command);
+  Object.assign(replyLimit, before.reply);
+  socket.close();
+  await node.stop();
+  expect([replayed, node.complaints]).toEqual([live, []]);
+});
+
+test("level 1 knows the first format alone, also when its entries are replayed at level 2", async () => {
+  level = 1;
+  expect(await send(["RESTORE", "a", "0", FIRST_FORMAT], ["DUMP", "a"])).toEqual(["OK", FIRST_FORMAT]);
+  expect(await send(["RESTORE", "b", "0", REDIS_FORMAT])).toEqual([TOO_LOW]);
+  const replies = await send(
+    ["MULTI"],
+    ["RESTORE", "b", "0", REDIS_FORMAT],
+    ["SET", "c", "1"],
+    ["DUMP", "a"],
+    ["EXEC"],
+  );
+  expect(replies.at(-1)).toEqual([TOO_LOW, "OK", FIRST_FORMAT]);
+  level = 2;
+  expect(await send(["DUMP", "a"], ["EXISTS", "b"])).toEqual([REDIS_FORMAT, 0]);
+  expect(await send(["RESTORE", "d", "0", REDIS_FORMAT], ["RESTORE", "e", "0", FIRST_FORMAT])).toEqual(["OK", "OK"]);
+});
+
+test("a RESTORE whose entry is written in steps knows the level too", async () => {
+  const body = Buffer.alloc(6 + LARGE_ENTRY_BYTES);
+  body.writeUInt32BE(LARGE_ENTRY_BYTES, body.writeUInt16BE(0x80));
+  const restore = ["RESTORE", "k", "0", seal(body)];
+  level = 1;
+  expect(await send(restore)).toEqual([TOO_LOW]);
+  level = 2;
+  expect(await send(restore, ["STRLEN", "k"])).toEqual(["OK", LARGE_ENTRY_BYTES]);
+});
+
+test("what unpacks to more than there is room for is refused with its whole EXEC, but never in a replay", async () => {
+  expect(await send(["RESTORE", "a", "0", bomb(1000)], ["STRLEN", "a"])).toEqual(["OK", 264_001]);
+  commandLimit.bytes = 100_000;
+  expect(await send(["RESTORE", "b", "0", bomb(1000)])).toEqual([NO_ROOM]);
+  commandLimit.bytes = before.command.bytes;
+  replyLimit.hasRoom = (sizeBytes) => sizeBytes < 500_000;
+  const replies = await send(["MULTI"], ["SET", "c", "1"], ["RESTORE", "b", "0", bomb(1000)], ["EXEC"]);
+  expect(replies.at(-1)).toEqual({ error: expect.stringContaining("OOM the payload unpacks") });
+  expect(await send(["EXISTS", "b", "c"], ["RESTORE", "d", "0", bomb(10)])).toEqual([0, "OK"]);
+});
+
+test("many small packed elements count together", async () => {
+  commandLimit.bytes = 100_000;
+  const list = Buffer.concat([Buffer.of(1, 60), ...Array.from({ length: 60 }, () => packedRun(10))]);
+  expect(await send(["RESTORE", "k", "0", seal(list)])).toEqual([NO_ROOM]);
+});
+
+test("the names of fields count once for each entry of a stream that shares them", async () => {
+  await send(...Array.from({ length: 100 }, () => ["XADD", "k", "*", "f".repeat(2000), "v"]));
+  const [payload] = (await send(["DUMP", "k"])) as [string];
+  expect(payload.length).toBeLessThan(10_000);
+  commandLimit.bytes = 100_000;
+  expect(await send(["RESTORE", "copy", "0", payload])).toEqual([NO_ROOM]);
+});
+
+test("no node takes a string beyond 512 MiB, or a value beyond 1 GiB", async () => {
+  const error = "ERR Bad data format";
+  expect(await send(["RESTORE", "k", "0", bomb(2_040_000)])).toEqual([{ error }]);
+  const admit = createSizeGuard(100, new ReplyWriter({ isLimited: false }));
+  admit(MAX_RESTORED_BYTES);
+  expect(() => admit(MAX_RESTORED_BYTES + 1)).toThrow("ERR Bad data format");
+});

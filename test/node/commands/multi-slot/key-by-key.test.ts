@@ -1,0 +1,25 @@
+import { expect, it } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { shapeNamed } from "../../../../node/calls/command-shape.ts";
+import { splitKeyByKey } from "../../../../node/commands/multi-slot/key-by-key.ts";
+
+function split(line: string) {
+  const argv = Argv.of(...line.split(" "));
+  argv.database = 3;
+  return splitKeyByKey(shapeNamed(argv.text(0)).command, argv);
+}
+
+const lineOf = (argv: Argv | undefined) =>
+  argv && `${argv.database}: ${Array.from({ length: argv.count }, (_, i) => argv.text(i)).join(" ")}`;
+
+it("puts members back in the command's database, also from a reply of RESP3", () => {
+  const reply = Buffer.from("*2\r\n$1\r\nb\r\n*2\r\n*2\r\n$2\r\n\r\n\r\n,inf\r\n*2\r\n$0\r\n\r\n,1.5\r\n");
+  expect(lineOf(split("bzmpop 0 2 a b max count 2").putBack?.(reply))).toBe("3: ZADD b NX 1.5  inf \r\n");
+});
+
+it("reads a stream behind the id that `$` stood for, and bounds a woken read", () => {
+  const read = split("xread block 0 streams a b 7 $");
+  const key = { position: 5, start: "9-1" };
+  expect(lineOf(read.ask(key, "WAIT"))).toBe("3: READY WAIT STREAM b 9-1");
+  expect(lineOf(read.take(key, true))).toBe("3: xread resumed COUNT 1000 STREAMS b 9-1");
+});

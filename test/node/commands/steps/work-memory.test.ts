@@ -1,0 +1,60 @@
+import { afterEach, expect, test } from "vitest";
+import { replyLimit } from "../../../../node/resp/limits.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { elements, runWhole } from "../../../support/test-run.ts";
+import { TestShards } from "../../../support/test-shards.ts";
+
+const MIB = 1024 * 1024;
+const { hasRoom } = replyLimit;
+afterEach(() => {
+  replyLimit.hasRoom = hasRoom;
+});
+
+function start(disk = new TestDisk()) {
+  return new TestDataPlane(disk, { cacheBytes: 32 * MIB, segmentBytes: MIB }).lead(1);
+}
+
+test("work that the node has no memory for is refused with its whole transaction", async () => {
+  const shards = await new TestShards().leadAll();
+  shards.run(0, "SETBIT", "k", 2 ** 32 - 1, 1);
+  shards.run(0, "SET", "text", "t".repeat(10_000));
+  const before = shards.contents(0);
+  replyLimit.hasRoom = () => false;
+  for (const parts of [
+    ["bitop", "NOT", "d", "k"],
+    ["bitfield", "k", ...elements(1000, (i) => ["SET", "u1", 40_000 * i, 1])],
+    ["lcs", "text", "text"],
+  ]) {
+    expect(shards.runAll(0, ["SET", "other", 1], parts).outcome).toBe("refused");
+    expect(shards.shard(0).refusal).toEqual({
+      reason: "limit",
+      error: expect.stringMatching(`^OOM '${parts[0]}' needs`),
+    });
+  }
+  expect(shards.contents(0)).toEqual(before);
+  expect(shards.run(0, "BITOP", "XOR", "d", "k", "text").reply).toBe(`:${512 * MIB}\r\n`);
+  expect(shards.failures).toEqual([]);
+});
+
+test("a replay does what the leader had memory for, and a scan in steps needs none", async () => {
+  const leader = await start();
+  await leader.run(0, "SETBIT", "k", 8 * 5 * MIB - 1, 1);
+  await leader.run(0, "BITOP", "NOT", "d", "k");
+  await leader.endTurn();
+  const disk = await leader.die();
+  replyLimit.hasRoom = () => false;
+  const node = await start(disk);
+  expect(await node.run(0, "BITCOUNT", "d")).toBe(`:${8 * 5 * MIB - 1}\r\n`);
+  await expect(runWhole(node.replica(0).shard, ["BITCOUNT", "d"])).rejects.toThrow("OOM 'bitcount' needs");
+  await node.plane.stop();
+});
+
+test("BITOP refuses sources that store more than 1 GiB", async () => {
+  const node = await start();
+  await node.run(0, "SET", "k", "x".repeat(MIB));
+  await expect(node.run(0, "BITOP", "OR", "d", ...elements(1025, () => ["k"]))).rejects.toThrow(
+    "combine fewer at once",
+  );
+  expect(await node.run(0, "EXISTS", "d")).toBe(":0\r\n");
+  await node.plane.stop();
+});

@@ -1,0 +1,101 @@
+/** PKSETEXAT, DELVX and SET … VX. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { dataCommands } from "../../../../node/commands/registry.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { CommandRunner } from "../../../support/run-command.ts";
+import { Harness } from "../../../support/server-harness.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { ONE_SLOT } from "../../../support/test-log.ts";
+import { callOf, longText } from "../../../support/test-run.ts";
+
+const WRONG_TYPE = { error: expect.stringMatching(/^WRONGTYPE/) };
+const SYNTAX = { error: "ERR syntax error" };
+
+function start() {
+  const runner = new CommandRunner(dataCommands);
+  const calls = (...lines: string[]) => lines.map((line) => runner.call(...(line.split(" ") as [string])));
+  calls("SET k old EX 50", "RPUSH list old");
+  return { runner, calls };
+}
+
+test("SET VX stores where the key holds the expected string", () => {
+  const { calls } = start();
+  expect(calls("SET none new VX old", "SET k new VX olD", "SET k new VX ol", "SET list new VX old")).toEqual([
+    0,
+    -1,
+    -1,
+    WRONG_TYPE,
+  ]);
+  expect(calls("EXISTS none", "GET k")).toEqual([0, "old"]);
+  expect(calls("SET k nx vx old KEEPTTL", "TTL k", "SET k b EX 9 VX nx", "TTL k")).toEqual([1, 50, 1, 9]);
+  expect(calls("SET k c VX b", "TTL k", "GET k", "SET k d VX c PXAT 1", "EXISTS k")).toEqual([1, -1, "c", 1, 0]);
+});
+
+test.each(["VX", "VX old NX", "XX VX old", "VX old GET"])("SET k new %s is a syntax error", (options) => {
+  expect(start().calls(`SET k new ${options}`, "GET k")).toEqual([SYNTAX, "old"]);
+});
+
+test("DELVX deletes where the key holds the expected string, which may be long or have expired", () => {
+  const { runner, calls } = start();
+  expect(calls("DELVX none old", "DELVX k other", "DELVX list old", "DELVX k old", "EXISTS k")).toEqual([
+    0,
+    -1,
+    WRONG_TYPE,
+    1,
+    0,
+  ]);
+  const text = longText(40_000);
+  expect(
+    calls(`SET k ${text}`, `DELVX k ${text.slice(0, -1)}!`, `DELVX k !${text.slice(1)}`, `DELVX k ${text}`),
+  ).toEqual(["OK", -1, -1, 1]);
+  calls("SET k old PX 1");
+  runner.nowMs++;
+  expect(calls("DELVX k old")).toEqual([0]);
+});
+
+test("PKSETEXAT takes Unix seconds: 0 for never, and a past time deletes", () => {
+  const { calls } = start();
+  expect(calls("PKSETEXAT list 1700000100 v", "TTL list", "GET list")).toEqual(["OK", 100, "v"]);
+  expect(calls("PKSETEXAT k 0 v", "TTL k", "PKSETEXAT k 5 v", "PKSETEXAT list -1 v", "EXISTS k list")).toEqual([
+    "OK",
+    -1,
+    "OK",
+    "OK",
+    0,
+  ]);
+  const error = { error: "ERR value is not an integer or out of range" };
+  expect(calls("PKSETEXAT k 2147483647 v", "PKSETEXAT k 1.5 v")).toEqual([error, error]);
+});
+
+test("below its feature level SET VX is refused as a new command is, and other SETs are not", async () => {
+  const harness = await new Harness().start();
+  onTestFinished(() => harness.stop());
+  const client = await harness.raw();
+  const refusal = (name: string) =>
+    `-ERR '${name}' needs feature level 2: wait until all nodes run 0.2.0 and the level has risen, which 'pika status' shows\r\n`;
+  harness.topology.replace({ featureLevel: 1 });
+  client.send("SET vx vx EX 9\r\nSET vx new EX 9 VX vx\r\nDELVX vx vx\r\nMULTI\r\nSET vx new VX vx\r\nEXEC\r\n");
+  await client.expect(`+OK\r\n${refusal("set vx")}${refusal("delvx")}+OK\r\n${refusal("set vx")}`);
+  await client.expect("-EXECABORT Transaction discarded because of previous errors.\r\n");
+  harness.topology.replace({ featureLevel: 2 });
+  await client.send("SET vx new VX vx\r\n").expect(":1\r\n");
+});
+
+test("an entry of level 1 executes SET VX as 0.1.0 did, also when it is replayed at level 2", async () => {
+  const open = (disk: TestDisk, level: number) =>
+    new TestDataPlane(disk, { level: () => level, cacheBytes: 32 << 20, segmentBytes: 4 << 20 }).lead(1);
+  const large = longText(600_000);
+  const old = await open(new TestDisk(), 1);
+  const batch = [callOf(["SET", "k", "old"]), callOf(["SET", "k", "new", "VX", "old"])];
+  expect(old.replica(0).shard.executeAll(batch, new ReplyWriter(), ONE_SLOT)).toBe("done");
+  for (const value of ["new", large])
+    expect(await old.run(0, "SET", "k", value, "VX", "old")).toBe("-ERR syntax error\r\n");
+  await old.endTurn();
+  const upgraded = await open(await old.die(), 2);
+  expect(await upgraded.run(0, "SET", "k", large, "VX", "old")).toBe(":1\r\n");
+  await upgraded.endTurn();
+  const restarted = await open(await upgraded.die(), 2);
+  expect(await restarted.run(0, "DELVX", "k", large)).toBe(":1\r\n");
+  await restarted.plane.stop();
+});
