@@ -6,6 +6,8 @@
 
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { TableId } from "../meta/ids.ts";
+import type { TableQuota } from "../meta/table-quota.ts";
+import type { TableUser } from "../meta/table-users.ts";
 import { isTogether } from "../meta/together.ts";
 import type { Topology } from "../meta/topology.ts";
 import { isConsistent } from "../meta/voters.ts";
@@ -15,6 +17,8 @@ export const DEFAULT_TABLE = "default";
 /** The name that AUTH takes for the administrator; no table may have it. */
 export const ADMIN_USER = "admin";
 
+const NO_USERS: readonly TableUser[] = [];
+
 export class TableView {
   readonly id: TableId;
   readonly name: string;
@@ -22,6 +26,12 @@ export class TableView {
   passwordHashes: readonly string[] = [];
   /** Whether its clients are sent to the leaders by MOVED. */
   isRedirecting = false;
+  /** It describes itself as one Redis without cluster support. */
+  isStandalone = false;
+  /** It reports version 7.4, and uses the reply forms of that version. */
+  isRedis74 = false;
+  users: readonly TableUser[] = NO_USERS;
+  quota: TableQuota | undefined = undefined;
   /** See TableReach. */
   isTogether = false;
   /** The spec says `leaders: Together`. The slots may still be moving. */
@@ -80,6 +90,10 @@ export class Tables {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, table.slots);
       view.passwordHashes = table.passwordHashes;
       view.isRedirecting = table.clientRouting === "Redirect";
+      view.isStandalone = table.clientRouting === "Standalone";
+      view.isRedis74 = table.redisVersion === "7.4";
+      view.users = table.users ?? NO_USERS;
+      view.quota = table.quota;
       view.isRestoring = table.isRestoring === true;
       view.wantsTogether = table.leaders === "Together";
       view.isTogether = isTogether(topology, table.id);

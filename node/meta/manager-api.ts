@@ -35,6 +35,8 @@ import {
   startIdSchema,
   tableIdSchema,
   tableNameSchema,
+  tableQuotaSchema,
+  tableUsersSchema,
   urlSchema,
 } from "./schemas.ts";
 import { managersSchema, topologyDocumentSchema, topologyNodeSchema } from "./topology-codec.ts";
@@ -261,6 +263,11 @@ export const tableSpecSchema = z.object({
   placement: tablePlacementSchema.optional(),
   /** The table is created closed to clients, until a restore ends. It needs feature level 3. */
   restore: z.literal(true).optional(),
+  /** Absent: 7.0. Like `users`, `quota` and the routing Standalone, it needs feature level 3. */
+  redisVersion: z.literal("7.4").optional(),
+  /** The declared users. Those of ACL SETUSER stay when this changes. */
+  users: tableUsersSchema.optional(),
+  quota: tableQuotaSchema.optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
 

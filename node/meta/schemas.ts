@@ -9,6 +9,8 @@ import { type Gap, MAX_GAPS } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
 import { isSlotCount } from "./slot.ts";
+import { EVICTION_POLICIES, type TableQuota } from "./table-quota.ts";
+import { MAX_RULES_LENGTH, MAX_USERS_OF_TABLE, type TableUser } from "./table-users.ts";
 
 export const startIdSchema = z.string().regex(/^[0-9a-f]{32}$/, "must be 32 lower-case hex digits");
 export const clusterIdSchema = startIdSchema as unknown as z.ZodType<ClusterId>;
@@ -67,7 +69,24 @@ export const nodeConfigSchema = z
   )
   .refine((config) => Object.keys(config).length <= MAX_NODE_OPTIONS, `has more than ${MAX_NODE_OPTIONS} options`);
 export const consistencySchema = z.enum(["Asynchronous", "Consistent"]);
-export const clientRoutingSchema = z.enum(["Forward", "Redirect"]);
+export const clientRoutingSchema = z.enum(["Forward", "Redirect", "Standalone"]);
+export const userNameSchema = z
+  .string()
+  .min(1)
+  .max(63)
+  .regex(/^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$/, "must be letters, digits, '.' and '-'");
+export const tableUserSchema = z.object({
+  name: userNameSchema,
+  rules: z.string().max(MAX_RULES_LENGTH),
+  passwordHashes: passwordHashesSchema.readonly(),
+  isDeclared: z.literal(true).optional(),
+}) satisfies z.ZodType<TableUser>;
+export const tableUsersSchema = z.array(tableUserSchema).max(MAX_USERS_OF_TABLE).readonly();
+export const tableQuotaSchema = z.object({
+  maxBytes: z.int().min(1).optional(),
+  maxOpsPerSecond: z.int().min(1).optional(),
+  evictionPolicy: z.enum(EVICTION_POLICIES).optional(),
+}) satisfies z.ZodType<TableQuota>;
 export const nodeStateSchema = z.enum(["active", "draining", "retired"]);
 /** A cluster has at most 256 nodes; retired ones that still hold a lost replica come on top. */
 export const MAX_NODES = 1024;

@@ -32,6 +32,8 @@ import {
   slotCountSchema,
   tableIdSchema,
   tableNameSchema,
+  tableQuotaSchema,
+  tableUsersSchema,
   urlSchema,
   zoneSchema,
 } from "./schemas.ts";
@@ -62,6 +64,9 @@ export const topologyTableSchema = z.object({
   leaders: z.literal("Together").optional(),
   isArchived: z.literal(true).optional(),
   isRestoring: z.literal(true).optional(),
+  redisVersion: z.literal("7.4").optional(),
+  users: tableUsersSchema.optional(),
+  quota: tableQuotaSchema.optional(),
 }) satisfies z.ZodType<TopologyTable>;
 
 /** 16,384 slots × 15 replicas of the longest form, in base64. */

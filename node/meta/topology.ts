@@ -6,6 +6,8 @@
 import type { Gaps } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
+import type { TableQuota } from "./table-quota.ts";
+import type { TableUser } from "./table-users.ts";
 
 export type NodeState = "active" | "draining" | "retired";
 
@@ -26,7 +28,8 @@ export interface TopologyNode {
 }
 
 export type Consistency = "Asynchronous" | "Consistent";
-export type ClientRouting = "Forward" | "Redirect";
+/** `Standalone` forwards, and describes the table as one Redis without cluster support. */
+export type ClientRouting = "Forward" | "Redirect" | "Standalone";
 
 export interface TopologyTable {
   readonly id: TableId;
@@ -50,6 +53,11 @@ export interface TopologyTable {
   readonly isArchived?: true | undefined;
   /** A restore is filling it, and other clients are refused. */
   readonly isRestoring?: true | undefined;
+  /** The version that the table reports, and whose reply forms it uses. Absent: 7.0. */
+  readonly redisVersion?: "7.4" | undefined;
+  /** In the order of their names. Absent: none. */
+  readonly users?: readonly TableUser[] | undefined;
+  readonly quota?: TableQuota | undefined;
 }
 
 export interface Replica {
