@@ -27,6 +27,11 @@ export type Protocol = 2 | 3;
 
 export class ReplyWriter {
   protocol: Protocol = 2;
+  /**
+   * The reply is for a table with `redisVersion: "7.4"`. Whoever runs a command sets it from the table, on the node that
+   * executes it. Only replies may depend on it, because a replay does not know it.
+   */
+  isRedis74 = false;
   /** What was written lies in `buf[0, length)`. */
   buf: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   length = 0;
