@@ -62,6 +62,8 @@ export const ETCD_RULES: readonly ValidationRule[] = [
   },
 ];
 
+export const CLIENT_CERTIFICATES_NEED_TLS = "needs mode Required, because a plain connection has no certificate";
+
 export const TLS_RULES: readonly ValidationRule[] = [
   {
     rule: "!(has(self.secretRef) && has(self.certManager))",
@@ -70,6 +72,10 @@ export const TLS_RULES: readonly ValidationRule[] = [
   {
     rule: "!has(self.mode) || self.mode != 'Required' || has(self.secretRef) || has(self.certManager)",
     message: "mode Required needs a certificate: set secretRef or certManager",
+  },
+  {
+    rule: "!has(self.clientCertificates) || (has(self.mode) && self.mode == 'Required')",
+    message: `clientCertificates ${CLIENT_CERTIFICATES_NEED_TLS}`,
   },
 ];
 

@@ -57,6 +57,13 @@ export const quantity = z
   .max(20)
   .regex(/^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$/, "must be an amount such as 10Gi");
 
+/** @param text matches `quantity`. */
+export function bytesOfQuantity(text: string): number {
+  const [, digits, unit = "", binary] = /^(\d+)([kKMGTP])?(i)?$/.exec(text) ?? [];
+  const power = unit === "" ? 0 : "KMGTP".indexOf(unit.toUpperCase()) + 1;
+  return Number(digits) * (binary ? 1024 : 1000) ** power;
+}
+
 export const secretKeyRef = z.strictObject({
   name: z.string().min(1).max(253).describe("Name of the Secret, in the same namespace."),
   key: z.string().min(1).max(253).describe("Key within the Secret."),

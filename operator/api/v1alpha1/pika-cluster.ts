@@ -6,7 +6,7 @@
 import { z } from "zod";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { backupSpec } from "./backup.ts";
-import { CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster-rules.ts";
+import { CLIENT_CERTIFICATES_NEED_TLS, CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster-rules.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
@@ -159,7 +159,23 @@ const tls = z
         }),
       })
       .optional()
-      .describe("Not supported yet. Create a cert-manager Certificate yourself and name its Secret in secretRef."),
+      .describe(
+        "Has cert-manager issue the certificate, instead of secretRef. The operator maintains the Certificate <cluster>-clients for the names of the Service and of the nodes.",
+      ),
+    clientCertificates: z
+      .strictObject({
+        caSecretRef: secretKeyRef.describe(
+          "The CAs that may issue client certificates, as PEM. A change of them needs no restart.",
+        ),
+      })
+      .optional()
+      .describe(
+        "Requires a certificate from every client, in addition to its password. Needs mode Required and version 0.3.0. Adding or removing this field restarts the nodes one at a time.",
+      ),
+  })
+  .refine(({ mode, clientCertificates }) => clientCertificates === undefined || mode === "Required", {
+    message: CLIENT_CERTIFICATES_NEED_TLS,
+    path: ["clientCertificates"],
   })
   .meta(withRules(TLS_RULES))
   .describe("Encryption between clients and nodes.");
@@ -294,7 +310,11 @@ export const clusterSpec = z
     manager: manager.prefault({}),
     etcd: etcd.optional(),
     auth: z
-      .strictObject({ adminSecretRef: secretKeyRef.optional().describe("Password of the user admin.") })
+      .strictObject({
+        adminSecretRef: secretKeyRef
+          .optional()
+          .describe("Password of the user admin. A password under <key>-previous in the same Secret is accepted too."),
+      })
       .optional()
       .describe(
         "Credentials of the administrator. By default the operator generates a password in the Secret <cluster>-admin.",

@@ -4,11 +4,15 @@
  */
 
 import { z } from "zod";
+import { userNameSchema } from "../../../node/meta/schemas.ts";
+import { EVICTION_POLICIES } from "../../../node/meta/table-quota.ts";
+import { MAX_RULES_LENGTH } from "../../../node/meta/table-users.ts";
 import { restoreSpec } from "./backup.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
+  listMap,
   nameRef,
   objectMeta,
   quantity,
@@ -16,7 +20,7 @@ import {
   secretKeyRef,
   withRules,
 } from "./fields.ts";
-import { TABLE_SPEC_RULES } from "./table-rules.ts";
+import { EVICTION_NEEDS_LIMIT, QUOTA_RULES, TABLE_SPEC_RULES, USER_RULES } from "./table-rules.ts";
 
 /** 1, 2, 4 … 16384. */
 const SLOT_COUNTS = Array.from({ length: 15 }, (_, power) => 2 ** power);
@@ -24,6 +28,70 @@ const SLOT_COUNTS = Array.from({ length: 15 }, (_, power) => 2 ** power);
 const tableName = resourceName.refine((name) => name !== "admin", {
   message: "may not be 'admin': AUTH admin is the administrator",
 });
+
+/** Half of a table's limit, which leaves room for the users of ACL SETUSER. */
+const MAX_DECLARED_USERS = 128;
+
+const connectionSecret = z
+  .string()
+  .max(253)
+  .regex(/^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$/, "must be the name of a Secret")
+  .optional();
+
+const user = z
+  .strictObject({
+    name: userNameSchema.describe("Name of the user. It logs in as <table>_<name>."),
+    passwordSecretRef: secretKeyRef.describe(
+      "Password of the user. A password under <key>-previous in the same Secret is accepted too.",
+    ),
+    rules: z
+      .string()
+      .max(MAX_RULES_LENGTH)
+      .describe(
+        "Redis ACL rules without passwords, such as +@read ~app:*. The user starts with no rights, and is on unless the rules say off.",
+      ),
+    connectionSecret: connectionSecret.describe(
+      "Name of a Secret that the operator maintains with this user's login, like the table's connectionSecret.",
+    ),
+  })
+  .meta(withRules(USER_RULES))
+  .describe("A user of the table.");
+
+const users = z
+  .array(user)
+  .max(MAX_DECLARED_USERS)
+  .superRefine((list, context) => {
+    for (const [index, { name }] of list.entries()) {
+      if (list.findIndex((other) => other.name === name) === index) continue;
+      context.addIssue({ code: "custom", path: [index, "name"], message: "another user has this name" });
+    }
+  })
+  .meta(listMap("name"))
+  .describe("Users with limited rights in this table. Needs feature level 3.");
+
+const quota = z
+  .strictObject({
+    maxBytes: quantity
+      .optional()
+      .describe("Maximum size of the keys and values of one replica, uncompressed. If unset, there is no limit."),
+    maxOpsPerSecond: z
+      .int()
+      .min(1)
+      .optional()
+      .describe("Maximum number of commands per second at all nodes together. Further commands are delayed."),
+    evictionPolicy: z
+      .enum(EVICTION_POLICIES)
+      .optional()
+      .describe(
+        "Which keys are deleted at maxBytes, as Redis's maxmemory-policy. Defaults to noeviction, which refuses writes with OOM instead.",
+      ),
+  })
+  .refine(({ maxBytes, evictionPolicy = "noeviction" }) => evictionPolicy === "noeviction" || maxBytes !== undefined, {
+    message: EVICTION_NEEDS_LIMIT,
+    path: ["evictionPolicy"],
+  })
+  .meta(withRules(QUOTA_RULES))
+  .describe("Limits of the table. Needs feature level 3.");
 
 /** `spec` of a PikaTable. */
 export const tableSpec = z
@@ -69,28 +137,26 @@ export const tableSpec = z
     distribution: z.enum(["Hash"]).default("Hash").describe("How keys are spread over slots."),
     passwordSecretRef: secretKeyRef
       .optional()
-      .describe("Password of the table. If unset, anybody who can connect can use the table."),
-    connectionSecret: z
-      .string()
-      .max(253)
-      .regex(/^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$/, "must be the name of a Secret")
-      .optional()
       .describe(
-        "Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
+        "Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, anybody who can connect can use the table.",
       ),
+    connectionSecret: connectionSecret.describe(
+      "Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
+    ),
+    users: users.optional(),
     clientRouting: z
-      .enum(["Forward", "Redirect"])
+      .enum(["Forward", "Redirect", "Standalone"])
       .default("Forward")
       .describe(
-        "Whether a node forwards a command to the slot's leader, or redirects the client as Redis Cluster does.",
+        "Forward sends a command on to the slot's leader. Redirect redirects the client, as Redis Cluster does. Standalone forwards, describes the table as one Redis without cluster support, and needs feature level 3.",
       ),
-    quota: z
-      .strictObject({
-        maxBytes: quantity.optional().describe("Maximum size of keys and values."),
-        maxOpsPerSecond: z.int().min(1).optional().describe("Maximum number of commands per second."),
-      })
+    redisVersion: z
+      .enum(["7.0", "7.4"], { error: 'must be "7.0" or "7.4", in quotes' })
       .optional()
-      .describe("Not supported yet. Limits of the table."),
+      .describe(
+        "The Redis version that the table reports, and whose reply formats it uses. Defaults to 7.0. 7.4 needs feature level 3.",
+      ),
+    quota: quota.optional(),
     leaders: z
       .enum(["Spread", "Together"])
       .optional()

@@ -17,6 +17,25 @@ function cannotChange(field: string, rule: string): ValidationRule {
   return { rule, message: `spec.${field} cannot be changed: create a new table and copy the data with pika import` };
 }
 
+export const EVICTION_NEEDS_LIMIT = "needs quota.maxBytes, the size at which keys are evicted";
+
+export const QUOTA_RULES: readonly ValidationRule[] = [
+  {
+    rule: "!has(self.evictionPolicy) || self.evictionPolicy == 'noeviction' || has(self.maxBytes)",
+    message: `spec.quota.evictionPolicy ${EVICTION_NEEDS_LIMIT}`,
+  },
+];
+
+/** The operator checks the other rules. A password is refused at once, so that it is never stored in the resource. */
+export const USER_RULES: readonly ValidationRule[] = [
+  {
+    rule: "!self.rules.matches('(^|[[:space:]])[<>#!]')",
+    message:
+      "rules may not contain a password or its hash (>, <, #, !): put the password into the Secret of passwordSecretRef",
+    fieldPath: ".rules",
+  },
+];
+
 export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   {
     rule: "self.clusterRef.name == oldSelf.clusterRef.name",

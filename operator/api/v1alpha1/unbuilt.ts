@@ -19,9 +19,8 @@ export interface Unbuilt {
 type Row = readonly [field: string, isAsked: boolean, reason: string];
 
 export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt[] {
-  const { tls, featureLevel, service } = spec;
+  const { featureLevel, service } = spec;
   return asked([
-    ["tls.certManager", tls.certManager !== undefined, NO_CERTIFICATES],
     [
       "featureLevel",
       featureLevel !== "" && !isKnownLevel(featureLevel),
@@ -38,11 +37,9 @@ export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt
 }
 
 export function findUnbuiltOfTable(spec: z.infer<typeof tableSpec>): Unbuilt[] {
-  return asked([["quota", spec.quota !== undefined, "this release has no quotas; leave it out"]]);
+  return asked([]);
 }
 
-const NO_CERTIFICATES =
-  "this release does not create a Certificate; create one yourself and name its Secret in secretRef";
 export const LEVEL_IS_HELD = describeHeldLevel(FAILOVER_LEVEL, "1");
 
 function asked(rows: readonly Row[]): Unbuilt[] {

@@ -1,0 +1,50 @@
+/**
+ * Reads the passwords that a `secretKeyRef` names: the current one under `<key>`, and during a rotation another one under
+ * `<key>-previous`. The operator and `pika up` read every password this way. Pure.
+ */
+
+import { findPasswordFault } from "./secret.ts";
+
+export interface SecretKeyRef {
+  readonly name: string;
+  readonly key: string;
+}
+
+/** The values of a Secret as text, by key; undefined if there is no such Secret. */
+export type SecretLookup = (name: string) => Readonly<Record<string, string>> | undefined;
+
+/** The accepted passwords. The first is the current one, which connection Secrets get. */
+export type Passwords = readonly [string, ...string[]];
+
+export interface SecretFault {
+  readonly reason: "SecretNotFound" | "SecretInvalid";
+  /** It names the Secret and the key, and never shows a value. */
+  readonly message: string;
+}
+
+export type PasswordsResult =
+  | { readonly passwords: Passwords; readonly fault?: undefined }
+  | { readonly passwords?: undefined; readonly fault: SecretFault };
+
+export function previousKeyOf(key: string): string {
+  return `${key}-previous`;
+}
+
+/** An empty previous password counts as none. An invalid one is a fault, because clients may still depend on it. */
+export function readPasswords({ name, key }: SecretKeyRef, lookup: SecretLookup): PasswordsResult {
+  const values = lookup(name);
+  if (values === undefined) return { fault: { reason: "SecretNotFound", message: `there is no Secret ${name}` } };
+  const valueAt = (at: string) => (Object.hasOwn(values, at) ? (values[at] ?? "") : "");
+  const [current, previous] = [valueAt(key), valueAt(previousKeyOf(key))];
+  if (current === "") {
+    return { fault: { reason: "SecretNotFound", message: `Secret ${name} has no value for the key ${key}` } };
+  }
+  const passwords: Passwords = previous === "" || previous === current ? [current] : [current, previous];
+  for (const [index, password] of passwords.entries()) {
+    const fault = findPasswordFault(password);
+    if (fault === undefined) continue;
+    const message = `the value of ${index === 0 ? key : previousKeyOf(key)} in Secret ${name} ${fault}`;
+    return { fault: { reason: "SecretInvalid", message } };
+  }
+  return { passwords };
+}

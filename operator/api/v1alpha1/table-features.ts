@@ -1,0 +1,101 @@
+/**
+ * Turns `users`, `quota` and `redisVersion` of a PikaTable into the fields of the managers' TableSpec, for the operator and for
+ * `pika up`. Unused fields are left out, since earlier managers drop them. Pure.
+ *
+ * A field with a fault keeps its stored value, and every other field is converted. So one user's missing Secret never delays
+ * the removal of another user. A new user with a fault is left out.
+ */
+
+import { dropAbsent } from "../../../node/base/plain-data.ts";
+import { declaredRules, findRulesFault } from "../../../node/meta/acl/rules.ts";
+import type { TableSpec } from "../../../node/meta/manager-api.ts";
+import { MAX_RULES_LENGTH, type TableUser } from "../../../node/meta/table-users.ts";
+import { bytesOfQuantity } from "./fields.ts";
+import { type Passwords, readPasswords, type SecretFault, type SecretLookup } from "./passwords.ts";
+import type { PikaTable } from "./pika-table.ts";
+
+type Spec = Pick<PikaTable["spec"], "users" | "quota" | "redisVersion">;
+type UserSpec = NonNullable<Spec["users"]>[number];
+
+export type TableFeatures = Pick<TableSpec, "users" | "quota" | "redisVersion">;
+
+export interface FieldFault {
+  /** Of the field, below `spec`. */
+  readonly path: readonly (string | number)[];
+  readonly reason: SecretFault["reason"] | "InvalidSpec";
+  readonly message: string;
+}
+
+export interface FeatureSources {
+  readonly lookup: SecretLookup;
+  readonly hashPassword: (password: string) => string;
+  /** What the managers have now; absent for a new table. */
+  readonly stored?: TableFeatures | undefined;
+}
+
+export interface ConvertedFeatures {
+  readonly features: TableFeatures;
+  readonly faults: readonly FieldFault[];
+  /** By user name, for the users in `features` whose Secret is valid. */
+  readonly passwords: ReadonlyMap<string, Passwords>;
+}
+
+export function convertFeatures(spec: Spec, sources: FeatureSources): ConvertedFeatures {
+  const converted = (spec.users ?? []).map((user, index) => convertUser(user, index, sources));
+  // The order of the list means nothing, so a reordered list changes nothing.
+  const users = converted.flatMap(({ user }) => user ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const { quota, fault } = convertQuota(spec.quota);
+  return {
+    features: {
+      ...(users.length > 0 && { users }),
+      ...dropAbsent({ quota: fault ? sources.stored?.quota : quota }),
+      ...(spec.redisVersion === "7.4" && { redisVersion: spec.redisVersion }),
+    },
+    faults: [...converted.flatMap(({ faults }) => faults), ...(fault ? [fault] : [])],
+    passwords: new Map(converted.flatMap(({ user, passwords }) => (user && passwords ? [[user.name, passwords]] : []))),
+  };
+}
+
+/** `spec.users[2].rules: …` */
+export function describeFieldFault({ path, message }: FieldFault): string {
+  return `spec${path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`)).join("")}: ${message}`;
+}
+
+interface ConvertedUser {
+  readonly user: TableUser | undefined;
+  readonly passwords: Passwords | undefined;
+  readonly faults: readonly FieldFault[];
+}
+
+function convertUser(spec: UserSpec, index: number, { lookup, hashPassword, stored }: FeatureSources): ConvertedUser {
+  const { name } = spec;
+  const before = stored?.users?.find((user) => user.name === name);
+  const { passwords, fault: secretFault } = readPasswords(spec.passwordSecretRef, lookup);
+  const rulesFault = findRulesFault(spec.rules) ?? findLengthFault(declaredRules(spec.rules));
+  const faults: FieldFault[] = [];
+  const report = (field: string, reason: FieldFault["reason"], message: string) =>
+    faults.push({ path: ["users", index, field], reason, message: `user ${name}: ${message}` });
+  if (rulesFault !== undefined) report("rules", "InvalidSpec", rulesFault);
+  if (secretFault) report("passwordSecretRef", secretFault.reason, secretFault.message);
+  const rules = rulesFault === undefined ? declaredRules(spec.rules) : before?.rules;
+  const passwordHashes = passwords?.map((password) => hashPassword(password)) ?? before?.passwordHashes;
+  const isComplete = rules !== undefined && passwordHashes !== undefined;
+  return { user: isComplete ? { name, rules, passwordHashes, isDeclared: true } : undefined, passwords, faults };
+}
+
+function findLengthFault({ length }: string): string | undefined {
+  return length > MAX_RULES_LENGTH
+    ? `the rules have ${length} characters when written in full, and the limit is ${MAX_RULES_LENGTH}`
+    : undefined;
+}
+
+function convertQuota(spec: Spec["quota"]): { readonly quota?: TableSpec["quota"]; readonly fault?: FieldFault } {
+  const { maxOpsPerSecond, evictionPolicy: policy } = spec ?? {};
+  const maxBytes = spec?.maxBytes === undefined ? undefined : bytesOfQuantity(spec.maxBytes);
+  if (maxBytes !== undefined && (maxBytes < 1 || !Number.isSafeInteger(maxBytes))) {
+    const message = `is ${spec?.maxBytes}, and must be above 0 and below 8Pi; for no limit, leave it out`;
+    return { fault: { path: ["quota", "maxBytes"], reason: "InvalidSpec", message } };
+  }
+  const quota = dropAbsent({ maxBytes, maxOpsPerSecond, evictionPolicy: policy === "noeviction" ? undefined : policy });
+  return Object.keys(quota).length === 0 ? {} : { quota };
+}
