@@ -16,6 +16,7 @@ import {
   slotLoadSchema,
   tablePlacementSchema,
 } from "./moves-api.ts";
+import { quotaReportSchema, quotaStatusSchema } from "./quota-report.ts";
 import {
   clientRoutingSchema,
   clusterIdSchema,
@@ -38,7 +39,9 @@ import {
   tableQuotaSchema,
   tableUsersSchema,
   urlSchema,
+  userNameSchema,
 } from "./schemas.ts";
+import { MAX_USERS_OF_TABLE } from "./table-users.ts";
 import { managersSchema, topologyDocumentSchema, topologyNodeSchema } from "./topology-codec.ts";
 import { topologyDeltaSchema } from "./topology-delta.ts";
 
@@ -118,6 +121,8 @@ const nodeLoadSchema = z.object({
   storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
+  /** One for each table with a quota; absent if there is none. */
+  quotas: z.array(quotaReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
   /** How busy its one thread was in the last minute, and the table that has more than half of its commands now. */
   thread: z.object({ busyPercent: countSchema, mainTable: tableIdSchema.optional() }).optional(),
   /** Log entries that it has set aside since its start, and when it last did, ms since 1970. */
@@ -305,7 +310,7 @@ export const tableReplySchema = z.object({
   owner: z.string(),
   generation: countSchema,
   spec: tableSpecSchema,
-  /** Members that have not taken over its passwords as they are now, by name. */
+  /** Members that have not taken over its passwords and declared users as they are now, by name. */
   behind: z.array(nodeNameSchema).max(MAX_NODES).optional(),
   /** The number of replicas that is aimed at now. */
   replicas: countSchema,
@@ -322,6 +327,10 @@ export const tableReplySchema = z.object({
   misplaced: countSchema.optional(),
   /** Absent if no restore has begun. `isReady` is about the slots, and can be true during a restore. */
   restore: restoreStatusSchema.optional(),
+  /** Given if `spec` has a quota. `bytes` is what counts against `maxBytes`. It has no effect on `isReady`. */
+  quota: quotaStatusSchema.optional(),
+  /** The names of the users that ACL SETUSER created; absent: none. The declared ones are in `spec`. */
+  dynamicUsers: z.array(userNameSchema).max(MAX_USERS_OF_TABLE).optional(),
   /** For people: what is being waited for, what will not happen by itself. */
   notes: z.array(z.string()),
   ...settlingSchema,
