@@ -46,6 +46,8 @@ function readTarget(request: RestoreRequest): Address | undefined {
     passwordFile: request.targetPasswordFile || undefined,
     caFile: request.targetCaFile || undefined,
     tlsServerName: request.targetTlsServerName || undefined,
+    certFile: request.targetCertFile,
+    keyFile: request.targetKeyFile,
   });
   if (address.database === undefined) return address;
   throw new OperatingError("InvalidOption", "a restore writes all databases: remove the number from the target's URL");

@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { createSecureContext } from "node:tls";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 
 export type Side = "source" | "target";
@@ -23,6 +24,8 @@ export interface Address extends HostAndPort {
   readonly ca: Buffer | undefined;
   /** The name that certificates are verified against, instead of the host. */
   readonly tlsServerName: string | undefined;
+  /** The certificate and key (PEM) for a server that asks for them. */
+  readonly identity?: { readonly cert: Buffer; readonly key: Buffer } | undefined;
   /** Empty where there is none. */
   readonly user: string;
   readonly password: string;
@@ -37,6 +40,8 @@ export interface GivenEnd {
   readonly passwordVariable?: string | undefined;
   readonly caFile?: string | undefined;
   readonly tlsServerName?: string | undefined;
+  readonly certFile?: string | undefined;
+  readonly keyFile?: string | undefined;
 }
 
 const DEFAULT_PORT = 6379;
@@ -77,10 +82,27 @@ export function readAddress(side: Side, given: GivenEnd): Address {
     isTls,
     ca: read(given.caFile, `--${side}-ca-file`),
     tlsServerName,
+    identity: readIdentity(side, given, isTls),
     user,
     password: chosen,
     database,
   };
+}
+
+function readIdentity(side: Side, { certFile, keyFile }: GivenEnd, isTls: boolean): Address["identity"] {
+  const [certFlag, keyFlag] = [`--${side}-cert-file`, `--${side}-key-file`];
+  const [cert, key] = [read(certFile, certFlag), read(keyFile, keyFlag)];
+  if (cert === undefined && key === undefined) return undefined;
+  if (cert === undefined || key === undefined) throw invalid(`${certFlag} and ${keyFlag} must be given together`);
+  if (!isTls) throw invalid(`${certFlag} needs a ${side} that begins with rediss://`);
+  const problem = `${certFlag} and ${keyFlag} must be a certificate and its unencrypted key, as PEM`;
+  if (cert.length === 0 || key.length === 0) throw invalid(`${problem}: a file is empty`);
+  try {
+    createSecureContext({ cert, key });
+  } catch (error) {
+    throw invalid(`${problem}: ${messageOf(error)}`);
+  }
+  return { cert, key };
 }
 
 /** `host:port` as a server announces it. An empty or unknown host means that of `beside`. */

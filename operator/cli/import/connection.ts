@@ -26,6 +26,17 @@ const SILENCE_SECONDS = 30;
 /** A larger argument goes to the socket as it is, without a copy. */
 const COPIED_BYTES = 16 * 1024;
 
+function remedyOf(error: unknown, { side }: Address): string {
+  switch (codeOf(error)) {
+    case "ERR_TLS_CERT_ALTNAME_INVALID":
+      return `; pass one of its names with --${side}-tls-server-name`;
+    case "ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED":
+      return `; pass a client certificate with --${side}-cert-file and --${side}-key-file`;
+    default:
+      return "";
+  }
+}
+
 export class Connection {
   /** An OperatingError with the code `Interrupted` where another connection may fare better. */
   failure: unknown;
@@ -46,7 +57,9 @@ export class Connection {
     // A cluster announces its nodes by their IP addresses, and its certificate names the host that was given.
     const name = address.tlsServerName ?? [host, address.host].find((candidate) => isIP(candidate) === 0);
     const tls = { ...(name === undefined ? {} : { servername: name }), ...(address.ca && { ca: address.ca }) };
-    this.#socket = (address.isTls ? connectTls({ host, port, ...tls }) : connect({ host, port })).setNoDelay();
+    this.#socket = (
+      address.isTls ? connectTls({ host, port, ...tls, ...address.identity }) : connect({ host, port })
+    ).setNoDelay();
     const parser = new ReplyParser({
       maxBytes: () => this.#waiting[this.#answeredCount]?.maxBytes ?? 0,
       take: (reply) => this.#take(reply),
@@ -55,11 +68,7 @@ export class Connection {
       this.#isConnected = true;
     });
     this.#socket.on("data", (chunk: Buffer) => this.#read(parser, chunk));
-    this.#socket.on("error", (error) => {
-      const isOtherName = codeOf(error) === "ERR_TLS_CERT_ALTNAME_INVALID";
-      const remedy = isOtherName ? `; pass one of its names with --${address.side}-tls-server-name` : "";
-      this.#break(`${messageOf(error).trim()}${remedy}`, error);
-    });
+    this.#socket.on("error", (error) => this.#break(`${messageOf(error).trim()}${remedyOf(error, address)}`, error));
     this.#socket.on("close", () => this.#break("it closed the connection"));
     this.#watchdog = every(clock, 1000, () => this.#watch());
   }
