@@ -13,11 +13,12 @@
 import { Argv } from "../base/argv.ts";
 import { present } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
+import { commandNamed } from "../commands/registry.ts";
 import type { DataCommand } from "../commands/table/command.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
 import { type DatabaseKey, nameOf } from "../meta/databases.ts";
 import { slotOf } from "../meta/slot.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
-import { shapeNamed } from "./command-shape.ts";
 import { RESTORING } from "./refusals.ts";
 import { type Reply, render } from "./replies.ts";
 import type { CommandCall } from "./slot-call.ts";
@@ -81,8 +82,8 @@ export class BlockedCalls {
   readonly #clock: Clock;
   readonly #executors: Pick<Executors, "find">;
   /** The command TYPE, by which a woken key is looked at. Without its flags it is no hit or miss of the keyspace. */
-  readonly #typeCommand: DataCommand = { ...shapeNamed("type").command, flags: [] };
-  readonly #ttlCommand: DataCommand = { ...shapeNamed("pttl").command, flags: [] };
+  readonly #typeCommand: DataCommand = { ...commandNamed("type"), flags: [], countsLookups: false };
+  readonly #ttlCommand: DataCommand = { ...commandNamed("pttl"), flags: [], countsLookups: false };
   /** The reads of streams as they run when woken. */
   readonly #wokenReads = new Map<DataCommand, DataCommand>();
   readonly #keys = new Map<string, WatchedKey>();
@@ -140,7 +141,7 @@ export class BlockedCalls {
     let isTakerDue = false;
     for (const [waiter, known] of [...watched.waiters]) {
       if (!this.#waiters.has(waiter)) continue;
-      const { group, reading } = waiter.blocked.call.shape.command;
+      const { group, reading } = waiter.blocked.call.command;
       if (reading === undefined && emptied.has(group)) continue;
       const retry = known ?? this.#prepareRetry(waiter, watched);
       if (emptied.has(retry.queue)) continue;
@@ -163,7 +164,7 @@ export class BlockedCalls {
   /** The waiter's command over the key that was touched, whatever its others hold. */
   #prepareRetry(waiter: Waiter, watched: WatchedKey): Retry {
     const { call } = waiter.blocked;
-    const { command } = call.shape;
+    const { command } = call;
     const argv = command.overKey?.(call.argv, watched.key) ?? call.argv;
     const retry = { command: this.#wokenOf(command), argv, queue: command.reading?.queueOf(argv) ?? command.group };
     watched.waiters.set(waiter, retry);
@@ -176,7 +177,7 @@ export class BlockedCalls {
     if (woken === undefined) {
       // Its lookups were counted as hits or misses of the keyspace when it began.
       const flags = command.flags.filter((flag) => flag !== "readonly");
-      woken = { ...command, flags, execute: command.reading.executeWoken };
+      woken = { ...command, flags, countsLookups: false, execute: command.reading.executeWoken };
       this.#wokenReads.set(command, woken);
     }
     return woken;
@@ -269,14 +270,14 @@ function askOf(name: string, { database, key }: DatabaseKey): Argv {
 
 /** Whether its wait ends when its key does: a group goes with its stream. */
 function needsKey({ blocked: { call } }: Waiter): boolean {
-  const { reading } = call.shape.command;
+  const { reading } = call.command;
   return reading !== undefined && (call.isWrite || reading.needsKey?.(call.argv) === true);
 }
 
 /** Copies of the keys that a command waits for. */
-function awaitedKeys({ shape, argv }: CommandCall): readonly Buffer[] {
-  const positions = shape.keyPositions(argv) ?? [];
-  const awaited = shape.command.overKey === undefined ? positions.slice(0, 1) : positions;
+function awaitedKeys({ command, argv }: CommandCall): readonly Buffer[] {
+  const positions = findKeyPositions(command.keys, argv) ?? [];
+  const awaited = command.overKey === undefined ? positions.slice(0, 1) : positions;
   return awaited.map((index) => Buffer.from(argv.view(index)));
 }
 
@@ -287,11 +288,11 @@ export function tellRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void 
 }
 
 /** The reply of a blocked command that is let go without being served. */
-export function releaseReply({ shape, protocol }: CommandCall, how: "timeout" | "error" | "restoring"): Buffer {
+export function releaseReply({ command, protocol }: CommandCall, how: "timeout" | "error" | "restoring"): Buffer {
   return render(protocol, (reply) => {
     if (how === "error") reply.error(UNBLOCKED);
     else if (how === "restoring") reply.error(RESTORING);
-    else if (shape.command.replyTimeout) shape.command.replyTimeout(reply);
+    else if (command.replyTimeout) command.replyTimeout(reply);
     else reply.nilArray();
   });
 }

@@ -34,25 +34,25 @@ export class FollowerReads {
 
   /** `done`: the reply is written. `retry`: the reader is woken. Undefined: the call must go to the leader. */
   attempt(call: CommandCall, reader: FollowerReader, reply: ReplyWriter): "done" | "retry" | undefined {
-    const { table, slot, shape, argv } = call;
+    const { table, slot, command, argv } = call;
     const { backlog, clock } = this.#world;
     const { session } = reader;
     const { missCount } = session;
     session.missCount = 0;
     // A follower replays each slot by itself, so over several slots it could show half of a transaction.
-    const isOfOneSlot = !call.isAcross && !shape.isProgram;
-    const isPlainRead = isOfOneSlot && shape.command.flags.includes("readonly") && !isBlocking(call);
+    const isOfOneSlot = !call.isAcross && !command.isProgram;
+    const isPlainRead = isOfOneSlot && command.flags.includes("readonly") && !isBlocking(call);
     if (!isPlainRead || call.weightBytes > LARGE_BYTES || missCount >= MAX_FOLLOWER_MISSES) return undefined;
     const executor = this.#executors.find(table.id, slot);
     if (executor === undefined || !this.#isFresh(table, slot)) return undefined;
-    if (!shape.isQuick && !backlog.admits(false)) {
+    if (!command.isQuick && !backlog.admits(false)) {
       session.missCount = missCount;
       backlog.add(() => reader.wake());
       return "retry";
     }
-    const fromMs = shape.isQuick ? 0 : clock.monotonicMs();
-    const outcome = this.#executors.readAsFollower?.(table.id, slot, { command: shape.command, argv, reply });
-    if (!shape.isQuick) backlog.spend(clock.monotonicMs() - fromMs);
+    const fromMs = command.isQuick ? 0 : clock.monotonicMs();
+    const outcome = this.#executors.readAsFollower?.(table.id, slot, { command, argv, reply });
+    if (!command.isQuick) backlog.spend(clock.monotonicMs() - fromMs);
     if (outcome !== "miss") return outcome === "done" ? "done" : undefined;
     session.missCount = missCount + 1;
     void executor.loaded().then(() => reader.wake());

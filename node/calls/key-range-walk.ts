@@ -10,10 +10,10 @@
 import type { Argv } from "../base/argv.ts";
 import type { KeyRange } from "../commands/keys/key-ranges.ts";
 import { KeyPage } from "../commands/multi-slot/key-page.ts";
+import { commandNamed } from "../commands/registry.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
-import { shapeNamed } from "./command-shape.ts";
 import type { CallWorld } from "./open-call.ts";
 import { Parts } from "./parts.ts";
 import { errorReply } from "./refusals.ts";
@@ -22,8 +22,8 @@ import { type CallTarget, commandCall, type RunningTask, type SlotCall } from ".
 
 /** Values that are read without letting others run in between. */
 const STEP_VALUES = 128;
-const SCAN = shapeNamed("scan");
-const GET = shapeNamed("get");
+const SCAN = commandNamed("scan");
+const GET = commandNamed("get");
 const WRONG_TYPE = errorReply(ERRORS.wrongType);
 /** The reply of a walk whose client has gone, or whose node is leaving. No client reads it. */
 const STOPPED = errorReply("TRYAGAIN the scan was stopped");

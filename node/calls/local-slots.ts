@@ -101,7 +101,7 @@ export class LocalSlots {
     if (needsFollowers(call) && !deps.held.admits(call)) return "fewFollowers";
     if (pace.takesTurns && deps.turn.isFull) return "turnFull";
     if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
-    const isLight = call.kind === "command" && call.shape.isQuick && call.weightBytes <= LIGHT_BYTES;
+    const isLight = call.kind === "command" && call.command.isQuick && call.weightBytes <= LIGHT_BYTES;
     const outerLimitBytes = this.outputLimitBytes;
     this.origin = pace.origin;
     this.outputLimitBytes = reply.outputLimitBytes = pace.outputLimitBytes ?? Number.POSITIVE_INFINITY;
@@ -118,7 +118,7 @@ export class LocalSlots {
   findLock(call: SlotCall): KeyLock | undefined {
     const { executors, holds } = this.#deps;
     if (call.kind === "task" || call.kind === "watch" || holds.find(call.table.id) !== undefined) return undefined;
-    const steps = call.kind === "batch" ? call.steps : [{ command: call.shape.command, argv: call.argv }];
+    const steps = call.kind === "batch" ? call.steps : [{ command: call.command, argv: call.argv }];
     return executors.changes.locks.findBlocking(call.table.id, steps);
   }
 
@@ -150,7 +150,7 @@ export class LocalSlots {
     const mark = reply.length;
     const outcome =
       call.kind === "command" && !call.isAcross
-        ? executor.execute(call.shape.command, call.argv, reply)
+        ? executor.execute(call.command, call.argv, reply)
         : this.#runTransactional(call, executor, reply);
     if (outcome === "done") {
       const { blocked } = this.#deps;
@@ -159,7 +159,7 @@ export class LocalSlots {
       return "done";
     }
     reply.rewind(mark);
-    if (outcome === "long" && (call.kind !== "command" || call.shape.command.program !== undefined))
+    if (outcome === "long" && (call.kind !== "command" || call.command.program !== undefined))
       return { need: this.#deps.scripts.takeNeed() };
     if (outcome !== "refused") return outcome;
     const { refusal } = executor;
@@ -176,7 +176,7 @@ export class LocalSlots {
       if (!call.watch.addHere(this.#deps.executors, call.keys)) return "elsewhere";
       reply.ok();
     } else if (call.kind === "command") {
-      outcome = executor.executeAcross({ command: call.shape.command, argv: call.argv }, reply, call.table);
+      outcome = executor.executeAcross({ command: call.command, argv: call.argv }, reply, call.table);
       if (outcome === "done") call.writtenSlots = executor.writtenSlots;
     } else if (call.watch?.isIntactHere(executor) === false) reply.nilArray();
     else {

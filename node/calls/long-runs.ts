@@ -101,8 +101,8 @@ export class LongRuns {
   }
 
   #begin(entry: Entry): void {
-    const { shape, argv, isAcross, table } = entry.call;
-    const run = entry.executor.beginLong(shape.command, argv, isAcross ? table : undefined);
+    const { command, argv, isAcross, table } = entry.call;
+    const run = entry.executor.beginLong(command, argv, isAcross ? table : undefined);
     const progress = { run, pieces: [], sizeBytes: 0, grantedBytes: 0 };
     this.#running.set(entry, progress);
     this.#queueStep(entry, progress);

@@ -11,13 +11,12 @@
 import { parseReadiness, readyCommand } from "../commands/blocking/ready.ts";
 import { isErrorReply } from "../resp/reply-scan.ts";
 import { MAX_IN_FLIGHT } from "./asked-peer.ts";
-import { CommandShape } from "./command-shape.ts";
 import { Lane } from "./lane.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { joined } from "./replies.ts";
 import type { CommandCall } from "./slot-call.ts";
 
-export const READY = new CommandShape(readyCommand);
+export const READY = readyCommand;
 /** They may all be at one peer, and must leave room there for other calls. */
 export const MAX_LOOKOUTS = MAX_IN_FLIGHT / 2;
 /** Waiters that one answer wakes. The next answer comes when these are served. */

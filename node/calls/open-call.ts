@@ -406,8 +406,8 @@ export class OpenCall implements AskedCall {
 
   #block(call: CommandCall): void {
     const { blocked, local } = this.#lane.world;
-    const timeoutMs = call.shape.command.timeoutMs?.(call.argv) ?? 0;
-    const resolved = call.shape.command.reading?.start?.resolved();
+    const timeoutMs = call.command.timeoutMs?.(call.argv) ?? 0;
+    const resolved = call.command.reading?.start?.resolved();
     if (typeof timeoutMs === "string") this.fail(timeoutMs);
     else if (resolved !== undefined && !this.#lane.mayForward) this.onExecuted(startReply(resolved));
     else {
@@ -461,8 +461,8 @@ export class OpenCall implements AskedCall {
 
   #keepTimeout(blocking: BlockingWait): void {
     const { clock } = this.#lane.world;
-    const { shape, argv } = this.call as CommandCall;
-    const timeoutMs = shape.command.timeoutMs?.(argv);
+    const { command, argv } = this.call as CommandCall;
+    const timeoutMs = command.timeoutMs?.(argv);
     if (typeof timeoutMs !== "number" || timeoutMs === 0) return;
     const restMs = Math.max(0, blocking.sinceMs + timeoutMs - clock.monotonicMs());
     blocking.timer ??= clock.after(restMs, () => this.unblock("timeout"));
@@ -496,9 +496,7 @@ export class OpenCall implements AskedCall {
 
 /** A move that was executed and is made again would move a second element. */
 function mayPopAgain(call: CommandCall): boolean {
-  return (
-    !needsFollowers(call) && !call.table.isConsistent && !["blmove", "brpoplpush"].includes(call.shape.command.name)
-  );
+  return !needsFollowers(call) && !call.table.isConsistent && !call.command.traits.includes("unrepeatable");
 }
 
 function settlerOf(taker: ReplyTaker, reply: Reply, isOwn: boolean): Settle {

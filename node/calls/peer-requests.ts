@@ -6,11 +6,12 @@
 import type { Argv } from "../base/argv.ts";
 import { readyCommand } from "../commands/blocking/ready.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
-import { NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../commands/table/key-slots.ts";
+import type { DataCommand } from "../commands/table/command.ts";
+import { mayBlock } from "../commands/table/command.ts";
+import { NO_KEYS, SEVERAL_SLOTS, slotOfKeys, UNCLEAR_KEYS } from "../commands/table/key-slots.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { BatchStep } from "../shard/executor.ts";
 import type { Forward } from "../wire/forward.ts";
-import { CommandShape } from "./command-shape.ts";
 import type { ReplicaWaits } from "./replica-waits.ts";
 import type { Routes } from "./routes.ts";
 import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "./slot-call.ts";
@@ -33,10 +34,6 @@ interface PeerRequestsDeps {
 export class PeerRequests {
   readonly #deps: PeerRequestsDeps;
   readonly #registry = new CommandRegistry<never>(PEER_COMMANDS);
-  readonly #shapes = new Map<unknown, CommandShape>(
-    PEER_COMMANDS.map((command) => [command, new CommandShape(command)]),
-  );
-  #lastShape: CommandShape | undefined;
   /** The slot of the keys that were checked last. */
   #lastSlot = 0;
 
@@ -46,11 +43,11 @@ export class PeerRequests {
 
   /** One command of a run. */
   ofRun(target: CallTarget, argv: Argv): Requested {
-    const shape = this.#check(target, argv);
-    if (typeof shape !== "object") return shape;
-    return shape.mayBlock(argv)
+    const command = this.#check(target, argv);
+    if (typeof command !== "object") return command;
+    return mayBlock(command, argv)
       ? "ERR a blocking command cannot be forwarded in a batch"
-      : this.#callOf(target, shape, argv);
+      : this.#callOf(target, command, argv);
   }
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
@@ -66,40 +63,38 @@ export class PeerRequests {
       const [count, timeoutMs] = [Number(argv.text(1)), Number(argv.text(2))];
       return count >= 0 && timeoutMs >= 0 ? waits.callOf(target, routes.self, { count, timeoutMs }) : ERRORS.notInteger;
     }
-    const shape = this.#check(target, argv);
-    if (typeof shape !== "object") return shape;
-    if (target.slot !== LED_SLOTS) return this.#callOf(target, shape, argv);
-    if (shape.command.fanOut?.over !== "leaders") return ERRORS.crossSlot;
+    const command = this.#check(target, argv);
+    if (typeof command !== "object") return command;
+    if (target.slot !== LED_SLOTS) return this.#callOf(target, command, argv);
+    if (command.fanOut?.over !== "leaders") return ERRORS.crossSlot;
     // By another topology this node may lead other slots than the peer means: some would be missed, or asked twice.
-    return forward.epoch === routes.epoch ? split.callOfLeader({ ...target, shape, argv }, routes.self) : undefined;
+    return forward.epoch === routes.epoch ? split.callOfLeader({ ...target, command, argv }, routes.self) : undefined;
   }
 
   #ofExec(target: CallTarget, commands: readonly Argv[], watch: Watch | undefined): Requested {
     const steps: BatchStep[] = [];
     for (const argv of commands) {
-      const shape = this.#check(target, argv, target.table.isTogether || steps.length > 0);
-      if (typeof shape !== "object") return shape;
-      steps.push({ command: shape.command, argv });
+      const command = this.#check(target, argv, target.table.isTogether || steps.length > 0);
+      if (typeof command !== "object") return command;
+      steps.push({ command, argv });
     }
     return batchCall(target, steps, watch);
   }
 
   /** The call of the command that was checked last. */
-  #callOf(target: CallTarget, shape: CommandShape, argv: Argv): SlotCall {
-    return (this.#lastSlot === SEVERAL_SLOTS ? acrossCall : commandCall)(target, shape, argv);
+  #callOf(target: CallTarget, command: DataCommand, argv: Argv): SlotCall {
+    return (this.#lastSlot === SEVERAL_SLOTS ? acrossCall : commandCall)(target, command, argv);
   }
 
-  #check(target: CallTarget, argv: Argv, takesAnySlot = false): CommandShape | string | undefined {
+  #check(target: CallTarget, argv: Argv, takesAnySlot = false): DataCommand | string | undefined {
     if (target.slot >= target.table.slots) return undefined;
     const command = this.#registry.resolve(argv);
     if (typeof command === "string") return command;
-    if (this.#lastShape?.command !== command) this.#lastShape = this.#shapes.get(command);
-    const shape = this.#lastShape;
-    if (shape === undefined) return "ERR only data commands can be forwarded";
-    const slot = shape.slotOfKeys(argv, target.table.slots);
+    if (command.scope !== "data") return "ERR only data commands can be forwarded";
+    const slot = slotOfKeys(command.keys, argv, target.table.slots);
     this.#lastSlot = slot;
-    if (slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS) return shape;
+    if (slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS) return command;
     // A call over several slots is checked once more when it runs, and gets a CROSSSLOT if the table was spread meanwhile.
-    return (slot === SEVERAL_SLOTS && target.slot !== LED_SLOTS) || (takesAnySlot && slot >= 0) ? shape : MISPLACED;
+    return (slot === SEVERAL_SLOTS && target.slot !== LED_SLOTS) || (takesAnySlot && slot >= 0) ? command : MISPLACED;
   }
 }

@@ -5,8 +5,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { DataCommand } from "../commands/table/command.ts";
-import { findKeyPositions } from "../commands/table/key-positions.ts";
 import { slotOfKey } from "../commands/table/key-slots.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Executors } from "../shard/executor.ts";
 import type { SlotCall } from "./slot-call.ts";
@@ -36,12 +36,12 @@ export class ReadAhead {
 
   /** The call has missed one of its keys. */
   noteMiss(call: SlotCall): void {
-    if (call.kind !== "command" || !call.shape.hasOneKey) this.startFor(call);
+    if (call.kind !== "command" || !call.command.hasOneKey) this.startFor(call);
   }
 
   startFor(call: SlotCall): void {
     if (call.kind === "command") {
-      this.start(call.table, { command: call.shape.command, argv: call.argv }, READ_AHEAD_KEYS);
+      this.start(call.table, { command: call.command, argv: call.argv }, READ_AHEAD_KEYS);
     } else if (call.kind === "batch") {
       let leftCount = READ_AHEAD_KEYS;
       for (const step of call.steps) if (leftCount > 0) leftCount -= this.start(call.table, step, leftCount);

@@ -15,11 +15,11 @@ export function startReply(resolved: string): Reply {
 
 /** The start that a peer has answered, or undefined where the reply is one for the client. */
 export function startIn(call: CommandCall, reply: Reply): string | undefined {
-  if (call.shape.command.reading?.start === undefined || reply[0]?.[0] !== SIMPLE_STRING) return undefined;
+  if (call.command.reading?.start === undefined || reply[0]?.[0] !== SIMPLE_STRING) return undefined;
   return joined(reply).subarray(1, -2).toString("latin1");
 }
 
 /** Makes the call read from there, whenever and wherever it is run again. */
 export function fixStart(call: CommandCall, resolved: string): void {
-  call.argv = present(call.shape.command.reading?.start, "a way to fix a read's start").apply(call.argv, resolved);
+  call.argv = present(call.command.reading?.start, "a way to fix a read's start").apply(call.argv, resolved);
 }

@@ -4,11 +4,14 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import type { DataCommand } from "../commands/table/command.ts";
+import { mayBlock } from "../commands/table/command.ts";
+import { findKeyPrefixes } from "../commands/table/key-slots.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
 import type { DatabaseKey } from "../meta/databases.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import type { BatchStep } from "../shard/executor.ts";
-import type { CommandShape } from "./command-shape.ts";
 import type { TableView } from "./tables.ts";
 import type { Watch } from "./watch.ts";
 
@@ -37,7 +40,7 @@ interface CallBase extends CallTarget {
 
 export interface CommandCall extends CallBase {
   readonly kind: "command";
-  readonly shape: CommandShape;
+  readonly command: DataCommand;
   /** It calls other commands, or has keys of several slots. `slot` only says where it goes. */
   readonly isAcross: boolean;
   /** It may be a decoder's, which is filled anew for the next command: a call that waits puts a copy here. */
@@ -82,15 +85,15 @@ export interface TaskCall extends CallBase, Task {
 
 export type SlotCall = CommandCall | BatchCall | WatchCall | TaskCall;
 
-export function commandCall({ table, slot, protocol }: CallTarget, shape: CommandShape, argv: Argv): CommandCall {
-  const { isWrite, isProgram: isAcross } = shape;
-  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), shape, isAcross, argv };
+export function commandCall({ table, slot, protocol }: CallTarget, command: DataCommand, argv: Argv): CommandCall {
+  const { isWrite, isProgram: isAcross } = command;
+  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), command, isAcross, argv };
 }
 
 /** A command over keys of several slots that lead together. */
-export function acrossCall({ table, slot, protocol }: CallTarget, shape: CommandShape, argv: Argv): CommandCall {
-  const { isWrite } = shape;
-  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), shape, isAcross: true, argv };
+export function acrossCall({ table, slot, protocol }: CallTarget, command: DataCommand, argv: Argv): CommandCall {
+  const { isWrite } = command;
+  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), command, isAcross: true, argv };
 }
 
 /** Whether the call may read or write in other slots than its own. */
@@ -119,7 +122,7 @@ export function taskCall({ table, slot, protocol }: CallTarget, { node, argv, is
 
 /** Whether the call may wait for data as long as its client wants. */
 export function isBlocking(call: SlotCall): boolean {
-  return call.kind === "command" && call.shape.mayBlock(call.argv);
+  return call.kind === "command" && mayBlock(call.command, call.argv);
 }
 
 /** Whether its reply waits for followers. A task leaves that to its parts. */
@@ -144,8 +147,9 @@ const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);
   if (keys === undefined) {
-    const namesAll = call.kind === "command" && !call.shape.isProgram && call.shape.keyPrefixes(call.argv).length === 0;
-    keys = new Set(namesAll ? call.shape.keyPositions(call.argv)?.map((at) => call.argv.text(at)) : []);
+    const namesAll =
+      call.kind === "command" && !call.command.isProgram && findKeyPrefixes(call.command.keys, call.argv).length === 0;
+    keys = new Set(namesAll ? findKeyPositions(call.command.keys, call.argv)?.map((at) => call.argv.text(at)) : []);
     knownKeys.set(call, keys);
   }
   return keys;

@@ -9,12 +9,13 @@ import type { Prng } from "../base/prng.ts";
 import { readKeyRange } from "../commands/keys/key-ranges.ts";
 import { joinLeaders } from "../commands/multi-slot/leader-join.ts";
 import { ScanJoin } from "../commands/multi-slot/scan-join.ts";
+import type { DataCommand } from "../commands/table/command.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../resp/reply-scan.ts";
-import type { CommandShape } from "./command-shape.ts";
 import type { RouteTable } from "./core/route.ts";
 import { joinParts, splitByKeys } from "./fan-out.ts";
 import { KeyRangeWalk } from "./key-range-walk.ts";
@@ -39,7 +40,7 @@ const SLOTS_A_SLICE = 128;
 export interface TableCommand {
   readonly table: TableView;
   readonly protocol: Protocol;
-  readonly shape: CommandShape;
+  readonly command: DataCommand;
   /** Must stay as it is until the reply is there. */
   readonly argv: Argv;
 }
@@ -55,11 +56,11 @@ export class SplitCalls {
 
   /** The call that runs a command with a `fanOut` over the whole table. */
   callOf(what: TableCommand): TaskCall {
-    const over = what.shape.command.fanOut?.over;
+    const over = what.command.fanOut?.over;
     return taskOf(what, this.#world.routes.self, (reply) => {
       if (over === "keys") return this.#runByKeys(what, reply);
-      if (what.shape.isWalk) return this.#walkTable(what, reply);
-      if (what.shape.isWrite && what.table.isTogether) return { reply: this.#runAsOne(what) };
+      if (what.command.isWalk) return this.#walkTable(what, reply);
+      if (what.command.isWrite && what.table.isTogether) return { reply: this.#runAsOne(what) };
       return { reply: over === "cursor" ? this.#scan(what) : this.#runOnLeaders(what) };
     });
   }
@@ -69,7 +70,7 @@ export class SplitCalls {
     const { table } = this.#world.routes;
     return taskOf(what, node, (reply) => {
       const slots = table?.slotsOf(what.table.id, node) ?? [];
-      if (what.shape.isWalk) return this.#beginWalk(what, reply)?.overSlots(slots);
+      if (what.command.isWalk) return this.#beginWalk(what, reply)?.overSlots(slots);
       return { reply: this.#runOnSlots(what, slots) };
     });
   }
@@ -93,11 +94,11 @@ export class SplitCalls {
   }
 
   #runByKeys(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
-    const { table, protocol, shape, argv } = what;
-    const { keys, fanOut } = shape.command;
+    const { table, protocol, command, argv } = what;
+    const { keys, fanOut } = command;
     assert(fanOut?.over === "keys", "only a command that says so is split by keys");
     const parts = splitByKeys(argv, {
-      positions: shape.keyPositions(argv) ?? [],
+      positions: findKeyPositions(command.keys, argv) ?? [],
       step: keys.kind === "range" ? keys.step : 1,
       slotOf: (buf, start, end) => slotOf(buf, start, end, table.slots),
     });
@@ -105,7 +106,7 @@ export class SplitCalls {
       const answered = parts.map(({ places }, i) => ({ places, reply: replies[i] as Buffer }));
       joinParts(fanOut.join, answered, into);
     };
-    const calls = parts.map((part) => commandCall({ table, slot: part.slot, protocol }, shape, part.argv));
+    const calls = parts.map((part) => commandCall({ table, slot: part.slot, protocol }, command, part.argv));
     const replies = new Parts(this.#world).run(calls);
     if (replies instanceof Promise)
       return { reply: replies.then((all) => render(protocol, (into) => join(all, into))) };
@@ -114,7 +115,7 @@ export class SplitCalls {
   }
 
   /** As an EXEC of this one command, since a SWAPDB that ended halfway could not be repeated. */
-  async #runAsOne({ table, protocol, shape: { command }, argv }: TableCommand): Promise<Buffer> {
+  async #runAsOne({ table, protocol, command, argv }: TableCommand): Promise<Buffer> {
     const call = batchCall({ table, slot: 0, protocol }, [{ command, argv }], undefined);
     const [reply] = (await new Parts(this.#world).ask([call])) as [Buffer];
     if (!isErrorReply(reply)) return reply.subarray(lineEnd(reply, 0));
@@ -136,8 +137,8 @@ export class SplitCalls {
   }
 
   async #runOnSlots(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
-    const { table, protocol, shape, argv } = what;
-    const { fanOut } = shape.command;
+    const { table, protocol, command, argv } = what;
+    const { fanOut } = command;
     if (fanOut?.over === "leaders" && fanOut.join === "anyValue") return await this.#runOnAnySlot(what, slots);
     const parts = new Parts(this.#world);
     const replies: Buffer[] = [];
@@ -145,14 +146,14 @@ export class SplitCalls {
     const sliceSize = fanOut?.over === "leaders" && fanOut.join === "arrays" ? 1 : SLOTS_A_SLICE;
     for (let from = 0; from < slots.length; from += sliceSize) {
       const slice = slots.slice(from, from + sliceSize);
-      replies.push(...(await parts.ask(slice.map((slot) => commandCall({ table, slot, protocol }, shape, argv)))));
+      replies.push(...(await parts.ask(slice.map((slot) => commandCall({ table, slot, protocol }, command, argv)))));
     }
     return this.#join(what, replies);
   }
 
   /** Asks random slots, twice as many each time, until one has a value. Each may cost a read of the disk. */
   async #runOnAnySlot(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
-    const { table, protocol, shape, argv } = what;
+    const { table, protocol, command, argv } = what;
     const parts = new Parts(this.#world);
     const left = [...slots];
     const draw = (): number => {
@@ -166,14 +167,14 @@ export class SplitCalls {
       const drawn = Array.from({ length: Math.min(count, left.length) }, draw);
       const reply = this.#join(
         what,
-        await parts.ask(drawn.map((slot) => commandCall({ table, slot, protocol }, shape, argv))),
+        await parts.ask(drawn.map((slot) => commandCall({ table, slot, protocol }, command, argv))),
       );
       if (!isNilReply(reply) || left.length === 0) return reply;
     }
   }
 
-  #join({ shape, protocol }: TableCommand, replies: readonly Buffer[]): Buffer {
-    const { fanOut } = shape.command;
+  #join({ command, protocol }: TableCommand, replies: readonly Buffer[]): Buffer {
+    const { fanOut } = command;
     assert(
       fanOut?.over === "leaders" && fanOut.join !== "keyRange",
       "only a command that says so is sent to all leaders",
@@ -182,12 +183,12 @@ export class SplitCalls {
     return render(protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
   }
 
-  async #scan({ table, protocol, shape, argv }: TableCommand): Promise<Buffer> {
+  async #scan({ table, protocol, command, argv }: TableCommand): Promise<Buffer> {
     const join = new ScanJoin(argv, table.slots);
     const parts = new Parts(this.#world);
     while (!join.isDone) {
       const question = join.question();
-      const [reply] = await parts.ask([commandCall({ table, slot: join.slot, protocol }, shape, question)]);
+      const [reply] = await parts.ask([commandCall({ table, slot: join.slot, protocol }, command, question)]);
       join.add(reply as Buffer);
     }
     return render(protocol, (reply) => join.write(reply));
@@ -199,6 +200,6 @@ function allSlotsOf({ table }: TableCommand): number[] {
   return Array.from({ length: table.slots }, (_, slot) => slot);
 }
 
-function taskOf({ table, protocol, shape, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {
-  return taskCall({ table, slot: LED_SLOTS, protocol }, { node, argv, isWrite: shape.isWrite, run });
+function taskOf({ table, protocol, command, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {
+  return taskCall({ table, slot: LED_SLOTS, protocol }, { node, argv, isWrite: command.isWrite, run });
 }

@@ -13,10 +13,12 @@ import type { Argv } from "../base/argv.ts";
 import type { Timer } from "../base/clock.ts";
 import { parseReadiness } from "../commands/blocking/ready.ts";
 import { type KeyByKey, type KeyPart, splitKeyByKey } from "../commands/multi-slot/key-by-key.ts";
+import { commandNamed } from "../commands/registry.ts";
+import { mayBlock } from "../commands/table/command.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
 import { slotOf } from "../meta/slot.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../resp/reply-scan.ts";
 import { releaseReply } from "./blocked.ts";
-import { shapeNamed } from "./command-shape.ts";
 import {
   beginAlone,
   isUnserved,
@@ -78,7 +80,7 @@ export class SpreadWait {
   }
 
   get isBlocked(): boolean {
-    return this.#state !== "new" && this.#state !== "done" && this.#what.shape.mayBlock(this.#what.argv);
+    return this.#state !== "new" && this.#state !== "done" && mayBlock(this.#what.command, this.#what.argv);
   }
 
   /** Ends the wait. What is being taken just now is its reply all the same. */
@@ -92,9 +94,9 @@ export class SpreadWait {
   }
 
   #run(): RunningTask {
-    const { shape, argv } = this.#what;
-    const timeoutMs = shape.command.timeoutMs?.(argv) ?? 0;
-    const positions = shape.keyPositions(argv) ?? [];
+    const { command, argv } = this.#what;
+    const timeoutMs = command.timeoutMs?.(argv) ?? 0;
+    const positions = findKeyPositions(command.keys, argv) ?? [];
     this.#state = "looking";
     if (typeof timeoutMs === "string") this.#end(errorReply(timeoutMs));
     else if (positions.length > MAX_SPREAD_KEYS) this.#end(errorReply(TOO_MANY_KEYS));
@@ -105,7 +107,7 @@ export class SpreadWait {
         position: at,
         slot: slotOf(argv.buf, argv.start(at), argv.end(at), slots),
       }));
-      this.#look(splitKeyByKey(shape.command, argv), keys).catch((error: unknown) => {
+      this.#look(splitKeyByKey(command, argv), keys).catch((error: unknown) => {
         this.#outcome.reject(error);
         this.#end(NO_REPLY);
       });
@@ -144,7 +146,7 @@ export class SpreadWait {
   /** All keys are checked before any group is changed. */
   async #readAll(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
     const { world, onWritten } = this.#deps;
-    const { shape, protocol } = this.#what;
+    const { command, protocol } = this.#what;
     const answers = await new Parts(world).ask(keys.map((key) => this.#askOf(split, key, "NOW")));
     const refusal = answers.find(isErrorReply);
     if (refusal !== undefined || this.#isGone) return refusal;
@@ -153,11 +155,11 @@ export class SpreadWait {
     const ready = keys.filter((_, i) => found[i]?.count !== 0);
     const { epoch } = world.routes;
     const replies = await new Parts(world).ask(ready.map((key) => this.#callOf(key, split.take(key, false))));
-    if (shape.isWrite) for (const { slot } of ready) onWritten(slot, epoch);
+    if (command.isWrite) for (const { slot } of ready) onWritten(slot, epoch);
     const served = replies.filter((reply) => !isNilReply(reply) && !isErrorReply(reply));
     const error = replies.find(isErrorReply);
     // What a group has delivered must reach its consumer, also where another stream has failed.
-    if (served.length === 0 || (error !== undefined && !shape.isWrite)) return error;
+    if (served.length === 0 || (error !== undefined && !command.isWrite)) return error;
     return render(protocol, (reply) => {
       if (protocol === 2) reply.array(served.length);
       else reply.map(served.length);
@@ -210,7 +212,7 @@ export class SpreadWait {
     const reply = await taking.reply;
     this.#taking = undefined;
     if (reply.length === 0 || isNilReply(reply) || isErrorReply(reply)) return reply;
-    if (this.#what.shape.isWrite) onWritten(key.slot, taking.open.epoch);
+    if (this.#what.command.isWrite) onWritten(key.slot, taking.open.epoch);
     // A client that has only stopped sending gets what was there when it asked.
     const hasLeft = this.#isGone || (isWoken && this.#released === "silently");
     if (!hasLeft || split.putBack === undefined) return reply;
@@ -221,7 +223,7 @@ export class SpreadWait {
   async #putBack({ slot }: SlotKey, write: Argv): Promise<void> {
     const { table, protocol } = this.#what;
     const { world } = this.#deps;
-    const call = commandCall({ table, slot, protocol }, shapeNamed(write.text(0).toLowerCase()), write);
+    const call = commandCall({ table, slot, protocol }, commandNamed(write.text(0).toLowerCase()), write);
     const reply = await beginAlone(world, call).reply;
     if (!isErrorReply(reply)) return;
     const reason = reply.toString("latin1", 1, reply.length - 2);
@@ -236,8 +238,8 @@ export class SpreadWait {
   }
 
   #callOf({ slot }: Pick<SlotKey, "slot">, argv: Argv): CommandCall {
-    const { table, protocol, shape } = this.#what;
-    return commandCall({ table, slot, protocol }, shape, argv);
+    const { table, protocol, command } = this.#what;
+    return commandCall({ table, slot, protocol }, command, argv);
   }
 
   #emptyReply(): Buffer {

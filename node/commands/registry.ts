@@ -5,7 +5,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { assert } from "../base/assert.ts";
+import { assert, present } from "../base/assert.ts";
 import { unknownCommandText, unknownSubcommandText, wrongArityText } from "../resp/error-texts.ts";
 import { bitmapCommands } from "./bitmap/bitmaps.ts";
 import { geoCommands } from "./geo/geo.ts";
@@ -44,6 +44,14 @@ export const dataCommands: readonly DataCommand[] = [
   ...lcsCommands,
   ...scriptCommands,
 ];
+
+/** A data command that the node calls for itself. */
+export function commandNamed(name: string): DataCommand {
+  return present(
+    dataCommands.find((command) => command.name === name),
+    `the command ${name}`,
+  );
+}
 
 const PIPE = 124;
 /** Slots of the table for each name: short probes at a few kilobytes. */

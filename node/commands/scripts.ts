@@ -7,60 +7,137 @@ import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { NEW_COMMANDS_LEVEL } from "../meta/protocol-version.ts";
 import { readClampedInteger } from "./argument-reader.ts";
-import type { CommandFlag, KeySpec, ScriptHost } from "./table/command.ts";
-import { defineCommands, NO_KEYS } from "./table/command-rows.ts";
+import { NO_EVENTS } from "./events/event-rules.ts";
+import type { ScriptHost } from "./table/command.ts";
+import type { DataRow } from "./table/command-rows.ts";
+import { defineCommands } from "./table/command-rows.ts";
+import { READ, READ_AND_UPDATE } from "./table/key-access.ts";
+import { NO_KEYS, searchedKeys, WHOLE_TABLE } from "./table/keys.ts";
 
 const FIRST_KEY = 3;
 
 /** Unlike other commands that count their keys, these may have none. */
-const SCRIPT_KEYS: KeySpec = {
-  kind: "find",
-  find: (argv: Argv) => {
-    const count = argv.count < FIRST_KEY ? undefined : readClampedInteger(argv, FIRST_KEY - 1);
-    if (count === undefined || count < 0 || count > argv.count - FIRST_KEY) return undefined;
-    const positions: number[] = [];
-    for (let i = 0; i < count; i++) positions.push(FIRST_KEY + i);
-    return positions;
-  },
-};
+function find(argv: Argv): readonly number[] | undefined {
+  const count = argv.count < FIRST_KEY ? undefined : readClampedInteger(argv, FIRST_KEY - 1);
+  if (count === undefined || count < 0 || count > argv.count - FIRST_KEY) return undefined;
+  const positions: number[] = [];
+  for (let i = 0; i < count; i++) positions.push(FIRST_KEY + i);
+  return positions;
+}
 
 /** A script that may write counts as a write, so it is sent to a leader at most once. */
-const WRITING: readonly CommandFlag[] = ["write", "stale", "movablekeys"];
-const READING: readonly CommandFlag[] = ["readonly", "stale", "movablekeys"];
+const WRITTEN_KEYS = searchedKeys({ find }, [{ access: READ_AND_UPDATE, first: FIRST_KEY - 1, search: "count" }]);
+const READ_KEYS = searchedKeys({ find }, [{ access: READ, first: FIRST_KEY - 1, search: "count" }]);
 
-const ROWS: readonly (readonly [
-  name: keyof ScriptHost,
-  arity: number,
-  flags: readonly CommandFlag[],
-  keys: KeySpec,
-])[] = [
-  ["eval", -3, WRITING, SCRIPT_KEYS],
-  ["evalsha", -3, WRITING, SCRIPT_KEYS],
-  ["eval_ro", -3, READING, SCRIPT_KEYS],
-  ["evalsha_ro", -3, READING, SCRIPT_KEYS],
-  ["fcall", -3, WRITING, SCRIPT_KEYS],
-  ["fcall_ro", -3, READING, SCRIPT_KEYS],
-  ["function|load", -3, ["write", "denyoom"], NO_KEYS],
-  ["function|delete", 3, ["write"], NO_KEYS],
-  ["function|flush", -2, ["write", "loading", "stale"], NO_KEYS],
-  ["function|restore", -3, ["write", "denyoom"], NO_KEYS],
-  ["function|list", -2, [], NO_KEYS],
-  ["function|dump", 2, [], NO_KEYS],
-];
-
-function neverExecuted(): void {
-  assert(false, "a program is not executed as a command");
+/** The name of a row, and the program of that name. */
+function programOf(name: keyof ScriptHost): Pick<DataRow, "name" | "execute" | "program"> {
+  return {
+    name,
+    execute: () => assert(false, "a program is not executed as a command"),
+    program: (run, argv, reply) => run.scripts[name](run, argv, reply),
+  };
 }
 
 export const scriptCommands = defineCommands(
   "scripting",
-  ROWS.map(([name, arity, flags, keys]) => [
-    name,
-    arity,
-    flags,
-    keys,
-    neverExecuted,
-    { program: (run, argv, reply) => run.scripts[name](run, argv, reply) },
-  ]),
+  [
+    {
+      ...programOf("eval"),
+      arity: -3,
+      flags: ["write", "stale", "movablekeys"],
+      keys: WRITTEN_KEYS,
+      events: NO_EVENTS,
+      traits: ["script"],
+      docs: "2.6.0 | That of the script | Runs a Lua script as one transaction.",
+    },
+    {
+      ...programOf("evalsha"),
+      arity: -3,
+      flags: ["write", "stale", "movablekeys"],
+      keys: WRITTEN_KEYS,
+      events: NO_EVENTS,
+      traits: ["script"],
+      docs: "2.6.0 | That of the script | Runs a script by its SHA-1.",
+    },
+    {
+      ...programOf("eval_ro"),
+      arity: -3,
+      flags: ["readonly", "stale", "movablekeys"],
+      keys: READ_KEYS,
+      traits: ["script"],
+      docs: "7.0.0 | That of the script | Runs a Lua script that may not write.",
+    },
+    {
+      ...programOf("evalsha_ro"),
+      arity: -3,
+      flags: ["readonly", "stale", "movablekeys"],
+      keys: READ_KEYS,
+      traits: ["script"],
+      docs: "7.0.0 | That of the script | Runs a script that may not write by its SHA-1.",
+    },
+    {
+      ...programOf("fcall"),
+      arity: -3,
+      flags: ["write", "stale", "movablekeys"],
+      keys: WRITTEN_KEYS,
+      events: NO_EVENTS,
+      traits: ["script"],
+      docs: "7.0.0 | That of the function | Runs a function as one transaction.",
+    },
+    {
+      ...programOf("fcall_ro"),
+      arity: -3,
+      flags: ["readonly", "stale", "movablekeys"],
+      keys: READ_KEYS,
+      traits: ["script"],
+      docs: "7.0.0 | That of the function | Runs a function that has the flag no-writes.",
+    },
+    {
+      ...programOf("function|load"),
+      arity: -3,
+      flags: ["write", "denyoom"],
+      keys: WHOLE_TABLE,
+      events: NO_EVENTS,
+      docs: "7.0.0 | O(N) for N bytes of code | Stores a library and registers its functions.",
+    },
+    {
+      ...programOf("function|delete"),
+      arity: 3,
+      flags: ["write"],
+      keys: WHOLE_TABLE,
+      events: NO_EVENTS,
+      docs: "7.0.0 | O(N) for N functions of the table | Removes a library with its functions.",
+    },
+    {
+      ...programOf("function|flush"),
+      arity: -2,
+      flags: ["write", "loading", "stale"],
+      keys: WHOLE_TABLE,
+      events: NO_EVENTS,
+      docs: "7.0.0 | O(1) | Removes all libraries of the table.",
+    },
+    {
+      ...programOf("function|restore"),
+      arity: -3,
+      flags: ["write", "denyoom"],
+      keys: WHOLE_TABLE,
+      events: NO_EVENTS,
+      docs: "7.0.0 | O(N) for N bytes of code | Stores the libraries of a payload of FUNCTION DUMP.",
+    },
+    {
+      ...programOf("function|list"),
+      arity: -2,
+      flags: [],
+      keys: NO_KEYS,
+      docs: "7.0.0 | O(N) for N functions of the table | Describes the libraries of the table.",
+    },
+    {
+      ...programOf("function|dump"),
+      arity: 2,
+      flags: [],
+      keys: NO_KEYS,
+      docs: "7.0.0 | O(N) for N bytes of code | Returns all libraries of the table in Redis's format.",
+    },
+  ],
   NEW_COMMANDS_LEVEL,
 );

@@ -17,8 +17,6 @@ import { KeptWrites, requireScriptMemory } from "./limits.ts";
 
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
-/** Redis lets a script call BLMPOP and BZMPOP, which then do not wait. */
-const WAITING: ReadonlySet<string> = new Set(["blpop", "brpop", "brpoplpush", "blmove", "bzpopmin", "bzpopmax"]);
 
 /** What a command of the connection or the node sees of the script that calls it. */
 export interface CallingScript {
@@ -160,9 +158,8 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   }
 
   #callData(command: DataCommand, argv: Argv, reply: ReplyWriter): string | undefined {
-    const { flags, name, reading } = command;
-    if (command.program !== undefined || (command.timeoutMs !== undefined && WAITING.has(name))) return NOT_ALLOWED;
-    const isWrite = flags.includes("write");
+    const { isWrite, reading } = command;
+    if (command.program !== undefined || command.traits.includes("notInScripts")) return NOT_ALLOWED;
     if (isWrite && this.#isReadOnly) return READ_ONLY;
     if (reading?.asksToWait(argv)) return `ERR ${argv.text(0)} command is not allowed with BLOCK option from scripts`;
     if (isWrite) this.#kept.add(argv.sizeBytes());

@@ -30,10 +30,9 @@ export function readOnFollower(
 ): FollowerOutcome {
   const { data } = slot;
   const { stamp, deps, shortContext: context } = node;
-  const traits = node.traits.of(command);
   // The time is this node's and not that of the last entry, so a key expires here without a word from the leader.
   stamp.nowMs = slot.nowMs();
-  stamp.seed = traits.isRandom ? deps.seeds.nextUint32() : 0;
+  stamp.seed = command.isRandom ? deps.seeds.nextUint32() : 0;
   stamp.level = deps.level();
   stamp.mayMiss = true;
   data.begin(stamp);
@@ -54,7 +53,7 @@ export function readOnFollower(
   if (outcome === "miss") data.rollbackMiss();
   else data.rollback();
   if (outcome !== "done") reply.rewind(mark);
-  else if (traits.countsLookups) node.countLookups();
+  else if (command.countsLookups) node.countLookups();
   reply.end();
   return outcome;
 }

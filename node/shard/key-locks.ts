@@ -11,8 +11,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { DataCommand } from "../commands/table/command.ts";
-import { findKeyPositions } from "../commands/table/key-positions.ts";
 import { findKeyPrefixes } from "../commands/table/key-slots.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { SlotData } from "./slot-data.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { findEvents } from "../commands/events/event-rules.ts";
-import type { FinishedCommand, KeyEvent } from "../commands/events/key-events.ts";
+import type { EventSource, FinishedCommand, KeyEvent } from "../commands/events/key-events.ts";
 import { KeyJournal } from "../commands/events/key-journal.ts";
 import { BLOCK, type DataCommand, type DataContext } from "../commands/table/command.ts";
 import type { Transaction } from "../engine/transaction.ts";
@@ -32,11 +32,7 @@ export class KeyspaceEvents {
   }
 
   /** In place of `command.execute(context)`. */
-  run(
-    table: TableId,
-    command: Pick<DataCommand, "name" | "flags" | "keys" | "execute">,
-    context: DataContext,
-  ): typeof BLOCK | void {
+  run(table: TableId, command: EventSource & Pick<DataCommand, "execute">, context: DataContext): typeof BLOCK | void {
     const classes = this.#classesFor(table, command);
     this.announceLast = NOTHING;
     this.lastCount = 0;

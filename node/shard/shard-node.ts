@@ -16,7 +16,6 @@ import type { Transaction } from "../engine/transaction.ts";
 import type { TableId } from "../meta/ids.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./announcer.ts";
-import { CommandTraitsTable } from "./command-traits.ts";
 import { KeyChanges } from "./key-changes.ts";
 import { KeyspaceEvents } from "./keyspace-events.ts";
 import { Leaderships } from "./leaderships.ts";
@@ -81,7 +80,6 @@ export class ShardNode {
   /** Undefined until the node has a client server. */
   announcer: Announcer | undefined;
   readonly events = new KeyspaceEvents(this);
-  readonly traits = new CommandTraitsTable();
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   /** `tx` is set before each use. */
   readonly context: MutableContext = {

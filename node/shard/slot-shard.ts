@@ -126,15 +126,14 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
-    const traits = node.traits.of(command);
-    if (traits.isLimited && this.#isLimited()) return "refused";
-    if (traits.isWrite && (argv.count > LONG_WRITE_ARGUMENTS || argv.buf.length > LONG_WRITE_BYTES)) {
+    if (command.isLimited && this.#isLimited()) return "refused";
+    if (command.isWrite && (argv.count > LONG_WRITE_ARGUMENTS || argv.buf.length > LONG_WRITE_BYTES)) {
       if (argv.buf.length > MAX_ENTRY_BYTES && argv.sizeBytes() > MAX_ENTRY_BYTES) return this.#refuseWith(TOO_LARGE);
       if (isLongWrite(command, argv)) return "long";
     }
     const mark = reply.begin();
     const { shortContext: context, stamp } = node;
-    this.#begin(traits.isRandom ? this.#drawSeed([argv]) : 0);
+    this.#begin(command.isRandom ? this.#drawSeed([argv]) : 0);
     context.argv = argv;
     context.reply = reply;
     context.tx = this.data.tx;
@@ -146,7 +145,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
       result = hasEvents ? node.events.run(this.table, command, context) : command.execute(context);
       hasChanges = result !== BLOCK && this.data.hasChanges();
       if (hasChanges) {
-        assert(traits.isWrite, "only a command with the flag write changes data");
+        assert(command.isWrite, "only a command with the flag write changes data");
         node.log.writer.append(this.log, stamp, argv);
       }
     } catch (thrown) {
@@ -155,13 +154,13 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
         return "long";
       }
       const outcome = this.#abort(thrown, reply, mark);
-      if (traits.isRandom && outcome === "miss") this.#keepSeed([argv]);
+      if (command.isRandom && outcome === "miss") this.#keepSeed([argv]);
       return outcome;
     }
     reply.end();
     this.#missCount = 0;
     this.commandCount++;
-    if (traits.countsLookups) node.countLookups();
+    if (command.countsLookups) node.countLookups();
     if (hasEvents) node.events.announceLast();
     if (hasChanges) this.#commit();
     else this.data.rollback();
@@ -185,7 +184,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     if (reach !== undefined || steppingOf(command) !== undefined) {
       return new SteppedRun(this, this.#node, { command, argv, slotCount: reach?.slots });
     }
-    const Run = this.#node.traits.of(command).isWrite ? LongWrite : LongRead;
+    const Run = command.isWrite ? LongWrite : LongRead;
     return new Run(this, this.#node, { command, argv });
   }
 
@@ -200,7 +199,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     }
     reply.end();
     this.#missCount = 0;
-    if (this.#node.traits.of(write.command).countsLookups) this.#node.countLookups();
+    if (write.command.countsLookups) this.#node.countLookups();
     if (this.data.hasChanges()) this.#commit();
     else this.data.rollback();
     return "done";
@@ -211,7 +210,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
       this.#refuse();
       return false;
     }
-    return !(this.#node.traits.of(command).isLimited && this.#isLimited());
+    return !(command.isLimited && this.#isLimited());
   }
 
   refuseForNow(): "refused" {
@@ -474,10 +473,10 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
     const { batch, reach } = what;
-    if (batch.some(({ command }) => node.traits.of(command).isLimited) && this.#isLimited()) return "refused";
+    if (batch.some(({ command }) => command.isLimited) && this.#isLimited()) return "refused";
     if (node.finished !== undefined) return this.#commitFinished(node.finished, reply);
     const mark = reply.begin();
-    const isRandom = batch.some(({ command }) => node.traits.of(command).isRandom);
+    const isRandom = batch.some(({ command }) => command.isRandom);
     this.#begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, leastMs);
     const run = new TableRun(node, this, { reach });
     let outcome: Outcome;

@@ -105,7 +105,7 @@ export class SteppedRun extends SlotRun {
   /** What it waits for before it takes memory: earlier runs on its keys, and a database that is behind. */
   #queueUp(lock: KeyLock): Promise<void> | undefined {
     const earlier = this.node.changes.locks.before(lock, this.#history.mustRunAlone ? "all" : "overlapping");
-    const relief = () => (this.node.traits.of(this.command).isWrite ? this.host.data.relief() : undefined);
+    const relief = () => (this.command.isWrite ? this.host.data.relief() : undefined);
     return earlier.length === 0 ? relief() : Promise.all(earlier.map(({ released }) => released)).then(relief);
   }
 
@@ -153,7 +153,7 @@ export class SteppedRun extends SlotRun {
       for (let slot = 0; slot < slotCount; slot++)
         if (node.findSlot(host.log.table, slot)?.isServing) this.#enter(slot);
     }
-    const seed = node.traits.of(command).isRandom ? node.deps.seeds.nextUint32() : 0;
+    const seed = command.isRandom ? node.deps.seeds.nextUint32() : 0;
     const stamp = { nowMs: this.#nowMs(), seed, level: node.deps.level() };
     Object.assign(this.#reply, { protocol, outputLimitBytes });
     return { stamp, steps: this.#prepare({ command, argv }, slots, stamp) };
@@ -229,7 +229,7 @@ export class SteppedRun extends SlotRun {
       else slot.data.rollback();
     }
     Object.assign(lookups, counted);
-    if (node.traits.of(this.command).countsLookups) node.countLookups();
+    if (this.command.countsLookups) node.countLookups();
     this.#enter(this.host.log.slot).commandCount++;
     for (const slot of open) slot.notifyWatchers();
     this.#announce?.();

@@ -19,7 +19,15 @@ import { appendGroup } from "../binlog/group-writer.ts";
 import { findEffects } from "../commands/multi-slot/slot-effects.ts";
 import { LONG } from "../commands/steps/reply-part.ts";
 import { BLOCK, type DataCommand, type ScriptHost, UNFINISHED } from "../commands/table/command.ts";
-import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, slotOfKeys, type TableReach } from "../commands/table/key-slots.ts";
+import {
+  ALL_SLOTS,
+  LONG_KEY,
+  mayRunTogether,
+  SEVERAL_SLOTS,
+  slotOfCommand,
+  slotOfKeys,
+  type TableReach,
+} from "../commands/table/key-slots.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { type SlotTransactions, TrialTransaction } from "../engine/trial-transaction.ts";
@@ -159,23 +167,20 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   /** Runs a command, which may be a program. BLOCK: it has found nothing, and has written no reply. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
-    const { slots, isTogether } = this.reach;
-    const slot = slotOfKeys(command.keys, argv, slots);
-    const isOverTable = slot === NO_KEYS && command.fanOut !== undefined;
-    const isAway = slots > 1 && (isOverTable || slot === SEVERAL_SLOTS || (slot >= 0 && slot !== this.#home.log.slot));
-    if (isAway && !isTogether) return OUT_OF_REACH;
+    const slot = slotOfCommand(command, argv, this.reach.slots);
+    if (!mayRunTogether(this.reach, this.#home.log.slot, slot)) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
     // As in Redis, trackers hear of a flush also where it finds nothing to remove.
     const { listener } = this.#node.changes;
-    if (listener && command.name.startsWith("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
+    if (listener && command.traits.includes("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
     if (command.program !== undefined) return command.program(this, argv, reply);
     if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
     const { found, absent } = lookups;
     let result: typeof BLOCK | void;
-    if (isOverTable) result = this.#walkOn({ command, argv }, reply);
+    if (slot === ALL_SLOTS) result = this.#walkOn({ command, argv }, reply);
     else if (slot === SEVERAL_SLOTS) result = this.#runAcross(command, argv, reply);
-    else result = this.runIn(isAway ? slot : this.#home.log.slot, { command, argv }, reply);
-    if (!this.#node.traits.of(command).countsLookups || argv.database === INTERNAL_DATABASE) {
+    else result = this.runIn(slot >= 0 ? slot : this.#home.log.slot, { command, argv }, reply);
+    if (!command.countsLookups || argv.database === INTERNAL_DATABASE) {
       lookups.found = found;
       lookups.absent = absent;
     }
@@ -188,7 +193,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean {
     // As in Redis, a script that has begun to write may end its work.
-    const refusal = this.#node.traits.of(command).isLimited ? this.#node.deps.refuseForRoom() : undefined;
+    const refusal = command.isLimited ? this.#node.deps.refuseForRoom() : undefined;
     const result = refusal === undefined || this.hasWrites ? this.execute(command, argv, reply) : reply.error(refusal);
     if (result === BLOCK) writeTimeout(command, reply);
     return result !== OUT_OF_REACH;
@@ -209,12 +214,12 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   runIn(slot: number, step: BatchStep, reply: ReplyWriter): typeof BLOCK | void {
     const share = this.#enter(slot);
-    const { context, stamp, traits } = this.#node;
+    const { context, stamp } = this.#node;
     context.argv = step.argv;
     context.reply = reply;
     context.tx = share.slot.data.tx;
     context.tx.database = step.argv.database;
-    const { isWrite } = traits.of(step.command);
+    const { isWrite } = step.command;
     // A write draws by its place in the entry, as its replay will. Two reads in a row must not draw the same.
     context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -1 - this.#readCount));
     share.slot.commandCount++;

@@ -12,7 +12,7 @@ import { codeOf } from "../base/errors.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, KIND_NOOP, readCommand, readHeader } from "../binlog/entry.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
-import { findKeyPositions } from "../commands/table/key-positions.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
 import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
 import { MISS } from "../engine/transaction.ts";
 import { type DatabaseKey, nameOf, nameOfKey } from "../meta/databases.ts";
@@ -26,9 +26,6 @@ export const MAX_SCAN_BYTES = 1024 * 1024;
 const ARGUMENT_BYTES = 512;
 /** The former leader's clock may be ahead by so much, and may have shown a client that a key has expired. */
 export const CLOCK_SKEW_MS = 1000;
-
-/** The commands that may write a key in another database than their own. */
-const ACROSS_DATABASES: ReadonlySet<string> = new Set(["move", "copy"]);
 
 /** A replica that serves, so its data is at the end of its log. */
 interface WatchedSlot {
@@ -155,7 +152,7 @@ class LogScan {
       const positions = findKeyPositions(command.keys, argv);
       // A write without keys, such as FLUSHDB, may change any.
       if (positions === undefined || positions.length === 0) return false;
-      for (const database of ACROSS_DATABASES.has(command.name) ? this.#databases : [argv.database]) {
+      for (const database of command.traits.includes("acrossDatabases") ? this.#databases : [argv.database]) {
         const isWatched = (at: number) => this.#names.has(nameOfKey(database, argv.buf, argv.start(at), argv.end(at)));
         if (positions.some(isWatched)) return false;
       }

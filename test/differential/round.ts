@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { Argv } from "../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
-import { findKeyPositions } from "../../node/commands/table/key-positions.ts";
+import { findKeyPositions } from "../../node/commands/table/keys.ts";
 import { bitmapFamily } from "../support/random-commands/bitmaps.ts";
 import { type CommandFamily, RandomSource } from "../support/random-commands/family.ts";
 import { geoFamily } from "../support/random-commands/geo.ts";

@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
 import type { Argv } from "../../node/base/argv.ts";
-import type { DataCommand, DataContext } from "../../node/commands/table/command.ts";
+import type { DataContext } from "../../node/commands/table/command.ts";
 import { MISS, View } from "../../node/engine/transaction.ts";
 import { MapTransaction } from "./map-transaction.ts";
 import { CommandRunner } from "./run-command.ts";
+import { testCommand } from "./test-command.ts";
 
 function keyOf(text: string): { buf: Buffer; start: number; end: number } {
   return { buf: Buffer.from(text), start: 0, end: text.length };
@@ -79,17 +80,10 @@ test("records are scanned in the order of their hashes, whole hashes at a time",
   expect(seen.toSorted()).toEqual(keys.toSorted());
 });
 
-const set: DataCommand = {
+const set = testCommand({
   name: "put",
-  scope: "data",
   arity: 3,
   flags: ["write"],
-  keys: { kind: "range", first: 1, last: 1, step: 1 },
-  group: "string",
-  level: 1,
-  since: "1.0.0",
-  summary: "",
-  complexity: "O(1)",
   execute: ({ argv, reply, tx }: DataContext) => {
     const existed = tx.readRecord(argv.buf, argv.start(1), argv.end(1), new View());
     tx.writeRecord(keyRange(argv), Buffer.from([1]), argv.buf, argv.start(2), argv.end(2));
@@ -97,7 +91,7 @@ const set: DataCommand = {
     if (existed) reply.nil();
     reply.ok();
   },
-};
+});
 
 function keyRange(argv: Argv): { buf: Buffer; start: number; end: number } {
   return { buf: argv.buf, start: argv.start(1), end: argv.end(1) };

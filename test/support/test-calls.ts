@@ -5,9 +5,9 @@ import { SystemClock } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import type { AskedCall } from "../../node/calls/asked-runs.ts";
 import { Calls, type CallsDeps } from "../../node/calls/calls.ts";
-import { shapeNamed } from "../../node/calls/command-shape.ts";
 import { type CallTarget, commandCall } from "../../node/calls/slot-call.ts";
 import { TableView } from "../../node/calls/tables.ts";
+import { commandNamed } from "../../node/commands/registry.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import { KeyChanges } from "../../node/shard/key-changes.ts";
 import { nodeIdOf } from "./topology-arbitrary.ts";
@@ -44,7 +44,7 @@ let lastLane = 0;
 /** A call in a lane of its own, whose result is the reply's text, "refused" or "lost". */
 export function askedCall(argv: Argv, onResult: (result: string) => void, target: Partial<CallTarget> = {}): AskedCall {
   return {
-    call: commandCall({ ...TARGET, ...target }, shapeNamed(argv.text(0).toLowerCase()), argv),
+    call: commandCall({ ...TARGET, ...target }, commandNamed(argv.text(0).toLowerCase()), argv),
     epoch: 1,
     laneNumber: ++lastLane,
     recall: undefined,

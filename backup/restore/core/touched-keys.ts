@@ -14,7 +14,7 @@ import {
   viewOf,
 } from "../../../node/binlog/entry.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
-import { findKeyPositions } from "../../../node/commands/table/key-positions.ts";
+import { findKeyPositions } from "../../../node/commands/table/keys.ts";
 
 const MAX_BYTES = 16 * 1024 * 1024;
 /** Gives a small SET about 20 bits. */

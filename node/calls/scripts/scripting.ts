@@ -4,6 +4,7 @@ import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
+import { commandNamed } from "../../commands/registry.ts";
 import type { ScriptKind } from "../../lua/sandbox.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
@@ -16,7 +17,6 @@ import { readFunctionList } from "../../scripts/function-list.ts";
 import { readReplyValue } from "../../scripts/reply-values.ts";
 import { ScriptRunner } from "../../scripts/script-runner.ts";
 import type { Bus } from "../bus.ts";
-import { shapeNamed } from "../command-shape.ts";
 import { failureText, noTableText } from "../refusals.ts";
 import type { Routes } from "../routes.ts";
 import { commandCall, type SlotCall } from "../slot-call.ts";
@@ -110,7 +110,7 @@ export class Scripting {
     if (table === undefined) return noTableText(String(id));
     const argv = Argv.of("function", "list", "withcode");
     try {
-      const reply = await ask(commandCall({ table, slot: 0, protocol: 2 }, shapeNamed("function|list"), argv));
+      const reply = await ask(commandCall({ table, slot: 0, protocol: 2 }, commandNamed("function|list"), argv));
       return isErrorReply(reply) ? String(readReplyValue(reply)) : readFunctionList(reply);
     } catch (error) {
       return failureText(error, log);

@@ -45,7 +45,7 @@ export class SlicedCall implements Slices {
     const { call } = hold;
     this.#hold = hold;
     this.#deps = deps;
-    if (call.kind === "command") this.#steps = [{ command: call.shape.command, argv: call.argv }];
+    if (call.kind === "command") this.#steps = [{ command: call.command, argv: call.argv }];
     else this.#steps = call.kind === "batch" ? call.steps : [];
     this.#reply.protocol = call.protocol;
     this.#reply.outputLimitBytes = deps.outputLimitBytes;

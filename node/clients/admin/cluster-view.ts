@@ -4,14 +4,14 @@
 
 import { Argv } from "../../base/argv.ts";
 import type { Calls } from "../../calls/calls.ts";
-import { shapeNamed } from "../../calls/command-shape.ts";
 import { commandCall } from "../../calls/slot-call.ts";
 import type { TableView } from "../../calls/tables.ts";
+import { commandNamed } from "../../commands/registry.ts";
 import { redisSlotOf } from "../../meta/slot.ts";
 import { headerNumber, isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
 import type { ClusterView } from "../commands/session.ts";
 
-const KEYS = shapeNamed("keys");
+const KEYS = commandNamed("keys");
 
 /**
  * The view of a connection that sees `tableOf()`.

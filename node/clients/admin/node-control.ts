@@ -7,7 +7,7 @@ import { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import { delay } from "../../base/clock.ts";
 import type { Calls } from "../../calls/calls.ts";
-import { shapeNamed } from "../../calls/command-shape.ts";
+import { commandNamed } from "../../commands/registry.ts";
 import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
@@ -89,7 +89,7 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
   const count = async (name: string) => {
     const argv = Argv.of(...name.split("|"));
     const reply = await calls.ask(
-      calls.split.callOf({ table: access.table, shape: shapeNamed(name), argv, protocol: 2 }),
+      calls.split.callOf({ table: access.table, command: commandNamed(name), argv, protocol: 2 }),
     );
     return isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)].map(([, text]) => Number(text));
   };

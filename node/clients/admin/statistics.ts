@@ -145,13 +145,13 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   onReply(command: AwaitedCommand, buf: Buffer, start: number, end: number): void {
     const { client, plan, argv, begunMs } = command;
     // What waits for data or followers takes as long as its client wants: that is no work, and not slow.
-    const elapsedMs = plan.isWaiting ? 0 : this.#replyMs() - begunMs;
+    const elapsedMs = plan.command.isWaiting ? 0 : this.#replyMs() - begunMs;
     const error = buf[start] === MINUS ? this.countError(buf.subarray(start, end), client, plan) : undefined;
     this.count(plan, elapsedMs, error);
-    if (plan.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
-    else if (elapsedMs < this.slowMs || !plan.isSlowLogged) return;
+    if (plan.command.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
+    else if (elapsedMs < this.slowMs || !plan.command.isSlowLogged) return;
     // A blocked command has run behind the one that served it, whose reply may be known only later in this turn.
-    else if (plan.isWaiting) setImmediate(() => this.noteSlow(client, { plan, argv }, elapsedMs));
+    else if (plan.command.isWaiting) setImmediate(() => this.noteSlow(client, { plan, argv }, elapsedMs));
     else this.noteSlow(client, { plan, argv }, elapsedMs);
   }
 

@@ -11,20 +11,11 @@
 import { Argv } from "../../base/argv.ts";
 import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } from "../../calls/tables.ts";
 import { readDatabase } from "../../commands/keys/databases.ts";
+import type { Command } from "../../commands/table/command.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
-import type { SessionAccess, UserDescription } from "../commands/session.ts";
+import type { Session, SessionAccess, UserDescription } from "../commands/session.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
-
-/** What a connection sends to say who it is: until it sends something else, it is nobody's. */
-const INTRODUCTIONS: ReadonlySet<string> = new Set([
-  "auth",
-  "hello",
-  "client|setinfo",
-  "client|setname",
-  "reset",
-  "quit",
-]);
 
 /** Whether an error of AUTH says that name or password are wrong. */
 export function isRefusal(error: string): boolean {
@@ -74,9 +65,9 @@ export class Access implements SessionAccess {
     return this.#hasBegun && !this.isAdmin && this.isAuthenticated ? this.table : undefined;
   }
 
-  /** To be called with the full name of each command that the connection was allowed. */
-  noteCommand(name: string): void {
-    if (!this.#hasBegun && !INTRODUCTIONS.has(name)) this.#hasBegun = true;
+  /** To be called with each command that the connection was allowed. */
+  noteCommand({ traits }: Command<Session>): void {
+    if (!this.#hasBegun && !traits.includes("introduction")) this.#hasBegun = true;
   }
 
   /** Whether the connection may see, hold up and close the clients of a table, or those that are nobody's yet. */
@@ -101,8 +92,8 @@ export class Access implements SessionAccess {
    * The table whose clients may see a command of this connection in MONITOR and SLOWLOG. What the administrator, or a
    * connection that is nobody's yet, says about itself is no table's business.
    */
-  audienceOf({ shape, isTransactionControl }: CommandPlan): TableView | undefined {
-    if (shape !== undefined || isTransactionControl) return this.table;
+  audienceOf({ command }: CommandPlan): TableView | undefined {
+    if (command.scope === "data" || command.isTransactionControl) return this.table;
     const { default: table } = this.#tables;
     return this.owner ?? (this.#tables.hasLoginBeside(table) ? undefined : table);
   }

@@ -6,10 +6,10 @@
 
 import { randomBytes } from "node:crypto";
 import type { Argv } from "../../base/argv.ts";
+import { CATEGORIES } from "../../commands/table/categories.ts";
 import type { Command } from "../../commands/table/command.ts";
 import { ERRORS, wrongArityText, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { CATEGORIES, categoriesOf } from "./acl-categories.ts";
 import { readTexts, replyTexts } from "./argument-texts.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
 import type { Session, UserDescription } from "./session.ts";
@@ -94,7 +94,7 @@ function categories(session: Session, argv: Argv, reply: ReplyWriter): void {
     reply.error(`ERR Unknown category '${argv.text(2).slice(0, 128)}'`);
     return;
   }
-  const commands = session.commands.list().filter((command) => categoriesOf(command).includes(category));
+  const commands = session.commands.list().filter((command) => command.categories.includes(category));
   replyTexts(
     reply,
     commands.map(({ name }) => name),
@@ -215,21 +215,111 @@ const SYNTAX = {
 
 /** The subcommands that HELP lists. */
 const subcommands = defineSessionCommands("server", [
-  ["acl|cat", -2, ANY_TIME, categories],
-  ["acl|deluser", -3, ANY_TIME, deleteUsers],
-  ["acl|dryrun", -4, ANY_TIME, dryRun],
-  ["acl|genpass", -2, ANY_TIME, makePassword],
-  ["acl|getuser", 3, ANY_TIME, getUser],
-  ["acl|list", 2, ANY_TIME, list],
-  ["acl|load", 2, ANY_TIME, refuse(NO_FILE)],
-  ["acl|log", -2, ANY_TIME, log],
-  ["acl|save", 2, ANY_TIME, refuse(NO_FILE)],
-  ["acl|setuser", -3, ANY_TIME, refuse(NO_CHANGE)],
-  ["acl|users", 2, ANY_TIME, users],
-  ["acl|whoami", 2, ANY_TIME, (session, _argv, reply) => reply.bulkText(session.access.userName)],
+  {
+    name: "acl|cat",
+    arity: -2,
+    flags: ANY_TIME,
+    execute: categories,
+    docs: "6.0.0 | O(1) | Lists the categories of commands, or the commands of one.",
+  },
+  {
+    name: "acl|deluser",
+    arity: -3,
+    flags: ANY_TIME,
+    execute: deleteUsers,
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Refused: users are the tables and admin.",
+  },
+  {
+    name: "acl|dryrun",
+    arity: -4,
+    flags: ANY_TIME,
+    execute: dryRun,
+    categories: ["admin"],
+    docs: "7.0.0 | O(1) | Says whether a user may run a command, without running it.",
+  },
+  {
+    name: "acl|genpass",
+    arity: -2,
+    flags: ANY_TIME,
+    execute: makePassword,
+    docs: "6.0.0 | O(1) | Makes a random password of 256 bits, or as many as asked for.",
+  },
+  {
+    name: "acl|getuser",
+    arity: 3,
+    flags: ANY_TIME,
+    execute: getUser,
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Describes a user.",
+  },
+  {
+    name: "acl|list",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: list,
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Describes the users as lines of an ACL file.",
+  },
+  {
+    name: "acl|load",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: refuse(NO_FILE),
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Refused: there is no ACL file.",
+  },
+  {
+    name: "acl|log",
+    arity: -2,
+    flags: ANY_TIME,
+    execute: log,
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Shows the logins that were refused lately, or forgets them.",
+  },
+  {
+    name: "acl|save",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: refuse(NO_FILE),
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Refused: there is no ACL file.",
+  },
+  {
+    name: "acl|setuser",
+    arity: -3,
+    flags: ANY_TIME,
+    execute: refuse(NO_CHANGE),
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Refused: users are the tables and admin.",
+  },
+  {
+    name: "acl|users",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: users,
+    categories: ["admin"],
+    docs: "6.0.0 | O(1) | Lists the names of the users.",
+  },
+  {
+    name: "acl|whoami",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: (session, _argv, reply) => reply.bulkText(session.access.userName),
+    docs: "6.0.0 | O(1) | Answers the connection's user.",
+  },
 ]);
 
 export const aclCommands = [
   ...subcommands,
-  ...defineSessionCommands("server", [["acl|help", 2, ANY_TIME, answerHelp("ACL", summarize(subcommands, SYNTAX))]]),
+  ...defineSessionCommands("server", [
+    {
+      name: "acl|help",
+      arity: 2,
+      flags: ANY_TIME,
+      execute: answerHelp("ACL", summarize(subcommands, SYNTAX)),
+      traits: ["inScripts"],
+      docs: "6.0.0 | O(1) | Lists the subcommands.",
+    },
+  ]),
 ];

@@ -6,12 +6,12 @@
 
 import { Argv } from "../../base/argv.ts";
 import type { Command } from "../../commands/table/command.ts";
+import { accessAt, NO_KEYS } from "../../commands/table/keys.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { categoriesOf } from "./acl-categories.ts";
 import { matchesPattern, readNames, replyTexts } from "./argument-texts.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
-import { flagsOfKey, keyUsesOf, replyKeyUse } from "./key-specs.ts";
+import { replyKeyGroup } from "./key-specs.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 
@@ -44,14 +44,14 @@ function flagsOf(command: Command<Session>): string[] {
 
 /** As COMMAND shows them. */
 function shownCategories(command: Command<Session>): string[] {
-  return categoriesOf(command).map((category) => `@${category}`);
+  return command.categories.map((category) => `@${category}`);
 }
 
 /** The first and last key and the step; of keys that have to be searched for those at a fixed place. */
-function range({ name, keys }: Command<Session>): readonly [number, number, number] {
+function range({ keys }: Command<Session>): readonly [number, number, number] {
   if (keys.kind === "range") return [keys.first, keys.last, keys.step];
-  const [use] = keyUsesOf(name);
-  return use === undefined || use.isCounted || use.keyword ? [0, 0, 0] : [use.first, use.first + use.last, use.step];
+  const [group] = keys.groups;
+  return group?.search === "index" ? [group.first, group.first + group.last, group.step] : [0, 0, 0];
 }
 
 /** The ten fields of one command's COMMAND INFO; nil for an unknown name. */
@@ -72,9 +72,9 @@ function replyInfo(session: Session, reply: ReplyWriter, name: string): void {
   reply.integer(step);
   replySimples(reply, command === undefined ? ["@slow"] : shownCategories(command));
   reply.set(0);
-  const uses = keyUsesOf(name);
-  reply.set(uses.length);
-  for (const use of uses) replyKeyUse(reply, use);
+  const groups = command?.keys.groups ?? [];
+  reply.set(groups.length);
+  for (const group of groups) replyKeyGroup(reply, group);
   if (subcommands.length === 0) reply.set(0);
   else reply.array(subcommands.length);
   for (const subcommand of subcommands) replyInfo(session, reply, subcommand.name);
@@ -176,7 +176,7 @@ function getKeys(session: Session, argv: Argv, reply: ReplyWriter): void {
   for (const position of positions) {
     if (withFlags) reply.array(2);
     reply.bulk(line.view(position));
-    if (withFlags) replySimples(reply, flagsOfKey(command?.name ?? "", line, position));
+    if (withFlags) replySimples(reply, accessAt(command?.keys ?? NO_KEYS, line, position).flags);
   }
 }
 
@@ -190,18 +190,82 @@ function docs(session: Session, argv: Argv, reply: ReplyWriter): void {
 
 /** The subcommands that HELP lists. */
 const subcommands = defineSessionCommands("server", [
-  ["command|count", 2, ANY_TIME, (session, _argv, reply) => reply.integer(topNames(session).length)],
-  ["command|info", -2, ANY_TIME, info],
-  ["command|docs", -2, ANY_TIME, docs],
-  ["command|list", -2, ANY_TIME, list],
-  ["command|getkeys", -4, ANY_TIME, getKeys],
-  ["command|getkeysandflags", -4, ANY_TIME, getKeys],
+  {
+    name: "command|count",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: (session, _argv, reply) => reply.integer(topNames(session).length),
+    traits: ["inScripts"],
+    categories: ["connection"],
+    docs: "2.8.13 | O(N) for N commands | Counts the commands.",
+  },
+  {
+    name: "command|info",
+    arity: -2,
+    flags: ANY_TIME,
+    execute: info,
+    traits: ["inScripts"],
+    categories: ["connection"],
+    docs: "2.8.13 | O(N) for N commands | Describes commands by name.",
+  },
+  {
+    name: "command|docs",
+    arity: -2,
+    flags: ANY_TIME,
+    execute: docs,
+    traits: ["inScripts"],
+    categories: ["connection"],
+    docs: "7.0.0 | O(N) for N commands | Documents commands.",
+  },
+  {
+    name: "command|list",
+    arity: -2,
+    flags: ANY_TIME,
+    execute: list,
+    traits: ["inScripts"],
+    categories: ["connection"],
+    docs: "7.0.0 | O(N) for N commands | Lists names of commands.",
+  },
+  {
+    name: "command|getkeys",
+    arity: -4,
+    flags: ANY_TIME,
+    execute: getKeys,
+    traits: ["inScripts"],
+    categories: ["connection"],
+    docs: "2.8.13 | O(N) for N commands | Finds the keys in a whole command line.",
+  },
+  {
+    name: "command|getkeysandflags",
+    arity: -4,
+    flags: ANY_TIME,
+    execute: getKeys,
+    traits: ["inScripts"],
+    categories: ["connection"],
+    docs: "7.0.0 | O(N) for N commands | Finds the keys in a whole command line, and what it does to them.",
+  },
 ]);
 
 export const commandTableCommands = [
   ...subcommands,
   ...defineSessionCommands("server", [
-    ["command", -1, ANY_TIME, (session, _argv, reply) => replyAll(session, reply, topNames(session))],
-    ["command|help", 2, ANY_TIME, answerHelp("COMMAND", summarize(subcommands))],
+    {
+      name: "command",
+      arity: -1,
+      flags: ANY_TIME,
+      execute: (session, _argv, reply) => replyAll(session, reply, topNames(session)),
+      traits: ["inScripts"],
+      categories: ["connection"],
+      docs: "2.8.13 | O(N) for N commands | Describes all commands.",
+    },
+    {
+      name: "command|help",
+      arity: 2,
+      flags: ANY_TIME,
+      execute: answerHelp("COMMAND", summarize(subcommands)),
+      traits: ["inScripts"],
+      categories: ["connection"],
+      docs: "5.0.0 | O(N) for N commands | Lists the subcommands.",
+    },
   ]),
 ];

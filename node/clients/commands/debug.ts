@@ -97,17 +97,61 @@ const SYNTAX = {
 
 /** The subcommands that HELP lists. */
 const subcommands = defineSessionCommands("server", [
-  ["debug|sleep", 3, ["admin", ...ANY_TIME], sleep],
-  ["debug|set-active-expire", 3, ["admin", ...ANY_TIME], setActiveExpire],
-  ["debug|protocol", 3, ["admin", ...ANY_TIME], protocol],
-  ["debug|reload", -2, ["admin", ...ANY_TIME], answerOk],
-  ["debug|loadaof", 2, ["admin", ...ANY_TIME], answerOk],
-  ["debug|quicklist-packed-threshold", 3, ["admin", ...ANY_TIME], answerOk],
+  {
+    name: "debug|sleep",
+    arity: 3,
+    flags: ["admin", ...ANY_TIME],
+    execute: sleep,
+    traits: ["waits"],
+    docs: "1.0.0 | O(1) | Lets this connection (not the node) wait.",
+  },
+  {
+    name: "debug|set-active-expire",
+    arity: 3,
+    flags: ["admin", ...ANY_TIME],
+    execute: setActiveExpire,
+    docs: "1.0.0 | O(1) | Switches the active collection of expired keys.",
+  },
+  {
+    name: "debug|protocol",
+    arity: 3,
+    flags: ["admin", ...ANY_TIME],
+    execute: protocol,
+    docs: "1.0.0 | O(1) | Answers an example of a type of reply.",
+  },
+  {
+    name: "debug|reload",
+    arity: -2,
+    flags: ["admin", ...ANY_TIME],
+    execute: answerOk,
+    docs: "1.0.0 | O(1) | Answers OK: what was acknowledged is on disk already.",
+  },
+  {
+    name: "debug|loadaof",
+    arity: 2,
+    flags: ["admin", ...ANY_TIME],
+    execute: answerOk,
+    docs: "1.0.0 | O(1) | Answers OK: what was acknowledged is in the log already.",
+  },
+  {
+    name: "debug|quicklist-packed-threshold",
+    arity: 3,
+    flags: ["admin", ...ANY_TIME],
+    execute: answerOk,
+    docs: "1.0.0 | O(1) | Answers OK: it tunes an encoding of Redis.",
+  },
 ]);
 
 export const debugCommands = [
   ...subcommands,
   ...defineSessionCommands("server", [
-    ["debug|help", 2, ["admin", ...ANY_TIME], answerHelp("DEBUG", summarize(subcommands, SYNTAX))],
+    {
+      name: "debug|help",
+      arity: 2,
+      flags: ["admin", ...ANY_TIME],
+      execute: answerHelp("DEBUG", summarize(subcommands, SYNTAX)),
+      traits: ["inScripts"],
+      docs: "1.0.0 | O(1) | Lists the subcommands.",
+    },
   ]),
 ];

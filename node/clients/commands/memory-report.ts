@@ -111,9 +111,44 @@ const memoryHelp = answerHelp("MEMORY", [
 ]);
 
 export const memoryCommands = defineSessionCommands("server", [
-  ["memory|stats", 2, ANY_TIME, stats],
-  ["memory|doctor", 2, ANY_TIME, doctor],
-  ["memory|malloc-stats", 2, ANY_TIME, mallocStats],
-  ["memory|purge", 2, ANY_TIME, answerOk],
-  ["memory|help", 2, ANY_TIME, memoryHelp],
+  {
+    name: "memory|stats",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: stats,
+    traits: ["inScriptsWithTable"],
+    docs: "4.0.0 | O(1) | What the node's memory is used for.",
+  },
+  {
+    name: "memory|doctor",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: doctor,
+    traits: ["inScriptsWithTable"],
+    docs: "4.0.0 | O(1) | Says what is unusual about the node's memory.",
+  },
+  {
+    name: "memory|malloc-stats",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: mallocStats,
+    traits: ["inScriptsWithTable"],
+    docs: "4.0.0 | O(1) | What V8 says of its heap.",
+  },
+  {
+    name: "memory|purge",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: answerOk,
+    traits: ["inScriptsWithTable"],
+    docs: "4.0.0 | O(1) | Answers OK: V8 gives memory back by itself.",
+  },
+  {
+    name: "memory|help",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: memoryHelp,
+    traits: ["inScripts"],
+    docs: "4.0.0 | O(1) | Lists the subcommands.",
+  },
 ]);

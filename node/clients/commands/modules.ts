@@ -24,10 +24,49 @@ function lolwut(_session: Session, argv: Argv, reply: ReplyWriter): void {
 const moduleHelp = answerHelp("MODULE", [["LIST", "Always empty: there are no modules."]]);
 
 export const moduleCommands = defineSessionCommands("server", [
-  ["module|list", 2, ANY_TIME, answerEmpty],
-  ["module|load", -3, ["admin"], refuse(NO_MODULES)],
-  ["module|loadex", -3, ["admin"], refuse(NO_MODULES)],
-  ["module|unload", 3, ["admin"], refuse(NO_MODULES)],
-  ["module|help", 2, ANY_TIME, moduleHelp],
-  ["lolwut", -1, ["readonly", "fast"], lolwut],
+  {
+    name: "module|list",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: answerEmpty,
+    categories: ["admin"],
+    docs: "4.0.0 | O(1) | Always empty: there are no modules.",
+  },
+  {
+    name: "module|load",
+    arity: -3,
+    flags: ["admin"],
+    execute: refuse(NO_MODULES),
+    docs: "4.0.0 | O(1) | Refused: there are no modules.",
+  },
+  {
+    name: "module|loadex",
+    arity: -3,
+    flags: ["admin"],
+    execute: refuse(NO_MODULES),
+    docs: "7.0.0 | O(1) | Refused: there are no modules.",
+  },
+  {
+    name: "module|unload",
+    arity: 3,
+    flags: ["admin"],
+    execute: refuse(NO_MODULES),
+    docs: "4.0.0 | O(1) | Refused: there are no modules.",
+  },
+  {
+    name: "module|help",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: moduleHelp,
+    traits: ["inScripts"],
+    docs: "5.0.0 | O(1) | Lists the subcommands.",
+  },
+  {
+    name: "lolwut",
+    arity: -1,
+    flags: ["readonly", "fast"],
+    execute: lolwut,
+    traits: ["inScripts"],
+    docs: "5.0.0 | O(1) | Answers the version of Redis that is spoken.",
+  },
 ]);

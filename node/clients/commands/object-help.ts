@@ -10,4 +10,13 @@ const help = answerHelp("OBJECT", [
   ["REFCOUNT <key>", "Return the number of references to the value of <key>: always 1."],
 ]);
 
-export const objectHelpCommands = defineSessionCommands("generic", [["object|help", 2, ANY_TIME, help]]);
+export const objectHelpCommands = defineSessionCommands("generic", [
+  {
+    name: "object|help",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: help,
+    traits: ["inScripts"],
+    docs: "6.2.0 | O(1) | Describes the subcommands of OBJECT.",
+  },
+]);

@@ -4,8 +4,10 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { CommandFlag, LaterReply } from "../../commands/table/command.ts";
-import { ALL_KEYS, ONE_KEY } from "../../commands/table/command-rows.ts";
+import type { LaterReply } from "../../commands/table/command.ts";
+import type { ReadFlag } from "../../commands/table/command-rows.ts";
+import { CHANNEL } from "../../commands/table/key-access.ts";
+import { allKeys, oneKey } from "../../commands/table/keys.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
@@ -68,16 +70,51 @@ function countListeners(kind: SubscriptionKind): Execute {
   };
 }
 
-const FLAGS: readonly CommandFlag[] = ["pubsub", ...ANY_TIME];
+const FLAGS: readonly ReadFlag[] = ["pubsub", ...ANY_TIME];
 
 const subcommands = defineSessionCommands(
   "pubsub",
   [
-    ["pubsub|channels", -2, FLAGS, listChannels("channel")],
-    ["pubsub|numpat", 2, FLAGS, (session, _argv, reply) => reply.integer(session.pubsub.countNames("pattern"))],
-    ["pubsub|numsub", -2, FLAGS, countListeners("channel")],
-    ["pubsub|shardchannels", -2, FLAGS, listChannels("shard")],
-    ["pubsub|shardnumsub", -2, FLAGS, countListeners("shard")],
+    {
+      name: "pubsub|channels",
+      arity: -2,
+      flags: FLAGS,
+      execute: listChannels("channel"),
+      traits: ["inScriptsWithTable"],
+      docs: "2.8.0 | O(N) for N channels | Lists the channels that have listeners at any node.",
+    },
+    {
+      name: "pubsub|numpat",
+      arity: 2,
+      flags: FLAGS,
+      execute: (session, _argv, reply) => reply.integer(session.pubsub.countNames("pattern")),
+      traits: ["inScriptsWithTable"],
+      docs: "2.8.0 | O(1) | Counts the patterns that have listeners at any node.",
+    },
+    {
+      name: "pubsub|numsub",
+      arity: -2,
+      flags: FLAGS,
+      execute: countListeners("channel"),
+      traits: ["inScriptsWithTable"],
+      docs: "2.8.0 | O(N) for N channels | Counts the listeners of channels at all nodes.",
+    },
+    {
+      name: "pubsub|shardchannels",
+      arity: -2,
+      flags: FLAGS,
+      execute: listChannels("shard"),
+      traits: ["inScriptsWithTable"],
+      docs: "7.0.0 | O(N) for N channels | Lists the shard channels that have listeners at any node.",
+    },
+    {
+      name: "pubsub|shardnumsub",
+      arity: -2,
+      flags: FLAGS,
+      execute: countListeners("shard"),
+      traits: ["inScriptsWithTable"],
+      docs: "7.0.0 | O(N) for N channels | Counts the listeners of shard channels at all nodes.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );
@@ -98,15 +135,81 @@ export const pubsubCommands = [
   ...defineSessionCommands(
     "pubsub",
     [
-      ["subscribe", -2, FLAGS, subscribe("channel")],
-      ["psubscribe", -2, FLAGS, subscribe("pattern")],
-      ["ssubscribe", -2, FLAGS, subscribe("shard"), ALL_KEYS],
-      ["unsubscribe", -1, FLAGS, unsubscribe("channel")],
-      ["punsubscribe", -1, FLAGS, unsubscribe("pattern")],
-      ["sunsubscribe", -1, FLAGS, unsubscribe("shard"), ALL_KEYS],
-      ["publish", 3, [...FLAGS, "fast"], publish(false)],
-      ["spublish", 3, [...FLAGS, "fast"], publish(true), ONE_KEY],
-      ["pubsub|help", 2, ANY_TIME, help],
+      {
+        name: "subscribe",
+        arity: -2,
+        flags: FLAGS,
+        execute: subscribe("channel"),
+        traits: ["forSubscribers", "waits"],
+        docs: "2.0.0 | O(N) for N channels | Listens to channels. Answered once every living node knows of it.",
+      },
+      {
+        name: "psubscribe",
+        arity: -2,
+        flags: FLAGS,
+        execute: subscribe("pattern"),
+        traits: ["forSubscribers", "waits"],
+        docs: "2.0.0 | O(N) for N patterns | Listens to the channels that match patterns.",
+      },
+      {
+        name: "ssubscribe",
+        arity: -2,
+        flags: FLAGS,
+        keys: allKeys(CHANNEL),
+        execute: subscribe("shard"),
+        traits: ["forSubscribers", "waits"],
+        docs: "7.0.0 | O(N) for N channels | Listens to shard channels, at any node.",
+      },
+      {
+        name: "unsubscribe",
+        arity: -1,
+        flags: FLAGS,
+        execute: unsubscribe("channel"),
+        traits: ["forSubscribers", "waits"],
+        docs: "2.0.0 | O(N) for N channels | Stops listening to channels, or to all of them.",
+      },
+      {
+        name: "punsubscribe",
+        arity: -1,
+        flags: FLAGS,
+        execute: unsubscribe("pattern"),
+        traits: ["forSubscribers", "waits"],
+        docs: "2.0.0 | O(N) for N patterns | Stops listening to patterns, or to all of them.",
+      },
+      {
+        name: "sunsubscribe",
+        arity: -1,
+        flags: FLAGS,
+        keys: allKeys(CHANNEL),
+        execute: unsubscribe("shard"),
+        traits: ["forSubscribers", "waits"],
+        docs: "7.0.0 | O(N) for N channels | Stops listening to shard channels, or to all of them.",
+      },
+      {
+        name: "publish",
+        arity: 3,
+        flags: [...FLAGS, "fast"],
+        execute: publish(false),
+        traits: ["pausedAsWrite"],
+        docs: "2.0.0 | O(N+M) for N listeners and M patterns | Sends a message to a channel's listeners at all nodes, and counts them.",
+      },
+      {
+        name: "spublish",
+        arity: 3,
+        flags: [...FLAGS, "fast"],
+        keys: oneKey(CHANNEL),
+        execute: publish(true),
+        traits: ["pausedAsWrite"],
+        docs: "7.0.0 | O(N) for N listeners | Sends a message to a shard channel's listeners at all nodes, and counts them.",
+      },
+      {
+        name: "pubsub|help",
+        arity: 2,
+        flags: ANY_TIME,
+        execute: help,
+        traits: ["inScripts"],
+        docs: "6.2.0 | O(1) | Lists the subcommands.",
+      },
     ],
     NEW_COMMANDS_LEVEL,
   ),

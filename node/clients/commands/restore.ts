@@ -35,10 +35,51 @@ const restoreHelp = answerHelp("PKRESTORE", [
 ]);
 
 export const restoreCommands = defineSessionCommands("server", [
-  ["pkrestore|begin", 2, FLAGS, (session) => runStep(session, "begin")],
-  ["pkrestore|report", 3, FLAGS, withProgress("report")],
-  ["pkrestore|end", 3, FLAGS, withProgress("end")],
-  ["pkrestore|abort", 2, FLAGS, (session) => runStep(session, "abort")],
-  ["pkrestore|state", 2, FLAGS, (session) => runStep(session, "state")],
-  ["pkrestore|help", 2, ANY_TIME, restoreHelp],
+  {
+    name: "pkrestore|begin",
+    arity: 2,
+    flags: FLAGS,
+    execute: (session) => runStep(session, "begin"),
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(1) | Pika's: closes an empty table to other clients for a restore, and lets this connection in.",
+  },
+  {
+    name: "pkrestore|report",
+    arity: 3,
+    flags: FLAGS,
+    execute: withProgress("report"),
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(1) | Pika's: reports the progress or the failure of a restore.",
+  },
+  {
+    name: "pkrestore|end",
+    arity: 3,
+    flags: FLAGS,
+    execute: withProgress("end"),
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(1) | Pika's: records that a restore has finished, and opens the table.",
+  },
+  {
+    name: "pkrestore|abort",
+    arity: 2,
+    flags: FLAGS,
+    execute: (session) => runStep(session, "abort"),
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(1) | Pika's: opens a table that PKRESTORE BEGIN has closed.",
+  },
+  {
+    name: "pkrestore|state",
+    arity: 2,
+    flags: FLAGS,
+    execute: (session) => runStep(session, "state"),
+    docs: "1.0.0 | O(1) | Pika's: returns none, restoring or restored.",
+  },
+  {
+    name: "pkrestore|help",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: restoreHelp,
+    traits: ["inScripts"],
+    docs: "1.0.0 | O(1) | Lists the subcommands.",
+  },
 ]);

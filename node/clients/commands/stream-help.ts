@@ -21,6 +21,20 @@ const infoHelp = answerHelp("XINFO", [
 ]);
 
 export const streamHelpCommands = defineSessionCommands("stream", [
-  ["xgroup|help", 2, ANY_TIME, groupHelp],
-  ["xinfo|help", 2, ANY_TIME, infoHelp],
+  {
+    name: "xgroup|help",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: groupHelp,
+    traits: ["inScripts"],
+    docs: "5.0.0 | O(1) | Lists the subcommands.",
+  },
+  {
+    name: "xinfo|help",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: infoHelp,
+    traits: ["inScripts"],
+    docs: "5.0.0 | O(1) | Lists the subcommands.",
+  },
 ]);

@@ -164,10 +164,43 @@ function trackingInfo(session: Session, _argv: Argv, reply: ReplyWriter): void {
 }
 
 export const trackingCommands = defineSessionCommands("connection", [
-  ["client|getredir", 2, ANY_TIME, (session, _argv, reply) => reply.integer(session.tracking.state?.redirectId ?? -1)],
-  ["client|trackinginfo", 2, ANY_TIME, trackingInfo],
-  ["client|tracking", -3, ANY_TIME, tracking],
-  ["client|caching", 3, ANY_TIME, caching],
+  {
+    name: "client|getredir",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: (session, _argv, reply) => reply.integer(session.tracking.state?.redirectId ?? -1),
+    docs: "6.2.0 | O(1) | Answers the id of the connection that invalidations go to.",
+  },
+  {
+    name: "client|trackinginfo",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: trackingInfo,
+    docs: "6.2.0 | O(1) | Describes the connection's tracking.",
+  },
+  {
+    name: "client|tracking",
+    arity: -3,
+    flags: ANY_TIME,
+    execute: tracking,
+    docs: "6.2.0 | O(1) | Has the connection told when keys change that it may have cached.",
+  },
+  {
+    name: "client|caching",
+    arity: 3,
+    flags: ANY_TIME,
+    execute: caching,
+    docs: "6.2.0 | O(1) | Says whether the keys of the next command are tracked.",
+  },
 ]);
 
-export const monitorCommands = defineSessionCommands("server", [["monitor", 1, ANY_TIME, monitor]]);
+export const monitorCommands = defineSessionCommands("server", [
+  {
+    name: "monitor",
+    arity: 1,
+    flags: ANY_TIME,
+    execute: monitor,
+    categories: ["admin"],
+    docs: "1.0.0 | O(1) | Shows the commands that clients ask of all nodes.",
+  },
+]);

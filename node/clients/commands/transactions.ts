@@ -4,7 +4,8 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { ALL_KEYS } from "../../commands/table/command-rows.ts";
+import { INSPECT } from "../../commands/table/key-access.ts";
+import { allKeys } from "../../commands/table/keys.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";
@@ -43,9 +44,45 @@ function unwatch(session: Session, _argv: Argv, reply: ReplyWriter): void {
 }
 
 export const transactionCommands = defineSessionCommands("transactions", [
-  ["multi", 1, ["fast", ...ANY_TIME], multi],
-  ["exec", 1, ANY_TIME, exec],
-  ["discard", 1, ["fast", ...ANY_TIME], discard],
-  ["watch", -2, ["fast", ...ANY_TIME], watch, ALL_KEYS],
-  ["unwatch", 1, ["fast", ...ANY_TIME], unwatch],
+  {
+    name: "multi",
+    arity: 1,
+    flags: ["fast", ...ANY_TIME],
+    execute: multi,
+    traits: ["transactionControl", "whileBusy"],
+    docs: "1.2.0 | O(1) | Begins a transaction: commands are queued.",
+  },
+  {
+    name: "exec",
+    arity: 1,
+    flags: ANY_TIME,
+    execute: exec,
+    traits: ["transactionControl", "withoutTable"],
+    docs: "1.2.0 | Depends on the commands in the transaction | Runs the queued commands as one; all keys must hash to one slot.",
+  },
+  {
+    name: "discard",
+    arity: 1,
+    flags: ["fast", ...ANY_TIME],
+    execute: discard,
+    traits: ["transactionControl", "withoutTable", "whileBusy"],
+    docs: "2.0.0 | O(N) for N queued commands | Forgets the queued commands and all watches.",
+  },
+  {
+    name: "watch",
+    arity: -2,
+    flags: ["fast", ...ANY_TIME],
+    keys: allKeys(INSPECT),
+    execute: watch,
+    traits: ["usesData", "transactionControl", "whileBusy"],
+    docs: "2.2.0 | O(1) for each key | Makes the next EXEC depend on keys that stay as they are.",
+  },
+  {
+    name: "unwatch",
+    arity: 1,
+    flags: ["fast", ...ANY_TIME],
+    execute: unwatch,
+    traits: ["withoutTable", "whileBusy"],
+    docs: "2.2.0 | O(1) | Forgets all watches.",
+  },
 ]);

@@ -60,7 +60,7 @@ export class CommandRun {
     const error = isError ? statistics.countError(buf.subarray(mark, length), this.#client, plan) : undefined;
     if (plan === undefined) return;
     statistics.count(plan, elapsedMs, error);
-    if (elapsedMs >= statistics.slowMs && plan.isSlowLogged) {
+    if (elapsedMs >= statistics.slowMs && plan.command.isSlowLogged) {
       statistics.noteSlow(this.#client, { plan, argv: this.#decoder.argv }, elapsedMs);
     }
   }

@@ -9,7 +9,6 @@ import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Calls } from "../../calls/calls.ts";
-import type { CommandShape } from "../../calls/command-shape.ts";
 import { errorReply, execAbortText, failureText, movedText, noTableText, RESTORING } from "../../calls/refusals.ts";
 import { render } from "../../calls/replies.ts";
 import type { RunningScripts } from "../../calls/scripts/running-scripts.ts";
@@ -24,8 +23,17 @@ import {
 import type { Turn } from "../../calls/turn.ts";
 import { goesKeyByKey } from "../../commands/multi-slot/key-by-key.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
-import type { Command, SessionCommand } from "../../commands/table/command.ts";
-import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS } from "../../commands/table/key-slots.ts";
+import type { Command, DataCommand, SessionCommand } from "../../commands/table/command.ts";
+import { mayBlock } from "../../commands/table/command.ts";
+import {
+  ALL_SLOTS,
+  LONG_KEY,
+  mayRunTogether,
+  NO_KEYS,
+  SEVERAL_SLOTS,
+  slotOfCommand,
+} from "../../commands/table/key-slots.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
 import { levelTooLowText, MAX_FEATURE_LEVEL, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { redisSlotOf } from "../../meta/slot.ts";
 import type { Decoder } from "../../resp/decoder.ts";
@@ -97,27 +105,27 @@ export class Dispatcher {
     this.plan = plan;
     client.lastCommand = plan.command.name;
     if (!session.access.table.exists) session.findTable();
-    if (!plan.isNoAuth && !session.access.isAuthenticated) {
+    if (!plan.command.isNoAuth && !session.access.isAuthenticated) {
       const error = refusalOfStranger(session.access, plan);
       if (error !== undefined) return this.#refuseAny(client, argv, error);
     }
-    session.access.noteCommand(plan.command.name);
-    if (plan.isAdmin && !session.access.mayAdminister && !setsOnlyTable(found.name, argv))
+    session.access.noteCommand(found);
+    if (plan.command.isAdmin && !session.access.mayAdminister && !setsOnlyTable(found.name, argv))
       return this.#refuse(client, noPermissionText(found.name));
     if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
       const error = refusalByLevel(found, argv, session.access.table.featureLevel);
       if (error !== undefined && found.name !== FLUSH_OF_NOTHING.name) return this.#refuse(client, error);
       if (error !== undefined) plan = new CommandPlan(FLUSH_OF_NOTHING);
     }
-    if (session.isSubscribed && session.protocol === 2 && !plan.isForSubscribers) {
-      const code = plan.isExec ? "EXECABORT Transaction discarded because of:" : "ERR";
+    if (session.isSubscribed && session.protocol === 2 && !plan.command.traits.includes("forSubscribers")) {
+      const code = plan.command.isExec ? "EXECABORT Transaction discarded because of:" : "ERR";
       return this.#refuse(client, `${code} Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
     }
     if (session.access.table.isRestoring && isShutOut(session, plan)) return this.#refuseAny(client, argv, RESTORING);
     const busy = this.#running.isAny ? this.#scripts.refusalWhileBusy(session.access.table, found) : undefined;
     // The script may be this client's own, and what it has sent behind that runs afterwards.
     if (busy !== undefined) return client.queue.isEmpty ? this.#refuseAny(client, argv, busy) : "whenEmpty";
-    if (session.transaction.isOpen && !plan.isTransactionControl) {
+    if (session.transaction.isOpen && !plan.command.isTransactionControl) {
       const error = session.transaction.queue(plan, argv);
       if (error !== undefined) return this.#refuse(client, error);
       this.#scripts.noteQueued(session.access.table, found.name, argv);
@@ -126,15 +134,16 @@ export class Dispatcher {
       return "done";
     }
     // Whoever pauses clients must not keep others from saying who they are.
-    if (this.#pause.isActive && !plan.isNoAuth) {
-      const commands = plan.isExec ? session.transaction.queued : [{ plan, argv }];
+    if (this.#pause.isActive && !plan.command.isNoAuth) {
+      const commands = plan.command.isExec ? session.transaction.queued : [{ plan, argv }];
       const isWrite = commands.some(
-        (one) => one.plan.isPausedAsWrite && !this.#scripts.declaresNoWrites(client, one.plan.command.name, one.argv),
+        (one) =>
+          one.plan.command.isPausedAsWrite && !this.#scripts.declaresNoWrites(client, one.plan.command.name, one.argv),
       );
       if (this.isPaused(client, isWrite)) return "retry";
     }
-    const { shape } = plan;
-    return shape === undefined ? this.#runSession(client, plan, argv) : this.#runData(client, shape, argv);
+    const { command } = plan;
+    return command.scope === "data" ? this.#runData(client, command, argv) : this.#runSession(client, plan, argv);
   }
 
   /** See peekPipeline. */
@@ -155,14 +164,14 @@ export class Dispatcher {
   /** As `isPaused`, for a call that has had to wait. */
   isCallPaused(client: Client, call: SlotCall): boolean {
     if (!this.#pause.isActive) return false;
-    const isHarmless =
-      call.kind === "command" && this.#scripts.declaresNoWrites(client, call.shape.command.name, call.argv);
+    const isHarmless = call.kind === "command" && this.#scripts.declaresNoWrites(client, call.command.name, call.argv);
     return this.isPaused(client, call.isWrite && !isHarmless);
   }
 
   /** Whether the command only reads data. */
   isRead(argv: Argv): boolean {
-    return this.planOf(argv)?.shape?.isWrite === false;
+    const command = this.planOf(argv)?.command;
+    return command?.scope === "data" && !command.isWrite;
   }
 
   planOf(argv: Argv): CommandPlan | undefined {
@@ -174,32 +183,32 @@ export class Dispatcher {
     return this.#refuse(client, text);
   }
 
-  #runData(client: Client, shape: CommandShape, argv: Argv): Verdict {
+  #runData(client: Client, command: DataCommand, argv: Argv): Verdict {
     const { session, queue } = client;
     const { table } = session.access;
-    let slot = shape.slotOfKeys(argv, table.slots);
+    let slot = slotOfCommand(command, argv, table.slots);
     if (!table.exists) return this.#refuse(client, noTableText(table.name));
     let isAcross = false;
     if (slot < 0) {
       if (slot === LONG_KEY) return this.#refuse(client, ERRORS.keyTooLong);
-      isAcross = slot === SEVERAL_SLOTS && table.isTogether;
-      const isOverTable = slot === NO_KEYS && shape.command.fanOut !== undefined && (table.slots > 1 || shape.isWalk);
+      isAcross = slot === SEVERAL_SLOTS && mayRunTogether(table, NO_KEYS, slot);
+      const isOverTable = slot === ALL_SLOTS && (table.slots > 1 || command.isWalk);
       if (isOverTable || (slot === SEVERAL_SLOTS && !isAcross)) {
-        if (canSplit(shape, slot)) return this.#runSplit(client, shape, argv);
-        if (goesKeyByKey(shape.command) && table.featureLevel >= NEW_COMMANDS_LEVEL) {
-          return this.#runKeyByKey(client, shape, argv);
+        if (canSplit(command, slot)) return this.#runSplit(client, command, argv);
+        if (goesKeyByKey(command) && table.featureLevel >= NEW_COMMANDS_LEVEL) {
+          return this.#runKeyByKey(client, command, argv);
         }
         return this.#refuse(client, ERRORS.crossSlot);
       }
       slot = 0;
     }
     const { lane, protocol } = session;
-    if (!queue.isEmpty && (shape.mayBlock(argv) || lane.isHeldUp || !lane.window.hasRoomBeside(queue.length))) {
+    if (!queue.isEmpty && (mayBlock(command, argv) || lane.isHeldUp || !lane.window.hasRoomBeside(queue.length))) {
       return "whenEmpty";
     }
     const call = isAcross
-      ? acrossCall({ table, slot, protocol }, shape, argv)
-      : commandCall({ table, slot, protocol }, shape, argv);
+      ? acrossCall({ table, slot, protocol }, command, argv)
+      : commandCall({ table, slot, protocol }, command, argv);
     // A follower may still have a value whose invalidation the leader has sent already.
     if (session.isReadOnly && queue.isEmpty && lane.origin === undefined) {
       const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
@@ -207,20 +216,20 @@ export class Dispatcher {
     }
     const moved = table.isRedirecting ? this.#redirection(call) : undefined;
     if (moved !== undefined) return this.#refuse(client, moved);
-    if (shape.isWrite) session.written.note(table.id, slot);
-    if (call.isAcross && shape.isWrite && table.isTogether) session.written.noteAll(table.id);
+    if (command.isWrite) session.written.note(table.id, slot);
+    if (call.isAcross && command.isWrite && table.isTogether) session.written.noteAll(table.id);
     return this.#call(client, call);
   }
 
-  #runSplit(client: Client, shape: CommandShape, argv: Argv): Verdict {
+  #runSplit(client: Client, command: DataCommand, argv: Argv): Verdict {
     if (!client.queue.isEmpty) return "whenEmpty";
     const { access, written, protocol } = client.session;
     const { table } = access;
-    if (shape.isWrite) written.noteAll(table.id);
-    return this.#call(client, this.#deps.calls.split.callOf({ table, protocol, shape, argv: argv.shared() }));
+    if (command.isWrite) written.noteAll(table.id);
+    return this.#call(client, this.#deps.calls.split.callOf({ table, protocol, command, argv: argv.shared() }));
   }
 
-  #runKeyByKey(client: Client, shape: CommandShape, argv: Argv): Verdict {
+  #runKeyByKey(client: Client, command: DataCommand, argv: Argv): Verdict {
     if (!client.queue.isEmpty) return "whenEmpty";
     const { access, written, protocol, lane } = client.session;
     const { table } = access;
@@ -228,7 +237,7 @@ export class Dispatcher {
       written.note(table.id, slot);
       lane.noteWrite(epoch);
     };
-    const what = { table, protocol, shape, argv: argv.own() };
+    const what = { table, protocol, command, argv: argv.own() };
     const wait = this.#deps.calls.newSpreadWait(what, { onWritten, hangUp: (why) => client.close(why) });
     client.blocking = wait;
     return this.#call(client, wait.call);
@@ -247,11 +256,11 @@ export class Dispatcher {
   }
 
   /** The MOVED for a call whose slot a peer leads. */
-  #redirection({ table, slot, shape, argv }: CommandCall): string | undefined {
+  #redirection({ table, slot, command, argv }: CommandCall): string | undefined {
     const route = this.#deps.calls.routes.table?.find(table.id, slot);
     if (route?.kind !== "redirect") return undefined;
-    const position = shape.keyPositions(argv)?.[0] ?? 0;
-    if (position === 0 && shape.isProgram) return undefined;
+    const position = findKeyPositions(command.keys, argv)?.[0] ?? 0;
+    if (position === 0 && command.isProgram) return undefined;
     const redisSlot = redisSlotOf(argv.buf, argv.start(position), argv.end(position));
     return movedText(redisSlot, route.node.announceHost, route.node.announcePort);
   }
@@ -267,7 +276,7 @@ export class Dispatcher {
     if (!client.queue.isEmpty) return "whenEmpty";
     const { session, lastActiveMs: begunMs } = client;
     const { reply } = this.#turn;
-    const queued = plan.isExec ? session.transaction.queued : [];
+    const queued = plan.command.isExec ? session.transaction.queued : [];
     const mark = reply.length;
     const later = (plan.command as SessionCommand<Session>).execute(session, argv, reply);
     if (later === undefined) {
@@ -305,14 +314,8 @@ export class Dispatcher {
   }
 }
 
-/**
- * What is done also where the connection's table is not there: an open one may be entered by its name, and what was begun in
- * a table that was deleted meanwhile is ended.
- */
-const WITHOUT_TABLE: ReadonlySet<string> = new Set(["select", "exec", "discard", "unwatch"]);
-
 function refusalOfStranger({ table }: Client["session"]["access"], plan: CommandPlan): string | undefined {
-  return !table.exists && WITHOUT_TABLE.has(plan.command.name) ? undefined : ERRORS.noAuth;
+  return !table.exists && plan.command.traits.includes("withoutTable") ? undefined : ERRORS.noAuth;
 }
 
 /** The error for a command, or an option of it, that some node of the cluster may not know yet. */
@@ -325,10 +328,10 @@ function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: num
 
 /** Whether it may wait for keys of several slots as one, and would go key by key in a spread table. */
 function waitsAcross(call: CommandCall | TaskCall): boolean {
-  return call.kind === "command" && call.isAcross && isBlocking(call) && goesKeyByKey(call.shape.command);
+  return call.kind === "command" && call.isAcross && isBlocking(call) && goesKeyByKey(call.command);
 }
 
-/** @param slot NO_KEYS or SEVERAL_SLOTS. */
-function canSplit({ command: { fanOut } }: CommandShape, slot: number): boolean {
+/** @param slot ALL_SLOTS or SEVERAL_SLOTS. */
+function canSplit({ fanOut }: DataCommand, slot: number): boolean {
   return fanOut !== undefined && (slot === SEVERAL_SLOTS) === (fanOut.over === "keys");
 }

@@ -85,12 +85,13 @@ export class Observers {
     if (trackers.of(session) === undefined && !monitors.isActive) return dispatcher.run(client, argv);
     const { transaction } = session;
     const plan = dispatcher.planOf(argv);
-    if (plan?.shape !== undefined && monitors.has(session)) return dispatcher.refuse(client, MONITOR_HAS_NO_KEYS, plan);
+    if (plan?.command.scope === "data" && monitors.has(session))
+      return dispatcher.refuse(client, MONITOR_HAS_NO_KEYS, plan);
     if (!session.access.table.exists) session.findTable();
     trackers.followTable(session);
     const tracker = trackers.of(session);
     if (tracker && plan && session.access.isAuthenticated) trackers.noteCommand(tracker, plan, argv);
-    const queued = plan?.isExec ? transaction.queued : [];
+    const queued = plan?.command.isExec ? transaction.queued : [];
     if (transaction.isWatching && queued.length > 0) this.#watchedExecs.add(queued);
     const { place } = monitors;
     const verdict = dispatcher.run(client, argv);
@@ -98,7 +99,7 @@ export class Observers {
     if (tracker !== undefined && !transaction.isOpen && !plan?.command.name.startsWith("client|")) {
       tracker.isCachingSaid = false;
     }
-    if (plan?.shape === undefined) trackers.followTable(session);
+    if (plan?.command.scope !== "data") trackers.followTable(session);
     if (monitors.has(session)) monitors.announce();
     if (plan !== undefined && dispatcher.plan === plan && !this.#watchedExecs.has(queued)) {
       this.#show(client, [...queued, { plan, argv }], place);
@@ -117,11 +118,11 @@ export class Observers {
     if (!monitors.isActive) return;
     const laterCount = monitors.place - place;
     for (const { plan, argv } of commands) {
-      if (!plan.isMonitored) continue;
+      if (!plan.command.isMonitored) continue;
       // The end of a transaction stands behind the lines of its scripts.
       if (plan.command.name === "select" && commands.length === 1) argv.database = client.session.access.database;
       const source = { table: client.session.access.audienceOf(plan), name: client.address };
-      monitors.add(source, argv, monitors.place - (plan.isExec ? 0 : laterCount));
+      monitors.add(source, argv, monitors.place - (plan.command.isExec ? 0 : laterCount));
     }
   }
 }

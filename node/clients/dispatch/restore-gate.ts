@@ -32,7 +32,9 @@ const FINAL_CODES: ReadonlySet<unknown> = new Set(["RestoreRefused", "NotFound",
 /** Whether the command is refused, given that the connection's table is being restored. */
 export function isShutOut({ access, restoredTable, transaction }: ClientSession, plan: CommandPlan): boolean {
   if (restoredTable === access.table) return false;
-  return plan.isExec ? transaction.queued.some((queued) => queued.plan.usesData) : plan.usesData;
+  return plan.command.isExec
+    ? transaction.queued.some((queued) => queued.plan.command.usesData)
+    : plan.command.usesData;
 }
 
 export class RestoreGate {

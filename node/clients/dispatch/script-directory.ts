@@ -17,11 +17,6 @@ import type { InfoText } from "../admin/info.ts";
 import type { Session } from "../commands/session.ts";
 import { ClientSession, type SessionServices } from "../state/session.ts";
 
-/** Their answer depends on no connection and no table. */
-const OF_NO_CONNECTION = /^(ping|echo|time|lastsave|lolwut|command|command\|\w+|cluster\|(keyslot|myid)|\w+\|help)$/;
-/** The rest of what Redis allows in scripts. Each gets a session of its own in the script's table. */
-const OF_TABLE = /^(readonly|readwrite|asking|(pubsub|slowlog|memory)\|.+|cluster\|(?!reset$).+)$/;
-
 interface NodeCommandDeps {
   readonly registry: CommandRegistry<Session>;
   readonly info: InfoText;
@@ -38,12 +33,12 @@ export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory 
     return shared;
   };
   const nodeCommands = new Map<string, NodeCommand>();
-  for (const { name, execute } of registry.all.filter(
+  for (const { name, execute, traits } of registry.all.filter(
     (one): one is SessionCommand<Session> => one.scope === "session",
   )) {
-    if (OF_NO_CONNECTION.test(name)) {
+    if (traits.includes("inScripts")) {
       nodeCommands.set(name, { execute: (_, argv, reply) => execute(sharedSession(), argv, reply) });
-    } else if (OF_TABLE.test(name)) {
+    } else if (traits.includes("inScriptsWithTable")) {
       nodeCommands.set(name, { execute: (script, argv, reply) => execute(sessionOf(script, deps), argv, reply) });
     }
   }

@@ -5,23 +5,17 @@ import { codeOf } from "../../base/errors.ts";
 import type { Scripting } from "../../calls/scripts/scripting.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { Command, SessionCommand } from "../../commands/table/command.ts";
-import { createRecord, NO_KEYS } from "../../commands/table/command-rows.ts";
+import { createRecord } from "../../commands/table/command-rows.ts";
 import { readScriptFlags } from "../../scripts/shebang.ts";
 import type { Client } from "../client.ts";
 import type { Session } from "../commands/session.ts";
 import { answerOk } from "../commands/session-rows.ts";
 
-/** Beside those with the flag `allowBusy`. A transaction that is begun meanwhile is spoilt by its first command. */
-const ALLOWED_WHILE_BUSY: ReadonlySet<string> = new Set(
-  "auth hello quit reset multi discard watch unwatch shutdown".split(" "),
-);
-
 /** FUNCTION FLUSH below the feature level of functions, where there are none to remove. */
-export const FLUSH_OF_NOTHING: SessionCommand<Session> = createRecord(["function|flush", -2, [], NO_KEYS, answerOk], {
-  scope: "session",
-  group: "scripting",
-  docs: "7.0.0 | O(1) | Answers OK.",
-});
+export const FLUSH_OF_NOTHING: SessionCommand<Session> = createRecord(
+  { name: "function|flush", arity: -2, flags: [], execute: answerOk, docs: "7.0.0 | O(1) | Answers OK." },
+  { scope: "session", group: "scripting" },
+);
 
 export class ScriptGate {
   readonly #scripting: Scripting;
@@ -30,9 +24,9 @@ export class ScriptGate {
     this.#scripting = scripting;
   }
 
-  /** The BUSY for a command, if it gets one. */
-  refusalWhileBusy(table: TableView, { name, flags }: Command<Session>): string | undefined {
-    if (flags.includes("allowBusy") || ALLOWED_WHILE_BUSY.has(name)) return undefined;
+  /** The BUSY for a command, if it gets one. A transaction that is begun meanwhile is spoilt by its first command. */
+  refusalWhileBusy(table: TableView, { flags, traits }: Command<Session>): string | undefined {
+    if (flags.includes("allowBusy") || traits.includes("whileBusy")) return undefined;
     return this.#scripting.running.refusalFor(table);
   }
 

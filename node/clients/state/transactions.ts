@@ -11,7 +11,7 @@ import { ExecCalls } from "../../calls/exec.ts";
 import type { Lane } from "../../calls/lane.ts";
 import type { CallTarget } from "../../calls/slot-call.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
-import { LONG_KEY, NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS } from "../../commands/table/key-slots.ts";
+import { LONG_KEY, mayRunTogether, NO_KEYS, slotOfCommand } from "../../commands/table/key-slots.ts";
 import { slotOf } from "../../meta/slot.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { commandLimit } from "../../resp/limits.ts";
@@ -116,7 +116,8 @@ export class Transaction implements SessionTransaction {
     }
     const commands = this.#commands;
     const steps: BatchStep[] = [];
-    for (const { plan, argv } of commands) if (plan.shape) steps.push({ command: plan.shape.command, argv });
+    for (const { plan, argv } of commands)
+      if (plan.command.scope === "data") steps.push({ command: plan.command, argv });
     // Commands whose keys make no sense have no slot, and give their errors on any.
     const target = this.#targetOf(this.isWatching ? this.#calls.watchedSlot : Math.max(0, this.#slot));
     this.#close();
@@ -131,7 +132,7 @@ export class Transaction implements SessionTransaction {
     const { table } = this.#session.access;
     const slots = keys.map((key) => slotOf(key, 0, key.length, table.slots));
     const slot = this.isWatching ? this.#calls.watchedSlot : (slots[0] ?? 0);
-    if (table.isTogether || slots.every((one) => one === slot)) {
+    if (slots.every((one) => mayRunTogether(table, slot, one))) {
       const watched = keys.map((key) => ({ database: argv.database, key }));
       return this.#calls.watch(this.#targetOf(slot), watched, reply)?.then(asLaterReply);
     }
@@ -158,25 +159,17 @@ export class Transaction implements SessionTransaction {
   }
 
   #refusal(plan: CommandPlan, argv: Argv): string | undefined {
-    if (plan.isNoMulti) return ERRORS.notInTransaction;
+    if (plan.command.flags.includes("nomulti")) return ERRORS.notInTransaction;
     if (this.#queuedBytes > Math.min(QUEUED_BYTES, (2 * commandLimit.bytes) / 3))
       return "ERR the transaction is too large to be queued";
     const { table } = this.#session.access;
-    if (plan.shape === undefined)
-      return this.#leavesTable(plan.command.name, argv) ? ERRORS.notInTransaction : undefined;
-    let slot = plan.shape.slotOfKeys(argv, table.slots);
+    const { command } = plan;
+    if (command.scope === "session") return this.#leavesTable(command.name, argv) ? ERRORS.notInTransaction : undefined;
+    const slot = slotOfCommand(command, argv, table.slots);
     if (slot === LONG_KEY) return ERRORS.keyTooLong;
-    if (table.isTogether) {
-      if (this.#slot === NO_KEYS && slot >= 0) this.#slot = slot;
-      return undefined;
-    }
-    if (slot === UNCLEAR_KEYS || (slot === NO_KEYS && table.slots === 1)) slot = table.slots === 1 ? 0 : this.#slot;
-    if (slot === SEVERAL_SLOTS || (slot === NO_KEYS && plan.shape.command.fanOut !== undefined))
-      return ERRORS.crossSlot;
-    if (slot === NO_KEYS) return undefined;
-    const isOther = this.#slot !== NO_KEYS && this.#slot !== slot;
-    if (isOther || (this.isWatching && this.#calls.watchedSlot !== slot)) return ERRORS.crossSlot;
-    this.#slot = slot;
+    const homes = this.isWatching ? [this.#slot, this.#calls.watchedSlot] : [this.#slot];
+    if (!homes.every((home) => mayRunTogether(table, home, slot))) return ERRORS.crossSlot;
+    if (this.#slot === NO_KEYS && slot >= 0) this.#slot = slot;
     return undefined;
   }
 

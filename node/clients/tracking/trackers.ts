@@ -2,6 +2,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { TableView } from "../../calls/tables.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ClientList } from "../admin/client-list.ts";
@@ -24,8 +25,6 @@ import type { Tracking } from "./tracking.ts";
 /** Of all prefixes that the clients of one table listen to at one node. */
 export const MAX_PREFIX_BYTES = 1024 * 1024;
 const TOO_MANY_PREFIXES = "ERR the clients of this table track too many prefixes at this node";
-/** Which keys these read is known only where they run. */
-const SCRIPTS: ReadonlySet<string> = new Set(["eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"]);
 
 export class Trackers {
   readonly #tracking: Tracking;
@@ -65,14 +64,14 @@ export class Trackers {
     const { session, queue } = tracker.client as Client;
     if (queue.isEmpty) tracker.noteIdle();
     tracker.hasSpoken = true;
-    if (plan.shape?.isBlocking) {
-      const keys = new Set(plan.shape.keyPositions(argv)?.map((at) => argv.text(at)));
-      tracker.blockedOn = { keys, isWrite: plan.isWrite };
+    if (plan.command.isBlocking) {
+      const keys = new Set(findKeyPositions(plan.command.keys, argv)?.map((at) => argv.text(at)));
+      tracker.blockedOn = { keys, isWrite: plan.command.isWrite };
     }
     if (tracker.isBroadcast) return;
     const { transaction } = session;
     if (!transaction.isOpen) this.#noteReads(tracker, plan, argv);
-    else if (plan.isExec) {
+    else if (plan.command.isExec) {
       for (const queued of transaction.queued) {
         // The commands of the connection run behind those over data, too late for this one.
         const word = queued.plan.command.name === "client|caching" ? queued.argv.text(2).toLowerCase() : "";
@@ -131,13 +130,13 @@ export class Trackers {
     }));
   }
 
-  #noteReads(tracker: Tracker, { command, shape }: CommandPlan, argv: Argv): void {
+  #noteReads(tracker: Tracker, { command }: CommandPlan, argv: Argv): void {
     if (tracker.isCachingSaid ? tracker.isOptOut : tracker.isOptIn) return;
-    if (SCRIPTS.has(command.name)) {
+    if (command.traits.includes("script")) {
       tracker.awaitsScript = true;
       tracker.mayCache = true;
     } else if (command.flags.includes("readonly")) {
-      const keys = (shape?.keyPositions(argv) ?? []).map((at) => argv.view(at));
+      const keys = (findKeyPositions(command.keys, argv) ?? []).map((at) => argv.view(at));
       if (keys.length > 0 && keys.every((key) => key.length <= MAX_USER_KEY_BYTES))
         this.#tracking.noteReads(tracker, keys);
     }

@@ -11,10 +11,13 @@ import { RECORD_STRING } from "../../engine/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import { missesSources, storeEvents, when, written } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { refuseWork, requireMemory } from "../steps/work-memory.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, keyRange, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { byArguments, OVERWRITE, READ, READ_AND_UPDATE } from "../table/key-access.ts";
+import { allKeys, joinKeys, oneKey } from "../table/keys.ts";
 import { executeBitfield, executeBitfieldRo } from "./bit-fields.ts";
 import { BAD_BIT_OFFSET, readBitOffset } from "./bit-offset.ts";
 import { executeBitcount, executeBitpos } from "./bit-scans.ts";
@@ -86,16 +89,81 @@ function* executeBitop({ argv, reply, tx }: DataContext, target: LiveRecord): St
   reply.integer(combination.sizeBytes);
 }
 
+/** A BITFIELD that is well-formed and has only GETs writes nothing. */
+const BITFIELD_ACCESS = byArguments((argv) => {
+  let at = 2;
+  while (at < argv.count) {
+    const word = argv.text(at).toLowerCase();
+    if (word !== "get" && word !== "overflow") return READ_AND_UPDATE;
+    at += word === "get" ? 3 : 2;
+  }
+  return at === argv.count ? READ : READ_AND_UPDATE;
+});
+
 export const bitmapCommands = defineCommands(
   "bitmap",
   [
-    ["setbit", 4, ["write", "denyoom"], ONE_KEY, executeSetbit],
-    ["getbit", 3, ["readonly", "fast"], ONE_KEY, executeGetbit],
-    ["bitcount", -2, ["readonly"], ONE_KEY, executeBitcount],
-    ["bitpos", -3, ["readonly"], ONE_KEY, executeBitpos],
-    ["bitop", -4, ["write", "denyoom"], keyRange(2, -1), inSteps(() => new LiveRecord(), executeBitop)],
-    ["bitfield", -2, ["write", "denyoom"], ONE_KEY, executeBitfield],
-    ["bitfield_ro", -2, ["readonly", "fast"], ONE_KEY, executeBitfieldRo],
+    {
+      name: "setbit",
+      arity: 4,
+      flags: ["write", "denyoom"],
+      keys: oneKey(READ_AND_UPDATE),
+      execute: executeSetbit,
+      events: when(written, "$", "setbit"),
+      docs: "2.2.0 | O(1) | Sets or clears one bit of a string and returns the bit before; fills a gap with zero bytes.",
+    },
+    {
+      name: "getbit",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeGetbit,
+      docs: "2.2.0 | O(1) | Returns one bit of a string; 0 behind its end.",
+    },
+    {
+      name: "bitcount",
+      arity: -2,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeBitcount,
+      docs: "2.6.0 | O(N) where N is the length of the range without its holes | Counts the set bits of a string or of a range of it.",
+    },
+    {
+      name: "bitpos",
+      arity: -3,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeBitpos,
+      docs: "2.8.7 | O(N) where N is the length of the range without its holes | Finds the first set or clear bit of a string or of a range of it.",
+    },
+    {
+      name: "bitop",
+      arity: -4,
+      flags: ["write", "denyoom"],
+      keys: joinKeys(oneKey(OVERWRITE, 2), allKeys(READ, 3)),
+      execute: inSteps(() => new LiveRecord(), executeBitop),
+      events: storeEvents("$", "set"),
+      misses: missesSources,
+      docs: "2.6.0 | O(N) where N is the length of the strings without their holes; with them for NOT | Stores the bitwise AND, OR or XOR of strings, or the NOT of one.",
+    },
+    {
+      name: "bitfield",
+      arity: -2,
+      flags: ["write", "denyoom"],
+      keys: oneKey(BITFIELD_ACCESS),
+      execute: executeBitfield,
+      events: when(written, "$", "setbit"),
+      misses: (run) => (run.hasWritten ? [] : [run.at(1)]),
+      docs: "3.2.0 | O(1) for each field | Reads, sets and increments integers of any width at any bit offset of a string.",
+    },
+    {
+      name: "bitfield_ro",
+      arity: -2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeBitfieldRo,
+      docs: "6.0.0 | O(1) for each field | Reads integers of any width at any bit offset of a string.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

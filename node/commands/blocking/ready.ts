@@ -16,7 +16,9 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 import { countReadable } from "../stream/stream-reads.ts";
 import { BLOCK, type DataCommand, type DataContext } from "../table/command.ts";
-import { createRecord, keyRange } from "../table/command-rows.ts";
+import { createRecord } from "../table/command-rows.ts";
+import { READ } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 
 const list = new List();
 const zset = new Zset();
@@ -65,29 +67,23 @@ function execute(context: DataContext): typeof BLOCK | void {
 
 /** Without the flag `readonly` it is no hit or miss of the keyspace. */
 export const readyCommand: DataCommand = createRecord(
-  [
-    "ready",
-    -4,
-    ["blocking", "fast"],
-    keyRange(KEY, KEY),
-    execute,
-    {
-      timeoutMs: () => 0,
-      overKey: (argv) => argv,
-      reading: {
-        asksToWait,
-        executeWoken: execute,
-        queueOf: (argv) => `ready ${argv.text(2)} ${argv.count > ID ? argv.text(argv.count - 1) : ""} ${argv.count}`,
-        start: undefined,
-        announcesTaker: (argv) => hasGroup(argv) || !isWord(argv, 2, STREAM),
-        needsKey: hasGroup,
-      },
-    },
-  ],
   {
-    scope: "data",
-    group: "generic",
-    level: NEW_COMMANDS_LEVEL,
+    name: "ready",
+    arity: -4,
+    flags: ["blocking", "fast"],
+    keys: oneKey(READ, KEY),
+    execute,
+    timeoutMs: () => 0,
+    overKey: (argv) => argv,
+    reading: {
+      asksToWait,
+      executeWoken: execute,
+      queueOf: (argv) => `ready ${argv.text(2)} ${argv.count > ID ? argv.text(argv.count - 1) : ""} ${argv.count}`,
+      start: undefined,
+      announcesTaker: (argv) => hasGroup(argv) || !isWord(argv, 2, STREAM),
+      needsKey: hasGroup,
+    },
     docs: "7.0.0 | O(log N) | Tells how much a pop or a read of streams would find in a key.",
   },
+  { scope: "data", group: "generic", level: NEW_COMMANDS_LEVEL },
 );

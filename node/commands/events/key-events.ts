@@ -7,8 +7,9 @@ import type { Argv } from "../../base/argv.ts";
 import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { type EventClass, hasClass } from "../../meta/event-classes.ts";
 import { headerNumber } from "../../resp/reply-scan.ts";
-import type { DataCommand } from "../table/command.ts";
-import { findKeyPositions } from "../table/key-positions.ts";
+import type { CommandFlag } from "../table/flags.ts";
+import type { KeySpec } from "../table/keys.ts";
+import { findKeyPositions } from "../table/keys.ts";
 import type { KeyJournal, KeyStory } from "./key-journal.ts";
 
 const MINUS = 45;
@@ -21,8 +22,21 @@ export interface KeyEvent {
   readonly key: string;
 }
 
+/** Adds the events of one command. */
+export type EventRule = (run: CommandEvents) => void;
+/** The keys that a command looked up as a read does. */
+export type MissRule = (run: CommandEvents) => readonly (KeyStory | undefined)[];
+
+/** The fields of a command's record that its events depend on. */
+export interface EventSource {
+  readonly flags: readonly CommandFlag[];
+  readonly keys: KeySpec;
+  readonly events?: EventRule | undefined;
+  readonly misses?: MissRule | undefined;
+}
+
 export interface FinishedCommand {
-  readonly command: Pick<DataCommand, "name" | "flags" | "keys">;
+  readonly command: EventSource;
   readonly argv: Argv;
   readonly journal: KeyJournal;
   /** The beginning of its reply. */

@@ -9,7 +9,9 @@ import { type GeoPoint, pointOfScore } from "../../datatypes/geo-point.ts";
 import type { Zset } from "../../datatypes/zset.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
-import type { KeySpec } from "../table/command.ts";
+import { OVERWRITE, READ } from "../table/key-access.ts";
+import type { KeySpec } from "../table/keys.ts";
+import { searchedKeys } from "../table/keys.ts";
 import { readBox, readCircle, readPoint } from "./geo-numbers.ts";
 
 export interface SearchForm {
@@ -146,13 +148,18 @@ export class GeoRequest {
 }
 
 /** The keys of a GEORADIUS that may store: the one to search, and the last one behind STORE or STOREDIST. */
-export function radiusKeys(head: SearchForm["head"]): KeySpec {
+export function radiusKeys(head: SearchForm["head"]): KeySpec<true> {
   const find = (argv: Argv): readonly number[] => {
     let storeIndex = 0;
     for (let at = OPTIONS_FROM[head]; at + 1 < argv.count; at++) if (isStoreWord(wordAt(argv, at))) storeIndex = ++at;
     return storeIndex > 0 ? [1, storeIndex] : [1];
   };
-  return { kind: "find", find };
+  const first = OPTIONS_FROM[head];
+  return searchedKeys({ find }, [
+    { access: READ, first: 1, search: "index" },
+    { access: OVERWRITE, first, search: { keyword: "STORE" } },
+    { access: OVERWRITE, first, search: { keyword: "STOREDIST" } },
+  ]);
 }
 
 function wordAt(argv: Argv, index: number): string {

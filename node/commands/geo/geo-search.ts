@@ -12,10 +12,13 @@ import { Zset } from "../../datatypes/zset.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import { missesFirstKey, missesSources, storeEvents } from "../events/event-rules.ts";
 import { type Gathering, gather, gatherInSteps } from "../steps/gathering.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY, TWO_KEYS } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { OVERWRITE, READ } from "../table/key-access.ts";
+import { joinKeys, oneKey } from "../table/keys.ts";
 import { replyDistance, replyPoint } from "./geo-numbers.ts";
 import { GeoRequest, radiusKeys, type SearchForm } from "./geo-request.ts";
 
@@ -112,12 +115,60 @@ function makeSearch(head: SearchForm["head"], stores: SearchForm["stores"]): Dat
 export const geoSearchCommands = defineCommands(
   "geo",
   [
-    ["geosearch", -7, ["readonly"], ONE_KEY, makeSearch("none", "never")],
-    ["geosearchstore", -8, ["write", "denyoom"], TWO_KEYS, makeSearch("none", "first")],
-    ["georadius", -6, ["write", "denyoom"], radiusKeys("point"), makeSearch("point", "option")],
-    ["georadius_ro", -6, ["readonly"], ONE_KEY, makeSearch("point", "never")],
-    ["georadiusbymember", -5, ["write", "denyoom"], radiusKeys("member"), makeSearch("member", "option")],
-    ["georadiusbymember_ro", -5, ["readonly"], ONE_KEY, makeSearch("member", "never")],
+    {
+      name: "geosearch",
+      arity: -7,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: makeSearch("none", "never"),
+      docs: "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a circle or a box.",
+    },
+    {
+      name: "geosearchstore",
+      arity: -8,
+      flags: ["write", "denyoom"],
+      keys: joinKeys(oneKey(OVERWRITE), oneKey(READ, 2)),
+      execute: makeSearch("none", "first"),
+      events: storeEvents("z", "geosearchstore"),
+      misses: missesSources,
+      docs: "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Stores the members within a circle or a box, with their places or their distances.",
+    },
+    {
+      name: "georadius",
+      arity: -6,
+      flags: ["write", "denyoom"],
+      keys: radiusKeys("point"),
+      execute: makeSearch("point", "option"),
+      events: storeEvents("z", "georadiusstore"),
+      misses: missesFirstKey,
+      docs: "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a point.",
+    },
+    {
+      name: "georadius_ro",
+      arity: -6,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: makeSearch("point", "never"),
+      docs: "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a point.",
+    },
+    {
+      name: "georadiusbymember",
+      arity: -5,
+      flags: ["write", "denyoom"],
+      keys: radiusKeys("member"),
+      execute: makeSearch("member", "option"),
+      events: storeEvents("z", "georadiusstore"),
+      misses: missesFirstKey,
+      docs: "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a member.",
+    },
+    {
+      name: "georadiusbymember_ro",
+      arity: -5,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: makeSearch("member", "never"),
+      docs: "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a member.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -7,8 +7,11 @@ import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import { when, written } from "../events/event-rules.ts";
 import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { readPoint, readUnit, replyDistance, replyPoint } from "./geo-numbers.ts";
 import { geoSearchCommands } from "./geo-search.ts";
 
@@ -124,10 +127,40 @@ export const geoCommands: readonly DataCommand[] = [
   ...defineCommands(
     "geo",
     [
-      ["geoadd", -5, ["write", "denyoom"], ONE_KEY, executeGeoadd, { slicing: GEOADD_SLICING }],
-      ["geopos", -2, ["readonly"], ONE_KEY, executeGeopos],
-      ["geohash", -2, ["readonly"], ONE_KEY, executeGeohash],
-      ["geodist", -4, ["readonly"], ONE_KEY, executeGeodist],
+      {
+        name: "geoadd",
+        arity: -5,
+        flags: ["write", "denyoom"],
+        keys: oneKey(UPDATE),
+        execute: executeGeoadd,
+        slicing: GEOADD_SLICING,
+        events: when(written, "z", "zadd"),
+        docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Adds members at a longitude and latitude to a sorted set, or moves them.",
+      },
+      {
+        name: "geopos",
+        arity: -2,
+        flags: ["readonly"],
+        keys: oneKey(READ),
+        execute: executeGeopos,
+        docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the longitudes and latitudes of members.",
+      },
+      {
+        name: "geohash",
+        arity: -2,
+        flags: ["readonly"],
+        keys: oneKey(READ),
+        execute: executeGeohash,
+        docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the places of members as geohash strings.",
+      },
+      {
+        name: "geodist",
+        arity: -4,
+        flags: ["readonly"],
+        keys: oneKey(READ),
+        execute: executeGeodist,
+        docs: "3.2.0 | O(log(N)) where N is the size of the set | The distance between two members.",
+      },
     ],
     NEW_COMMANDS_LEVEL,
   ),

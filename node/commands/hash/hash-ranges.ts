@@ -6,7 +6,9 @@ import { createPage, isInRange, type RangeSyntax, readNameRange, replyPage } fro
 import { openCollection } from "../elements/open-collection.ts";
 import { gather } from "../steps/gathering.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 
 const hash = new Hash();
 
@@ -34,9 +36,30 @@ function executeHashRange(context: DataContext, syntax: RangeSyntax): void {
 export const hashRangeCommands = defineCommands(
   "hash",
   [
-    ["hscanx", -3, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "hscanx")],
-    ["pkhscanrange", -4, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "forward")],
-    ["pkhrscanrange", -4, ["readonly"], ONE_KEY, (context) => executeHashRange(context, "hashReverse")],
+    {
+      name: "hscanx",
+      arity: -3,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: (context) => executeHashRange(context, "hscanx"),
+      docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads fields and values in byte order, from a field on.",
+    },
+    {
+      name: "pkhscanrange",
+      arity: -4,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: (context) => executeHashRange(context, "forward"),
+      docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in byte order.",
+    },
+    {
+      name: "pkhrscanrange",
+      arity: -4,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: (context) => executeHashRange(context, "hashReverse"),
+      docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in reverse byte order.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -10,7 +10,9 @@ import { executeRandomPick } from "../elements/random-elements.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { beginPart } from "../steps/reply-part.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 
 const hash = new Hash();
 const WITHVALUES = optionWord("withvalues");
@@ -48,9 +50,44 @@ function executeHscan(context: DataContext): void {
 }
 
 export const hashReaderCommands = defineCommands("hash", [
-  ["hgetall", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "both")],
-  ["hkeys", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "names")],
-  ["hvals", 2, ["readonly"], ONE_KEY, (context) => replyAll(context, "values")],
-  ["hrandfield", -2, ["readonly", "random"], ONE_KEY, inSteps(() => new Hash(), executeHrandfield)],
-  ["hscan", -3, ["readonly"], ONE_KEY, executeHscan],
+  {
+    name: "hgetall",
+    arity: 2,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: (context) => replyAll(context, "both"),
+    docs: "2.0.0 | O(N) where N is the size of the hash | Reads all fields and values of a hash.",
+  },
+  {
+    name: "hkeys",
+    arity: 2,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: (context) => replyAll(context, "names"),
+    docs: "2.0.0 | O(N) where N is the size of the hash | Reads all fields of a hash.",
+  },
+  {
+    name: "hvals",
+    arity: 2,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: (context) => replyAll(context, "values"),
+    docs: "2.0.0 | O(N) where N is the size of the hash | Reads all values of a hash.",
+  },
+  {
+    name: "hrandfield",
+    arity: -2,
+    flags: ["readonly", "random"],
+    keys: oneKey(READ),
+    execute: inSteps(() => new Hash(), executeHrandfield),
+    docs: "6.2.0 | O(N) where N is the number of fields picked | Picks fields at random.",
+  },
+  {
+    name: "hscan",
+    arity: -3,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: executeHscan,
+    docs: "2.8.0 | O(1) a step, O(N) for the whole hash | Walks over a hash in steps, from cursor to cursor.",
+  },
 ]);

@@ -9,9 +9,12 @@ import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../datatyp
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { addIntegers, parseInteger, readInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import { always, counted, when } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { byElements, defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { byElements, defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, INSERT, INSPECT, READ, READ_AND_UPDATE, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { hashReaderCommands } from "./hash-readers.ts";
 
 const hash = new Hash();
@@ -164,17 +167,103 @@ function putText({ argv }: DataContext, text: string): void {
 
 export const hashCommands: readonly DataCommand[] = [
   ...defineCommands("hash", [
-    ["hset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHset, byElements(2, "sum")],
-    ["hmset", -4, ["write", "denyoom", "fast"], ONE_KEY, executeHmset, byElements(2, "ok")],
-    ["hsetnx", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHsetnx],
-    ["hget", 3, ["readonly", "fast"], ONE_KEY, executeHget],
-    ["hmget", -3, ["readonly", "fast"], ONE_KEY, inSteps(() => new Hash(), executeHmget)],
-    ["hdel", -3, ["write", "fast"], ONE_KEY, executeHdel, byElements(1, "sum")],
-    ["hlen", 2, ["readonly", "fast"], ONE_KEY, executeHlen],
-    ["hexists", 3, ["readonly", "fast"], ONE_KEY, executeHexists],
-    ["hstrlen", 3, ["readonly", "fast"], ONE_KEY, executeHstrlen],
-    ["hincrby", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHincrby],
-    ["hincrbyfloat", 4, ["write", "denyoom", "fast"], ONE_KEY, executeHincrbyfloat],
+    {
+      name: "hset",
+      arity: -4,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(UPDATE),
+      execute: executeHset,
+      ...byElements(2, "sum"),
+      events: when(always, "h", "hset"),
+      docs: "2.0.0 | O(N) where N is the number of pairs | Gives fields of a hash their values; answers how many are new.",
+    },
+    {
+      name: "hmset",
+      arity: -4,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(UPDATE),
+      execute: executeHmset,
+      ...byElements(2, "ok"),
+      events: when(always, "h", "hset"),
+      docs: "2.0.0 | O(N) where N is the number of pairs | Gives fields of a hash their values.",
+    },
+    {
+      name: "hsetnx",
+      arity: 4,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(INSERT),
+      execute: executeHsetnx,
+      events: when(counted, "h", "hset"),
+      docs: "2.0.0 | O(1) | Gives a field a value unless it has one.",
+    },
+    {
+      name: "hget",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeHget,
+      docs: "2.0.0 | O(1) | Reads a field's value.",
+    },
+    {
+      name: "hmget",
+      arity: -3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: inSteps(() => new Hash(), executeHmget),
+      docs: "2.0.0 | O(N) where N is the number of fields | Reads the values of several fields.",
+    },
+    {
+      name: "hdel",
+      arity: -3,
+      flags: ["write", "fast"],
+      keys: oneKey(DELETE_FROM),
+      execute: executeHdel,
+      ...byElements(1, "sum"),
+      events: when(counted, "h", "hdel"),
+      docs: "2.0.0 | O(N) where N is the number of fields | Removes fields; answers how many there were.",
+    },
+    {
+      name: "hlen",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeHlen,
+      docs: "2.0.0 | O(1) | Counts the fields of a hash.",
+    },
+    {
+      name: "hexists",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeHexists,
+      docs: "2.0.0 | O(1) | Tells whether a field is there.",
+    },
+    {
+      name: "hstrlen",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeHstrlen,
+      docs: "3.2.0 | O(1) | The length of a field's value in bytes.",
+    },
+    {
+      name: "hincrby",
+      arity: 4,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(READ_AND_UPDATE),
+      execute: executeHincrby,
+      events: when(always, "h", "hincrby"),
+      docs: "2.0.0 | O(1) | Adds to the integer in a field; 0 where it does not exist.",
+    },
+    {
+      name: "hincrbyfloat",
+      arity: 4,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(READ_AND_UPDATE),
+      execute: executeHincrbyfloat,
+      events: when(always, "h", "hincrbyfloat"),
+      docs: "2.6.0 | O(1) | Adds to the decimal number in a field; 0 where it does not exist.",
+    },
   ]),
   ...hashReaderCommands,
 ];

@@ -11,8 +11,11 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { RECORD_STRING } from "../../engine/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import { counted, missesAllKeys, when } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { ALL_KEYS, defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { INSERT, READ, READ_AND_CACHE, READ_AND_INSERT } from "../table/key-access.ts";
+import { allKeys, joinKeys, oneKey } from "../table/keys.ts";
 
 const NOT_HYPERLOGLOG = "WRONGTYPE Key is not a valid HyperLogLog string value.";
 const CORRUPT = "INVALIDOBJ Corrupted HLL object detected";
@@ -104,9 +107,34 @@ function executePfmerge(context: DataContext): void {
 export const hyperLogLogCommands = defineCommands(
   "hyperloglog",
   [
-    ["pfadd", -2, ["write", "denyoom", "fast"], ONE_KEY, executePfadd],
-    ["pfcount", -2, ["readonly"], ALL_KEYS, executePfcount],
-    ["pfmerge", -2, ["write", "denyoom"], ALL_KEYS, executePfmerge],
+    {
+      name: "pfadd",
+      arity: -2,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(INSERT),
+      execute: executePfadd,
+      events: when(counted, "$", "pfadd"),
+      docs: "2.8.9 | O(1) for each element | Adds elements to a HyperLogLog; creates the key if it does not exist.",
+    },
+    {
+      name: "pfcount",
+      arity: -2,
+      flags: ["readonly"],
+      keys: allKeys(READ_AND_CACHE),
+      execute: executePfcount,
+      traits: ["pausedAsWrite"],
+      docs: "2.8.9 | O(N) for N keys | Estimates the number of distinct elements in the union of HyperLogLogs; never changes a value.",
+    },
+    {
+      name: "pfmerge",
+      arity: -2,
+      flags: ["write", "denyoom"],
+      keys: joinKeys(oneKey(READ_AND_INSERT), allKeys(READ, 2)),
+      execute: executePfmerge,
+      events: (run) => run.change("$", "pfadd", run.at(1)),
+      misses: missesAllKeys,
+      docs: "2.8.9 | O(N) for N keys | Adds all that other HyperLogLogs have counted to one.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -7,8 +7,12 @@ import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { NO_EVENTS } from "../events/event-rules.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { type CommandExtras, defineCommands, NO_KEYS, ONE_KEY } from "../table/command-rows.ts";
+import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
+import { READ_AND_UPDATE } from "../table/key-access.ts";
+import { NO_KEYS, oneKey, WHOLE_TABLE } from "../table/keys.ts";
+import { transferEvents } from "./rename.ts";
 
 const source = new LiveRecord();
 const target = new LiveRecord();
@@ -97,18 +101,90 @@ const OK_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "ok" } }
 
 export const databaseCommands: readonly DataCommand[] = [
   ...defineCommands("server", [
-    ["dbsize", 1, ["readonly", "fast"], NO_KEYS, executeDbsize, SUM_OF_LEADERS],
-    ["pika|expiring", 2, ["readonly", "fast"], NO_KEYS, executeExpiring, SUM_OF_LEADERS],
-    ["flushdb", -1, ["write"], NO_KEYS, (context) => executeFlush(context, "flushDatabase"), OK_OF_LEADERS],
-    ["flushall", -1, ["write"], NO_KEYS, (context) => executeFlush(context, "flushAll"), OK_OF_LEADERS],
+    {
+      name: "dbsize",
+      arity: 1,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      execute: executeDbsize,
+      ...SUM_OF_LEADERS,
+      categories: ["keyspace"],
+      docs: "1.0.0 | O(1) for each slot | Counts the keys of the selected database, expired ones that are not collected yet included.",
+    },
+    {
+      name: "pika|expiring",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      execute: executeExpiring,
+      ...SUM_OF_LEADERS,
+      docs: "1.0.0 | O(1) for each slot | Counts the keys of the selected database that have an expiry, expired ones that are not collected yet included.",
+    },
+    {
+      name: "flushdb",
+      arity: -1,
+      flags: ["write"],
+      keys: WHOLE_TABLE,
+      execute: (context) => executeFlush(context, "flushDatabase"),
+      ...OK_OF_LEADERS,
+      events: NO_EVENTS,
+      traits: ["flush"],
+      categories: ["keyspace", "dangerous"],
+      docs: "1.0.0 | O(1) for each slot | Deletes all keys of the selected database; their space is freed in the background.",
+    },
+    {
+      name: "flushall",
+      arity: -1,
+      flags: ["write"],
+      keys: WHOLE_TABLE,
+      execute: (context) => executeFlush(context, "flushAll"),
+      ...OK_OF_LEADERS,
+      events: NO_EVENTS,
+      traits: ["flush"],
+      categories: ["keyspace", "dangerous"],
+      docs: "1.0.0 | O(1) for each slot | Deletes all keys of all databases of the table.",
+    },
   ]),
   ...defineCommands(
     "server",
     [
-      ["pika|keyspace", 2, ["readonly", "fast"], NO_KEYS, executeKeyspace, SUMS_OF_LEADERS],
-      ["swapdb", 3, ["write", "fast"], NO_KEYS, executeSwapdb, OK_OF_LEADERS],
+      {
+        name: "pika|keyspace",
+        arity: 2,
+        flags: ["readonly", "fast"],
+        keys: NO_KEYS,
+        execute: executeKeyspace,
+        ...SUMS_OF_LEADERS,
+        docs: "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases.",
+      },
+      {
+        name: "swapdb",
+        arity: 3,
+        flags: ["write", "fast"],
+        keys: WHOLE_TABLE,
+        execute: executeSwapdb,
+        ...OK_OF_LEADERS,
+        events: NO_EVENTS,
+        categories: ["keyspace", "dangerous"],
+        docs: "4.0.0 | O(1) for each slot | Exchanges the keys of two databases of the table.",
+      },
     ],
     NEW_COMMANDS_LEVEL,
   ),
-  ...defineCommands("generic", [["move", 3, ["write", "fast"], ONE_KEY, executeMove]], NEW_COMMANDS_LEVEL),
+  ...defineCommands(
+    "generic",
+    [
+      {
+        name: "move",
+        arity: 3,
+        flags: ["write", "fast"],
+        keys: oneKey(READ_AND_UPDATE),
+        execute: executeMove,
+        events: transferEvents("move"),
+        traits: ["acrossDatabases"],
+        docs: "1.0.0 | O(1) | Moves a key to another database of the table.",
+      },
+    ],
+    NEW_COMMANDS_LEVEL,
+  ),
 ];

@@ -14,9 +14,12 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import type { EventRule } from "../events/key-events.ts";
 import { type AtCommit, inSteps } from "../steps/in-steps.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { OVERWRITE, READ } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { checkRdbValue, dumpAsRdb, type StoreValue } from "./dump-rdb.ts";
 import { createSizeGuard } from "./dump-room.ts";
 import { valueDumpOf } from "./dump-values.ts";
@@ -146,7 +149,30 @@ function* checkRdbPayload(context: DataContext, record: LiveRecord): Steps<Store
   }
 }
 
+const restoreEvents: EventRule = (run) => {
+  const story = run.at(1);
+  if (!story?.isLive) return run.deleted(story);
+  run.made(story);
+  run.emit("g", "restore", story);
+};
+
 export const dumpCommands = defineCommands("generic", [
-  ["dump", 2, ["readonly"], ONE_KEY, inSteps(() => new LiveRecord(), executeDump)],
-  ["restore", -4, ["write", "denyoom"], ONE_KEY, inSteps(() => new LiveRecord(), executeRestore)],
+  {
+    name: "dump",
+    arity: 2,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: inSteps(() => new LiveRecord(), executeDump),
+    docs: "2.6.0 | O(N) where N is the size of the value | Returns the value of a key as a payload for RESTORE, in Redis's format.",
+  },
+  {
+    name: "restore",
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: oneKey(OVERWRITE),
+    execute: inSteps(() => new LiveRecord(), executeRestore),
+    events: restoreEvents,
+    categories: ["dangerous"],
+    docs: "2.6.0 | O(N) where N is the size of the value | Makes a key of a payload that DUMP gave, here or in Redis.",
+  },
 ]);

@@ -17,8 +17,11 @@ import {
 import { LiveRecord } from "../../datatypes/record.ts";
 import { ERRORS, invalidExpireText, unsupportedOptionText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import { counted, expireEvents, when } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 
 const record = new LiveRecord();
 const NX = optionWord("NX");
@@ -92,13 +95,81 @@ function executePersist({ argv, reply, tx }: DataContext): void {
 }
 
 export const expireCommands = defineCommands("generic", [
-  ["expire", -3, ["write", "fast"], ONE_KEY, makeExpire("expire", SECONDS)],
-  ["pexpire", -3, ["write", "fast"], ONE_KEY, makeExpire("pexpire", MILLISECONDS)],
-  ["expireat", -3, ["write", "fast"], ONE_KEY, makeExpire("expireat", UNIX_SECONDS)],
-  ["pexpireat", -3, ["write", "fast"], ONE_KEY, makeExpire("pexpireat", UNIX_MILLISECONDS)],
-  ["ttl", 2, ["readonly", "fast"], ONE_KEY, makeQuery(remainingSeconds)],
-  ["pttl", 2, ["readonly", "fast"], ONE_KEY, makeQuery(remainingMs)],
-  ["expiretime", 2, ["readonly", "fast"], ONE_KEY, makeQuery(toSeconds)],
-  ["pexpiretime", 2, ["readonly", "fast"], ONE_KEY, makeQuery((expireAtMs) => expireAtMs)],
-  ["persist", 2, ["write", "fast"], ONE_KEY, executePersist],
+  {
+    name: "expire",
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: makeExpire("expire", SECONDS),
+    events: (run) => run.count > 0 && expireEvents(run),
+    docs: "1.0.0 | O(1) | Sets the time to live of a key in seconds.",
+  },
+  {
+    name: "pexpire",
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: makeExpire("pexpire", MILLISECONDS),
+    events: (run) => run.count > 0 && expireEvents(run),
+    docs: "2.6.0 | O(1) | Sets the time to live of a key in milliseconds.",
+  },
+  {
+    name: "expireat",
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: makeExpire("expireat", UNIX_SECONDS),
+    events: (run) => run.count > 0 && expireEvents(run),
+    docs: "1.2.0 | O(1) | Sets the time at which a key expires, in seconds since 1970.",
+  },
+  {
+    name: "pexpireat",
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: makeExpire("pexpireat", UNIX_MILLISECONDS),
+    events: (run) => run.count > 0 && expireEvents(run),
+    docs: "2.6.0 | O(1) | Sets the time at which a key expires, in milliseconds since 1970.",
+  },
+  {
+    name: "ttl",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: makeQuery(remainingSeconds),
+    docs: "1.0.0 | O(1) | Returns the time to live of a key in seconds.",
+  },
+  {
+    name: "pttl",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: makeQuery(remainingMs),
+    docs: "2.6.0 | O(1) | Returns the time to live of a key in milliseconds.",
+  },
+  {
+    name: "expiretime",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: makeQuery(toSeconds),
+    docs: "7.0.0 | O(1) | Returns the time at which a key expires, in seconds since 1970.",
+  },
+  {
+    name: "pexpiretime",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: makeQuery((expireAtMs) => expireAtMs),
+    docs: "7.0.0 | O(1) | Returns the time at which a key expires, in milliseconds since 1970.",
+  },
+  {
+    name: "persist",
+    arity: 2,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: executePersist,
+    events: when(counted, "g", "persist"),
+    docs: "2.2.0 | O(1) | Removes the expiry of a key.",
+  },
 ]);

@@ -10,7 +10,8 @@ import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { createPage, isInRange, type NameRange, readNameRange, replyPage } from "../elements/name-range.ts";
 import { replyString } from "../string/string-reply.ts";
 import type { DataContext } from "../table/command.ts";
-import { type CommandExtras, defineCommands, NO_KEYS } from "../table/command-rows.ts";
+import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
+import { NO_KEYS } from "../table/keys.ts";
 import { typeNamed } from "./type-name.ts";
 
 const TYPES: ReadonlySet<string> = new Set(["string", "hash", "list", "set", "zset"]);
@@ -58,9 +59,36 @@ const OVER_TABLE: CommandExtras = { fanOut: { over: "leaders", join: "keyRange" 
 export const keyRangeCommands = defineCommands(
   "generic",
   [
-    ["scanx", -3, ["readonly"], NO_KEYS, executeKeyRange, OVER_TABLE],
-    ["pkscanrange", -4, ["readonly"], NO_KEYS, executeKeyRange, OVER_TABLE],
-    ["pkrscanrange", -4, ["readonly"], NO_KEYS, executeKeyRange, OVER_TABLE],
+    {
+      name: "scanx",
+      arity: -3,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      execute: executeKeyRange,
+      ...OVER_TABLE,
+      categories: ["dangerous"],
+      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type in byte order, from a key on.",
+    },
+    {
+      name: "pkscanrange",
+      arity: -4,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      execute: executeKeyRange,
+      ...OVER_TABLE,
+      categories: ["dangerous"],
+      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type between two keys, in byte order.",
+    },
+    {
+      name: "pkrscanrange",
+      arity: -4,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      execute: executeKeyRange,
+      ...OVER_TABLE,
+      categories: ["dangerous"],
+      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type between two keys, in reverse byte order.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

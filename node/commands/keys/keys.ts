@@ -2,8 +2,11 @@
 
 import { LiveRecord } from "../../datatypes/record.ts";
 import type { View } from "../../engine/transaction.ts";
+import { removeEvents } from "../events/event-rules.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { ALL_KEYS, type CommandExtras, defineCommands, NO_KEYS, ONE_KEY } from "../table/command-rows.ts";
+import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
+import { INSPECT, REMOVE } from "../table/key-access.ts";
+import { allKeys, NO_KEYS, oneKey } from "../table/keys.ts";
 import { databaseCommands } from "./databases.ts";
 import { dumpCommands } from "./dump.ts";
 import { expireCommands } from "./expire.ts";
@@ -61,12 +64,62 @@ const ANY_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "anyVal
 
 export const keyCommands: readonly DataCommand[] = [
   ...defineCommands("generic", [
-    ["del", -2, ["write"], ALL_KEYS, executeDelete, SUM_OF_KEYS],
-    ["unlink", -2, ["write", "fast"], ALL_KEYS, executeDelete, SUM_OF_KEYS],
-    ["exists", -2, ["readonly", "fast"], ALL_KEYS, executeExists, SUM_OF_KEYS],
-    ["touch", -2, ["readonly", "fast"], ALL_KEYS, executeExists, SUM_OF_KEYS],
-    ["type", 2, ["readonly", "fast"], ONE_KEY, executeType],
-    ["randomkey", 1, ["readonly", "random"], NO_KEYS, executeRandomkey, ANY_OF_LEADERS],
+    {
+      name: "del",
+      arity: -2,
+      flags: ["write"],
+      keys: allKeys(REMOVE),
+      execute: executeDelete,
+      ...SUM_OF_KEYS,
+      events: removeEvents,
+      traits: ["quick"],
+      docs: "1.0.0 | O(N) for N keys | Deletes keys; what a large value took is given back in the background.",
+    },
+    {
+      name: "unlink",
+      arity: -2,
+      flags: ["write", "fast"],
+      keys: allKeys(REMOVE),
+      execute: executeDelete,
+      ...SUM_OF_KEYS,
+      events: removeEvents,
+      docs: "4.0.0 | O(N) for N keys | Deletes keys; the same as DEL, which never waits for the space either.",
+    },
+    {
+      name: "exists",
+      arity: -2,
+      flags: ["readonly", "fast"],
+      keys: allKeys(INSPECT),
+      execute: executeExists,
+      ...SUM_OF_KEYS,
+      docs: "1.0.0 | O(N) for N keys | Counts the keys that exist; one named twice counts twice.",
+    },
+    {
+      name: "touch",
+      arity: -2,
+      flags: ["readonly", "fast"],
+      keys: allKeys(INSPECT),
+      execute: executeExists,
+      ...SUM_OF_KEYS,
+      docs: "3.2.1 | O(N) for N keys | Counts the keys that exist and marks them as used.",
+    },
+    {
+      name: "type",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeType,
+      docs: "1.0.0 | O(1) | Returns the type of the value at a key.",
+    },
+    {
+      name: "randomkey",
+      arity: 1,
+      flags: ["readonly", "random"],
+      keys: NO_KEYS,
+      execute: executeRandomkey,
+      ...ANY_OF_LEADERS,
+      docs: "1.0.0 | O(1) | Returns some key.",
+    },
   ]),
   ...databaseCommands,
   ...expireCommands,

@@ -10,8 +10,11 @@ import { LEAF_MAX_BYTES } from "../../engine/page.ts";
 import { descriptorsOffset, RECORD_STREAM } from "../../engine/record-format.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/tree-pages.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import { missesNothing } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, SUBCOMMAND_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { INSPECT } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 
 /** Of a record or a page in the cache: its header, and its place in the index. */
 const ENTRY_BYTES = 48;
@@ -49,5 +52,14 @@ function executeUsage({ argv, reply, tx }: DataContext): void {
 }
 
 export const memoryUsageCommands = defineCommands("server", [
-  ["memory|usage", -3, ["readonly"], SUBCOMMAND_KEY, executeUsage],
+  {
+    name: "memory|usage",
+    arity: -3,
+    flags: ["readonly"],
+    keys: oneKey(INSPECT, 2),
+    execute: executeUsage,
+    misses: missesNothing,
+    traits: ["uncountedLookups"],
+    docs: "4.0.0 | O(1) | Estimates the bytes that a key and its value take.",
+  },
 ]);

@@ -6,8 +6,11 @@
 
 import { LiveRecord } from "../../datatypes/record.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import { missesNothing } from "../events/event-rules.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { defineCommands, SUBCOMMAND_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { INSPECT } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { describeEncoding } from "./encoding.ts";
 
 const record = new LiveRecord();
@@ -45,10 +48,52 @@ function executeDebug({ argv, reply, tx }: DataContext): void {
 
 export const objectCommands: readonly DataCommand[] = [
   ...defineCommands("generic", [
-    ["object|encoding", 3, ["readonly"], SUBCOMMAND_KEY, executeEncoding],
-    ["object|refcount", 3, ["readonly"], SUBCOMMAND_KEY, executeRefcount],
-    ["object|idletime", 3, ["readonly"], SUBCOMMAND_KEY, executeIdletime],
-    ["object|freq", 3, ["readonly"], SUBCOMMAND_KEY, executeFreq],
+    {
+      name: "object|encoding",
+      arity: 3,
+      flags: ["readonly"],
+      keys: oneKey(INSPECT, 2),
+      execute: executeEncoding,
+      misses: missesNothing,
+      docs: "2.2.3 | O(1) | Returns the encoding that Redis would give a value.",
+    },
+    {
+      name: "object|refcount",
+      arity: 3,
+      flags: ["readonly"],
+      keys: oneKey(INSPECT, 2),
+      execute: executeRefcount,
+      misses: missesNothing,
+      docs: "2.2.3 | O(1) | Returns 1, the number of references to a value.",
+    },
+    {
+      name: "object|idletime",
+      arity: 3,
+      flags: ["readonly"],
+      keys: oneKey(INSPECT, 2),
+      execute: executeIdletime,
+      misses: missesNothing,
+      docs: "2.2.3 | O(1) | Returns 0: how long a value was not used is not tracked.",
+    },
+    {
+      name: "object|freq",
+      arity: 3,
+      flags: ["readonly"],
+      keys: oneKey(INSPECT, 2),
+      execute: executeFreq,
+      misses: missesNothing,
+      docs: "4.0.0 | O(1) | Answers that access frequencies are not tracked.",
+    },
   ]),
-  ...defineCommands("server", [["debug|object", 3, ["readonly", "admin"], SUBCOMMAND_KEY, executeDebug]]),
+  ...defineCommands("server", [
+    {
+      name: "debug|object",
+      arity: 3,
+      flags: ["readonly", "admin"],
+      keys: oneKey(INSPECT, 2),
+      execute: executeDebug,
+      misses: missesNothing,
+      docs: "1.0.0 | O(1) | Describes how a value is kept.",
+    },
+  ]),
 ];

@@ -7,9 +7,13 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isSameArgument, isWord, optionWord } from "../argument-reader.ts";
+import { missesFirstKey } from "../events/event-rules.ts";
+import type { EventRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, TWO_KEYS } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { CREATE, OVERWRITE, READ, READ_AND_DELETE } from "../table/key-access.ts";
+import { joinKeys, oneKey } from "../table/keys.ts";
 import { readDatabase } from "./databases.ts";
 
 const makeRecords = () => ({ source: new LiveRecord(), target: new LiveRecord() });
@@ -81,8 +85,45 @@ function* executeCopy(
   reply.integer(Number(isCopied));
 }
 
+/** RENAME, MOVE and COPY look their source up first. Their target is new even where it replaces a value. */
+export function transferEvents(word: string): EventRule {
+  return (run) => {
+    const [source, target] = run.stories;
+    if (!target?.isWritten) return;
+    run.made(target);
+    if (word !== "copy") run.emit("g", `${word}_from`, source);
+    run.emit("g", `${word}_to`, target);
+  };
+}
+
 export const renameCommands = defineCommands("generic", [
-  ["rename", 3, ["write"], TWO_KEYS, executeRename],
-  ["renamenx", 3, ["write", "fast"], TWO_KEYS, executeRenamenx],
-  ["copy", -3, ["write", "denyoom"], TWO_KEYS, inSteps(makeRecords, executeCopy)],
+  {
+    name: "rename",
+    arity: 3,
+    flags: ["write"],
+    keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(OVERWRITE, 2)),
+    execute: executeRename,
+    events: transferEvents("rename"),
+    docs: "1.0.0 | O(1) | Gives a key another name; what had that name is deleted.",
+  },
+  {
+    name: "renamenx",
+    arity: 3,
+    flags: ["write", "fast"],
+    keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(CREATE, 2)),
+    execute: executeRenamenx,
+    events: transferEvents("rename"),
+    docs: "1.0.0 | O(1) | Gives a key another name that no key has.",
+  },
+  {
+    name: "copy",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(READ), oneKey(OVERWRITE, 2)),
+    execute: inSteps(makeRecords, executeCopy),
+    events: transferEvents("copy"),
+    misses: missesFirstKey,
+    traits: ["acrossDatabases"],
+    docs: "6.2.0 | O(N) where N is the size of the value | Copies the value of a key to another key.",
+  },
 ]);

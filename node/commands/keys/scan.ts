@@ -10,7 +10,8 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import type { Transaction, View } from "../../engine/transaction.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, NO_KEYS } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { NO_KEYS } from "../table/keys.ts";
 import { readCursor, readScanOptions, type ScanOptions } from "./scan-options.ts";
 
 const record = new LiveRecord();
@@ -87,6 +88,23 @@ function copyOf(key: View): Buffer {
 }
 
 export const scanCommands = defineCommands("generic", [
-  ["keys", 2, ["readonly"], NO_KEYS, executeKeys, { fanOut: { over: "leaders", join: "arrays" } }],
-  ["scan", -2, ["readonly"], NO_KEYS, executeScan, { fanOut: { over: "cursor" } }],
+  {
+    name: "keys",
+    arity: 2,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    execute: executeKeys,
+    fanOut: { over: "leaders", join: "arrays" },
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(N) where N is the number of keys of the table | Returns all keys that match a pattern.",
+  },
+  {
+    name: "scan",
+    arity: -2,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    execute: executeScan,
+    fanOut: { over: "cursor" },
+    docs: "2.8.0 | O(1) for a call, O(N) for the whole walk | Walks over the keys of the table, some at each call.",
+  },
 ]);

@@ -3,7 +3,8 @@
 import type { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
-import type { KeySpec } from "../table/command.ts";
+import { OVERWRITE, READ } from "../table/key-access.ts";
+import { searchedKeys } from "../table/keys.ts";
 import { readPattern, type SortPattern } from "./sort-pattern.ts";
 
 const ASC = optionWord("asc");
@@ -54,7 +55,7 @@ export function readSortOptions(argv: Argv, mayStore: boolean): SortOptions | st
 }
 
 /** Options that are wrong name no keys: the command gives its error before it reads any. */
-export function sortKeys(mayStore: boolean): KeySpec {
+function createFinder(mayStore: boolean) {
   const find = (argv: Argv): readonly number[] => {
     const options = readSortOptions(argv, mayStore);
     return typeof options === "string" || options.storeIndex === 0 ? [1] : [1, options.storeIndex];
@@ -64,5 +65,15 @@ export function sortKeys(mayStore: boolean): KeySpec {
     if (typeof options === "string") return [];
     return [options.by, ...options.gets].flatMap((pattern) => (pattern.kind === "key" ? [pattern.prefix] : []));
   };
-  return { kind: "find", find, findPrefixes };
+  return { find, findPrefixes };
 }
+
+const SOURCE = { access: READ, first: 1, search: "index" } as const;
+const PATTERNS = { access: READ, first: 2, search: "unknown" } as const;
+
+export const SORT_KEYS = searchedKeys(createFinder(true), [
+  SOURCE,
+  PATTERNS,
+  { access: OVERWRITE, first: 2, search: "unknown" },
+]);
+export const SORT_RO_KEYS = searchedKeys(createFinder(false), [SOURCE, PATTERNS]);

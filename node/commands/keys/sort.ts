@@ -18,10 +18,12 @@ import { RECORD_SET, RECORD_ZSET } from "../../engine/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { parseDouble } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import { storeEvents } from "../events/event-rules.ts";
+import type { MissRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
-import { readSortOptions, type SortOptions, sortKeys } from "./sort-options.ts";
+import { readSortOptions, SORT_KEYS, SORT_RO_KEYS, type SortOptions } from "./sort-options.ts";
 import { lookUp, type SortPattern } from "./sort-pattern.ts";
 
 const NOT_DOUBLE = "ERR One or more scores can't be converted into double";
@@ -207,11 +209,33 @@ function makeSort(mayStore: boolean): DataCommand["execute"] {
   return inSteps(makeTools, (context, tools) => executeSort(context, tools, mayStore));
 }
 
+/** The keys of its patterns count too, but not the destination. */
+const sortMisses: MissRule = (run) => run.stories.filter((story) => story === run.at(1) || !run.keys().includes(story));
+
 export const sortCommands = defineCommands(
   "generic",
   [
-    ["sort", -2, ["write", "denyoom"], sortKeys(true), makeSort(true)],
-    ["sort_ro", -2, ["readonly"], sortKeys(false), makeSort(false)],
+    {
+      name: "sort",
+      arity: -2,
+      flags: ["write", "denyoom"],
+      keys: SORT_KEYS,
+      execute: makeSort(true),
+      events: storeEvents("l", "sortstore"),
+      misses: sortMisses,
+      categories: ["set", "sortedset", "list", "dangerous"],
+      docs: "1.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns or stores the elements of a list, set or sorted set, sorted by themselves or by other keys.",
+    },
+    {
+      name: "sort_ro",
+      arity: -2,
+      flags: ["readonly"],
+      keys: SORT_RO_KEYS,
+      execute: makeSort(false),
+      misses: sortMisses,
+      categories: ["set", "sortedset", "list", "dangerous"],
+      docs: "7.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns the elements of a list, set or sorted set, sorted by themselves or by other keys.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -5,12 +5,17 @@
 
 import { List } from "../../datatypes/list.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import { lineEnd } from "../../resp/reply-scan.ts";
 import { isSameArgument, isWord, optionWord } from "../argument-reader.ts";
 import { BLOCKING_MOVE } from "../blocking/blocking-hooks.ts";
 import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import type { EventRule } from "../events/key-events.ts";
+import type { EffectRule } from "../table/command.ts";
 import { BLOCK, type DataContext } from "../table/command.ts";
-import { defineCommands, TWO_KEYS } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { INSERT, READ_AND_DELETE } from "../table/key-access.ts";
+import { joinKeys, oneKey } from "../table/keys.ts";
 
 const source = new List();
 const target = new List();
@@ -76,9 +81,64 @@ function executeBlockingMove(context: DataContext, ends: Ends | undefined): type
 const executeBlmove = (context: DataContext) => executeBlockingMove(context, readEnds(context));
 const executeBrpoplpush = (context: DataContext) => executeBlockingMove(context, RIGHT_TO_LEFT);
 
+const moveElementEffects: EffectRule = ({ argv, reply, mark }) => {
+  const [from, to] = argv.count >= 5 ? [argv.text(3), argv.text(4)] : ["RIGHT", "LEFT"];
+  const element = reply.buf.subarray(lineEnd(reply.buf, mark), reply.length - 2);
+  return [argv.derive(`${from[0]}POP`, argv.view(1)), argv.derive(`${to[0]}PUSH`, argv.view(2), element)];
+};
+
+const moveElementEvents: EventRule = (run) => {
+  const { argv } = run;
+  if (!run.at(1)?.wasLive) return;
+  const [from, to] = argv.count >= 5 ? [argv.text(3), argv.text(4)] : ["right", "left"];
+  run.change("l", `${to[0]?.toLowerCase()}push`, run.at(2));
+  run.emit("l", `${from[0]?.toLowerCase()}pop`, run.at(1));
+  run.deleted(run.at(1));
+};
+
 export const listMoveCommands = defineCommands("list", [
-  ["lmove", 5, ["write", "denyoom"], TWO_KEYS, (context) => executeMove(context, readEnds(context))],
-  ["rpoplpush", 3, ["write", "denyoom"], TWO_KEYS, (context) => executeMove(context, RIGHT_TO_LEFT)],
-  ["blmove", 6, ["write", "denyoom", "blocking"], TWO_KEYS, executeBlmove, BLOCKING_MOVE],
-  ["brpoplpush", 4, ["write", "denyoom", "blocking"], TWO_KEYS, executeBrpoplpush, BLOCKING_MOVE],
+  {
+    name: "lmove",
+    arity: 5,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(INSERT, 2)),
+    execute: (context) => executeMove(context, readEnds(context)),
+    events: moveElementEvents,
+    effects: moveElementEffects,
+    docs: "6.2.0 | O(log N) | Takes an element from an end of a list, puts it at an end of another list, and returns it.",
+  },
+  {
+    name: "rpoplpush",
+    arity: 3,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(INSERT, 2)),
+    execute: (context) => executeMove(context, RIGHT_TO_LEFT),
+    events: moveElementEvents,
+    effects: moveElementEffects,
+    docs: "1.2.0 | O(log N) | Takes an element from the tail of a list, puts it at the head of another list, and returns it.",
+  },
+  {
+    name: "blmove",
+    arity: 6,
+    flags: ["write", "denyoom", "blocking"],
+    keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(INSERT, 2)),
+    execute: executeBlmove,
+    ...BLOCKING_MOVE,
+    events: moveElementEvents,
+    effects: moveElementEffects,
+    traits: ["unrepeatable", "notInScripts"],
+    docs: "6.2.0 | O(log N) | LMOVE that waits for an element of the source list.",
+  },
+  {
+    name: "brpoplpush",
+    arity: 4,
+    flags: ["write", "denyoom", "blocking"],
+    keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(INSERT, 2)),
+    execute: executeBrpoplpush,
+    ...BLOCKING_MOVE,
+    events: moveElementEvents,
+    effects: moveElementEffects,
+    traits: ["unrepeatable", "notInScripts"],
+    docs: "2.2.0 | O(log N) | RPOPLPUSH that waits for an element of the source list.",
+  },
 ]);

@@ -9,9 +9,12 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { BLOCKING_MULTI_POP, BLOCKING_POP } from "../blocking/blocking-hooks.ts";
 import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
+import { endOf, popEvents } from "../events/event-rules.ts";
+import { blockingPopEffects, numberedPopEffects } from "../multi-slot/slot-effects.ts";
 import { BLOCK, type DataContext } from "../table/command.ts";
-import { type CommandExtras, defineCommands, keyRange } from "../table/command-rows.ts";
-import { numberedKeys } from "../table/numbered-keys.ts";
+import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
+import { READ_AND_DELETE } from "../table/key-access.ts";
+import { keyRange, numberedKeys } from "../table/keys.ts";
 import { popFirstElements, popLastElements } from "./list-reply.ts";
 
 const list = new List();
@@ -101,8 +104,49 @@ const BLMPOP_WAIT: CommandExtras = {
 };
 
 export const listPopCommands = defineCommands("list", [
-  ["lmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executePopSeveral],
-  ["blpop", -3, ["write", "blocking"], keyRange(1, -2), (context) => executeBlockingPop(context, true), BLOCKING_POP],
-  ["brpop", -3, ["write", "blocking"], keyRange(1, -2), (context) => executeBlockingPop(context, false), BLOCKING_POP],
-  ["blmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBlmpop, BLMPOP_WAIT],
+  {
+    name: "lmpop",
+    arity: -4,
+    flags: ["write", "movablekeys"],
+    keys: numberedKeys(READ_AND_DELETE, 1),
+    execute: executePopSeveral,
+    events: popEvents("l", (argv) => `${endOf(argv, 1)[0]}pop`),
+    effects: numberedPopEffects,
+    docs: "7.0.0 | O(M + log N) where M is the number of elements returned | Removes and returns elements from an end of the first list that has any.",
+  },
+  {
+    name: "blpop",
+    arity: -3,
+    flags: ["write", "blocking"],
+    keys: keyRange(READ_AND_DELETE, { first: 1, last: -2 }),
+    execute: (context) => executeBlockingPop(context, true),
+    ...BLOCKING_POP,
+    events: popEvents("l", () => "lpop"),
+    effects: blockingPopEffects,
+    traits: ["notInScripts"],
+    docs: "2.0.0 | O(K + log N) where K is the number of keys | Removes and returns the first element of the first list that has one, or waits for one.",
+  },
+  {
+    name: "brpop",
+    arity: -3,
+    flags: ["write", "blocking"],
+    keys: keyRange(READ_AND_DELETE, { first: 1, last: -2 }),
+    execute: (context) => executeBlockingPop(context, false),
+    ...BLOCKING_POP,
+    events: popEvents("l", () => "rpop"),
+    effects: blockingPopEffects,
+    traits: ["notInScripts"],
+    docs: "2.0.0 | O(K + log N) where K is the number of keys | Removes and returns the last element of the first list that has one, or waits for one.",
+  },
+  {
+    name: "blmpop",
+    arity: -5,
+    flags: ["write", "blocking", "movablekeys"],
+    keys: numberedKeys(READ_AND_DELETE, 2),
+    execute: executeBlmpop,
+    ...BLMPOP_WAIT,
+    events: popEvents("l", (argv) => `${endOf(argv, 2)[0]}pop`),
+    effects: blockingPopEffects,
+    docs: "7.0.0 | O(M + log N) where M is the number of elements returned | LMPOP that waits for an element of one of the lists.",
+  },
 ]);

@@ -7,7 +7,9 @@ import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 
 const RANK = optionWord("rank");
 const COUNT = optionWord("count");
@@ -83,5 +85,12 @@ function* findPositions(list: List, request: PositionRequest, wanted: Wanted): S
 }
 
 export const listPositionCommands = defineCommands("list", [
-  ["lpos", -3, ["readonly"], ONE_KEY, inSteps(() => new List(), executePosition)],
+  {
+    name: "lpos",
+    arity: -3,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: inSteps(() => new List(), executePosition),
+    docs: "6.0.6 | O(N) where N is the number of elements compared | Returns the index of elements of a list that are equal to a value.",
+  },
 ]);

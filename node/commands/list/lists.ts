@@ -5,10 +5,13 @@ import { List } from "../../datatypes/list.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import { always, counted, popEvents, when } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { beginPart } from "../steps/reply-part.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { byElements, defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { byElements, defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, INSERT, INSPECT, READ, READ_AND_DELETE, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { listMoveCommands } from "./list-moves.ts";
 import { listPopCommands } from "./list-pops.ts";
 import { listPositionCommands } from "./list-positions.ts";
@@ -197,19 +200,124 @@ function* executeRemove(context: DataContext, list: List): Steps {
 
 export const listCommands: readonly DataCommand[] = [
   ...defineCommands("list", [
-    ["lpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", false), PUSHES],
-    ["rpush", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", false), PUSHES],
-    ["lpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "left", true), PUSHES],
-    ["rpushx", -3, ["write", "denyoom", "fast"], ONE_KEY, (context) => executePush(context, "right", true), PUSHES],
-    ["lpop", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "left")],
-    ["rpop", -2, ["write", "fast"], ONE_KEY, (context) => executePop(context, "right")],
-    ["llen", 2, ["readonly", "fast"], ONE_KEY, executeLength],
-    ["lrange", 4, ["readonly"], ONE_KEY, executeRange],
-    ["ltrim", 4, ["write"], ONE_KEY, executeTrim],
-    ["lindex", 3, ["readonly"], ONE_KEY, executeIndex],
-    ["lset", 4, ["write", "denyoom"], ONE_KEY, executeSet],
-    ["linsert", 5, ["write", "denyoom"], ONE_KEY, inSteps(() => new List(), executeInsert)],
-    ["lrem", 4, ["write"], ONE_KEY, inSteps(() => new List(), executeRemove)],
+    {
+      name: "lpush",
+      arity: -3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(INSERT),
+      execute: (context) => executePush(context, "left", false),
+      ...PUSHES,
+      events: when(counted, "l", "lpush"),
+      docs: "1.0.0 | O(log N) for each element | Puts elements at the head of a list; creates the key if it does not exist.",
+    },
+    {
+      name: "rpush",
+      arity: -3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(INSERT),
+      execute: (context) => executePush(context, "right", false),
+      ...PUSHES,
+      events: when(counted, "l", "rpush"),
+      docs: "1.0.0 | O(log N) for each element | Puts elements at the tail of a list; creates the key if it does not exist.",
+    },
+    {
+      name: "lpushx",
+      arity: -3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(INSERT),
+      execute: (context) => executePush(context, "left", true),
+      ...PUSHES,
+      events: when(counted, "l", "lpush"),
+      docs: "2.2.0 | O(log N) for each element | Puts elements at the head of a list only where the list exists.",
+    },
+    {
+      name: "rpushx",
+      arity: -3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(INSERT),
+      execute: (context) => executePush(context, "right", true),
+      ...PUSHES,
+      events: when(counted, "l", "rpush"),
+      docs: "2.2.0 | O(log N) for each element | Puts elements at the tail of a list only where the list exists.",
+    },
+    {
+      name: "lpop",
+      arity: -2,
+      flags: ["write", "fast"],
+      keys: oneKey(READ_AND_DELETE),
+      execute: (context) => executePop(context, "left"),
+      events: popEvents("l", () => "lpop"),
+      docs: "1.0.0 | O(M + log N) where M is the number of elements returned | Removes and returns elements from the head of a list.",
+    },
+    {
+      name: "rpop",
+      arity: -2,
+      flags: ["write", "fast"],
+      keys: oneKey(READ_AND_DELETE),
+      execute: (context) => executePop(context, "right"),
+      events: popEvents("l", () => "rpop"),
+      docs: "1.0.0 | O(M + log N) where M is the number of elements returned | Removes and returns elements from the tail of a list.",
+    },
+    {
+      name: "llen",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeLength,
+      docs: "1.0.0 | O(1) | Returns the length of a list.",
+    },
+    {
+      name: "lrange",
+      arity: 4,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeRange,
+      docs: "1.0.0 | O(log N + M) where M is the number of elements returned | Returns a range of elements of a list.",
+    },
+    {
+      name: "ltrim",
+      arity: 4,
+      flags: ["write"],
+      keys: oneKey(DELETE_FROM),
+      execute: executeTrim,
+      events: when((run) => run.at(1)?.wasLive === true, "l", "ltrim"),
+      docs: "1.0.0 | O(log N) and the number of pages removed | Removes all elements but those of a range.",
+    },
+    {
+      name: "lindex",
+      arity: 3,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeIndex,
+      docs: "1.0.0 | O(log N) | Returns the element at an index of a list.",
+    },
+    {
+      name: "lset",
+      arity: 4,
+      flags: ["write", "denyoom"],
+      keys: oneKey(UPDATE),
+      execute: executeSet,
+      events: when(always, "l", "lset"),
+      docs: "1.0.0 | O(log N) | Sets the element at an index of a list.",
+    },
+    {
+      name: "linsert",
+      arity: 5,
+      flags: ["write", "denyoom"],
+      keys: oneKey(INSERT),
+      execute: inSteps(() => new List(), executeInsert),
+      events: when(counted, "l", "linsert"),
+      docs: "2.2.0 | O(N) where N is the number of elements up to the other one | Puts an element before or after another element of a list.",
+    },
+    {
+      name: "lrem",
+      arity: 4,
+      flags: ["write"],
+      keys: oneKey(DELETE_FROM),
+      execute: inSteps(() => new List(), executeRemove),
+      events: when(counted, "l", "lrem"),
+      docs: "1.0.0 | O(N + M log N) where M is the number of elements removed | Removes elements of a list that are equal to a value.",
+    },
   ]),
   ...listPositionCommands,
   ...listMoveCommands,

@@ -45,7 +45,7 @@ export function goesKeyByKey(command: DataCommand): boolean {
 
 /** The arguments must make sense, which `timeoutMs` of the command checks. */
 export function splitKeyByKey(command: DataCommand, argv: Argv): KeyByKey {
-  return command.reading === undefined ? splitPop(command, argv) : splitRead(argv, command.name === "xreadgroup");
+  return command.reading === undefined ? splitPop(command, argv) : splitRead(argv, command.isWrite);
 }
 
 function splitPop({ name, group }: DataCommand, argv: Argv): KeyByKey {

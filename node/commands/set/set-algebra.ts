@@ -17,10 +17,12 @@ import { MemberStream } from "../../datatypes/member-stream.ts";
 import { RedisSet } from "../../datatypes/set.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { missesSources, storeEvents } from "../events/event-rules.ts";
 import { inSteps, noTools } from "../steps/in-steps.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { ALL_KEYS, defineCommands } from "../table/command-rows.ts";
-import { numberedKeys } from "../table/numbered-keys.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { OVERWRITE, READ, UPDATE } from "../table/key-access.ts";
+import { allKeys, joinKeys, numberedKeys, oneKey } from "../table/keys.ts";
 
 type Operation = "intersection" | "union" | "difference";
 
@@ -112,11 +114,66 @@ function makeStore(operation: Operation): DataCommand["execute"] {
 }
 
 export const setAlgebraCommands = defineCommands("set", [
-  ["sinter", -2, ["readonly"], ALL_KEYS, makeReader("intersection")],
-  ["sunion", -2, ["readonly"], ALL_KEYS, makeReader("union")],
-  ["sdiff", -2, ["readonly"], ALL_KEYS, makeReader("difference")],
-  ["sinterstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("intersection")],
-  ["sunionstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("union")],
-  ["sdiffstore", -3, ["write", "denyoom"], ALL_KEYS, makeStore("difference")],
-  ["sintercard", -3, ["readonly", "movablekeys"], numberedKeys(1, 0), inSteps(noTools, executeSintercard)],
+  {
+    name: "sinter",
+    arity: -2,
+    flags: ["readonly"],
+    keys: allKeys(READ),
+    execute: makeReader("intersection"),
+    docs: "1.0.0 | O(N*M) where N is the size of the smallest set and M the number of sets | Reads what several sets have in common.",
+  },
+  {
+    name: "sunion",
+    arity: -2,
+    flags: ["readonly"],
+    keys: allKeys(READ),
+    execute: makeReader("union"),
+    docs: "1.0.0 | O(N) where N is the number of members of all sets | Reads all that several sets have.",
+  },
+  {
+    name: "sdiff",
+    arity: -2,
+    flags: ["readonly"],
+    keys: allKeys(READ),
+    execute: makeReader("difference"),
+    docs: "1.0.0 | O(N*M) where N is the size of the first set and M the number of sets | Reads what the first set has and the others do not.",
+  },
+  {
+    name: "sinterstore",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(UPDATE), allKeys(READ, 2)),
+    execute: makeStore("intersection"),
+    events: storeEvents("s", "sinterstore"),
+    misses: missesSources,
+    docs: "1.0.0 | O(N*M) where N is the size of the smallest set and M the number of sets | Stores what several sets have in common.",
+  },
+  {
+    name: "sunionstore",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(OVERWRITE), allKeys(READ, 2)),
+    execute: makeStore("union"),
+    events: storeEvents("s", "sunionstore"),
+    misses: missesSources,
+    docs: "1.0.0 | O(N) where N is the number of members of all sets | Stores all that several sets have.",
+  },
+  {
+    name: "sdiffstore",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(OVERWRITE), allKeys(READ, 2)),
+    execute: makeStore("difference"),
+    events: storeEvents("s", "sdiffstore"),
+    misses: missesSources,
+    docs: "1.0.0 | O(N*M) where N is the size of the first set and M the number of sets | Stores what the first set has and the others do not.",
+  },
+  {
+    name: "sintercard",
+    arity: -3,
+    flags: ["readonly", "movablekeys"],
+    keys: numberedKeys(READ, 1),
+    execute: inSteps(noTools, executeSintercard),
+    docs: "7.0.0 | O(N*M) where N is the size of the smallest set and M the number of sets | Counts what several sets have in common, up to a limit.",
+  },
 ]);

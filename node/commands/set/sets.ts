@@ -11,11 +11,15 @@ import { isSameArgument, parseInteger, readClampedInteger } from "../argument-re
 import { executeElementScan } from "../elements/element-scan.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { executeRandomPick } from "../elements/random-elements.ts";
+import { counted, popEvents, when } from "../events/event-rules.ts";
+import type { EventRule } from "../events/key-events.ts";
 import { INTSET_MAX_ENTRIES } from "../keys/encoding.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { beginPart, WHOLE_REPLY } from "../steps/reply-part.ts";
-import type { DataCommand, DataContext } from "../table/command.ts";
-import { byElements, defineCommands, ONE_KEY, TWO_KEYS } from "../table/command-rows.ts";
+import type { DataCommand, DataContext, EffectRule } from "../table/command.ts";
+import { byElements, defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, INSERT, INSPECT, READ, READ_AND_DELETE } from "../table/key-access.ts";
+import { joinKeys, oneKey } from "../table/keys.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";
 
 const set = new RedisSet();
@@ -183,18 +187,107 @@ function executeSscan(context: DataContext): void {
   executeElementScan(context, set);
 }
 
+const moveMemberEffects: EffectRule = ({ argv }) => [
+  argv.derive("SREM", argv.view(1), argv.view(3)),
+  argv.derive("SADD", argv.view(2), argv.view(3)),
+];
+
+const moveMemberEvents: EventRule = (run) => {
+  if (run.count === 0 || run.at(1) === run.at(2) || run.at(2) === undefined) return;
+  run.emit("s", "srem", run.at(1));
+  run.deleted(run.at(1));
+  if (run.at(2)?.isWritten) run.change("s", "sadd", run.at(2));
+};
+
 export const setCommands: readonly DataCommand[] = [
   ...defineCommands("set", [
-    ["sadd", -3, ["write", "denyoom", "fast"], ONE_KEY, executeSadd, byElements(1, "sum")],
-    ["srem", -3, ["write", "fast"], ONE_KEY, executeSrem, byElements(1, "sum")],
-    ["sismember", 3, ["readonly", "fast"], ONE_KEY, executeSismember],
-    ["smismember", -3, ["readonly", "fast"], ONE_KEY, executeSmismember],
-    ["scard", 2, ["readonly", "fast"], ONE_KEY, executeScard],
-    ["smembers", 2, ["readonly"], ONE_KEY, executeSmembers],
-    ["smove", 4, ["write", "fast"], TWO_KEYS, executeSmove],
-    ["spop", -2, ["write", "random", "fast"], ONE_KEY, inSteps(() => new RedisSet(), executeSpop)],
-    ["srandmember", -2, ["readonly", "random"], ONE_KEY, inSteps(() => new RedisSet(), executeSrandmember)],
-    ["sscan", -3, ["readonly"], ONE_KEY, executeSscan],
+    {
+      name: "sadd",
+      arity: -3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(INSERT),
+      execute: executeSadd,
+      ...byElements(1, "sum"),
+      events: when(counted, "s", "sadd"),
+      docs: "1.0.0 | O(N) where N is the number of members given | Adds members to a set; answers how many are new.",
+    },
+    {
+      name: "srem",
+      arity: -3,
+      flags: ["write", "fast"],
+      keys: oneKey(DELETE_FROM),
+      execute: executeSrem,
+      ...byElements(1, "sum"),
+      events: when(counted, "s", "srem"),
+      docs: "1.0.0 | O(N) where N is the number of members given | Removes members from a set; answers how many there were.",
+    },
+    {
+      name: "sismember",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeSismember,
+      docs: "1.0.0 | O(1) | Tells whether a member is in a set.",
+    },
+    {
+      name: "smismember",
+      arity: -3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeSmismember,
+      docs: "6.2.0 | O(N) where N is the number of members given | Tells for each of several members whether it is in a set.",
+    },
+    {
+      name: "scard",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeScard,
+      docs: "1.0.0 | O(1) | Counts the members of a set.",
+    },
+    {
+      name: "smembers",
+      arity: 2,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeSmembers,
+      docs: "1.0.0 | O(N) where N is the size of the set | Reads all members of a set.",
+    },
+    {
+      name: "smove",
+      arity: 4,
+      flags: ["write", "fast"],
+      keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(INSERT, 2)),
+      execute: executeSmove,
+      events: moveMemberEvents,
+      effects: moveMemberEffects,
+      docs: "1.0.0 | O(1) | Moves a member from one set to another.",
+    },
+    {
+      name: "spop",
+      arity: -2,
+      flags: ["write", "random", "fast"],
+      keys: oneKey(READ_AND_DELETE),
+      execute: inSteps(() => new RedisSet(), executeSpop),
+      events: popEvents("s", () => "spop"),
+      docs: "1.0.0 | O(N) where N is the number of members taken | Takes members out of a set at random.",
+    },
+    {
+      name: "srandmember",
+      arity: -2,
+      flags: ["readonly", "random"],
+      keys: oneKey(READ),
+      execute: inSteps(() => new RedisSet(), executeSrandmember),
+      docs: "1.0.0 | O(N) where N is the number of members picked | Picks members of a set at random.",
+    },
+    {
+      name: "sscan",
+      arity: -3,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeSscan,
+      docs: "2.8.0 | O(1) a step, O(N) for the whole set | Walks over a set in steps, from cursor to cursor.",
+    },
   ]),
   ...setAlgebraCommands,
 ];

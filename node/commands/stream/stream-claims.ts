@@ -11,8 +11,11 @@ import { View } from "../../engine/transaction.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readInteger } from "../argument-reader.ts";
+import { missesFirstKey } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import {
   INVALID_ID,
   openGroup,
@@ -22,6 +25,7 @@ import {
   showArgument,
   withErrorText,
 } from "./stream-arguments.ts";
+import { consumerEvents } from "./stream-events.ts";
 import { replyCounted, replyEntryOf, replyId } from "./stream-reply.ts";
 
 const stream = new Stream();
@@ -189,8 +193,26 @@ function executeXautoclaim(context: DataContext): string | void {
 export const streamClaimCommands = defineCommands(
   "stream",
   [
-    ["xclaim", -6, ["write", "fast"], ONE_KEY, withErrorText(executeXclaim)],
-    ["xautoclaim", -6, ["write", "fast"], ONE_KEY, withErrorText(executeXautoclaim)],
+    {
+      name: "xclaim",
+      arity: -6,
+      flags: ["write", "fast"],
+      keys: oneKey(UPDATE),
+      execute: withErrorText(executeXclaim),
+      events: consumerEvents,
+      misses: missesFirstKey,
+      docs: "5.0.0 | O(log(N)) for each id, where N is the number of entries and pending entries | Gives pending entries to another consumer.",
+    },
+    {
+      name: "xautoclaim",
+      arity: -6,
+      flags: ["write", "fast"],
+      keys: oneKey(DELETE_FROM),
+      execute: withErrorText(executeXautoclaim),
+      events: consumerEvents,
+      misses: missesFirstKey,
+      docs: "6.2.0 | O(C*log(N)) where C is the count and N the number of entries and pending entries | Gives a consumer the next pending entries that have been idle for long enough.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

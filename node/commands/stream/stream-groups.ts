@@ -6,9 +6,13 @@ import { type StreamGroup, UNKNOWN_READ } from "../../datatypes/stream-group.ts"
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import { always, counted, when } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, SUBCOMMAND_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, INSERT, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { INVALID_ID, isSign, noGroupText, readAnyId, readStreamId, withErrorText } from "./stream-arguments.ts";
+import { consumerEvents } from "./stream-events.ts";
 
 const stream = new Stream();
 const MKSTREAM = optionWord("mkstream");
@@ -111,11 +115,51 @@ function executeDelconsumer(context: DataContext): string | void {
 export const streamGroupCommands = defineCommands(
   "stream",
   [
-    ["xgroup|create", -5, ["write", "denyoom"], SUBCOMMAND_KEY, withErrorText(executeCreate)],
-    ["xgroup|setid", -5, ["write"], SUBCOMMAND_KEY, withErrorText(executeSetid)],
-    ["xgroup|destroy", 4, ["write"], SUBCOMMAND_KEY, withErrorText(executeDestroy)],
-    ["xgroup|createconsumer", 5, ["write", "denyoom"], SUBCOMMAND_KEY, withErrorText(executeCreateconsumer)],
-    ["xgroup|delconsumer", 5, ["write"], SUBCOMMAND_KEY, withErrorText(executeDelconsumer)],
+    {
+      name: "xgroup|create",
+      arity: -5,
+      flags: ["write", "denyoom"],
+      keys: oneKey(INSERT, 2),
+      execute: withErrorText(executeCreate),
+      events: when(always, "t", "xgroup-create"),
+      docs: "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Makes a consumer group.",
+    },
+    {
+      name: "xgroup|setid",
+      arity: -5,
+      flags: ["write"],
+      keys: oneKey(UPDATE, 2),
+      execute: withErrorText(executeSetid),
+      events: when(always, "t", "xgroup-setid"),
+      docs: "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Sets the id behind which a group reads on.",
+    },
+    {
+      name: "xgroup|destroy",
+      arity: 4,
+      flags: ["write"],
+      keys: oneKey(DELETE_FROM, 2),
+      execute: withErrorText(executeDestroy),
+      events: when(counted, "t", "xgroup-destroy"),
+      docs: "5.0.0 | O(P) where P is the number of the group's pages; O(1) for the only group | Removes a group with its consumers and pending entries.",
+    },
+    {
+      name: "xgroup|createconsumer",
+      arity: 5,
+      flags: ["write", "denyoom"],
+      keys: oneKey(INSERT, 2),
+      execute: withErrorText(executeCreateconsumer),
+      events: consumerEvents,
+      docs: "6.2.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Adds a consumer to a group.",
+    },
+    {
+      name: "xgroup|delconsumer",
+      arity: 5,
+      flags: ["write"],
+      keys: oneKey(DELETE_FROM, 2),
+      execute: withErrorText(executeDelconsumer),
+      events: consumerEvents,
+      docs: "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of the consumer's | Removes a consumer with its pending entries.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -13,7 +13,9 @@ import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, SUBCOMMAND_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { noGroupText, withErrorText } from "./stream-arguments.ts";
 import { replyEntries, replyEntryAt, replyId } from "./stream-reply.ts";
 
@@ -151,9 +153,30 @@ function overStream(execute: (context: DataContext) => string | void): (context:
 export const streamInfoCommands = defineCommands(
   "stream",
   [
-    ["xinfo|stream", -3, ["readonly"], SUBCOMMAND_KEY, overStream(executeStream)],
-    ["xinfo|groups", 3, ["readonly"], SUBCOMMAND_KEY, overStream(executeGroups)],
-    ["xinfo|consumers", 4, ["readonly"], SUBCOMMAND_KEY, overStream(executeConsumers)],
+    {
+      name: "xinfo|stream",
+      arity: -3,
+      flags: ["readonly"],
+      keys: oneKey(READ, 2),
+      execute: overStream(executeStream),
+      docs: "5.0.0 | O(log(N)) where N is the length of the stream; with FULL for each element of the reply | Describes a stream.",
+    },
+    {
+      name: "xinfo|groups",
+      arity: 3,
+      flags: ["readonly"],
+      keys: oneKey(READ, 2),
+      execute: overStream(executeGroups),
+      docs: "5.0.0 | O(log(N)) for each group, where N is the number of pending entries | Lists the groups of a stream.",
+    },
+    {
+      name: "xinfo|consumers",
+      arity: 4,
+      flags: ["readonly"],
+      keys: oneKey(READ, 2),
+      execute: overStream(executeConsumers),
+      docs: "5.0.0 | O(log(N)) for each consumer, where N is the number of pending entries | Lists the consumers of a group.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -7,8 +7,11 @@ import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { missesFirstKey, NO_EVENTS } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import {
   type IdInterval,
   INVALID_ID,
@@ -120,8 +123,24 @@ function executeXpending(context: DataContext): string | void {
 export const streamPendingCommands = defineCommands(
   "stream",
   [
-    ["xack", -4, ["write", "fast"], ONE_KEY, withErrorText(executeXack)],
-    ["xpending", -3, ["readonly"], ONE_KEY, withErrorText(executeXpending)],
+    {
+      name: "xack",
+      arity: -4,
+      flags: ["write", "fast"],
+      keys: oneKey(UPDATE),
+      execute: withErrorText(executeXack),
+      events: NO_EVENTS,
+      misses: missesFirstKey,
+      docs: "5.0.0 | O(log(N)) for each id, where N is the number of pending entries | Acknowledges pending entries of a group.",
+    },
+    {
+      name: "xpending",
+      arity: -3,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: withErrorText(executeXpending),
+      docs: "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of those looked at, or of consumers | Lists or sums up the pending entries of a group.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -3,7 +3,9 @@
 import type { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
-import type { KeySpec } from "../table/command.ts";
+import type { KeyAccess } from "../table/key-access.ts";
+import type { KeySpec } from "../table/keys.ts";
+import { searchedKeys } from "../table/keys.ts";
 
 const BLOCK = optionWord("block");
 const COUNT = optionWord("count");
@@ -95,12 +97,13 @@ export function hasBlockOption(argv: Argv): boolean {
   return findOption(argv, BLOCK) > 0;
 }
 
-export const STREAMS_KEYS: KeySpec = {
-  kind: "find",
-  find: (argv) => {
+/** The keys behind STREAMS. COMMAND INFO tells clients to look for that word from argument `searchFrom` on. */
+export function streamsKeys<W extends boolean>(access: KeyAccess<W>, searchFrom: number): KeySpec<W> {
+  const find = (argv: Argv): readonly number[] | undefined => {
     const first = findOption(argv, STREAMS) + 1;
     const count = (argv.count - first) / 2;
     if (first === 1 || count === 0 || !Number.isInteger(count)) return undefined;
     return Array.from({ length: count }, (_, i) => first + i);
-  },
-};
+  };
+  return searchedKeys({ find }, [{ access, first: searchFrom, last: -1, search: { keyword: "STREAMS" } }]);
+}

@@ -9,11 +9,16 @@ import { Stream } from "../../datatypes/stream.ts";
 import { formatId, MAX_ID, type StreamId } from "../../datatypes/stream-id.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import { missesAllKeys } from "../events/event-rules.ts";
+import { viewsOf } from "../multi-slot/slot-effects.ts";
+import type { EffectRule } from "../table/command.ts";
 import { BLOCK, type DataContext } from "../table/command.ts";
 import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
+import { READ, READ_IN_GROUP } from "../table/key-access.ts";
 import { INVALID_ID, isSign, noKeyOrGroupText, readStreamId } from "./stream-arguments.ts";
 import { deliverAgain, deliverNew } from "./stream-delivery.ts";
-import { hasBlockOption, RESUMED, type ReadRequest, readRequest, STREAMS_KEYS } from "./stream-read-request.ts";
+import { consumerEvents } from "./stream-events.ts";
+import { hasBlockOption, RESUMED, type ReadRequest, readRequest, streamsKeys } from "./stream-read-request.ts";
 import { replyEntries } from "./stream-reply.ts";
 
 const stream = new Stream();
@@ -191,25 +196,42 @@ function waitOf(isOfGroup: boolean): CommandExtras {
   };
 }
 
+const readGroupsEffects: EffectRule = ({ argv, tx }) => {
+  const request = readRequest(argv, true);
+  if (typeof request === "string") return [];
+  const { firstKey, keyCount } = request;
+  const changed = new Set(tx.changes.map(({ key }) => key.toString("latin1")));
+  return viewsOf(argv, firstKey, firstKey + keyCount).flatMap((key, i) =>
+    changed.has(key.toString("latin1"))
+      ? [argv.derive(...viewsOf(argv, 0, firstKey), key, argv.view(firstKey + keyCount + i))]
+      : [],
+  );
+};
+
 export const streamReadCommands = defineCommands(
   "stream",
   [
-    [
-      "xread",
-      -4,
-      ["readonly", "blocking", "movablekeys"],
-      STREAMS_KEYS,
-      (context) => executeRead(context, false),
-      waitOf(false),
-    ],
-    [
-      "xreadgroup",
-      -7,
-      ["write", "blocking", "movablekeys"],
-      STREAMS_KEYS,
-      (context) => executeRead(context, true),
-      waitOf(true),
-    ],
+    {
+      name: "xread",
+      arity: -4,
+      flags: ["readonly", "blocking", "movablekeys"],
+      keys: streamsKeys(READ, 1),
+      execute: (context) => executeRead(context, false),
+      ...waitOf(false),
+      docs: "5.0.0 | O(log(N)+M) for each stream, where N is its length and M that of the reply | Returns the entries behind an id of each of several streams; waits for one if wanted.",
+    },
+    {
+      name: "xreadgroup",
+      arity: -7,
+      flags: ["write", "blocking", "movablekeys"],
+      keys: streamsKeys(READ_IN_GROUP, 4),
+      execute: (context) => executeRead(context, true),
+      ...waitOf(true),
+      events: consumerEvents,
+      misses: missesAllKeys,
+      effects: readGroupsEffects,
+      docs: "5.0.0 | O(M*log(N)) where M is the number of entries returned and N of entries and pending entries | Gives a consumer entries that are new to its group, or its pending ones again; waits for one if wanted.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

@@ -6,9 +6,13 @@ import { MAX_ID, makeId, msOfId, parseId, type StreamId } from "../../datatypes/
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import { always, counted, when } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { INVALID_ID, isSign, readIdText, readStreamId, readStreamIds, withErrorText } from "./stream-arguments.ts";
+import { xaddEvents } from "./stream-events.ts";
 import { replyId } from "./stream-reply.ts";
 import { Trimming } from "./stream-trimming.ts";
 
@@ -161,10 +165,42 @@ function executeXsetid({ argv, reply, tx }: DataContext): string | void {
 export const streamWriteCommands = defineCommands(
   "stream",
   [
-    ["xadd", -5, ["write", "denyoom", "fast"], ONE_KEY, withErrorText(executeXadd)],
-    ["xtrim", -4, ["write"], ONE_KEY, withErrorText(executeXtrim)],
-    ["xdel", -3, ["write", "fast"], ONE_KEY, withErrorText(executeXdel)],
-    ["xsetid", -3, ["write", "denyoom", "fast"], ONE_KEY, withErrorText(executeXsetid)],
+    {
+      name: "xadd",
+      arity: -5,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(UPDATE),
+      execute: withErrorText(executeXadd),
+      events: xaddEvents,
+      docs: "5.0.0 | O(log(N)) where N is the length of the stream, and the pages that are trimmed | Adds an entry to the end of a stream, and trims the stream if wanted; creates the key if it does not exist.",
+    },
+    {
+      name: "xtrim",
+      arity: -4,
+      flags: ["write"],
+      keys: oneKey(DELETE_FROM),
+      execute: withErrorText(executeXtrim),
+      events: when(counted, "t", "xtrim"),
+      docs: "5.0.0 | O(log(N)+P) where N is the length of the stream and P the number of pages that go | Removes the oldest entries of a stream, down to a length or an id.",
+    },
+    {
+      name: "xdel",
+      arity: -3,
+      flags: ["write", "fast"],
+      keys: oneKey(DELETE_FROM),
+      execute: withErrorText(executeXdel),
+      events: when(counted, "t", "xdel"),
+      docs: "5.0.0 | O(log(N)) for each id, where N is the length of the stream | Removes entries from a stream.",
+    },
+    {
+      name: "xsetid",
+      arity: -3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(UPDATE),
+      execute: withErrorText(executeXsetid),
+      events: when(always, "t", "xsetid"),
+      docs: "5.0.0 | O(log(N)) where N is the length of the stream | Sets the last id and the counters of a stream.",
+    },
   ],
   NEW_COMMANDS_LEVEL,
 );

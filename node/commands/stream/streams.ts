@@ -10,7 +10,9 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { beginPart } from "../steps/reply-part.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { INSPECT, READ } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { readInterval, withErrorText } from "./stream-arguments.ts";
 import { streamClaimCommands } from "./stream-claims.ts";
 import { streamGroupCommands } from "./stream-groups.ts";
@@ -65,9 +67,30 @@ export const streamCommands: readonly DataCommand[] = [
   ...defineCommands(
     "stream",
     [
-      ["xlen", 2, ["readonly", "fast"], ONE_KEY, withErrorText(executeXlen)],
-      ["xrange", -4, ["readonly"], ONE_KEY, withErrorText((context) => executeRange(context, false))],
-      ["xrevrange", -4, ["readonly"], ONE_KEY, withErrorText((context) => executeRange(context, true))],
+      {
+        name: "xlen",
+        arity: 2,
+        flags: ["readonly", "fast"],
+        keys: oneKey(INSPECT),
+        execute: withErrorText(executeXlen),
+        docs: "5.0.0 | O(1) | Returns the number of entries of a stream.",
+      },
+      {
+        name: "xrange",
+        arity: -4,
+        flags: ["readonly"],
+        keys: oneKey(READ),
+        execute: withErrorText((context) => executeRange(context, false)),
+        docs: "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids.",
+      },
+      {
+        name: "xrevrange",
+        arity: -4,
+        flags: ["readonly"],
+        keys: oneKey(READ),
+        execute: withErrorText((context) => executeRange(context, true)),
+        docs: "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids, the newest first.",
+      },
     ],
     NEW_COMMANDS_LEVEL,
   ),

@@ -12,7 +12,9 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { requireMemory } from "../steps/work-memory.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, TWO_KEYS } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ } from "../table/key-access.ts";
+import { keyRange } from "../table/keys.ts";
 
 /** Redis's table has four bytes in each cell, and may be as large as a string. Here this limit bounds the time. */
 const MAX_CELLS = MAX_STRING_BYTES / 4;
@@ -114,6 +116,15 @@ function totalLength(matches: readonly Match[]): number {
 
 export const lcsCommands = defineCommands(
   "string",
-  [["lcs", -3, ["readonly"], TWO_KEYS, executeLcs]],
+  [
+    {
+      name: "lcs",
+      arity: -3,
+      flags: ["readonly"],
+      keys: keyRange(READ, { first: 1, last: 2 }),
+      execute: executeLcs,
+      docs: "7.0.0 | O(N*M) where N and M are the lengths of the strings | Finds the longest common subsequence of two strings.",
+    },
+  ],
   NEW_COMMANDS_LEVEL,
 );

@@ -8,8 +8,11 @@ import { RECORD_STRING } from "../../engine/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { wrongArityText } from "../../resp/error-texts.ts";
 import { inSteps } from "../steps/in-steps.ts";
-import type { DataContext } from "../table/command.ts";
-import { ALL_KEYS, defineCommands, keyRange } from "../table/command-rows.ts";
+import type { DataContext, EffectRule } from "../table/command.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { CREATE, OVERWRITE, READ } from "../table/key-access.ts";
+import { allKeys, keyRange } from "../table/keys.ts";
+import { setPairsEvents } from "./string-events.ts";
 
 const record = new LiveRecord();
 
@@ -60,17 +63,38 @@ function storePairs(tx: Transaction, argv: Argv): void {
   }
 }
 
-const KEYS_OF_PAIRS = keyRange(1, -1, 2);
+const setPairsEffects: EffectRule = ({ argv }) =>
+  Array.from({ length: argv.count >>> 1 }, (_, i) => argv.derive("SET", argv.view(2 * i + 1), argv.view(2 * i + 2)));
 
 export const stringBatchCommands = defineCommands("string", [
-  [
-    "mget",
-    -2,
-    ["readonly", "fast"],
-    ALL_KEYS,
-    inSteps(() => new LiveRecord(), executeMget),
-    { fanOut: { over: "keys", join: "array" } },
-  ],
-  ["mset", -3, ["write", "denyoom"], KEYS_OF_PAIRS, executeMset, { fanOut: { over: "keys", join: "ok" } }],
-  ["msetnx", -3, ["write", "denyoom"], KEYS_OF_PAIRS, executeMsetnx],
+  {
+    name: "mget",
+    arity: -2,
+    flags: ["readonly", "fast"],
+    keys: allKeys(READ),
+    execute: inSteps(() => new LiveRecord(), executeMget),
+    fanOut: { over: "keys", join: "array" },
+    docs: "1.0.0 | O(N) where N is the number of keys | Returns the string values of several keys.",
+  },
+  {
+    name: "mset",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: keyRange(OVERWRITE, { first: 1, last: -1, step: 2 }),
+    execute: executeMset,
+    fanOut: { over: "keys", join: "ok" },
+    events: setPairsEvents,
+    effects: setPairsEffects,
+    docs: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys.",
+  },
+  {
+    name: "msetnx",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: keyRange(CREATE, { first: 1, last: -1, step: 2 }),
+    execute: executeMsetnx,
+    events: setPairsEvents,
+    effects: setPairsEffects,
+    docs: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys if none of them exists.",
+  },
 ]);

@@ -12,8 +12,11 @@ import { RECORD_STRING } from "../../engine/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { addIntegers, narrowInteger, parseInteger, readInteger } from "../argument-reader.ts";
+import { always, when } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { READ_AND_UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 
 const record = new LiveRecord();
 const scratch = new Scratch();
@@ -117,9 +120,49 @@ function executeIncrbyfloat({ argv, reply, tx }: DataContext): void {
 }
 
 export const stringCounterCommands = defineCommands("string", [
-  ["incr", 2, ["write", "denyoom", "fast"], ONE_KEY, executeIncr],
-  ["decr", 2, ["write", "denyoom", "fast"], ONE_KEY, executeDecr],
-  ["incrby", 3, ["write", "denyoom", "fast"], ONE_KEY, executeIncrby],
-  ["decrby", 3, ["write", "denyoom", "fast"], ONE_KEY, executeDecrby],
-  ["incrbyfloat", 3, ["write", "denyoom", "fast"], ONE_KEY, executeIncrbyfloat],
+  {
+    name: "incr",
+    arity: 2,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(READ_AND_UPDATE),
+    execute: executeIncr,
+    events: when(always, "$", "incrby"),
+    docs: "1.0.0 | O(1) | Adds one to the integer at a key; 0 where it does not exist.",
+  },
+  {
+    name: "decr",
+    arity: 2,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(READ_AND_UPDATE),
+    execute: executeDecr,
+    events: when(always, "$", "incrby"),
+    docs: "1.0.0 | O(1) | Subtracts one from the integer at a key; 0 where it does not exist.",
+  },
+  {
+    name: "incrby",
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(READ_AND_UPDATE),
+    execute: executeIncrby,
+    events: when(always, "$", "incrby"),
+    docs: "1.0.0 | O(1) | Adds a number to the integer at a key; 0 where it does not exist.",
+  },
+  {
+    name: "decrby",
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(READ_AND_UPDATE),
+    execute: executeDecrby,
+    events: when(always, "$", "incrby"),
+    docs: "1.0.0 | O(1) | Subtracts a number from the integer at a key; 0 where it does not exist.",
+  },
+  {
+    name: "incrbyfloat",
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(READ_AND_UPDATE),
+    execute: executeIncrbyfloat,
+    events: when(always, "$", "incrbyfloat"),
+    docs: "2.6.0 | O(1) | Adds a floating point number to the number at a key; 0 where it does not exist.",
+  },
 ]);

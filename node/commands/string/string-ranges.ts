@@ -5,8 +5,11 @@ import { appendToString, MAX_STRING_BYTES, overwriteString, stringSize } from ".
 import { RECORD_STRING } from "../../engine/record-format.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
+import { always, when } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { INSERT, READ, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { replyStringRange } from "./string-reply.ts";
 
 const record = new LiveRecord();
@@ -74,8 +77,38 @@ function executeSetrange({ argv, reply, tx }: DataContext): void {
 }
 
 export const stringRangeCommands = defineCommands("string", [
-  ["append", 3, ["write", "denyoom", "fast"], ONE_KEY, executeAppend],
-  ["getrange", 4, ["readonly"], ONE_KEY, executeGetrange],
-  ["substr", 4, ["readonly"], ONE_KEY, executeGetrange],
-  ["setrange", 4, ["write", "denyoom"], ONE_KEY, executeSetrange],
+  {
+    name: "append",
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(INSERT),
+    execute: executeAppend,
+    events: when(always, "$", "append"),
+    docs: "2.0.0 | O(1) and the length of what is appended | Appends to the string value of a key; creates the key if it does not exist.",
+  },
+  {
+    name: "getrange",
+    arity: 4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: executeGetrange,
+    docs: "2.4.0 | O(N) where N is the length of the part | Returns a part of the string value of a key.",
+  },
+  {
+    name: "substr",
+    arity: 4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: executeGetrange,
+    docs: "1.0.0 | O(N) where N is the length of the part | Returns a part of the string value of a key; the old name of GETRANGE.",
+  },
+  {
+    name: "setrange",
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: oneKey(UPDATE),
+    execute: executeSetrange,
+    events: when(({ argv }) => argv.lengthOf(3) > 0, "$", "setrange"),
+    docs: "2.2.0 | O(M) where M is the length of the part | Overwrites a part of the string value of a key; fills a gap with zero bytes.",
+  },
 ]);

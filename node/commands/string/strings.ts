@@ -10,11 +10,23 @@ import { RECORD_STRING } from "../../engine/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
+import { counted, missesFirstKey, removeEvents, when } from "../events/event-rules.ts";
 import type { DataCommand, DataContext, LaterOption } from "../table/command.ts";
-import { defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import {
+  byArguments,
+  CREATE,
+  INSPECT,
+  OVERWRITE,
+  READ,
+  READ_AND_DELETE,
+  READ_AND_UPDATE,
+} from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { readExpireAt, SetOptions } from "./set-options.ts";
 import { stringBatchCommands } from "./string-batches.ts";
 import { stringCounterCommands } from "./string-counters.ts";
+import { emitSet, getexEvents, setEvents, setMisses } from "./string-events.ts";
 import { stringRangeCommands } from "./string-ranges.ts";
 import { replyString, replyStringRange } from "./string-reply.ts";
 
@@ -227,23 +239,132 @@ function executeStrlen({ argv, reply, tx }: DataContext): void {
   else reply.integer(stringSize(record));
 }
 
+/** SET reads its key only with GET or a condition on the value. */
+const SET_ACCESS = byArguments((argv) => {
+  for (let i = 3; i < argv.count; i++) if (/^(get|vx)$/i.test(argv.text(i))) return READ_AND_UPDATE;
+  return OVERWRITE;
+});
+
 export const stringCommands: readonly DataCommand[] = [
   ...defineCommands("string", [
-    ["get", 2, ["readonly", "fast"], ONE_KEY, executeGet],
-    ["set", -3, ["write", "denyoom"], ONE_KEY, executeSet, { slicing: { valueIndex: 2 }, laterOption: SET_VX }],
-    ["setnx", 3, ["write", "denyoom", "fast"], ONE_KEY, executeSetnx, { slicing: { valueIndex: 2 } }],
-    ["setex", 4, ["write", "denyoom"], ONE_KEY, executeSetex, { slicing: { valueIndex: 3 } }],
-    ["psetex", 4, ["write", "denyoom"], ONE_KEY, executePsetex, { slicing: { valueIndex: 3 } }],
-    ["getset", 3, ["write", "denyoom", "fast"], ONE_KEY, executeGetset, { slicing: { valueIndex: 2 } }],
-    ["getex", -2, ["write", "fast"], ONE_KEY, executeGetex],
-    ["getdel", 2, ["write", "fast"], ONE_KEY, executeGetdel],
-    ["strlen", 2, ["readonly", "fast"], ONE_KEY, executeStrlen],
+    {
+      name: "get",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeGet,
+      docs: "1.0.0 | O(1) | Returns the string value of a key.",
+    },
+    {
+      name: "set",
+      arity: -3,
+      flags: ["write", "denyoom"],
+      keys: oneKey(SET_ACCESS),
+      execute: executeSet,
+      slicing: { valueIndex: 2 },
+      laterOption: SET_VX,
+      events: setEvents,
+      misses: setMisses,
+      traits: ["quick"],
+      docs: "1.0.0 | O(1) | Sets the string value of a key, whatever it held, with an expiry and conditions if wanted.",
+    },
+    {
+      name: "setnx",
+      arity: 3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(CREATE),
+      execute: executeSetnx,
+      slicing: { valueIndex: 2 },
+      events: when(counted, "$", "set"),
+      docs: "1.0.0 | O(1) | Sets the string value of a key that does not exist.",
+    },
+    {
+      name: "setex",
+      arity: 4,
+      flags: ["write", "denyoom"],
+      keys: oneKey(OVERWRITE),
+      execute: executeSetex,
+      slicing: { valueIndex: 3 },
+      events: (run) => emitSet(run, true),
+      traits: ["quick"],
+      docs: "2.0.0 | O(1) | Sets the string value and the time to live in seconds of a key.",
+    },
+    {
+      name: "psetex",
+      arity: 4,
+      flags: ["write", "denyoom"],
+      keys: oneKey(OVERWRITE),
+      execute: executePsetex,
+      slicing: { valueIndex: 3 },
+      events: (run) => emitSet(run, true),
+      traits: ["quick"],
+      docs: "2.6.0 | O(1) | Sets the string value and the time to live in milliseconds of a key.",
+    },
+    {
+      name: "getset",
+      arity: 3,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(READ_AND_UPDATE),
+      execute: executeGetset,
+      slicing: { valueIndex: 2 },
+      events: (run) => emitSet(run, false),
+      misses: missesFirstKey,
+      traits: ["countsLookups"],
+      docs: "1.0.0 | O(1) | Sets the string value of a key and returns the one before.",
+    },
+    {
+      name: "getex",
+      arity: -2,
+      flags: ["write", "fast"],
+      keys: oneKey(READ_AND_UPDATE),
+      execute: executeGetex,
+      events: getexEvents,
+      misses: missesFirstKey,
+      traits: ["countsLookups"],
+      docs: "6.2.0 | O(1) | Returns the string value of a key and sets or removes its expiry.",
+    },
+    {
+      name: "getdel",
+      arity: 2,
+      flags: ["write", "fast"],
+      keys: oneKey(READ_AND_DELETE),
+      execute: executeGetdel,
+      events: removeEvents,
+      misses: missesFirstKey,
+      traits: ["countsLookups"],
+      docs: "6.2.0 | O(1) | Returns the string value of a key and deletes the key.",
+    },
+    {
+      name: "strlen",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeStrlen,
+      docs: "2.2.0 | O(1) | Returns the length in bytes of the string value of a key.",
+    },
   ]),
   ...defineCommands(
     "string",
     [
-      ["pksetexat", 4, ["write", "denyoom"], ONE_KEY, executePksetexat, { slicing: { valueIndex: 3 } }],
-      ["delvx", 3, ["write", "fast"], ONE_KEY, executeDelvx],
+      {
+        name: "pksetexat",
+        arity: 4,
+        flags: ["write", "denyoom"],
+        keys: oneKey(OVERWRITE),
+        execute: executePksetexat,
+        slicing: { valueIndex: 3 },
+        events: (run) => emitSet(run, Number(run.argv.text(2)) !== 0),
+        docs: "1.0.0 | O(1) | Pika's: sets the string value of a key and the Unix time in seconds at which it expires.",
+      },
+      {
+        name: "delvx",
+        arity: 3,
+        flags: ["write", "fast"],
+        keys: oneKey(READ_AND_DELETE),
+        execute: executeDelvx,
+        events: removeEvents,
+        docs: "1.0.0 | O(N) where N is the length of the value | Pika's: deletes a key if it holds a given string.",
+      },
     ],
     NEW_COMMANDS_LEVEL,
   ),

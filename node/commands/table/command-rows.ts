@@ -1,28 +1,31 @@
 /**
  * How a command is written down: as one row, from which its record (command.ts) is made when the program starts.
  *
- *     ["mget", -2, ["readonly", "fast"], ALL_KEYS, executeMget, { fanOut: { over: "keys", join: "array" } }],
+ *     { name: "sadd", arity: -3, flags: ["write", "denyoom", "fast"], keys: oneKey(INSERT), execute: executeSadd,
+ *       events: when(counted, "s", "sadd"), docs: "1.0.0 | O(1) for each member | Adds members to a set." }
+ *
+ * The row of a write does not compile unless its keys say what it changes, and it names its keyspace events.
  */
 
-import type { CommandDocs, CommandFlag, DataCommand, ElementSlicing, KeySpec } from "./command.ts";
-import { DATA_COMMAND_DOCS } from "./command-docs.ts";
-
-export const NO_KEYS: KeySpec = { kind: "none" };
-export const ONE_KEY = keyRange(1, 1);
-export const TWO_KEYS = keyRange(1, 2);
-export const ALL_KEYS = keyRange(1, -1);
-/** The key behind a subcommand's name, as in `OBJECT ENCODING key`. */
-export const SUBCOMMAND_KEY = keyRange(2, 2);
-
-/** The keys at every `step`-th argument from `first` to `last`. A negative `last` counts from the end. */
-export function keyRange(first: number, last: number, step = 1): KeySpec {
-  return { kind: "range", first, last, step };
-}
+import type { EventRule } from "../events/key-events.ts";
+import { type Category, findCategories } from "./categories.ts";
+import type { CommandDocs, DataCommand, ElementSlicing } from "./command.ts";
+import type { CommandFlag, CommandGroup, CommandTrait } from "./flags.ts";
+import { type KeySpec, NO_KEYS } from "./keys.ts";
 
 /** The fields that only some commands have. A new one is named here and copied in `createRecord`. */
 export type CommandExtras = Pick<
   DataCommand,
-  "fanOut" | "program" | "slicing" | "laterOption" | "timeoutMs" | "overKey" | "replyTimeout" | "reading"
+  | "fanOut"
+  | "program"
+  | "slicing"
+  | "laterOption"
+  | "timeoutMs"
+  | "overKey"
+  | "replyTimeout"
+  | "reading"
+  | "misses"
+  | "effects"
 >;
 
 /** The extras of a write that takes any number of elements. */
@@ -30,59 +33,102 @@ export function byElements(width: 1 | 2, reply: ElementSlicing["reply"]): Comman
   return { slicing: { width, reply } };
 }
 
-type Row<Name, Execute> = readonly [
-  name: Name,
-  arity: number,
-  flags: readonly CommandFlag[],
-  keys: KeySpec,
-  execute: Execute,
-  extras?: CommandExtras,
-];
+/** What the rows of data commands and session commands share. */
+export interface Row<Execute> {
+  readonly name: string;
+  readonly arity: number;
+  readonly flags: readonly CommandFlag[];
+  readonly keys?: KeySpec;
+  readonly execute: Execute;
+  readonly docs: CommandDocs;
+  readonly traits?: readonly CommandTrait[];
+  /** The ACL categories that do not follow from its group and flags. */
+  readonly categories?: readonly Category[];
+}
 
-type DataRow = Row<keyof typeof DATA_COMMAND_DOCS, DataCommand["execute"]>;
+export type ReadFlag = Exclude<CommandFlag, "write">;
 
-type Group = DataCommand["group"];
+interface WriteFields {
+  readonly flags: readonly ["write", ...ReadFlag[]];
+  readonly keys: KeySpec<true>;
+  readonly events: EventRule;
+}
+
+interface ReadFields {
+  readonly flags: readonly ReadFlag[];
+  readonly keys: KeySpec<false>;
+  readonly events?: undefined;
+}
+
+export type DataRow = Row<DataCommand["execute"]> & CommandExtras & (WriteFields | ReadFields);
 
 /** The records of data commands that belong to one group, and came with one feature level. */
-export function defineCommands(group: Group, rows: readonly DataRow[], level = 1): readonly DataCommand[] {
-  return rows.map((row) => createRecord(row, { scope: "data", group, level, docs: DATA_COMMAND_DOCS[row[0]] }));
+export function defineCommands(group: CommandGroup, rows: readonly DataRow[], level = 1): readonly DataCommand[] {
+  return rows.map((row) => createRecord(row, { scope: "data", group, level }));
 }
 
 interface RowFacts<Scope> {
   readonly scope: Scope;
-  readonly group: Group;
+  readonly group: CommandGroup;
   readonly level?: number;
-  readonly docs: CommandDocs;
 }
 
 /**
  * The record of a row. Every record comes from this one literal and has every field, so V8 gives them all the same
  * hidden class, and the code that reads them for each request stays monomorphic.
  */
-export function createRecord<const Scope, Execute>(
-  [name, arity, flags, keys, execute, extras = {}]: Row<string, Execute>,
-  { scope, group, level = 1, docs }: RowFacts<Scope>,
+export function createRecord<const Scope extends "data" | "session", Execute>(
+  row: Row<Execute> & CommandExtras & Pick<DataCommand, "events">,
+  { scope, group, level = 1 }: RowFacts<Scope>,
 ) {
-  const [since = "", complexity = "", summary = ""] = docs.split(" | ");
+  const { name, flags, keys = NO_KEYS, traits = [], fanOut, program } = row;
+  const [since = "", complexity = "", summary = ""] = row.docs.split(" | ");
+  const categories = findCategories({ group, flags, added: row.categories ?? [] });
+  const has = (flag: CommandFlag) => flags.includes(flag);
+  const is = (trait: CommandTrait) => traits.includes(trait);
+  const isExec = name === "exec";
   return {
     scope,
     name,
-    arity,
+    arity: row.arity,
     flags,
     keys,
-    execute,
-    fanOut: extras.fanOut,
-    program: extras.program,
-    slicing: extras.slicing,
-    laterOption: extras.laterOption,
-    timeoutMs: extras.timeoutMs,
-    overKey: extras.overKey,
-    replyTimeout: extras.replyTimeout,
-    reading: extras.reading,
+    execute: row.execute,
+    fanOut,
+    program,
+    slicing: row.slicing,
+    laterOption: row.laterOption,
+    timeoutMs: row.timeoutMs,
+    overKey: row.overKey,
+    replyTimeout: row.replyTimeout,
+    reading: row.reading,
+    events: row.events,
+    misses: row.misses,
+    effects: row.effects,
     group,
     level,
     since,
     complexity,
     summary,
+    traits,
+    categories,
+    isWrite: has("write"),
+    isBlocking: has("blocking"),
+    isNoAuth: has("noauth"),
+    isAdmin: has("admin"),
+    isExec,
+    usesData: scope === "data" || is("usesData"),
+    isPausedAsWrite: has("write") || is("pausedAsWrite"),
+    isWaiting: has("blocking") || is("waits"),
+    isTransactionControl: is("transactionControl"),
+    isSlowLogged: !has("noauth") && !isExec,
+    isMonitored: !categories.includes("admin") || is("monitored"),
+    isProgram: program !== undefined,
+    isQuick: has("fast") || is("quick"),
+    isWalk: fanOut?.over === "leaders" && fanOut.join === "keyRange",
+    hasOneKey: keys.kind === "range" && keys.first === keys.last,
+    isRandom: has("random") || program !== undefined,
+    isLimited: has("denyoom"),
+    countsLookups: has("readonly") ? !is("uncountedLookups") : is("countsLookups"),
   };
 }

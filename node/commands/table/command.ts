@@ -6,41 +6,13 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Transaction } from "../../engine/transaction.ts";
+import type { TrialTransaction } from "../../engine/trial-transaction.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
+import type { EventRule, MissRule } from "../events/key-events.ts";
 import type { ReplyPart } from "../steps/reply-part.ts";
-
-/**
- * `write`: may change data (its log entry is made when the overlay is not empty). `random`: draws from the entry's seed.
- * `denyoom`: refused when the disk or a quota is full. `blocking`: may wait for data. `noauth`: allowed before AUTH.
- * `nomulti`: refused inside MULTI. `admin`: wants the admin user. The rest is what COMMAND INFO shows.
- */
-export type CommandFlag =
-  | "write"
-  | "readonly"
-  | "denyoom"
-  | "admin"
-  | "noauth"
-  | "nomulti"
-  | "random"
-  | "blocking"
-  | "fast"
-  | "pubsub"
-  | "loading"
-  | "stale"
-  | "movablekeys"
-  | "allowBusy";
-
-/** Where the keys are: argument positions as in COMMAND INFO (last < 0 counts from the end), or a function. */
-export type KeySpec =
-  | { readonly kind: "none" }
-  | { readonly kind: "range"; readonly first: number; readonly last: number; readonly step: number }
-  | {
-      readonly kind: "find";
-      /** Positions of the keys, or undefined where the arguments make no sense (the command then gives its own error). */
-      readonly find: (argv: Argv) => readonly number[] | undefined;
-      /** How the names begin of further keys that it reads, and that depend on data: those of SORT's patterns. */
-      readonly findPrefixes?: (argv: Argv) => readonly Buffer[];
-    };
+import type { Category } from "./categories.ts";
+import type { CommandFlag, CommandGroup, CommandTrait } from "./flags.ts";
+import type { KeySpec } from "./keys.ts";
 
 /** How a command whose keys lie in several slots, or that has none, is split over leaders and joined. */
 export type FanOut =
@@ -161,29 +133,44 @@ interface CommandBase {
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeySpec;
-  readonly group:
-    | "string"
-    | "generic"
-    | "hash"
-    | "list"
-    | "set"
-    | "sorted-set"
-    | "bitmap"
-    | "hyperloglog"
-    | "geo"
-    | "stream"
-    | "connection"
-    | "server"
-    | "transactions"
-    | "scripting"
-    | "pubsub"
-    | "cluster";
+  readonly group: CommandGroup;
   /** The cluster's feature level from which clients may send it. */
   readonly level: number;
   readonly since: string;
   readonly summary: string;
   readonly complexity: string;
+  readonly traits: readonly CommandTrait[];
+  readonly categories: readonly Category[];
+
+  // The rest follows from the fields above. It is worked out once, because it is asked for each request.
+  readonly isWrite: boolean;
+  readonly isBlocking: boolean;
+  readonly isNoAuth: boolean;
+  readonly isAdmin: boolean;
+  readonly isExec: boolean;
+  /** It reads or writes the table's keys or functions. */
+  readonly usesData: boolean;
+  readonly isPausedAsWrite: boolean;
+  readonly isWaiting: boolean;
+  readonly isTransactionControl: boolean;
+  /** Not what has passwords in it; and an EXEC is noted by who knows what it ran. */
+  readonly isSlowLogged: boolean;
+  /** As in Redis, MONITOR leaves out what is administrative. */
+  readonly isMonitored: boolean;
 }
+
+/** A command over keys of several slots that has run in a trial and has changed something there. */
+export interface Trial {
+  readonly command: DataCommand;
+  readonly argv: Argv;
+  readonly tx: TrialTransaction;
+  /** Its reply begins at `mark`. */
+  readonly reply: ReplyWriter;
+  readonly mark: number;
+}
+
+/** The commands of one key each that have the trial's effect. See multi-slot/slot-effects.ts. */
+export type EffectRule = (trial: Trial) => Argv[];
 
 /**
  * A command over the data of one slot: synchronous, restartable, deterministic (Transaction's invariants).
@@ -208,6 +195,27 @@ export interface DataCommand extends CommandBase {
   /** Of a blocking command: writes the reply of a time-out (and of EXEC, where it may not wait). */
   readonly replyTimeout?: ((reply: ReplyWriter) => void) | undefined;
   readonly reading?: BlockingRead | undefined;
+  /** The keyspace events of a write that has succeeded. */
+  readonly events?: EventRule | undefined;
+  /** The keys whose absence is a `keymiss`. Without it, all keys of a read and none of a write. */
+  readonly misses?: MissRule | undefined;
+  /** Of a write that changes parts of several keys. Without it, whole values are logged when the keys are in different slots. */
+  readonly effects?: EffectRule | undefined;
+
+  // Worked out once, like those of every command.
+  /** It calls other commands, whose keys may be any. */
+  readonly isProgram: boolean;
+  /** Its work does not grow with the size of a collection. */
+  readonly isQuick: boolean;
+  /** It reads all keys of the table in steps, which a task does even where the table has one slot. */
+  readonly isWalk: boolean;
+  readonly hasOneKey: boolean;
+  /** It draws from the entry's seed. */
+  readonly isRandom: boolean;
+  /** Refused while the disk or a quota is full. */
+  readonly isLimited: boolean;
+  /** Its lookups count as hits and misses of the keyspace, as in Redis. */
+  readonly countsLookups: boolean;
 }
 
 /** Writes a reply that could not be given at once. */
@@ -224,3 +232,8 @@ export interface SessionCommand<Session = unknown> extends CommandBase {
 }
 
 export type Command<Session = unknown> = DataCommand | SessionCommand<Session>;
+
+/** Whether the command may wait for data with these arguments. XREAD does so only with BLOCK. */
+export function mayBlock(command: DataCommand, argv: Argv): boolean {
+  return command.isBlocking && (command.reading?.asksToWait(argv) ?? true);
+}

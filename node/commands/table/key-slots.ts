@@ -3,8 +3,9 @@
 import type { Argv } from "../../base/argv.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
 import { slotOf } from "../../meta/slot.ts";
-import type { KeySpec } from "./command.ts";
-import { findKeyPositions } from "./key-positions.ts";
+import type { DataCommand } from "./command.ts";
+import type { KeySpec } from "./keys.ts";
+import { findKeyPositions } from "./keys.ts";
 
 /** Answers of `slotOfKeys` beside slots. */
 export const NO_KEYS = -1;
@@ -13,6 +14,9 @@ export const SEVERAL_SLOTS = -2;
 export const UNCLEAR_KEYS = -3;
 /** A key is longer than a record's can be: refused before anything runs. */
 export const LONG_KEY = -4;
+
+/** Only of `slotOfCommand`: it has no keys, and goes over the whole table. */
+export const ALL_SLOTS = -5;
 
 const NO_PREFIXES: readonly Buffer[] = [];
 
@@ -48,6 +52,22 @@ export interface TableReach {
   readonly slots: number;
   /** Whether its slots lead together, so that one transaction may have keys of all of them. */
   readonly isTogether: boolean;
+}
+
+/** As `slotOfKeys`, and ALL_SLOTS for a command over the whole table. */
+export function slotOfCommand({ keys, fanOut }: DataCommand, argv: Argv, slotCount: number): number {
+  const slot = slotOfKeys(keys, argv, slotCount);
+  return slot === NO_KEYS && fanOut !== undefined ? ALL_SLOTS : slot;
+}
+
+/**
+ * Whether one transaction may have the keys of `slot`, an answer of `slotOfCommand`, beside those that it has in the slot
+ * `home`, or NO_KEYS while it has none. Otherwise its client gets CROSSSLOT.
+ */
+export function mayRunTogether(reach: TableReach, home: number, slot: number): boolean {
+  if (reach.isTogether || reach.slots === 1) return true;
+  if (slot === SEVERAL_SLOTS || slot === ALL_SLOTS) return false;
+  return slot < 0 || home < 0 || slot === home;
 }
 
 function slotOfArguments(keys: KeySpec, argv: Argv, slotCount: number): number {

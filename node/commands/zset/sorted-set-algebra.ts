@@ -20,10 +20,12 @@ import { ScoredMembers } from "../../datatypes/scored-members.ts";
 import { Zset } from "../../datatypes/zset.ts";
 import { ERRORS, noInputKeyText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readDouble } from "../argument-reader.ts";
+import { missesSources, storeEvents } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
-import { numberedKeys } from "../table/numbered-keys.ts";
+import { OVERWRITE, READ } from "../table/key-access.ts";
+import { joinKeys, numberedKeys, oneKey } from "../table/keys.ts";
 
 type Operation = "union" | "intersection" | "difference";
 type Purpose = "reply" | "store" | "count";
@@ -153,15 +155,67 @@ function makeMerge(name: string, operation: Form["operation"], purpose: Form["pu
   );
 }
 
-const READS = ["readonly", "movablekeys"] as const;
-const STORES = ["write", "denyoom", "movablekeys"] as const;
-
 export const sortedSetAlgebraCommands = defineCommands("sorted-set", [
-  ["zunion", -3, READS, numberedKeys(1, 0), makeMerge("zunion", "union", "reply")],
-  ["zinter", -3, READS, numberedKeys(1, 0), makeMerge("zinter", "intersection", "reply")],
-  ["zdiff", -3, READS, numberedKeys(1, 0), makeMerge("zdiff", "difference", "reply")],
-  ["zunionstore", -4, STORES, numberedKeys(2, 1), makeMerge("zunionstore", "union", "store")],
-  ["zinterstore", -4, STORES, numberedKeys(2, 1), makeMerge("zinterstore", "intersection", "store")],
-  ["zdiffstore", -4, STORES, numberedKeys(2, 1), makeMerge("zdiffstore", "difference", "store")],
-  ["zintercard", -3, READS, numberedKeys(1, 0), makeMerge("zintercard", "intersection", "count")],
+  {
+    name: "zunion",
+    arity: -3,
+    flags: ["readonly", "movablekeys"],
+    keys: numberedKeys(READ, 1),
+    execute: makeMerge("zunion", "union", "reply"),
+    docs: "6.2.0 | O(N*log(N)) where N is the number of members of all sets | Reads all that several sorted sets have, with combined scores.",
+  },
+  {
+    name: "zinter",
+    arity: -3,
+    flags: ["readonly", "movablekeys"],
+    keys: numberedKeys(READ, 1),
+    execute: makeMerge("zinter", "intersection", "reply"),
+    docs: "6.2.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Reads what several sorted sets have in common, with combined scores.",
+  },
+  {
+    name: "zdiff",
+    arity: -3,
+    flags: ["readonly", "movablekeys"],
+    keys: numberedKeys(READ, 1),
+    execute: makeMerge("zdiff", "difference", "reply"),
+    docs: "6.2.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Reads what the first sorted set has and the others do not.",
+  },
+  {
+    name: "zunionstore",
+    arity: -4,
+    flags: ["write", "denyoom", "movablekeys"],
+    keys: joinKeys(oneKey(OVERWRITE), numberedKeys(READ, 2)),
+    execute: makeMerge("zunionstore", "union", "store"),
+    events: storeEvents("z", "zunionstore"),
+    misses: missesSources,
+    docs: "2.0.0 | O(N*log(N)) where N is the number of members of all sets | Stores all that several sorted sets have, with combined scores.",
+  },
+  {
+    name: "zinterstore",
+    arity: -4,
+    flags: ["write", "denyoom", "movablekeys"],
+    keys: joinKeys(oneKey(OVERWRITE), numberedKeys(READ, 2)),
+    execute: makeMerge("zinterstore", "intersection", "store"),
+    events: storeEvents("z", "zinterstore"),
+    misses: missesSources,
+    docs: "2.0.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Stores what several sorted sets have in common, with combined scores.",
+  },
+  {
+    name: "zdiffstore",
+    arity: -4,
+    flags: ["write", "denyoom", "movablekeys"],
+    keys: joinKeys(oneKey(OVERWRITE), numberedKeys(READ, 2)),
+    execute: makeMerge("zdiffstore", "difference", "store"),
+    events: storeEvents("z", "zdiffstore"),
+    misses: missesSources,
+    docs: "6.2.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Stores what the first sorted set has and the others do not.",
+  },
+  {
+    name: "zintercard",
+    arity: -3,
+    flags: ["readonly", "movablekeys"],
+    keys: numberedKeys(READ, 1),
+    execute: makeMerge("zintercard", "intersection", "count"),
+    docs: "7.0.0 | O(N*M+R*log(R)) where N is the size of the smallest or first set, M of sets and R of the result | Counts what several sorted sets have in common, up to a limit.",
+  },
 ]);

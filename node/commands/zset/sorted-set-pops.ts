@@ -11,10 +11,13 @@ import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { BLOCKING_MULTI_POP, BLOCKING_POP } from "../blocking/blocking-hooks.ts";
 import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import { endOf, popEvents } from "../events/event-rules.ts";
+import { blockingPopEffects, numberedPopEffects } from "../multi-slot/slot-effects.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { BLOCK, type DataCommand, type DataContext } from "../table/command.ts";
-import { type CommandExtras, defineCommands, keyRange, ONE_KEY } from "../table/command-rows.ts";
-import { numberedKeys } from "../table/numbered-keys.ts";
+import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
+import { READ_AND_DELETE } from "../table/key-access.ts";
+import { keyRange, numberedKeys, oneKey } from "../table/keys.ts";
 
 const zset = new Zset();
 const MIN = optionWord("min");
@@ -162,10 +165,67 @@ const BZMPOP_WAIT: CommandExtras = {
 const makeBlockingPop = (end: End) => (context: DataContext) => executeBlockingPop(context, end);
 
 export const sortedSetPopCommands = defineCommands("sorted-set", [
-  ["zpopmin", -2, ["write", "fast"], ONE_KEY, makePop("min")],
-  ["zpopmax", -2, ["write", "fast"], ONE_KEY, makePop("max")],
-  ["bzpopmin", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("min"), BLOCKING_POP],
-  ["bzpopmax", -3, ["write", "blocking", "fast"], keyRange(1, -2), makeBlockingPop("max"), BLOCKING_POP],
-  ["zmpop", -4, ["write", "movablekeys"], numberedKeys(1, 0), executeZmpop],
-  ["bzmpop", -5, ["write", "blocking", "movablekeys"], numberedKeys(2, 0), executeBzmpop, BZMPOP_WAIT],
+  {
+    name: "zpopmin",
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: oneKey(READ_AND_DELETE),
+    execute: makePop("min"),
+    events: popEvents("z", () => "zpopmin"),
+    docs: "5.0.0 | O(log(N)*M) where N is the size of the set and M the number of members taken | Takes the members with the lowest scores.",
+  },
+  {
+    name: "zpopmax",
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: oneKey(READ_AND_DELETE),
+    execute: makePop("max"),
+    events: popEvents("z", () => "zpopmax"),
+    docs: "5.0.0 | O(log(N)*M) where N is the size of the set and M the number of members taken | Takes the members with the highest scores.",
+  },
+  {
+    name: "bzpopmin",
+    arity: -3,
+    flags: ["write", "blocking", "fast"],
+    keys: keyRange(READ_AND_DELETE, { first: 1, last: -2 }),
+    execute: makeBlockingPop("min"),
+    ...BLOCKING_POP,
+    events: popEvents("z", () => "zpopmin"),
+    effects: blockingPopEffects,
+    traits: ["notInScripts"],
+    docs: "5.0.0 | O(log(N)) where N is the size of the set | Takes the member with the lowest score of the first sorted set that has one; waits for one.",
+  },
+  {
+    name: "bzpopmax",
+    arity: -3,
+    flags: ["write", "blocking", "fast"],
+    keys: keyRange(READ_AND_DELETE, { first: 1, last: -2 }),
+    execute: makeBlockingPop("max"),
+    ...BLOCKING_POP,
+    events: popEvents("z", () => "zpopmax"),
+    effects: blockingPopEffects,
+    traits: ["notInScripts"],
+    docs: "5.0.0 | O(log(N)) where N is the size of the set | Takes the member with the highest score of the first sorted set that has one; waits for one.",
+  },
+  {
+    name: "zmpop",
+    arity: -4,
+    flags: ["write", "movablekeys"],
+    keys: numberedKeys(READ_AND_DELETE, 1),
+    execute: executeZmpop,
+    events: popEvents("z", (argv) => `zpop${endOf(argv, 1)}`),
+    effects: numberedPopEffects,
+    docs: "7.0.0 | O(K)+O(M*log(N)) where K is the number of keys, N the size of the set and M of members taken | Takes members from an end of the first sorted set that has any.",
+  },
+  {
+    name: "bzmpop",
+    arity: -5,
+    flags: ["write", "blocking", "movablekeys"],
+    keys: numberedKeys(READ_AND_DELETE, 2),
+    execute: executeBzmpop,
+    ...BZMPOP_WAIT,
+    events: popEvents("z", (argv) => `zpop${endOf(argv, 2)}`),
+    effects: blockingPopEffects,
+    docs: "7.0.0 | O(K)+O(M*log(N)) where K is the number of keys, N the size of the set and M of members taken | Takes members from an end of the first sorted set that has any; waits for one.",
+  },
 ]);

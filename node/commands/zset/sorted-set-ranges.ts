@@ -20,10 +20,13 @@ import {
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, parseDouble, readClampedInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
+import { counted, missesSources, storeEvents, when } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { beginPart } from "../steps/reply-part.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
-import { defineCommands, ONE_KEY, TWO_KEYS } from "../table/command-rows.ts";
+import { defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, OVERWRITE, READ } from "../table/key-access.ts";
+import { joinKeys, oneKey } from "../table/keys.ts";
 
 /** For the commands that do not pause. */
 const shared = new Zset();
@@ -234,16 +237,105 @@ function makeRemover(by: RangeKind): DataCommand["execute"] {
 const rangeStore = inSteps(() => ({ zset: new Zset(), result: new Zset() }), executeRangeStore);
 
 export const sortedSetRangeCommands = defineCommands("sorted-set", [
-  ["zrange", -4, ["readonly"], ONE_KEY, makeReader(undefined, undefined)],
-  ["zrangestore", -5, ["write", "denyoom"], TWO_KEYS, rangeStore],
-  ["zrevrange", -4, ["readonly"], ONE_KEY, makeReader("index", true)],
-  ["zrangebyscore", -4, ["readonly"], ONE_KEY, makeReader("score", false)],
-  ["zrevrangebyscore", -4, ["readonly"], ONE_KEY, makeReader("score", true)],
-  ["zrangebylex", -4, ["readonly"], ONE_KEY, makeReader("name", false)],
-  ["zrevrangebylex", -4, ["readonly"], ONE_KEY, makeReader("name", true)],
-  ["zcount", 4, ["readonly", "fast"], ONE_KEY, (context) => executeCount(context, "score")],
-  ["zlexcount", 4, ["readonly", "fast"], ONE_KEY, (context) => executeCount(context, "name")],
-  ["zremrangebyrank", 4, ["write"], ONE_KEY, makeRemover("index")],
-  ["zremrangebyscore", 4, ["write"], ONE_KEY, makeRemover("score")],
-  ["zremrangebylex", 4, ["write"], ONE_KEY, makeRemover("name")],
+  {
+    name: "zrange",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeReader(undefined, undefined),
+    docs: "1.2.0 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by position, score or name.",
+  },
+  {
+    name: "zrangestore",
+    arity: -5,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(OVERWRITE), oneKey(READ, 2)),
+    execute: rangeStore,
+    events: storeEvents("z", "zrangestore"),
+    misses: missesSources,
+    docs: "6.2.0 | O(log(N)+M*log(M)) where N is the size of the set and M the number of members stored | Stores the members of a range by position, score or name.",
+  },
+  {
+    name: "zrevrange",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeReader("index", true),
+    docs: "1.2.0 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by position, from the highest score.",
+  },
+  {
+    name: "zrangebyscore",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeReader("score", false),
+    docs: "1.0.5 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by score.",
+  },
+  {
+    name: "zrevrangebyscore",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeReader("score", true),
+    docs: "2.2.0 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by score, from the highest.",
+  },
+  {
+    name: "zrangebylex",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeReader("name", false),
+    docs: "2.8.9 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by name.",
+  },
+  {
+    name: "zrevrangebylex",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeReader("name", true),
+    docs: "2.8.9 | O(log(N)+M) where N is the size of the set and M the number of members replied | Reads the members of a range by name, from the highest.",
+  },
+  {
+    name: "zcount",
+    arity: 4,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: (context) => executeCount(context, "score"),
+    docs: "2.0.0 | O(log(N)) where N is the size of the set | Counts the members of a range by score.",
+  },
+  {
+    name: "zlexcount",
+    arity: 4,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: (context) => executeCount(context, "name"),
+    docs: "2.8.9 | O(log(N)) where N is the size of the set | Counts the members of a range by name.",
+  },
+  {
+    name: "zremrangebyrank",
+    arity: 4,
+    flags: ["write"],
+    keys: oneKey(DELETE_FROM),
+    execute: makeRemover("index"),
+    events: when(counted, "z", "zremrangebyrank"),
+    docs: "2.0.0 | O(log(N)*M) where N is the size of the set and M the number of members removed | Removes the members of a range by position.",
+  },
+  {
+    name: "zremrangebyscore",
+    arity: 4,
+    flags: ["write"],
+    keys: oneKey(DELETE_FROM),
+    execute: makeRemover("score"),
+    events: when(counted, "z", "zremrangebyscore"),
+    docs: "1.2.0 | O(log(N)*M) where N is the size of the set and M the number of members removed | Removes the members of a range by score.",
+  },
+  {
+    name: "zremrangebylex",
+    arity: 4,
+    flags: ["write"],
+    keys: oneKey(DELETE_FROM),
+    execute: makeRemover("name"),
+    events: when(counted, "z", "zremrangebylex"),
+    docs: "2.8.9 | O(log(N)*M) where N is the size of the set and M the number of members removed | Removes the members of a range by name.",
+  },
 ]);

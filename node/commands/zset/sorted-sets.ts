@@ -12,9 +12,13 @@ import { isWord, optionWord, readDouble } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { executeRandomPick } from "../elements/random-elements.ts";
+import { counted, when, written } from "../events/event-rules.ts";
+import type { EventRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
-import { byElements, defineCommands, ONE_KEY } from "../table/command-rows.ts";
+import { byElements, defineCommands } from "../table/command-rows.ts";
+import { DELETE_FROM, INSPECT, READ, READ_AND_UPDATE, UPDATE } from "../table/key-access.ts";
+import { oneKey } from "../table/keys.ts";
 import { sortedSetAlgebraCommands } from "./sorted-set-algebra.ts";
 import { sortedSetPopCommands } from "./sorted-set-pops.ts";
 import { sortedSetRangeCommands } from "./sorted-set-ranges.ts";
@@ -209,18 +213,99 @@ function executeZscan(context: DataContext): void {
   executeElementScan(context, zset, replyScoreText);
 }
 
+const zaddEvents: EventRule = (run) => {
+  let isIncrement = false;
+  for (let i = 2; /^(nx|xx|gt|lt|ch|incr)$/i.test(run.argv.text(i)); i++) isIncrement ||= run.argv.lengthOf(i) === 4;
+  if (run.hasWritten) run.change("z", isIncrement ? "zincr" : "zadd", run.at(1));
+};
+
 export const sortedSetCommands: readonly DataCommand[] = [
   ...defineCommands("sorted-set", [
-    ["zadd", -4, ["write", "denyoom", "fast"], ONE_KEY, executeZadd, { slicing: ZADD_SLICING }],
-    ["zincrby", 4, ["write", "denyoom", "fast"], ONE_KEY, executeZincrby],
-    ["zrem", -3, ["write", "fast"], ONE_KEY, executeZrem, byElements(1, "sum")],
-    ["zcard", 2, ["readonly", "fast"], ONE_KEY, executeZcard],
-    ["zscore", 3, ["readonly", "fast"], ONE_KEY, executeZscore],
-    ["zmscore", -3, ["readonly", "fast"], ONE_KEY, executeZmscore],
-    ["zrank", 3, ["readonly", "fast"], ONE_KEY, executeZrank],
-    ["zrevrank", 3, ["readonly", "fast"], ONE_KEY, executeZrevrank],
-    ["zrandmember", -2, ["readonly", "random"], ONE_KEY, inSteps(() => new Zset(), executeZrandmember)],
-    ["zscan", -3, ["readonly"], ONE_KEY, executeZscan],
+    {
+      name: "zadd",
+      arity: -4,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(UPDATE),
+      execute: executeZadd,
+      slicing: ZADD_SLICING,
+      events: zaddEvents,
+      docs: "1.2.0 | O(log(N)) for each member, where N is the size of the set | Adds members with scores to a sorted set, or changes their scores.",
+    },
+    {
+      name: "zincrby",
+      arity: 4,
+      flags: ["write", "denyoom", "fast"],
+      keys: oneKey(READ_AND_UPDATE),
+      execute: executeZincrby,
+      events: when(written, "z", "zincr"),
+      docs: "1.2.0 | O(log(N)) where N is the size of the set | Adds to the score of a member.",
+    },
+    {
+      name: "zrem",
+      arity: -3,
+      flags: ["write", "fast"],
+      keys: oneKey(DELETE_FROM),
+      execute: executeZrem,
+      ...byElements(1, "sum"),
+      events: when(counted, "z", "zrem"),
+      docs: "1.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Removes members; answers how many there were.",
+    },
+    {
+      name: "zcard",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: executeZcard,
+      docs: "1.2.0 | O(1) | Counts the members of a sorted set.",
+    },
+    {
+      name: "zscore",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeZscore,
+      docs: "1.2.0 | O(log(N)) where N is the size of the set | Reads the score of a member.",
+    },
+    {
+      name: "zmscore",
+      arity: -3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeZmscore,
+      docs: "6.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the scores of several members.",
+    },
+    {
+      name: "zrank",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeZrank,
+      docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the lowest score.",
+    },
+    {
+      name: "zrevrank",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: oneKey(READ),
+      execute: executeZrevrank,
+      docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the highest score.",
+    },
+    {
+      name: "zrandmember",
+      arity: -2,
+      flags: ["readonly", "random"],
+      keys: oneKey(READ),
+      execute: inSteps(() => new Zset(), executeZrandmember),
+      docs: "6.2.0 | O(M*log(N)) where N is the size of the set and M the number of members picked | Picks members of a sorted set at random.",
+    },
+    {
+      name: "zscan",
+      arity: -3,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeZscan,
+      docs: "2.8.0 | O(1) a step, O(N) for the whole set | Walks over a sorted set in steps, from cursor to cursor.",
+    },
   ]),
   ...sortedSetRangeCommands,
   ...sortedSetPopCommands,

@@ -2,15 +2,15 @@
 
 import { afterEach, expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { shapeNamed } from "../../../node/calls/command-shape.ts";
-import { SEVERAL_SLOTS } from "../../../node/commands/table/key-slots.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
+import { SEVERAL_SLOTS, slotOfKeys } from "../../../node/commands/table/key-slots.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
 import { command, Harness } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const SORT = shapeNamed("sort");
-const slotOfLine = (line: string, slots: number) => SORT.slotOfKeys(Argv.of("SORT", ...line.split(" ")), slots);
+const SORT = commandNamed("sort");
+const slotOfLine = (line: string, slots: number) => slotOfKeys(SORT.keys, Argv.of("SORT", ...line.split(" ")), slots);
 const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, 64);
 
 let harness: Harness | undefined;

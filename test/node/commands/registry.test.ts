@@ -2,10 +2,11 @@ import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 import type { SessionCommand } from "../../../node/commands/table/command.ts";
+import { createRecord } from "../../../node/commands/table/command-rows.ts";
 
 function sessionCommand(name: string, arity: number): SessionCommand {
-  const common = { flags: [], keys: { kind: "none" }, group: "server", level: 1, since: "1.0.0" } as const;
-  return { ...common, scope: "session", name, arity, summary: "", complexity: "O(1)", execute: () => undefined };
+  const row = { name, arity, flags: [], execute: () => undefined, docs: "1.0.0 | O(1) | Nothing." } as const;
+  return createRecord(row, { scope: "session", group: "server" });
 }
 
 const registry = new CommandRegistry([

@@ -4,7 +4,7 @@ import { beforeEach, expect, it, vi } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
-import { shapeNamed } from "../../../node/calls/command-shape.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
 import { ReplicationFollower } from "../../../node/replication/follower.ts";
 import type { FollowerStream } from "../../../node/replication/follower-stream.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
@@ -43,7 +43,7 @@ async function start(slotCount: number) {
 }
 
 function transact(slots: number, argv: Argv) {
-  const step = { command: shapeNamed(argv.text(0)).command, argv };
+  const step = { command: commandNamed(argv.text(0)), argv };
   leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots, isTogether: true });
 }
 

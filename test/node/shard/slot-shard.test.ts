@@ -5,6 +5,7 @@ import { BLOCK, type DataCommand } from "../../../node/commands/table/command.ts
 import { MISS } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { budget } from "../../support/random-budget.ts";
+import { testCommand } from "../../support/test-command.ts";
 import { ONE_SLOT } from "../../support/test-log.ts";
 import { TestShards } from "../../support/test-shards.ts";
 
@@ -244,20 +245,7 @@ test("hooks are called once, after the commit, and can be forgotten", async () =
 });
 
 function commandOf(execute: DataCommand["execute"], flags: DataCommand["flags"] = ["write"]): DataCommand {
-  const keys = { kind: "none" } as const;
-  return {
-    name: "x",
-    scope: "data",
-    arity: -1,
-    flags,
-    keys,
-    group: "string",
-    level: 1,
-    since: "",
-    summary: "",
-    complexity: "",
-    execute,
-  };
+  return testCommand({ name: "x", arity: -1, flags, execute });
 }
 
 test("a command that misses, blocks or throws leaves no trace", async () => {

@@ -4,8 +4,8 @@
  */
 
 import { Argv } from "../../../node/base/argv.ts";
-import { shapeNamed } from "../../../node/calls/command-shape.ts";
 import { commandCall } from "../../../node/calls/slot-call.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
@@ -80,7 +80,7 @@ export class Clients {
     node.process.soon(async () => {
       const { calls } = node;
       const reply = await calls?.ask(
-        commandCall({ table: calls.tables.default, slot, protocol: 2 }, shapeNamed(argv.text(0)), argv),
+        commandCall({ table: calls.tables.default, slot, protocol: 2 }, commandNamed(argv.text(0)), argv),
       );
       node.openCount--;
       command.reply = String(reply);

@@ -4,8 +4,8 @@
  */
 
 import { Argv } from "../../../node/base/argv.ts";
-import { shapeNamed } from "../../../node/calls/command-shape.ts";
 import { batchCall } from "../../../node/calls/slot-call.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
 import type { NodeProcess } from "./machine.ts";
 import type { SimulatedWorld } from "./world.ts";
@@ -51,7 +51,7 @@ export class Transactions {
     const table = node.calls?.tables.named("default");
     const count = (change: number) => this.#openCounts.set(node, (this.#openCounts.get(node) ?? 0) + change);
     if (table === undefined || !node.takesClients || (this.#openCounts.get(node) ?? 0) >= MAX_OPEN) return;
-    const steps = commands.map((argv) => ({ command: shapeNamed(argv.text(0)).command, argv }));
+    const steps = commands.map((argv) => ({ command: commandNamed(argv.text(0)), argv }));
     const slot = this.#world.random.nextBelow(table.slots);
     count(1);
     node.process.soon(async () => {

@@ -1,5 +1,4 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { categoriesOf } from "../../../../node/clients/commands/acl-categories.ts";
 import { sessionCommands } from "../../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { hasRedis, SideBySide } from "../../../support/redis-side-by-side.ts";
@@ -82,9 +81,7 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
       const [[info]] = decodeReplies(Buffer.from(reply.theirs, "latin1")) as unknown as [[readonly string[][] | null]];
       if (info === null) continue;
       theirs[known.name] = (info[6] as string[]).toSorted();
-      ours[known.name] = categoriesOf(known)
-        .map((category) => `@${category}`)
-        .toSorted();
+      ours[known.name] = known.categories.map((category) => `@${category}`).toSorted();
     }
     expect(ours).toEqual(theirs);
     expect(Object.keys(ours).length).toBeGreaterThan(150);

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
-import { shapeNamed } from "../../../../node/calls/command-shape.ts";
 import { splitKeyByKey } from "../../../../node/commands/multi-slot/key-by-key.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
 
 function split(line: string) {
   const argv = Argv.of(...line.split(" "));
   argv.database = 3;
-  return splitKeyByKey(shapeNamed(argv.text(0)).command, argv);
+  return splitKeyByKey(commandNamed(argv.text(0)), argv);
 }
 
 const lineOf = (argv: Argv | undefined) =>

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
-import { shapeNamed } from "../../../../node/calls/command-shape.ts";
 import { findEffects } from "../../../../node/commands/multi-slot/slot-effects.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { TrialTransaction } from "../../../../node/engine/trial-transaction.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
@@ -9,7 +9,7 @@ import { MapTransaction } from "../../../support/map-transaction.ts";
 
 function run(tx: Transaction, line: string) {
   const [argv, reply] = [Argv.of(...line.split(" ")), new ReplyWriter()];
-  const { command } = shapeNamed(argv.text(0).toLowerCase());
+  const command = commandNamed(argv.text(0).toLowerCase());
   command.execute({ argv, reply, tx });
   return { command, argv, reply, mark: 0 };
 }

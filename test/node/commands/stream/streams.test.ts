@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { BLOCK } from "../../../../node/commands/table/command.ts";
-import { findKeyPositions } from "../../../../node/commands/table/key-positions.ts";
+import { findKeyPositions } from "../../../../node/commands/table/keys.ts";
 import { FREE_PAGE_NUMBERS } from "../../../../node/engine/tree-pages.ts";
 import { checkStreams, StreamRunner } from "../../../support/stream-runner.ts";
 

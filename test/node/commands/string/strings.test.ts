@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
-import type { DataCommand } from "../../../../node/commands/table/command.ts";
 import { RECORD_HASH } from "../../../../node/engine/record-format.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
+import { testCommand } from "../../../support/test-command.ts";
 
 const WRONG_TYPE = { error: "WRONGTYPE Operation against a key holding the wrong kind of value" };
 const SYNTAX = { error: "ERR syntax error" };
@@ -12,23 +12,16 @@ const LONG = "0123456789".repeat(5000);
 let run: CommandRunner;
 
 /** Makes a hash without fields: enough of another type for the commands of strings. */
-const makeHash: DataCommand = {
+const makeHash = testCommand({
   name: "makehash",
-  scope: "data",
   arity: 2,
   flags: ["write"],
-  keys: { kind: "none" },
-  group: "hash",
-  level: 1,
-  since: "",
-  summary: "",
-  complexity: "",
   execute: ({ argv, reply, tx }) => {
     const key = { buf: argv.buf, start: argv.start(1), end: argv.end(1) };
     tx.writeRecord(key, Buffer.from([RECORD_HASH]), Buffer.from([0]), 0, 1);
     reply.ok();
   },
-};
+});
 
 beforeEach(() => {
   run = new CommandRunner([...stringCommands, ...keyCommands, makeHash]);

@@ -3,9 +3,9 @@
 import { Argv } from "../../../../node/base/argv.ts";
 import { present } from "../../../../node/base/assert.ts";
 import type { Calls } from "../../../../node/calls/calls.ts";
-import { shapeNamed } from "../../../../node/calls/command-shape.ts";
 import { render } from "../../../../node/calls/replies.ts";
 import { batchCall, type CallTarget, commandCall, type SlotCall } from "../../../../node/calls/slot-call.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
 import { slotOf } from "../../../../node/meta/slot.ts";
 import { SlotShard } from "../../../../node/shard/slot-shard.ts";
 import type { Shape } from "../cluster.ts";
@@ -282,8 +282,8 @@ export class ConsistentClients {
 
   #callOf(calls: Calls, table: string, commands: Request["commands"]): SlotCall {
     const steps = commands.map((words) => {
-      const shape = shapeNamed(words[0] ?? "");
-      return { shape, command: shape.command, argv: Argv.of(...words) };
+      const shape = commandNamed(words[0] ?? "");
+      return { shape, command: shape, argv: Argv.of(...words) };
     });
     const { shape, argv } = present(steps[0], "a command");
     const slot = this.#tags.indexOf(argv.text(1).slice(0, 3));

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import type { KeySpec } from "../../../../node/commands/table/command.ts";
-import { findKeyPositions } from "../../../../node/commands/table/key-positions.ts";
+import type { KeySpec } from "../../../../node/commands/table/keys.ts";
+import { findKeyPositions } from "../../../../node/commands/table/keys.ts";
 
 test.each([
   ["flushdb", []],

@@ -1,0 +1,15 @@
+/** The keyspace events of the stream commands whose events depend on what they found. */
+
+import type { EventRule } from "../events/key-events.ts";
+
+export const xaddEvents: EventRule = (run) => {
+  if (run.hasWritten) run.change("t", "xadd", run.at(1));
+  if (run.at(1)?.facts?.includes("trims")) run.emit("t", "xtrim", run.at(1));
+};
+
+export const consumerEvents: EventRule = (run) => {
+  for (const story of run.stories) {
+    if (story.facts?.includes("createdConsumers")) run.emit("t", "xgroup-createconsumer", story);
+    if (story.facts?.includes("deletedConsumers")) run.emit("t", "xgroup-delconsumer", story);
+  }
+};

@@ -1,0 +1,79 @@
+/**
+ * The ACL categories of commands, as Redis has them. Most follow from a command's group and flags, and its row adds the rest.
+ * Source: ACL CAT and COMMAND INFO of redis-server 7.0.15, with which a test compares them.
+ */
+
+import type { CommandFlag, CommandGroup } from "./flags.ts";
+
+/** All of them, in the order of ACL CAT. */
+export const CATEGORIES = [
+  "keyspace",
+  "read",
+  "write",
+  "set",
+  "sortedset",
+  "list",
+  "hash",
+  "string",
+  "bitmap",
+  "hyperloglog",
+  "geo",
+  "stream",
+  "pubsub",
+  "admin",
+  "fast",
+  "slow",
+  "blocking",
+  "dangerous",
+  "connection",
+  "transaction",
+  "scripting",
+] as const;
+
+export type Category = (typeof CATEGORIES)[number];
+
+const OF_GROUP: Readonly<Record<CommandGroup, Category | undefined>> = {
+  string: "string",
+  generic: "keyspace",
+  hash: "hash",
+  list: "list",
+  set: "set",
+  "sorted-set": "sortedset",
+  bitmap: "bitmap",
+  hyperloglog: "hyperloglog",
+  geo: "geo",
+  stream: "stream",
+  connection: "connection",
+  transactions: "transaction",
+  scripting: "scripting",
+  pubsub: undefined,
+  server: undefined,
+  cluster: undefined,
+};
+
+interface Classified {
+  readonly group: CommandGroup;
+  readonly flags: readonly CommandFlag[];
+  /** Those of the row. A command that names a data type here is not in `keyspace` by its group. */
+  readonly added: readonly Category[];
+}
+
+const DATA_TYPES: readonly Category[] = ["set", "sortedset", "list", "hash", "string"];
+
+/** In the order of `CATEGORIES`. */
+export function findCategories({ group, flags, added }: Classified): readonly Category[] {
+  const isAdmin = flags.includes("admin") || added.includes("admin");
+  const has: Partial<Record<Category, boolean>> = {
+    // What a script reads or writes is up to the commands that it calls.
+    read: flags.includes("readonly") && group !== "scripting",
+    write: flags.includes("write") && !(group === "scripting" && flags.includes("movablekeys")),
+    admin: isAdmin,
+    dangerous: isAdmin,
+    pubsub: flags.includes("pubsub"),
+    blocking: flags.includes("blocking"),
+    fast: flags.includes("fast"),
+    slow: !flags.includes("fast"),
+  };
+  const ofGroup = added.some((category) => DATA_TYPES.includes(category)) ? undefined : OF_GROUP[group];
+  return CATEGORIES.filter((category) => has[category] === true || ofGroup === category || added.includes(category));
+}

@@ -1,0 +1,43 @@
+import { expect, test } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
+import {
+  LONG_KEY,
+  NO_KEYS,
+  SEVERAL_SLOTS,
+  slotOfKeys,
+  UNCLEAR_KEYS,
+} from "../../../../node/commands/table/key-slots.ts";
+import { findKeyPositions } from "../../../../node/commands/table/keys.ts";
+import { slotOf } from "../../../../node/meta/slot.ts";
+
+const SLOTS = 64;
+
+function slotOfLine(...parts: string[]): number {
+  return slotOfKeys(commandNamed(parts[0] as string).keys, Argv.of(...parts), SLOTS);
+}
+
+test("the slot of the keys, or why there is none", () => {
+  const slotOfA = slotOf(Buffer.from("a"), 0, 1, SLOTS);
+  expect(slotOfLine("get", "a")).toBe(slotOfA);
+  expect(slotOfLine("mget", "{a}1", "{a}2")).toBe(slotOfA);
+  expect(slotOfLine("mget", "a", "b", "c", "d")).toBe(SEVERAL_SLOTS);
+  expect(slotOfLine("dbsize")).toBe(NO_KEYS);
+});
+
+test("a key of MSET without its value makes no sense, whatever an earlier command left in the arguments", () => {
+  expect(slotOfLine("mset", "a", "1", "b")).toBe(UNCLEAR_KEYS);
+  const argv = Argv.of("mset", "a", "1", "b", "2");
+  expect(findKeyPositions(commandNamed("mset").keys, argv)).toEqual([1, 3]);
+  argv.count = 4;
+  expect(findKeyPositions(commandNamed("mset").keys, argv)).toBeUndefined();
+});
+
+test("a key that no record can have is refused, in any place", () => {
+  const longest = "k".repeat(65_535);
+  expect(slotOfLine("get", longest)).toBeGreaterThanOrEqual(0);
+  expect(slotOfLine("get", `${longest}k`)).toBe(LONG_KEY);
+  expect(slotOfLine("del", "a", `${longest}k`)).toBe(LONG_KEY);
+  expect(slotOfLine("rename", "a", `${longest}k`)).toBe(LONG_KEY);
+  expect(slotOfKeys(commandNamed("get").keys, Argv.of("get", `${longest}k`), 1)).toBe(LONG_KEY);
+});
