@@ -4,6 +4,7 @@ import { hash } from "node:crypto";
 import { Argv } from "../base/argv.ts";
 import { copyRange } from "../base/bytes.ts";
 import { formatDouble, type Protocol, ReplyWriter } from "../resp/reply.ts";
+import { formatShortestDouble } from "../resp/shortest-double.ts";
 import { untilZero } from "./arguments.ts";
 import { PAUSE_AND_REPEAT, RAISE } from "./interpreter-module.ts";
 import { TYPE } from "./lua-api.ts";
@@ -39,6 +40,8 @@ export class RedisLibrary {
   world: ScriptWorld;
   /** In which the commands of that script answer. */
   protocol: Protocol = 2;
+  /** Of the table whose scripts these are. */
+  isRedis74 = false;
 
   constructor(world: ScriptWorld) {
     this.world = world;
@@ -47,7 +50,13 @@ export class RedisLibrary {
   /** What a library may use while it is loaded, too. */
   commonFields(): Record<string, HostFunction | string | number> {
     const levels = Object.fromEntries(LOG_LEVELS.map((name, level) => [`LOG_${name.toUpperCase()}`, level]));
-    return { log: (lua) => this.#log(lua), ...levels, REDIS_VERSION: "7.0.15", REDIS_VERSION_NUM: 0x07000f };
+    return { log: (lua) => this.#log(lua), ...levels, ...this.versionFields() };
+  }
+
+  versionFields(): Record<string, string | number> {
+    return this.isRedis74
+      ? { REDIS_VERSION: "7.4.1", REDIS_VERSION_NUM: 0x070401 }
+      : { REDIS_VERSION: "7.0.15", REDIS_VERSION_NUM: 0x07000f };
   }
 
   fields(): Record<string, HostFunction | string | number> {
@@ -60,20 +69,21 @@ export class RedisLibrary {
       sha1hex,
       error_reply: errorReply,
       status_reply: statusReply,
-      set_repl: setReplication,
+      set_repl: (lua) => setReplication(lua, this.isRedis74),
       ...{ REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: REPLICATE_ALL },
     };
   }
 
   /** Pushes the reply, and gives the host function's answer, which is `onError` if the reply is an error. */
   #call(lua: LuaMachine, onError: number): number {
-    const argv = readCommand(lua);
+    const argv = readCommand(lua, this.isRedis74);
     if (argv === undefined) return onError;
     // Asked before the command, so that a script whose one slow command is its last need not begin again.
     if (lua.supervisor.wantsPause()) lua.askSoon();
     scratch.reply ??= new ReplyWriter();
     const { reply } = scratch;
     reply.protocol = this.protocol;
+    reply.isRedis74 = this.isRedis74;
     reply.rewind(0);
     reply.begin();
     try {
@@ -86,7 +96,7 @@ export class RedisLibrary {
   }
 
   #checkCommand(lua: LuaMachine): number {
-    const argv = readCommand(lua);
+    const argv = readCommand(lua, this.isRedis74);
     if (argv === undefined) return RAISE;
     const isAllowed = this.world.mayCall(argv);
     if (isAllowed === undefined) return raise(lua, "Invalid command passed to redis.acl_check_cmd()");
@@ -107,7 +117,7 @@ export class RedisLibrary {
     if (count < 2) return raise(lua, "redis.log() requires two arguments or more.");
     if (!lua.api.lua_isnumber(lua.state, 1)) return raise(lua, "First argument must be a number (log level).");
     const level = LOG_LEVELS[Math.trunc(lua.number(1))];
-    if (level === undefined) return raise(lua, "Invalid debug level.");
+    if (level === undefined) return raise(lua, this.isRedis74 ? "Invalid log level." : "Invalid debug level.");
     const words: string[] = [];
     for (let index = 2; index <= count; index++) if (lua.isText(index)) words.push(logWord(lua, index));
     this.world.log(level, words.join(" ").slice(0, MAX_LOG_BYTES));
@@ -141,14 +151,14 @@ function answer(lua: LuaMachine, value: boolean): number {
 }
 
 /** The arguments as a command. Where they are none, it pushes the error. */
-function readCommand(lua: LuaMachine): Argv | undefined {
+function readCommand(lua: LuaMachine, isRedis74: boolean): Argv | undefined {
   const count = lua.top;
   if (count === 0) raise(lua, "Please specify at least one argument for this redis lib call");
   let sizeBytes = 0;
   for (let index = 1; index <= count; index++) {
     if (lua.type(index) === TYPE.number) {
-      // Lua's own conversion keeps only 14 digits.
-      lua.pushText(formatDouble(lua.number(index)));
+      // Lua's own conversion keeps only 14 digits. Redis 7.4 passes −0 as 0.
+      lua.pushText(isRedis74 ? formatShortestDouble(lua.number(index) + 0) : formatDouble(lua.number(index)));
       lua.api.lua_replace(lua.state, index);
     }
     if (lua.pointerTo(index) === 0) {
@@ -205,8 +215,8 @@ function statusReply(lua: LuaMachine): number {
 }
 
 /** Only checks its argument: the log is the data's durability too, so every write goes there. */
-function setReplication(lua: LuaMachine): number {
-  if (lua.top !== 1) return raise(lua, "redis.set_repl() requires two arguments.");
+function setReplication(lua: LuaMachine, isRedis74: boolean): number {
+  if (lua.top !== 1) return raise(lua, `redis.set_repl() requires ${isRedis74 ? "one argument" : "two arguments"}.`);
   if ((lua.number(1) & ~REPLICATE_ALL) === 0) return 0;
   return raise(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
 }

@@ -14,6 +14,7 @@ import { pushCjson } from "./cjson.ts";
 import { CMSGPACK_LIBRARY } from "./cmsgpack.ts";
 import { COUNT_KIB, DEBUG_RECORD, GLOBALS, REGISTRY, TYPE } from "./lua-api.ts";
 import { type HostFunction, LuaError, LuaMachine } from "./machine.ts";
+import { OS_LIBRARY } from "./os.ts";
 import { LuaRandom } from "./random.ts";
 import { EVAL_FIELDS, RedisLibrary, type ScriptWorld } from "./redis-library.ts";
 import { type RegisteredFunctions, registerFunction } from "./registration.ts";
@@ -87,6 +88,23 @@ export class Sandbox {
   /** What Lua's objects take, garbage included. */
   get usedBytes(): number {
     return 1024 * this.#lua.api.lua_gc(this.#main, COUNT_KIB, 0);
+  }
+
+  /** Makes scripts see the table's version of Redis, which may change while the sandbox lives. */
+  useVersion(isRedis74: boolean): void {
+    if (this.#redis.isRedis74 === isRedis74) return;
+    this.#redis.isRedis74 = isRedis74;
+    const lua = this.#lua;
+    this.#within(NO_WORLD, () => {
+      for (const globals of this.#kind === "eval" ? [GLOBALS] : [GLOBALS, LOAD_GLOBALS]) {
+        lua.api.lua_pushvalue(this.#main, globals);
+        lua.api.lua_xmove(this.#main, lua.state, 1);
+        lua.getField(lua.top, "redis");
+        lua.setReadOnly(-1, false);
+        lua.setFields(this.#redis.versionFields());
+        lua.setReadOnly(-1, true);
+      }
+    });
   }
 
   /** Gives the reference of a script, or the syntax error. */
@@ -250,12 +268,13 @@ export class Sandbox {
       return 1;
     });
     const redis = { ...this.#redis.fields(), ...(this.#kind === "eval" ? EVAL_FIELDS : {}) };
-    const libraries = { redis, bit: BIT_LIBRARY, struct: STRUCT_LIBRARY, cmsgpack: CMSGPACK_LIBRARY };
+    const libraries = { redis, os: OS_LIBRARY, bit: BIT_LIBRARY, struct: STRUCT_LIBRARY, cmsgpack: CMSGPACK_LIBRARY };
     for (const [name, fields] of Object.entries(libraries)) {
       lua.pushTable();
       lua.setFields(fields);
       lua.setField(GLOBALS, name);
     }
+    aliasAsServer(lua, GLOBALS);
     pushCjson(lua);
     lua.setField(GLOBALS, "cjson");
     lua.getField(GLOBALS, "math");
@@ -284,6 +303,7 @@ export class Sandbox {
     lua.setFields({ ...this.#redis.commonFields(), register_function: () => registerFunction(lua, this.#loading) });
     refuseMissingFields(lua);
     lua.setField(LOAD_GLOBALS, "redis");
+    aliasAsServer(lua, LOAD_GLOBALS);
     refuseMissingFields(lua);
     freeze(lua);
   }
@@ -305,6 +325,12 @@ export class Sandbox {
     this.#lua.heap.write(`${text}\0`, pointer, "latin1");
     return pointer;
   }
+}
+
+/** Valkey's name for the table `redis`. */
+function aliasAsServer(lua: LuaMachine, globals: number): void {
+  lua.getField(globals, "redis");
+  lua.setField(globals, "server");
 }
 
 function refuseMissingField(lua: LuaMachine): number {

@@ -10,6 +10,7 @@
 
 import { OperatingError } from "../base/errors.ts";
 import { replyLimit } from "./limits.ts";
+import { formatShortestDouble } from "./shortest-double.ts";
 
 const INITIAL_BYTES = 64 * 1024;
 /** A writer that is cleared keeps no more room than this: enough for a turn of a thousand connections. */
@@ -201,8 +202,13 @@ export class ReplyWriter {
     this.#header(this.protocol === 3 ? 62 : 42, count);
   }
 
-  /** A double by its shortest text; `text` overrides it where Redis formats otherwise. */
-  double(value: number, text = formatDouble(value)): void {
+  /** A double as the table's version of Redis prints it. */
+  doubleText(value: number): string {
+    return this.isRedis74 ? formatShortestDouble(value) : formatDouble(value);
+  }
+
+  /** A double; `text` overrides its usual form where Redis formats otherwise. */
+  double(value: number, text = this.doubleText(value)): void {
     if (this.protocol === 3) this.#line(44, text);
     else this.bulkText(text);
   }
