@@ -33,11 +33,11 @@ import {
   replicaCountSchema,
   replicaIdSchema,
   slotCountSchema,
+  specUsersSchema,
   startIdSchema,
   tableIdSchema,
   tableNameSchema,
   tableQuotaSchema,
-  tableUsersSchema,
   urlSchema,
   userNameSchema,
 } from "./schemas.ts";
@@ -271,7 +271,7 @@ export const tableSpecSchema = z.object({
   /** Absent: 7.0. Like `users`, `quota` and the routing Standalone, it needs feature level 3. */
   redisVersion: z.literal("7.4").optional(),
   /** The declared users. Those of ACL SETUSER stay when this changes. */
-  users: tableUsersSchema.optional(),
+  users: specUsersSchema.optional(),
   quota: tableQuotaSchema.optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;

@@ -4,13 +4,20 @@
  */
 
 import { z } from "zod";
+import { MAX_PASSWORDS_OF_USER } from "./acl/rules.ts";
 import { MAX_REPLICAS, REPLICA_ID_LIMIT } from "./assignment-codec.ts";
 import { type Gap, MAX_GAPS } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
 import { isSlotCount } from "./slot.ts";
 import { EVICTION_POLICIES, type TableQuota } from "./table-quota.ts";
-import { MAX_RULES_LENGTH, MAX_USERS_OF_TABLE, type TableUser } from "./table-users.ts";
+import {
+  MAX_RULES_LENGTH,
+  MAX_USER_NAME_LENGTH,
+  MAX_USERS_OF_TABLE,
+  type TableUser,
+  USER_NAME_PATTERN,
+} from "./table-users.ts";
 
 export const startIdSchema = z.string().regex(/^[0-9a-f]{32}$/, "must be 32 lower-case hex digits");
 export const clusterIdSchema = startIdSchema as unknown as z.ZodType<ClusterId>;
@@ -55,10 +62,9 @@ export const minInSyncSchema = z
   .int()
   .min(0)
   .max(MAX_REPLICAS - 1);
+const passwordHashSchema = z.string().regex(/^[0-9a-f]{64}$/, "must be 64 lower-case hex digits");
 /** SHA-256 of each accepted password: one, or two during a rotation; the limit leaves room for an overlap. */
-export const passwordHashesSchema = z
-  .array(z.string().regex(/^[0-9a-f]{64}$/, "must be 64 lower-case hex digits"))
-  .max(4);
+export const passwordHashesSchema = z.array(passwordHashSchema).max(4);
 /** Options of a node: more than there are, so that no fault makes a topology grow without end. */
 const MAX_NODE_OPTIONS = 64;
 /** Live options that all nodes of a cluster have, by name, as they were written (`256Mi`, `everysec`). */
@@ -73,14 +79,16 @@ export const clientRoutingSchema = z.enum(["Forward", "Redirect", "Standalone"])
 export const userNameSchema = z
   .string()
   .min(1)
-  .max(63)
-  .regex(/^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$/, "must be letters, digits, '.' and '-'");
-export const tableUserSchema = z.object({
+  .max(MAX_USER_NAME_LENGTH)
+  .regex(USER_NAME_PATTERN, "must be letters, digits, '.' and '-'");
+const specUserSchema = z.object({
   name: userNameSchema,
   rules: z.string().max(MAX_RULES_LENGTH),
-  passwordHashes: passwordHashesSchema.readonly(),
+  passwordHashes: z.array(passwordHashSchema).max(MAX_PASSWORDS_OF_USER).readonly(),
   isDeclared: z.literal(true).optional(),
-}) satisfies z.ZodType<TableUser>;
+});
+export const specUsersSchema = z.array(specUserSchema).max(MAX_USERS_OF_TABLE).readonly();
+const tableUserSchema = specUserSchema.extend({ id: countSchema.optional() }) satisfies z.ZodType<TableUser>;
 export const tableUsersSchema = z.array(tableUserSchema).max(MAX_USERS_OF_TABLE).readonly();
 export const tableQuotaSchema = z.object({
   maxBytes: z.int().min(1).optional(),

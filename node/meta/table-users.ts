@@ -1,10 +1,14 @@
-/** The users of a table, and the names that they log in with. Pure. */
+/** The users of a table, and the names that they log in with. Those of the spec are declared, those of ACL SETUSER dynamic. Pure. */
 
 /** The feature level that brought users. */
 export const USERS_LEVEL = 3;
 
-export const MAX_USERS_OF_TABLE = 256;
+/** Declared and dynamic users each have their own limit, so that ACL SETUSER cannot block a change of the spec. */
+export const MAX_USERS_OF_KIND = 128;
+export const MAX_USERS_OF_TABLE = 2 * MAX_USERS_OF_KIND;
 export const MAX_RULES_LENGTH = 4096;
+export const MAX_USER_NAME_LENGTH = 63;
+export const USER_NAME_PATTERN = /^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$/;
 
 export interface TableUser {
   /** Without the table's name. It has no `_`, so a login names one table and one user. */
@@ -15,9 +19,35 @@ export interface TableUser {
   readonly passwordHashes: readonly string[];
   /** It comes from the table's spec, so ACL SETUSER and DELUSER cannot change it. */
   readonly isDeclared?: true | undefined;
+  /** Set when the user is created, so it differs from that of an earlier user of the same name. A spec has none. */
+  readonly id?: number | undefined;
 }
 
 /** The user name that AUTH takes. */
 export function loginOf(table: string, user: string): string {
   return `${table}_${user}`;
+}
+
+/** What is wrong with a user's name, without the table's; undefined if nothing is. */
+export function findUserNameFault(name: string): string | undefined {
+  if (name.length <= MAX_USER_NAME_LENGTH && USER_NAME_PATTERN.test(name)) return undefined;
+  return `must be 1 to ${MAX_USER_NAME_LENGTH} letters, digits, '.' and '-', with a letter or digit at each end`;
+}
+
+export function listDeclared(users: readonly TableUser[] = []): TableUser[] {
+  return users.filter(({ isDeclared }) => isDeclared);
+}
+
+export function listDynamic(users: readonly TableUser[] = []): TableUser[] {
+  return users.filter(({ isDeclared }) => !isDeclared);
+}
+
+/** As a topology holds them: by name, and undefined instead of an empty list. */
+export function sortUsers(users: readonly TableUser[]): readonly TableUser[] | undefined {
+  return users.length === 0 ? undefined : users.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** The bytes that users take in a record or a topology. */
+export function measureUsers(users: readonly TableUser[]): number {
+  return users.length === 0 ? 0 : Buffer.byteLength(JSON.stringify(users));
 }

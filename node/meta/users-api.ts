@@ -1,8 +1,8 @@
 /** The messages by which a node relays ACL SETUSER and DELUSER to the managers (docs/formats/metadata.md, "Users"). */
 
 import { z } from "zod";
+import { MAX_CHANGE_LENGTH } from "./acl/rules.ts";
 import { countSchema, startIdSchema, tableIdSchema, userNameSchema } from "./schemas.ts";
-import { MAX_RULES_LENGTH } from "./table-users.ts";
 import { MAX_USER_WORDS } from "./user-store.ts";
 
 const userChangeSchema = z.discriminatedUnion("action", [
@@ -10,7 +10,7 @@ const userChangeSchema = z.discriminatedUnion("action", [
     action: z.literal("set"),
     name: userNameSchema,
     /** Passwords are given as `#hash` and `!hash`. */
-    words: z.array(z.string().max(MAX_RULES_LENGTH)).max(MAX_USER_WORDS).readonly(),
+    words: z.array(z.string().max(MAX_CHANGE_LENGTH)).max(MAX_USER_WORDS).readonly(),
   }),
   z.object({ action: z.literal("delete"), names: z.array(userNameSchema).max(MAX_USER_WORDS).readonly() }),
 ]);

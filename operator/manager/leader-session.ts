@@ -56,6 +56,7 @@ import type { MetadataStore } from "./store/metadata-store.ts";
 import type { StoreMembers } from "./store/store-members.ts";
 import { TableLoadBook } from "./table-load-book.ts";
 import { TopologyFeed } from "./topology-feed.ts";
+import { UserPace } from "./user-pace.ts";
 import { VerifyRelay } from "./verify-relay.ts";
 
 export interface SessionOptions {
@@ -111,6 +112,7 @@ export class LeaderSession {
   readonly heartbeats = new HeartbeatBook();
   readonly pauses = new LeadPauses();
   readonly setbacks = new Setbacks();
+  readonly userPace = new UserPace();
   readonly members: MemberReplacer;
   readonly found: FoundTopologies;
   readonly rebuilder: Rebuilder;
@@ -380,7 +382,7 @@ export class LeaderSession {
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
     this.found.noteWish(name);
     const input = { name, request, nowMs: this.#deps.clock.wallMs(), hashSeed: this.#deps.randomHex(8) };
-    return await this.#putDesired((state) => putTable(state, input));
+    return await this.#putDesired((state) => putTable(this.#level.raiseFor(state, request.spec), input));
   }
 
   async deleteTable(name: string, request: DeleteTableRequest): Promise<ApiReply> {

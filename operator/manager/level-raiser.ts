@@ -4,10 +4,12 @@
  * A new cluster has nothing to take back, and begins at the highest level.
  */
 
+import type { TableSpec } from "../../node/meta/manager-api.ts";
+import { isDesiredCurrent } from "./core/backup-marks.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { memberIds } from "./core/cluster-state.ts";
-import { reachableLevel, withLevel } from "./core/feature-level.ts";
-import { findLaterField } from "./core/field-levels.ts";
+import { commonLevel, reachableLevel, withLevel } from "./core/feature-level.ts";
+import { findLaterField, findUnstorableField } from "./core/field-levels.ts";
 
 /** How long the cluster must have been healthy, without a break, before there is no way back. */
 const HEALTHY_BEFORE_RAISE_MS = 10 * 60 * 1000;
@@ -37,6 +39,14 @@ export class LevelRaiser {
     }
     this.#healthySinceMs ??= nowMs;
     return nowMs - this.#healthySinceMs < HEALTHY_BEFORE_RAISE_MS ? state : withLevel(state, level);
+  }
+
+  /** A new cluster rises at once for a spec that it could not store otherwise. Older nodes that come later are refused. */
+  raiseFor(state: ClusterState, spec: TableSpec): ClusterState {
+    const needed = findUnstorableField(state, spec)?.level;
+    if (needed === undefined || state.assignments.size > 0 || !isDesiredCurrent(state)) return state;
+    const level = commonLevel(state, this.#deps.managerLevels());
+    return level < needed ? state : withLevel(state, level);
   }
 }
 

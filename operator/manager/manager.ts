@@ -27,6 +27,7 @@ import { Election } from "./election.ts";
 import { observeFailovers } from "./failover-metrics.ts";
 import { LeaderSession } from "./leader-session.ts";
 import { takePulse } from "./node-pulse.ts";
+import { observeQuotas } from "./quota-status.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
 import { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
@@ -379,6 +380,7 @@ export class Manager implements Service {
     this.#observeCounts();
     observeFailovers(metrics, () => this.#session);
     observeBackup(metrics, () => this.#session);
+    observeQuotas(metrics, () => this.#session);
   }
 
   /** What only the manager that leads can count; 0 of the others. */

@@ -21,6 +21,7 @@ import { describeSpread } from "../core/replica-spread.ts";
 import { countNodes, countSlots, describeTable, judgeRestart, type KnownEpochs, listBehind } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
 import type { LeaderSession } from "../leader-session.ts";
+import { sumQuotas } from "../quota-status.ts";
 import { NO_LOAD } from "../table-load-book.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { findWriteFaults } from "./write-faults.ts";
@@ -49,7 +50,12 @@ function knownEpochs(session: LeaderSession): KnownEpochs {
   return (node) => session.heartbeats.of(node)?.knownEpoch ?? 0;
 }
 
-function tableOf(question: Question, record: TableRecord, loads = question.session.loads()): TableReply {
+/** What the nodes have reported, summed for each table. */
+function sumReports({ session, state }: Question) {
+  return { loads: session.loads(), quotas: sumQuotas(session, state) };
+}
+
+function tableOf(question: Question, record: TableRecord, { loads, quotas } = sumReports(question)): TableReply {
   const { session, state, wallMs } = question;
   const load = loads.get(record.table.id) ?? NO_LOAD;
   const knownEpochOf = knownEpochs(session);
@@ -61,7 +67,9 @@ function tableOf(question: Question, record: TableRecord, loads = question.sessi
   }
   const restore = session.backups.restoreOf(record);
   if (restore?.state === "restoring") described.notes.push(describeRestore(restore));
-  return { ...described, ...(restore && { restore }), ...settling(session.settlingReason !== undefined) };
+  const quota = quotas.get(record.table.id);
+  const isSettling = session.settlingReason !== undefined;
+  return { ...described, ...(restore && { restore }), ...(quota && { quota }), ...settling(isSettling) };
 }
 
 function describeRestore({ progress }: RestoreStatus): string {
@@ -70,10 +78,10 @@ function describeRestore({ progress }: RestoreStatus): string {
 }
 
 function allTables(question: Question): TableReply[] {
-  const loads = question.session.loads();
+  const reports = sumReports(question);
   return [...question.state.tables.values()]
     .toSorted((a, b) => a.table.id - b.table.id)
-    .map((record) => tableOf(question, record, loads));
+    .map((record) => tableOf(question, record, reports));
 }
 
 export function answerTables(question: Question): ApiReply {

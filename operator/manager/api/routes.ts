@@ -51,6 +51,7 @@ import {
 } from "../../../node/meta/manager-api.ts";
 import { cancelReplySchema, moveSlotRequestSchema, movesReplySchema } from "../../../node/meta/moves-api.ts";
 import { tableNameSchema } from "../../../node/meta/schemas.ts";
+import { changeUsersReplySchema, changeUsersRequestSchema } from "../../../node/meta/users-api.ts";
 import {
   verifyPollReplySchema,
   verifyPollRequestSchema,
@@ -75,6 +76,7 @@ import { answerHandOver, answerNodeFailover, answerSlotFailover } from "./leader
 import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "./move-steps.ts";
 import { answerDrain, answerRetire } from "./node-steps.ts";
 import { answerRestoreStep } from "./restore-steps.ts";
+import { answerChangeUsers } from "./user-steps.ts";
 import { answerVerifyPoll, answerVerifyStep } from "./verify-steps.ts";
 
 /** One call, checked: the path's parameters and the decoded query and body. */
@@ -410,6 +412,14 @@ export const ROUTES: readonly Route[] = [
     body: restoreStepSchema,
     reply: restoreStepReplySchema,
     run: (call, _query, body) => answerRestoreStep(call, body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/users",
+    summary: "A node relays ACL SETUSER or ACL DELUSER. The same id again changes nothing.",
+    body: changeUsersRequestSchema,
+    reply: changeUsersReplySchema,
+    run: (call, _query, body) => answerChangeUsers(call, body),
   }),
 ];
 

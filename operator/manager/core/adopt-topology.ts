@@ -13,13 +13,16 @@
  *    in a new term.
  * 6. The slots of a consistent table are taken as they were found, unless a majority of their voters has gone on with this
  *    history. They get no new term.
+ * 7. The users of ACL SETUSER are those of the later change, even if the table's spec was declared again.
  */
 
+import { isSameData } from "../../../node/base/plain-data.ts";
 import { listFormerTables } from "../../../node/meta/displaced-tables.ts";
 import { commonGaps, type Gap, isInGap } from "../../../node/meta/gaps.ts";
 import { type NodeId, type TableId, tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../node/meta/schemas.ts";
+import { listDeclared, listDynamic } from "../../../node/meta/table-users.ts";
 import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
 import { withFoundMarks } from "./backup-marks.ts";
 import {
@@ -37,6 +40,7 @@ import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
 import { isAhead } from "./plan.ts";
 import { leaderNodeOf } from "./slot-changes.ts";
 import { markStale } from "./stale-wishes.ts";
+import { joinUsers } from "./table-users.ts";
 
 export interface AdoptionInput {
   readonly nowMs: number;
@@ -174,24 +178,33 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
     // Who wished it before the nodes were heard meant this one.
     tables.delete(namesake.table.id);
     const { id, hashSeed } = table;
-    tables.set(id, withFoundMarks({ ...namesake, table: { ...namesake.table, id, hashSeed } }, table));
+    const record = withFoundUsers({ ...namesake, table: { ...namesake.table, id, hashSeed } }, table, found);
+    tables.set(id, withFoundMarks(record, table));
   } else tables.set(table.id, foundRecord({ ...table, name: lostNameOf(table) }, found, input));
   const assignments = slots === undefined ? state.assignments : withEntry(state.assignments, table.id, slots);
   return { ...state, tables, assignments };
 }
 
 function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionInput): TableRecord {
-  const { slots, replicas, consistency, clientRouting, passwordHashes, minInSyncReplicas, leaders } = table;
-  const spec = {
-    leaders,
-    minInSyncReplicas,
-    slots,
-    replicas,
-    consistency,
-    clientRouting,
-    passwordHashes: [...passwordHashes],
-  };
-  return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, table };
+  const spec = { ...specFieldsOf(table), slots: table.slots, replicas: table.replicas };
+  const usersEpoch = table.users && found.epoch;
+  return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, usersEpoch, table };
+}
+
+/** The mutable fields of the spec that a topology shows. */
+function specFieldsOf(table: TopologyTable) {
+  const { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota } = table;
+  const declared = listDeclared(table.users).map(({ id: _id, ...user }) => user);
+  const users = declared.length > 0 ? declared : undefined;
+  const passwordHashes = [...table.passwordHashes];
+  return { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota, users, passwordHashes };
+}
+
+function withFoundUsers(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
+  const dynamic = listDynamic(table.users);
+  if ((own.usersEpoch ?? 0) > found.epoch || isSameData(dynamic, listDynamic(own.table.users))) return own;
+  const users = joinUsers(listDeclared(own.table.users), dynamic);
+  return { ...own, usersEpoch: found.epoch, table: { ...own.table, users } };
 }
 
 /** With the rest a name that a PikaTable may have, so that one can take it over: at most 40 characters. */
@@ -214,7 +227,7 @@ function renewTable(
 ): ClusterState {
   const { found, input } = finding;
   const isWished = input.wasWished(own.table.name) || (own.credentialsEpoch ?? 0) > found.epoch;
-  const record = withFoundMarks(isWished ? own : withWish(own, table, found), table);
+  const record = withFoundMarks(withFoundUsers(isWished ? own : withWish(own, table, found), table, found), table);
   const tables = record === own ? state.tables : withEntry(state.tables, table.id, record);
   const theirs = found.assignments.get(table.id);
   if (theirs === undefined) return { ...state, tables };
@@ -262,21 +275,15 @@ function chooseVoters(
 
 /** As the newest topology has the table; its owner states it again where that is not what they want. */
 function withWish(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
-  const { consistency, clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders } = table;
+  const { replicas } = table;
+  const fields = specFieldsOf(table);
+  const users = joinUsers(listDeclared(table.users), listDynamic(own.table.users));
   const isSameReplicas = own.spec.replicas === null || own.table.replicas === replicas;
   return {
     ...own,
     credentialsEpoch: found.epoch,
-    spec: {
-      ...own.spec,
-      consistency,
-      minInSyncReplicas,
-      leaders,
-      clientRouting,
-      passwordHashes: [...passwordHashes],
-      replicas: isSameReplicas ? own.spec.replicas : replicas,
-    },
-    table: { ...own.table, consistency, clientRouting, passwordHashes, replicas, minInSyncReplicas, leaders },
+    spec: { ...own.spec, ...fields, replicas: isSameReplicas ? own.spec.replicas : replicas },
+    table: { ...own.table, ...fields, replicas, users },
   };
 }
 

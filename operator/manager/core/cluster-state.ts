@@ -45,8 +45,12 @@ export interface TableRecord extends Intent {
   readonly spec: TableSpec;
   /** When the table was asked for, ms since 1970. */
   readonly createdMs: number;
-  /** The first epoch whose topology has its present passwords. */
+  /** The first epoch whose topology has its present passwords and declared users. */
   readonly credentialsEpoch?: number | undefined;
+  /** The epoch of the last ACL SETUSER or DELUSER. */
+  readonly usersEpoch?: number | undefined;
+  /** `[request id, deleted users]` of the latest of these, oldest first (table-users.ts). */
+  readonly userChanges?: [string, number][] | undefined;
   readonly restore?: RestoreRecord | undefined;
 }
 
@@ -162,6 +166,11 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
     leases: state.settings.leases,
     copyLimits: copyLimitsOf(state.settings),
   };
+}
+
+/** That of the transaction which a single visible change becomes (store/state-diff.ts). */
+export function comingEpoch({ epoch }: ClusterState): number {
+  return epoch + 1;
 }
 
 export function placementOf({ desired }: Settings): ClusterPlacement {

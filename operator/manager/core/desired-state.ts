@@ -14,10 +14,14 @@ import {
   type TableSpec,
 } from "../../../node/meta/manager-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
+import { listDeclared } from "../../../node/meta/table-users.ts";
+import type { TopologyTable } from "../../../node/meta/topology.ts";
 import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/consistency.ts";
+import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table-rules.ts";
 import { acceptRestoreSpec, markTables } from "./backup-marks.ts";
 import {
   type ClusterState,
+  comingEpoch,
   findTable,
   type Intent,
   resumeMoves,
@@ -26,13 +30,14 @@ import {
   withEntry,
   withoutTable,
 } from "./cluster-state.ts";
-import { describeLevelRefusal, findLaterField } from "./field-levels.ts";
+import { describeLevelRefusal, findLaterField, findUnstorableField } from "./field-levels.ts";
 import { consensusOf } from "./majorities.ts";
 import { defaultReplicas, wantedReplicas } from "./plan.ts";
 import { confirmWish } from "./stale-wishes.ts";
+import { declareUsers, findDeclaredFault, findLoginClash, type UsersFault } from "./table-users.ts";
 
 export interface DesiredFault {
-  readonly code: "GenerationTooOld" | "OtherOwner" | "Immutable" | "NotSupported" | "NotFound";
+  readonly code: "GenerationTooOld" | "OtherOwner" | "Immutable" | "NotFound" | UsersFault["code"];
   readonly message: string;
   readonly path: string | undefined;
 }
@@ -91,11 +96,6 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
   return { ok: true, state: isPlacedAlike ? changed : resumeMoves(changed) };
 }
 
-/** That of the transaction which a single visible change becomes (store/state-diff.ts). */
-function comingEpoch({ epoch }: ClusterState): number {
-  return epoch + 1;
-}
-
 /** Nodes do not hold exactly the same: below what one may tell of in one call. */
 const MAX_REPLICAS_OF_NODE = Math.floor(0.9 * MAX_POSITIONS);
 
@@ -127,12 +127,12 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const current = findTable(stored, name);
   const state = current === undefined ? stored : confirmWish(stored, current.table.id);
   const { owner, generation, spec } = request;
-  const unworkable = replicasFault(spec);
+  const unworkable = replicasFault(spec) ?? quotaFault(spec);
   if (unworkable) return unworkable;
-  const minInSyncReplicas = spec.minInSyncReplicas || undefined;
-  const leaders = spec.leaders === "Together" ? spec.leaders : undefined;
-  const field = findLaterField(state, spec);
-  if (field !== undefined && state.assignments.size > 0) {
+  const ofUsers = findDeclaredFault(state, name, spec.users) ?? (current ? undefined : findLoginClash(state, name));
+  if (ofUsers) return { ok: false, fault: ofUsers };
+  const field = state.assignments.size > 0 ? findLaterField(state, spec) : findUnstorableField(state, spec);
+  if (field !== undefined) {
     const { message, path } = describeLevelRefusal(field);
     return refuse("NotSupported", message, path);
   }
@@ -146,30 +146,22 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     const message = `table ${name} exists already, and restore can be set only when a table is created: restore into a new table`;
     return refuse("Immutable", message, "spec.restore");
   }
-  const isAsBefore = isSameData(spec.passwordHashes, current.table.passwordHashes);
+  const wanted = { ...current.table, ...fieldsForNodes(state, spec, current.table) };
+  const isAsBefore =
+    isSameData(wanted.passwordHashes, current.table.passwordHashes) &&
+    isSameData(listDeclared(wanted.users), listDeclared(current.table.users));
   // An equal one stays the same object: nodes need not hear of it.
-  const isSeenAlike =
-    isAsBefore &&
-    leaders === current.table.leaders &&
-    spec.consistency === current.table.consistency &&
-    spec.clientRouting === current.table.clientRouting &&
-    minInSyncReplicas === current.table.minInSyncReplicas;
-  const table = isSeenAlike
-    ? current.table
-    : {
-        ...current.table,
-        consistency: spec.consistency,
-        clientRouting: spec.clientRouting,
-        passwordHashes: spec.passwordHashes,
-        minInSyncReplicas,
-        leaders,
-      };
+  const isSeenAlike = isSameData<TopologyTable>(wanted, current.table);
+  const table = isSeenAlike ? current.table : wanted;
   const isSameWish =
-    owner === current.owner && generation === current.generation && spec.restore === current.spec.restore;
+    owner === current.owner &&
+    generation === current.generation &&
+    spec.restore === current.spec.restore &&
+    isSameData(spec.users, current.spec.users);
   const isPlacedAlike =
     spec.replicas === current.spec.replicas &&
     spec.consistency === current.spec.consistency &&
-    leaders === current.table.leaders &&
+    table.leaders === current.table.leaders &&
     isSameData(spec.placement, current.spec.placement);
   // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
   if (isSameWish && isSeenAlike && isPlacedAlike) return { ok: true, state };
@@ -181,6 +173,25 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     ok: true,
     state: { ...(isPlacedAlike ? state : resumeMoves(state)), tables: withEntry(state.tables, table.id, record) },
   };
+}
+
+/** The fields of a table in the topology that follow its spec. */
+function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyTable) {
+  return {
+    consistency: spec.consistency,
+    clientRouting: spec.clientRouting,
+    passwordHashes: spec.passwordHashes,
+    minInSyncReplicas: spec.minInSyncReplicas || undefined,
+    leaders: spec.leaders === "Together" ? spec.leaders : undefined,
+    redisVersion: spec.redisVersion,
+    users: declareUsers(state, before?.users, spec.users),
+    quota: spec.quota,
+  } satisfies Partial<TopologyTable>;
+}
+
+function quotaFault({ quota }: TableSpec): DesiredResult | undefined {
+  if ((quota?.evictionPolicy ?? "noeviction") === "noeviction" || quota?.maxBytes !== undefined) return undefined;
+  return refuse("BadRequest", `quota.evictionPolicy ${EVICTION_NEEDS_LIMIT}`, "spec.quota.evictionPolicy");
 }
 
 function replicasFault({ consistency, replicas, minInSyncReplicas = 0 }: TableSpec): DesiredResult | undefined {
@@ -214,18 +225,7 @@ function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: Pu
     spec,
     createdMs: nowMs,
     credentialsEpoch: comingEpoch(state),
-    table: {
-      id,
-      name,
-      slots: spec.slots,
-      replicas: 1,
-      consistency: spec.consistency,
-      clientRouting: spec.clientRouting,
-      hashSeed,
-      passwordHashes: spec.passwordHashes,
-      minInSyncReplicas: spec.minInSyncReplicas || undefined,
-      leaders: spec.leaders === "Together" ? spec.leaders : undefined,
-    },
+    table: { id, name, slots: spec.slots, replicas: 1, hashSeed, ...fieldsForNodes(state, spec) },
   };
   const full = roomFault(state, record);
   if (full) return { ok: false, fault: full };

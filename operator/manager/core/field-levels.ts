@@ -7,6 +7,8 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
 import type { TableSpec } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { QUOTA_LEVEL } from "../../../node/meta/table-quota.ts";
+import { USERS_LEVEL } from "../../../node/meta/table-users.ts";
 import { CONSISTENT_LEVEL } from "../../api/v1alpha1/consistency.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
@@ -16,9 +18,24 @@ export interface FieldLevel {
   readonly level: number;
 }
 
-const TABLE_FIELDS: readonly (FieldLevel & { readonly isUsed: (spec: TableSpec) => boolean })[] = [
+type FieldRow = FieldLevel & { readonly isUsed: (spec: TableSpec) => boolean };
+
+/** The feature level that brought `redisVersion` and the routing Standalone. */
+const IDENTITY_LEVEL = 3;
+
+/** Older processes would erase these, or refuse the whole record and topology. Not even an unplaced table has them too early. */
+const UNSTORABLE_FIELDS: readonly FieldRow[] = [
+  { field: "users", level: USERS_LEVEL, isUsed: (spec) => spec.users !== undefined },
+  { field: "quota", level: QUOTA_LEVEL, isUsed: (spec) => spec.quota !== undefined },
+  { field: "redisVersion", level: IDENTITY_LEVEL, isUsed: (spec) => spec.redisVersion !== undefined },
+  { field: "clientRouting", level: IDENTITY_LEVEL, isUsed: (spec) => spec.clientRouting === "Standalone" },
+];
+
+/** The highest level first. */
+const TABLE_FIELDS: readonly FieldRow[] = [
   { field: "restore", level: BACKUP_LEVEL, isUsed: (spec) => spec.restore === true },
   { field: "consistency", level: CONSISTENT_LEVEL, isUsed: (spec) => spec.consistency === "Consistent" },
+  ...UNSTORABLE_FIELDS,
   { field: "minInSyncReplicas", level: FAILOVER_LEVEL, isUsed: (spec) => Boolean(spec.minInSyncReplicas) },
   { field: "leaders", level: FAILOVER_LEVEL, isUsed: (spec) => spec.leaders === "Together" },
   { field: "placement", level: FAILOVER_LEVEL, isUsed: (spec) => spec.placement !== undefined },
@@ -26,7 +43,17 @@ const TABLE_FIELDS: readonly (FieldLevel & { readonly isUsed: (spec: TableSpec) 
 
 /** The first field of the spec that needs a higher feature level than the cluster has. */
 export function findLaterField({ settings }: ClusterState, spec: TableSpec): FieldLevel | undefined {
-  return TABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
+  return findFieldAbove(settings.featureLevel, spec);
+}
+
+/** The field of the spec that needs the highest level, if that is above `featureLevel`. */
+export function findFieldAbove(featureLevel: number, spec: TableSpec): FieldLevel | undefined {
+  return TABLE_FIELDS.find(({ level, isUsed }) => featureLevel < level && isUsed(spec));
+}
+
+/** The first field of the spec that cannot even be stored at the cluster's level. */
+export function findUnstorableField({ settings }: ClusterState, spec: TableSpec): FieldLevel | undefined {
+  return UNSTORABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
 }
 
 /** The message and path of a `NotSupported` refusal. */

@@ -7,6 +7,7 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { RestartSafetyReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { uncountedOf } from "../../../node/meta/slot-moves.ts";
+import { listDynamic } from "../../../node/meta/table-users.ts";
 import type { Consistency, SlotAssignment } from "../../../node/meta/topology.ts";
 import { votersOf } from "../../../node/meta/voters.ts";
 import { nameBeforeLoss } from "./adopt-topology.ts";
@@ -129,6 +130,7 @@ export function describeTable(
 ): TableReply {
   const slots = countSlots(state, record, input.observed);
   const presentConsistency = findFormerMode(state, record);
+  const dynamicUsers = listDynamic(record.table.users).map(({ name }) => name);
   return {
     id: record.table.id,
     name: record.table.name,
@@ -146,6 +148,7 @@ export function describeTable(
       isTogether: areTogether(state.assignments.get(record.table.id) ?? []),
     }),
     ...(record.spec.placement && { misplaced: countMisplaced(state, record) }),
+    ...(dynamicUsers.length > 0 && { dynamicUsers }),
     notes: tableNotes(state, record, { slots, nowMs: input.nowMs }),
   };
 }

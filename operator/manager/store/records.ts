@@ -66,6 +66,8 @@ const RECORDS = {
     generation: countSchema,
     createdMs: countSchema,
     credentialsEpoch: countSchema.optional(),
+    usersEpoch: countSchema.optional(),
+    userChanges: z.array(z.tuple([startIdSchema, countSchema])).optional(),
     table: topologyTableSchema as z.ZodType<TopologyTable>,
     spec: tableSpecSchema,
     restore: restoreStatusSchema

@@ -1,0 +1,135 @@
+/**
+ * The UserStore of a cluster member: it relays ACL SETUSER and DELUSER to the managers.
+ * Invariants: one change of each table is in flight, and the others wait in order; every attempt of a change has the same id;
+ * a change settles within USER_CHANGE_TIMEOUT_MS. Clients never see the managers' addresses.
+ */
+
+import { type Clock, delay } from "../base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Logger } from "../base/log.ts";
+import { randomHex } from "../base/mac.ts";
+import type { TableId } from "../meta/ids.ts";
+import { levelTooLowText } from "../meta/protocol-version.ts";
+import { type TableUser, USERS_LEVEL } from "../meta/table-users.ts";
+import { createUserStore, userRefusal } from "../meta/user-changes.ts";
+import { MAX_WAITING_CHANGES, USER_CHANGE_TIMEOUT_MS, type UserStore } from "../meta/user-store.ts";
+import { type ChangeUsersReply, changeUsersReplySchema, type UserChange } from "../meta/users-api.ts";
+import type { ManagerAgent } from "./manager-agent.ts";
+
+export interface RelayedUsersDeps {
+  readonly agent: Pick<ManagerAgent, "ask" | "current" | "onChange" | "hurry">;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+interface Queue {
+  last: Promise<unknown>;
+  length: number;
+}
+
+/** Above the second for which a manager waits for the other nodes. */
+const CALL_TIMEOUT_MS = 2000;
+const RETRY_MS = 100;
+/** The manager has decided, and its message is meant for the client. */
+const FINAL_CODES: readonly string[] = ["UserRefused", "NotFound", "NotSupported", "BadRequest"];
+/** The manager has changed nothing, and may accept the change in a moment. */
+const DEFERRED_CODES: readonly string[] = ["TooManyChanges", "ManagerSettling"];
+const SECONDS = USER_CHANGE_TIMEOUT_MS / 1000;
+
+export class RelayedUsers implements Service {
+  readonly store: UserStore = createUserStore((table, change) => this.#enqueue(table, change));
+  readonly #deps: RelayedUsersDeps;
+  readonly #queues = new Map<TableId, Queue>();
+  readonly #stopping = new AbortController();
+  #lists: readonly (readonly TableUser[])[] = [];
+  #forget: (() => void) | undefined;
+
+  constructor(deps: RelayedUsersDeps) {
+    this.#deps = deps;
+  }
+
+  async start(): Promise<void> {
+    this.#forget = this.#deps.agent.onChange(() => this.#confirmUsers());
+    this.#confirmUsers();
+  }
+
+  async stop(): Promise<void> {
+    this.#forget?.();
+    this.#stopping.abort();
+  }
+
+  /** The manager answers a change once all nodes have reported its epoch. */
+  #confirmUsers(): void {
+    const { agent } = this.#deps;
+    const before = this.#lists;
+    this.#lists = [...(agent.current()?.tables.values() ?? [])].flatMap(({ users }) => (users ? [users] : []));
+    if (before.length !== this.#lists.length || before.some((users, i) => users !== this.#lists[i])) agent.hurry();
+  }
+
+  async #enqueue(name: string, change: UserChange): Promise<number> {
+    const { agent, clock } = this.#deps;
+    const topology = agent.current();
+    const table = topology?.tables.values().find((one) => one.name === name)?.id;
+    if (topology === undefined || table === undefined) throw userRefusal("the table was deleted");
+    if (topology.featureLevel < USERS_LEVEL) {
+      const command = change.action === "set" ? "acl|setuser" : "acl|deluser";
+      throw userRefusal(levelTooLowText(command, USERS_LEVEL).replace(/^ERR /, ""));
+    }
+    const queue = this.#queues.get(table) ?? { last: Promise.resolve(), length: 0 };
+    if (queue.length >= MAX_WAITING_CHANGES) throw userRefusal("too many changes of users are waiting: try again");
+    const untilMs = clock.monotonicMs() + USER_CHANGE_TIMEOUT_MS;
+    const relayed = queue.last.then(() => this.#relay(table, change, untilMs));
+    this.#queues.set(table, Object.assign(queue, { last: relayed.catch(() => undefined), length: queue.length + 1 }));
+    try {
+      const { epoch, deletedCount } = await relayed;
+      await this.#awaitEpoch(epoch, untilMs);
+      return deletedCount;
+    } finally {
+      if (--queue.length === 0) this.#queues.delete(table);
+    }
+  }
+
+  async #relay(table: TableId, change: UserChange, untilMs: number): Promise<ChangeUsersReply> {
+    const { agent, clock, log } = this.#deps;
+    const { signal } = this.#stopping;
+    const id = randomHex(16);
+    let refusal = "earlier changes of users took too long: try again";
+    let unanswered: unknown;
+    while (clock.monotonicMs() < untilMs && !signal.aborted) {
+      const body = { id, table, knownEpoch: agent.current()?.epoch ?? 0, change };
+      const timeoutMs = Math.min(CALL_TIMEOUT_MS, untilMs - clock.monotonicMs());
+      try {
+        return await agent.ask("POST", "/v1/users", { schema: changeUsersReplySchema, body, timeoutMs, signal });
+      } catch (error) {
+        const code = codeOf(error) ?? "";
+        if (FINAL_CODES.includes(code)) throw userRefusal(refusalOf(error));
+        if (DEFERRED_CODES.includes(code)) refusal = refusalOf(error);
+        else unanswered = error;
+      }
+      const pauseMs = Math.max(0, Math.min(RETRY_MS, untilMs - clock.monotonicMs()));
+      await delay(clock, pauseMs, signal).catch(() => undefined);
+    }
+    if (unanswered === undefined) throw userRefusal(refusal);
+    log.warn({ table, reason: messageOf(unanswered) }, "no manager confirmed a change of users");
+    throw userRefusal(
+      `no manager confirmed the change within ${SECONDS} s, so its outcome is unknown: check with ACL GETUSER once the managers are back`,
+    );
+  }
+
+  async #awaitEpoch(epoch: number, untilMs: number): Promise<void> {
+    const { agent, clock } = this.#deps;
+    const hasArrived = () => (agent.current()?.epoch ?? 0) >= epoch;
+    if (hasArrived()) return;
+    const arrival = new AbortController();
+    const forget = agent.onChange(() => hasArrived() && arrival.abort());
+    const signal = AbortSignal.any([arrival.signal, this.#stopping.signal]);
+    await delay(clock, Math.max(0, untilMs - clock.monotonicMs()), signal).catch(() => undefined);
+    forget();
+    if (!hasArrived()) throw userRefusal(`the change is stored, but did not reach this node within ${SECONDS} s`);
+  }
+}
+
+function refusalOf(error: unknown): string {
+  return String((error instanceof OperatingError ? error.data.refusal : undefined) ?? messageOf(error));
+}

@@ -1,0 +1,49 @@
+/** The ACL SETUSER and DELUSER commands that nodes relay (node/meta/users-api.ts). Each may be repeated. */
+
+import { present } from "../../../node/base/assert.ts";
+import { delay } from "../../../node/base/clock.ts";
+import { measureUsers } from "../../../node/meta/table-users.ts";
+import type { ChangeUsersReply, ChangeUsersRequest } from "../../../node/meta/users-api.ts";
+import { memberIds } from "../core/cluster-state.ts";
+import { type RelayResult, relayChange } from "../core/table-users.ts";
+import type { Question } from "./answers.ts";
+import { type ApiReply, answer, fault } from "./api-reply.ts";
+
+type WaitingCall = Question & { readonly signal: AbortSignal };
+
+/** The reply waits at most so long for the other nodes. */
+const NODE_WAIT_MS = 1000;
+const POLL_MS = 5;
+
+export async function answerChangeUsers(call: WaitingCall, request: ChangeUsersRequest): Promise<ApiReply> {
+  const { session, state, nowMs } = call;
+  // A change of an old copy would replace the users that the nodes are about to report.
+  if (session.found.isUnknown(request.knownEpoch) || session.found.isAwaited(state))
+    return fault("ManagerSettling", "the metadata was restored from a backup, and nodes are reporting newer changes");
+  if (!session.userPace.allows(request.table, nowMs))
+    return fault("TooManyChanges", "the users of this table are changed too often: try again in a moment");
+  let outcome: RelayResult | undefined;
+  let isChanged = false;
+  await session.change((current) => {
+    outcome = relayChange(current, request);
+    isChanged = outcome.ok && outcome.state !== current;
+    return outcome.ok ? outcome.state : current;
+  });
+  const result = present<RelayResult>(outcome, "the outcome of a change");
+  if (!result.ok) return fault(result.code, result.message);
+  const { table, usersEpoch = 0, credentialsEpoch = 0 } = result.record;
+  if (isChanged) session.userPace.noteChange(table.id, measureUsers(table.users ?? []), nowMs);
+  const reply: ChangeUsersReply = { epoch: Math.max(usersEpoch, credentialsEpoch), deletedCount: result.deletedCount };
+  await waitForNodes(call, reply.epoch);
+  return answer(reply);
+}
+
+/** So that the client's next connection finds the change at any node. Nodes send a heartbeat as soon as users change. */
+async function waitForNodes({ session, state, signal }: WaitingCall, epoch: number): Promise<void> {
+  const { clock, heartbeats, observed } = session;
+  const untilMs = clock.monotonicMs() + NODE_WAIT_MS;
+  const isAwaited = () =>
+    session.unheard.length > 0 ||
+    memberIds(state).some((node) => observed.isAlive(node) && (heartbeats.of(node)?.knownEpoch ?? 0) < epoch);
+  while (isAwaited() && clock.monotonicMs() < untilMs && !signal.aborted) await delay(clock, POLL_MS);
+}
