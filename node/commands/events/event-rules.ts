@@ -65,6 +65,17 @@ export const removeEvents: EventRule = (run) => {
   for (const story of run.stories) run.deleted(story);
 };
 
+/** A value goes from the key that was looked up first to another. The target is new even where it replaces a value. */
+export function transferEvents(word: string): EventRule {
+  return (run) => {
+    const [source, target] = run.stories;
+    if (!target?.isWritten) return;
+    run.made(target);
+    if (word !== "copy") run.emit("g", `${word}_from`, source);
+    run.emit("g", `${word}_to`, target);
+  };
+}
+
 /** The events of a command that has run, as far as they are of these classes. */
 export function findEvents(finished: FinishedCommand, classes: number): readonly KeyEvent[] {
   const { flags, events, misses } = finished.command;

@@ -7,12 +7,11 @@ import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
-import { NO_EVENTS } from "../events/event-rules.ts";
+import { NO_EVENTS, transferEvents } from "../events/event-rules.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
 import { READ_AND_UPDATE } from "../table/key-access.ts";
 import { NO_KEYS, oneKey, WHOLE_TABLE } from "../table/keys.ts";
-import { transferEvents } from "./rename.ts";
 
 const source = new LiveRecord();
 const target = new LiveRecord();

@@ -137,6 +137,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery(remainingSeconds),
+    traits: ["noTouch"],
     docs: "1.0.0 | O(1) | Returns the time to live of a key in seconds.",
   },
   {
@@ -145,6 +146,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery(remainingMs),
+    traits: ["noTouch"],
     docs: "2.6.0 | O(1) | Returns the time to live of a key in milliseconds.",
   },
   {
@@ -153,6 +155,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery(toSeconds),
+    traits: ["noTouch"],
     docs: "7.0.0 | O(1) | Returns the time at which a key expires, in seconds since 1970.",
   },
   {
@@ -161,6 +164,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery((expireAtMs) => expireAtMs),
+    traits: ["noTouch"],
     docs: "7.0.0 | O(1) | Returns the time at which a key expires, in milliseconds since 1970.",
   },
   {

@@ -92,6 +92,7 @@ export const keyCommands: readonly DataCommand[] = [
       keys: allKeys(INSPECT),
       execute: executeExists,
       ...SUM_OF_KEYS,
+      traits: ["noTouch"],
       docs: "1.0.0 | O(N) for N keys | Counts the keys that exist; one named twice counts twice.",
     },
     {
@@ -109,6 +110,7 @@ export const keyCommands: readonly DataCommand[] = [
       flags: ["readonly", "fast"],
       keys: oneKey(INSPECT),
       execute: executeType,
+      traits: ["noTouch"],
       docs: "1.0.0 | O(1) | Returns the type of the value at a key.",
     },
     {

@@ -59,7 +59,7 @@ export const memoryUsageCommands = defineCommands("server", [
     keys: oneKey(INSPECT, 2),
     execute: executeUsage,
     misses: missesNothing,
-    traits: ["uncountedLookups"],
+    traits: ["uncountedLookups", "noTouch"],
     docs: "4.0.0 | O(1) | Estimates the bytes that a key and its value take.",
   },
 ]);

@@ -55,6 +55,7 @@ export const objectCommands: readonly DataCommand[] = [
       keys: oneKey(INSPECT, 2),
       execute: executeEncoding,
       misses: missesNothing,
+      traits: ["noTouch"],
       docs: "2.2.3 | O(1) | Returns the encoding that Redis would give a value.",
     },
     {
@@ -64,6 +65,7 @@ export const objectCommands: readonly DataCommand[] = [
       keys: oneKey(INSPECT, 2),
       execute: executeRefcount,
       misses: missesNothing,
+      traits: ["noTouch"],
       docs: "2.2.3 | O(1) | Returns 1, the number of references to a value.",
     },
     {
@@ -73,6 +75,7 @@ export const objectCommands: readonly DataCommand[] = [
       keys: oneKey(INSPECT, 2),
       execute: executeIdletime,
       misses: missesNothing,
+      traits: ["noTouch"],
       docs: "2.2.3 | O(1) | Returns 0: how long a value was not used is not tracked.",
     },
     {
@@ -82,6 +85,7 @@ export const objectCommands: readonly DataCommand[] = [
       keys: oneKey(INSPECT, 2),
       execute: executeFreq,
       misses: missesNothing,
+      traits: ["noTouch"],
       docs: "4.0.0 | O(1) | Answers that access frequencies are not tracked.",
     },
   ]),
@@ -93,6 +97,7 @@ export const objectCommands: readonly DataCommand[] = [
       keys: oneKey(INSPECT, 2),
       execute: executeDebug,
       misses: missesNothing,
+      traits: ["noTouch"],
       docs: "1.0.0 | O(1) | Describes how a value is kept.",
     },
   ]),

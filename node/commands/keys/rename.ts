@@ -7,8 +7,7 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isSameArgument, isWord, optionWord } from "../argument-reader.ts";
-import { missesFirstKey } from "../events/event-rules.ts";
-import type { EventRule } from "../events/key-events.ts";
+import { missesFirstKey, transferEvents } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
@@ -83,17 +82,6 @@ function* executeCopy(
   if (isCopied) yield* copyValue(tx, source, target);
   tx.database = from;
   reply.integer(Number(isCopied));
-}
-
-/** RENAME, MOVE and COPY look their source up first. Their target is new even where it replaces a value. */
-export function transferEvents(word: string): EventRule {
-  return (run) => {
-    const [source, target] = run.stories;
-    if (!target?.isWritten) return;
-    run.made(target);
-    if (word !== "copy") run.emit("g", `${word}_from`, source);
-    run.emit("g", `${word}_to`, target);
-  };
 }
 
 export const renameCommands = defineCommands("generic", [

@@ -3,7 +3,7 @@
  * first `*` stands for the element, and the result is a string's key. `user_*->age` is a field of a hash.
  * A key that is absent or of another type gives nothing, and so does a pattern without `*`.
  *
- * Whether all keys of a pattern lie in the command's slot is checked before it runs (calls/command-shape.ts).
+ * Whether all keys of a pattern lie in the command's slot is checked before it runs (table/key-slots.ts).
  */
 
 import { Argv } from "../../base/argv.ts";

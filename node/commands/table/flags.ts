@@ -29,6 +29,8 @@ export type CommandTrait =
   | "countsLookups"
   /** A read that only asks about a key, so its lookups do not count. */
   | "uncountedLookups"
+  /** It only asks about a key, which does not count as a use of it for eviction. */
+  | "noTouch"
   /** It may write a key in another database than its own. */
   | "acrossDatabases"
   /** It empties databases, which tracking clients are told. */

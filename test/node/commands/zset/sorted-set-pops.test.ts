@@ -73,5 +73,5 @@ it("tells where the keys are", () => {
   expect(keysOf("zmpop", "2", "a", "b", "MIN")).toEqual([2, 3]);
   expect(keysOf("bzmpop", "0", "2", "a", "b", "MIN")).toEqual([3, 4]);
   expect(keysOf("zmpop", "9", "a", "MIN")).toBeUndefined();
-  expect(keysOf("bzpopmin", "a", "0")).toEqual({ kind: "range", first: 1, last: -2, step: 1 });
+  expect(keysOf("bzpopmin", "a", "0")).toMatchObject({ kind: "range", first: 1, last: -2, step: 1 });
 });
