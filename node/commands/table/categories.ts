@@ -3,32 +3,8 @@
  * Source: ACL CAT and COMMAND INFO of redis-server 7.0.15, with which a test compares them.
  */
 
+import { CATEGORIES } from "../../meta/acl/categories.ts";
 import type { CommandFlag, CommandGroup } from "./flags.ts";
-
-/** All of them, in the order of ACL CAT. */
-export const CATEGORIES = [
-  "keyspace",
-  "read",
-  "write",
-  "set",
-  "sortedset",
-  "list",
-  "hash",
-  "string",
-  "bitmap",
-  "hyperloglog",
-  "geo",
-  "stream",
-  "pubsub",
-  "admin",
-  "fast",
-  "slow",
-  "blocking",
-  "dangerous",
-  "connection",
-  "transaction",
-  "scripting",
-] as const;
 
 export type Category = (typeof CATEGORIES)[number];
 

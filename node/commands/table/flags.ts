@@ -61,6 +61,14 @@ export type CommandTrait =
   | "withoutTable"
   /** Allowed while a script is busy, like a command with the flag `allowBusy`. */
   | "whileBusy"
+  /** Its first argument is a channel, which a user's rules must allow. */
+  | "usesChannel"
+  /** So are all its arguments. */
+  | "usesChannels"
+  /** Its arguments are patterns of channels, each of which a user's rules must have literally. */
+  | "usesChannelPatterns"
+  /** No rule allows it to a user, who could give itself more rights with it. */
+  | "changesUsers"
   /** MONITOR shows it, although it is in the category `admin`. */
   | "monitored";
 
