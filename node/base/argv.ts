@@ -13,6 +13,14 @@ const MAX_POOLED_ARGUMENTS = 32;
 let pool = new Int32Array(POOL_LENGTH);
 let pooledLength = 0;
 
+/** The user whose script a command runs. It carries the rules, so a node that runs the script needs no topology to apply them. */
+export interface ScriptCaller {
+  readonly login: string;
+  /** In their stored form, as the client's node knew them when it accepted the command. */
+  readonly rules: string;
+  readonly clientId: number;
+}
+
 export class Argv {
   buf: Buffer;
   /** Number of arguments, the command's name included. */
@@ -23,6 +31,8 @@ export class Argv {
   base = 0;
   /** The numbered database that the command runs in. A command that is made from another must take it over. */
   database = 0;
+  /** Set on EVAL, FCALL and their like where a user of a table sent them. A copy must take it over. */
+  caller: ScriptCaller | undefined = undefined;
 
   constructor(buf: Buffer = Buffer.alloc(0), capacity: number | Int32Array = 16) {
     this.buf = buf;
@@ -90,6 +100,7 @@ export class Argv {
     const packed = Buffer.allocUnsafe(this.sizeBytes());
     const copy = new Argv(packed, Math.max(1, this.count));
     copy.database = this.database;
+    copy.caller = this.caller;
     let at = 0;
     for (let i = 0; i < this.count; i++) {
       const from = at;
@@ -107,6 +118,7 @@ export class Argv {
     const { count, offsets, base } = this;
     const copy = Argv.unfilled(this.buf, count);
     copy.database = this.database;
+    copy.caller = this.caller;
     for (let at = 0; at < 2 * count; at++) copy.offsets[copy.base + at] = offsets[base + at] as number;
     return copy;
   }

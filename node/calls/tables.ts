@@ -5,12 +5,14 @@
  */
 
 import { createHash, timingSafeEqual } from "node:crypto";
+import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { TableQuota } from "../meta/table-quota.ts";
 import type { TableUser } from "../meta/table-users.ts";
 import { isTogether } from "../meta/together.ts";
 import type { Topology } from "../meta/topology.ts";
 import { isConsistent } from "../meta/voters.ts";
+import type { TableLimits } from "./table-limits.ts";
 
 /** The table that connections see before they say otherwise. */
 export const DEFAULT_TABLE = "default";
@@ -32,6 +34,8 @@ export class TableView {
   isRedis74 = false;
   users: readonly TableUser[] = NO_USERS;
   quota: TableQuota | undefined = undefined;
+  /** Set by node/quota while the table has a quota. */
+  limits: TableLimits | undefined = undefined;
   /** See TableReach. */
   isTogether = false;
   /** The spec says `leaders: Together`. The slots may still be moving. */
@@ -46,6 +50,7 @@ export class TableView {
   isRestoring = false;
   /** False once the table was deleted. */
   exists = true;
+  #index: { readonly of: readonly TableUser[]; readonly byName: ReadonlyMap<string, TableUser> } | undefined;
 
   constructor(id: TableId, name: string, slots: number) {
     this.id = id;
@@ -57,12 +62,20 @@ export class TableView {
   get isOpen(): boolean {
     return this.passwordHashes.length === 0;
   }
+
+  /** @param name without the table's name. */
+  findUser(name: string): TableUser | undefined {
+    const { users } = this;
+    if (this.#index?.of !== users) this.#index = { of: users, byName: new Map(users.map((one) => [one.name, one])) };
+    return this.#index.byName.get(name);
+  }
 }
 
 /** No table has this id. */
 export const NO_TABLE = 0 as TableId;
 
 export class Tables {
+  readonly permissions = new PermissionsCache();
   readonly #byId = new Map<TableId, TableView>();
   readonly #byName = new Map<string, TableView>();
   readonly #listeners: (() => void)[] = [];
@@ -124,6 +137,16 @@ export class Tables {
     });
   }
 
+  /** Calls `listener` after each topology in which a user may have come, gone or got other rules. */
+  onUsersChange(listener: () => void): void {
+    let known: readonly (readonly TableUser[])[] = [];
+    this.onUpdate(() => {
+      const before = known;
+      known = this.all().flatMap(({ users }) => (users.length > 0 ? [users] : []));
+      if (known.length !== before.length || known.some((users, i) => users !== before[i])) listener();
+    });
+  }
+
   /** All that exist, in no order. */
   all(): readonly TableView[] {
     return [...this.#byName.values()];
@@ -149,7 +172,21 @@ export class Tables {
 
   /** Whom AUTH with this name is for. */
   findUser(name: string): TableId | "admin" | "unknown" {
-    return name === ADMIN_USER ? "admin" : (this.#byName.get(name)?.id ?? "unknown");
+    return name === ADMIN_USER ? "admin" : ((this.#byName.get(name) ?? this.findLogin(name)?.table)?.id ?? "unknown");
+  }
+
+  /** The table and the user's name in a login, whether or not there is such a user. */
+  splitLogin(login: string): { readonly table: TableView; readonly name: string } | undefined {
+    const at = login.lastIndexOf("_");
+    const table = at < 0 ? undefined : this.#byName.get(login.slice(0, at));
+    return table && { table, name: login.slice(at + 1) };
+  }
+
+  /** The user with this login. A table that has the login as its name hides the user. */
+  findLogin(login: string): { readonly table: TableView; readonly user: TableUser } | undefined {
+    const place = this.#byName.has(login) ? undefined : this.splitLogin(login);
+    const user = place?.table.findUser(place.name);
+    return place && user && { table: place.table, user };
   }
 
   get adminPasswordHashes(): readonly string[] {

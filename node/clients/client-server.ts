@@ -7,6 +7,7 @@ import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
+import type { UserStore } from "../meta/user-store.ts";
 import { ClientList } from "./admin/client-list.ts";
 import { createClusterView } from "./admin/cluster-view.ts";
 import { Config, type Parameter } from "./admin/config.ts";
@@ -22,6 +23,8 @@ import {
 import { Saves, type SaveTarget } from "./admin/saves.ts";
 import { SlowLog } from "./admin/slow-log.ts";
 import { Statistics } from "./admin/statistics.ts";
+import { UserDirectory } from "./auth/user-directory.ts";
+import { UserGate } from "./auth/user-gate.ts";
 import type { Session } from "./commands/session.ts";
 import { sessionCommands } from "./commands/session-commands.ts";
 import { ClientMemory } from "./connection/client-memory.ts";
@@ -41,6 +44,7 @@ import { ClientPause } from "./dispatch/pause.ts";
 import { RestoreGate } from "./dispatch/restore-gate.ts";
 import { createCommandDirectory } from "./dispatch/script-directory.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
+import { MasterSwitches } from "./sentinel/master-switches.ts";
 import type { ClientSession, SessionServices } from "./state/session.ts";
 import { createSessionScripts, describeScripts } from "./state/session-scripts.ts";
 import { Visitors } from "./state/visits.ts";
@@ -103,6 +107,9 @@ export class ClientServer implements Service {
   readonly tls: ClientTls;
   readonly restoreGate: RestoreGate;
   readonly #listener: Listener;
+  readonly #switches: MasterSwitches;
+  readonly #users: UserGate;
+  #userStore: UserStore | undefined;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
     const { clock, calls, log } = deps;
@@ -122,8 +129,12 @@ export class ClientServer implements Service {
     const observers = new Observers({ clock, calls, clients: this.clients, clientBytes });
     this.observers = observers;
     this.statistics.onExec = (exec, hasRun) => observers.noteExec(exec, hasRun);
-    const dispatcher = new Dispatcher({ registry, calls, pause, observers, statistics: this.statistics, clock, log });
+    const { clients, statistics } = this;
+    const users = new UserGate({ tables: calls.tables, clients, registry, trackers: observers.trackers });
+    this.#users = users;
+    const dispatcher = new Dispatcher({ registry, calls, pause, observers, users, statistics, clock, log });
     this.pubsub = new PubSub(deps, options.dataDirectory);
+    this.#switches = new MasterSwitches({ clock, calls, clients: this.clients, interests: this.pubsub.interests });
     const settings = settingsOf(options, this.statistics, slowLog);
     const memory = new ClientMemory(clientBytes, turn.atEnd);
     // The replies of a turn lie in memory twice for a moment.
@@ -138,7 +149,6 @@ export class ClientServer implements Service {
       ...deps.node.parameters,
     ]);
     const services = this.#createServices({ options, deps, registry, dispatcher, settings });
-    const { clients, statistics } = this;
     const connection = {
       dispatcher,
       turn,
@@ -179,10 +189,16 @@ export class ClientServer implements Service {
     const { clock, calls, node } = deps;
     const portOf = () => this.#listener.port;
     const plans = () => dispatcher.plans.values();
+    const resetStatistics = () => {
+      this.clients.aclLog.resetStatistics();
+      node.resetStatistics();
+    };
     const saves = new Saves(clock, node.saveTarget);
     const info = new InfoText({
       clock,
       nodeId: calls.routes.self,
+      calls,
+      host: options.host,
       clients: this.clients,
       statistics,
       pubsub: () => this.pubsub.describe(),
@@ -192,9 +208,13 @@ export class ClientServer implements Service {
       port: portOf,
       maxClients: () => settings.listener.maxClients,
       cacheBytes: options.cacheBytes,
-      extra: (section) => ({ ...this.observers.infoLines(section), ...node.infoLines(section) }),
+      extra: (section) => ({
+        ...this.observers.infoLines(section),
+        ...(section === "stats" ? this.clients.aclLog.describe() : {}),
+        ...node.infoLines(section),
+      }),
     });
-    const forScripts = { registry, info, calls, announcer: this.pubsub, services: () => services };
+    const forScripts = { registry, info, calls, announcer: this.pubsub, users: this.#users, services: () => services };
     calls.scripting.runner.directory = createCommandDirectory(forScripts);
     const services: SessionServices = {
       tables: calls.tables,
@@ -202,6 +222,9 @@ export class ClientServer implements Service {
       newLane: () => calls.newLane(),
       config: this.config,
       commands: { list: () => registry.all, named: (name) => registry.named(name.toLowerCase()) },
+      noteRefusedLogin: (id, attempt) => this.clients.noteRefusedLogin(id, attempt),
+      aclOf: ({ access }) =>
+        new UserDirectory(access, { tables: calls.tables, log: this.clients.aclLog, store: () => this.#userStore }),
       subscriberOf: (session) => this.pubsub.subscriberOf(session),
       clientsOf: (session) => this.clients.viewOf(session),
       slowLogOf: ({ access }) =>
@@ -215,9 +238,23 @@ export class ClientServer implements Service {
       clusterOf: (session) => createClusterView(calls, () => session.access.table),
       scriptsOf: (session) => createSessionScripts(calls.scripting, clock, () => session.access.table),
       restoreOf: (session) => this.restoreGate.viewOf(session),
-      nodeOf: (session) => createNodeControl(session, { clock, info, saves, node, calls, statistics, plans }),
+      nodeOf: (session) =>
+        createNodeControl(session, {
+          clock,
+          info,
+          saves,
+          node: { ...node, resetStatistics },
+          calls,
+          statistics,
+          plans,
+        }),
     };
     return services;
+  }
+
+  /** ACL SETUSER and DELUSER are refused until this is called. */
+  useUserStore(store: UserStore): void {
+    this.#userStore = store;
   }
 
   /** The client port in use, once started. */
@@ -232,9 +269,11 @@ export class ClientServer implements Service {
   async start(): Promise<void> {
     await this.tls.start();
     await this.#listener.start();
+    this.#switches.start();
   }
 
   async stop(): Promise<void> {
+    this.#switches.stop();
     await Promise.all([this.#listener.stop(), this.tls.stop()]);
     await this.pubsub.idle();
   }

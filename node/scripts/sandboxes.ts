@@ -64,6 +64,8 @@ export class Workplace {
 }
 
 export class Sandboxes {
+  /** Whether a table's scripts see Redis 7.4. Set by who knows the tables. */
+  isRedis74: (table: number) => boolean = () => false;
   readonly #places = { eval: new Map<number, Workplace>(), function: new Map<number, Workplace>() };
   #useCount = 0;
 
@@ -76,6 +78,7 @@ export class Sandboxes {
     const place = this.#places[kind].get(table) ?? this.#add(table, kind, new Workplace(kind));
     place.lastUse = ++this.#useCount;
     try {
+      place.sandbox.useVersion(this.isRedis74(table));
       return work(place);
     } catch (thrown) {
       throw place.sandbox.isBroken ? explainTrap(thrown) : thrown;
@@ -90,6 +93,7 @@ export class Sandboxes {
     const place = this.#places[kind].get(table) ?? new Workplace(kind);
     this.drop(table, kind);
     try {
+      place.sandbox.useVersion(this.isRedis74(table));
       await work(place);
     } catch (thrown) {
       throw place.sandbox.isBroken ? explainTrap(thrown) : thrown;

@@ -44,6 +44,7 @@ class TableScripts {
 
 export class ScriptCache {
   sizeBytes = 0;
+  evictedCount = 0;
   readonly #tables = new Map<number, TableScripts>();
 
   get count(): number {
@@ -107,6 +108,7 @@ export class ScriptCache {
         queue.add(script);
         continue;
       }
+      this.evictedCount++;
       scripts.bySha.delete(script.sha);
       scripts.byBody.delete(script.body);
       this.#count(scripts, -sizeOf(script));

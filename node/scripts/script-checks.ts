@@ -24,10 +24,13 @@ export function readKeyCount(argv: Argv, notNumber: string): number | string {
 
 /** Whether the script runs read-only, or why it cannot run. @param isAskedReadOnly it was called by a command with `_RO`. */
 export function checkFlags(
-  { reach }: CommandRunner,
+  run: CommandRunner,
   flags: readonly ScriptFlag[] | undefined,
   isAskedReadOnly: boolean,
 ): boolean | string {
+  const { reach } = run;
+  const refusal = run.beginScript?.(flags && !flags.includes("no-writes") && !isAskedReadOnly ? flags : undefined);
+  if (refusal !== undefined) return refusal;
   if (flags === undefined) return isAskedReadOnly;
   const isCluster = reach.slots > 1 && !reach.isTogether;
   if (isCluster && flags.includes("no-cluster")) return "ERR Can not run script on cluster, 'no-cluster' flag is set.";

@@ -1,6 +1,6 @@
 /** One run of a script, as its sandbox sees the node: which commands it may call, in which database, and what it has done. */
 
-import type { Argv } from "../base/argv.ts";
+import type { Argv, ScriptCaller } from "../base/argv.ts";
 import { readClampedInteger } from "../commands/argument-reader.ts";
 import {
   type Command,
@@ -9,18 +9,25 @@ import {
   type LaterReply,
   UNFINISHED,
 } from "../commands/table/command.ts";
+import { type Caller, needsAdministrator, permit } from "../commands/table/permit.ts";
+import { objectOf, scriptDenialText } from "../commands/table/permit-texts.ts";
 import type { ScriptWorld } from "../lua/redis-library.ts";
+import type { PermissionsCache } from "../meta/acl/permissions.ts";
 import { DATABASE_COUNT } from "../meta/databases.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { KeptWrites, requireScriptMemory } from "./limits.ts";
 
-const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+export const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
+/** Denials of one run that reach ACL LOG. A script may catch any number of them. */
+const MAX_LOGGED_DENIALS = 16;
 
 /** What a command of the connection or the node sees of the script that calls it. */
 export interface CallingScript {
   readonly table: number;
+  /** Undefined unless a user of the table runs it. */
+  readonly caller: ScriptCaller | undefined;
   /** Calls `effect` if the script's transaction is kept. It keeps `sizeBytes` until then. */
   afterCommit(effect: () => void, sizeBytes: number): void;
   /** Runs a data command in the script's transaction. Whatever it throws must be thrown on. */
@@ -35,12 +42,21 @@ export interface NodeCommand {
   readonly execute: (script: CallingScript, argv: Argv, reply: ReplyWriter) => void | Promise<LaterReply>;
 }
 
+/** A command of a script that the rules of its user deny. */
+export interface ScriptDenial {
+  readonly reason: "command" | "key" | "channel";
+  readonly object: string;
+  readonly caller: ScriptCaller;
+}
+
 /** The commands that a node knows. */
 export interface CommandDirectory {
   /** The command, or the error that a client would get. */
   resolve(argv: Argv): Command<never> | string;
   /** By name. Scripts may call no other command of the connection or the node, but for SELECT. */
   readonly nodeCommands: ReadonlyMap<string, NodeCommand>;
+  /** Is told once the transaction of the script has ended, because a script may begin several times. */
+  readonly onDenial?: (table: number, denial: ScriptDenial) => void;
 }
 
 /** Says when a script has run long enough. */
@@ -60,17 +76,21 @@ export interface ScriptWatch {
 export interface ContextParts {
   readonly watch: ScriptWatch | undefined;
   readonly directory: CommandDirectory;
+  readonly permissions: PermissionsCache;
   readonly pacer: Pacer;
   readonly log: ScriptWorld["log"];
 }
 
 export class ScriptContext implements ScriptWorld, CallingScript {
   readonly run: CommandRunner;
+  readonly caller: ScriptCaller | undefined;
   hasWritten = false;
   readonly log: ScriptWorld["log"];
   readonly requireMemory = requireScriptMemory;
   readonly #parts: ContextParts;
   readonly #isReadOnly: boolean;
+  readonly #user: Caller | undefined;
+  #denialCount = 0;
   #database: number;
   readonly #kept = new KeptWrites();
   #isCommitAwaited = false;
@@ -85,6 +105,9 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     this.#parts = parts;
     this.#isReadOnly = script.isReadOnly;
     this.#database = script.argv.database;
+    const { caller } = script.argv;
+    this.caller = caller;
+    this.#user = caller && { login: caller.login, permissions: parts.permissions.of(caller.rules) };
   }
 
   get table(): number {
@@ -134,7 +157,8 @@ export class ScriptContext implements ScriptWorld, CallingScript {
       error = isWrongArity(command)
         ? "ERR Wrong number of args calling Redis command from script"
         : "ERR Unknown Redis command called from script";
-    } else if (command.scope === "data") error = this.#callData(command, argv, reply);
+    } else if (this.#user !== undefined && this.#denies(command, argv, reply)) return;
+    else if (command.scope === "data") error = this.#callData(command, argv, reply);
     else error = command.name === "select" ? this.#select(argv, reply) : this.#callNode(command.name, argv, reply);
     if (error !== undefined) reply.error(error);
     else if (this.#parts.watch !== undefined) this.#tell(this.#parts.watch, command as Command<never>, argv);
@@ -143,7 +167,22 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   mayCall(argv: Argv): boolean | undefined {
     const command = this.#parts.directory.resolve(argv);
     if (typeof command === "string") return isWrongArity(command) || undefined;
-    return !command.flags.includes("admin");
+    if (this.#user === undefined) return !needsAdministrator(command, argv);
+    return permit(this.#user, command, argv) === undefined;
+  }
+
+  /** Writes the error where the rules of the script's user deny the command. */
+  #denies(command: Command<never>, argv: Argv, reply: ReplyWriter): boolean {
+    const caller = this.caller as ScriptCaller;
+    const denial = permit(this.#user as Caller, command, argv);
+    if (denial === undefined) return false;
+    const denied = { denial, login: caller.login, name: command.name, argv };
+    reply.error(scriptDenialText(denied, reply.isRedis74));
+    if (denial.reason !== "option" && this.#denialCount++ < MAX_LOGGED_DENIALS) {
+      const entry = { reason: denial.reason, object: objectOf(denied), caller };
+      this.run.afterCommit(() => this.#parts.directory.onDenial?.(this.table, entry));
+    }
+    return true;
   }
 
   afterCommit(effect: () => void, sizeBytes: number): void {
@@ -159,9 +198,11 @@ export class ScriptContext implements ScriptWorld, CallingScript {
 
   #callData(command: DataCommand, argv: Argv, reply: ReplyWriter): string | undefined {
     const { isWrite, reading } = command;
-    if (command.program !== undefined || command.traits.includes("notInScripts")) return NOT_ALLOWED;
+    if (command.program !== undefined || (!reply.isRedis74 && command.traits.includes("notInScripts")))
+      return NOT_ALLOWED;
     if (isWrite && this.#isReadOnly) return READ_ONLY;
-    if (reading?.asksToWait(argv)) return `ERR ${argv.text(0)} command is not allowed with BLOCK option from scripts`;
+    if (!reply.isRedis74 && reading?.asksToWait(argv))
+      return `ERR ${argv.text(0)} command is not allowed with BLOCK option from scripts`;
     if (isWrite) this.#kept.add(argv.sizeBytes());
     if (!this.run.call(command, argv, reply)) return ERRORS.nonLocalKey;
     if (isWrite && !isRefusedForRoom(reply)) this.hasWritten = true;

@@ -7,6 +7,7 @@ import { LONG } from "../commands/steps/reply-part.ts";
 import type { CommandRunner } from "../commands/table/command.ts";
 import type { ScriptLogLevel, ScriptWorld } from "../lua/redis-library.ts";
 import type { Invocation } from "../lua/sandbox.ts";
+import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { Attendance, PreparedScript, ScriptNeed } from "./attendance.ts";
 import { LOAD_MS, SHORT_RUN_MS } from "./limits.ts";
@@ -29,6 +30,7 @@ export class ScriptRunner {
   watch: ((table: number, script: PreparedScript, origin: object | undefined) => ScriptWatch | undefined) | undefined;
   /** Scripts that were begun again to run in slices. */
   longCount = 0;
+  readonly #permissions = new PermissionsCache();
   readonly #clock: Clock;
   readonly #log: Logger;
   #need: ScriptNeed | undefined;
@@ -98,7 +100,13 @@ export class ScriptRunner {
   ): ScriptContext {
     const log: ScriptWorld["log"] = (level, text) => this.#writeLog(run.table, level, text);
     const watch = this.watch?.(run.table, script, origin);
-    return new ScriptContext(run, script, { directory: this.directory, log, pacer, watch });
+    return new ScriptContext(run, script, {
+      directory: this.directory,
+      permissions: this.#permissions,
+      log,
+      pacer,
+      watch,
+    });
   }
 
   #shortPacer(script: PreparedScript): Pacer {

@@ -11,7 +11,7 @@
 import { Argv } from "../base/argv.ts";
 import type { ByteReader } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
-import { readArgumentCount, readDatabase, writeCommandHead } from "./command-head.ts";
+import { readArgumentCount, readCommandContext, writeCommandHead } from "./command-head.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { headOf, piecesBehind, readerOf, readJoined, sizeOfPieces } from "./pieces.ts";
 import { protocolError } from "./protocol-error.ts";
@@ -84,10 +84,11 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
 };
 
 function readCommand(input: ByteReader): Argv {
-  const database = readDatabase(input);
+  const { database, caller } = readCommandContext(input);
   const count = readArgumentCount(input);
   const argv = Argv.unfilled(input.buf, count);
   argv.database = database;
+  argv.caller = caller;
   for (let i = 0; i < count; i++) {
     const size = input.byteLength();
     argv.set(i, input.at, input.at + size);

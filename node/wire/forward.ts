@@ -9,7 +9,7 @@
 import { Argv } from "../base/argv.ts";
 import type { ByteReader } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
-import { readArgumentCount, readDatabase, writeCommandHead } from "./command-head.ts";
+import { commandHeadBytes, readArgumentCount, readCommandContext, writeCommandHead } from "./command-head.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 import { WATCH_SINCE, type WatchSince } from "./watch.ts";
@@ -43,7 +43,7 @@ export interface Forward {
 /** An upper bound of the payload's bytes without `since`. */
 export function forwardSizeBytes(commands: readonly Argv[]): number {
   let size = 32;
-  for (const argv of commands) size += 8 + 8 * argv.count + argv.sizeBytes();
+  for (const argv of commands) size += commandHeadBytes(argv) + 8 * argv.count + argv.sizeBytes();
   return size;
 }
 
@@ -125,10 +125,11 @@ function readCommands(input: ByteReader): Argv[] {
 }
 
 function readCommand(input: ByteReader): Argv {
-  const database = readDatabase(input);
+  const { database, caller } = readCommandContext(input);
   const count = readArgumentCount(input);
   const argv = new Argv(input.buf, count);
   argv.database = database;
+  argv.caller = caller;
   for (let i = 0; i < count; i++) {
     const size = input.byteLength();
     argv.push(input.at, input.at + size);

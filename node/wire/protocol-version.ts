@@ -21,7 +21,7 @@ const HISTORY = [
   {
     version: 7,
     change:
-      "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables and of archivers",
+      "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables and of archivers; a forwarded script may name its user",
   },
 ] as const;
 

@@ -56,6 +56,7 @@ export class Scripting {
     const { clock, log, bus, routes, executors } = deps;
     const runs = () => present(executors.scriptRuns, "slots that run scripts");
     const runner = new ScriptRunner(clock, log);
+    runner.sandboxes.isRedis74 = (table) => deps.tables.get(table as TableId)?.isRedis74 === true;
     const running = new RunningScripts(clock, routes);
     const holds = new TableHolds(clock, running, runs);
     const copies = new FunctionCopies(clock, (table) => this.fetchCatalog(table as TableId));

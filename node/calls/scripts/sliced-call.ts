@@ -48,6 +48,7 @@ export class SlicedCall implements Slices {
     if (call.kind === "command") this.#steps = [{ command: call.command, argv: call.argv }];
     else this.#steps = call.kind === "batch" ? call.steps : [];
     this.#reply.protocol = call.protocol;
+    this.#reply.isRedis74 = call.table.isRedis74;
     this.#reply.outputLimitBytes = deps.outputLimitBytes;
   }
 

@@ -1,5 +1,5 @@
 /**
- * All connected clients of this node: CLIENT LIST, KILL, UNBLOCK, PAUSE, and the logins that were refused.
+ * All connected clients of this node: CLIENT LIST, KILL, UNBLOCK, PAUSE, and the log of what they were refused.
  * A connection sees the clients of the tables that it could enter, and closes and pauses those of its own table. The
  * administrator does so with all. Where no administrator's password
  * is set, users of `default` also govern the clients of the tables without a password.
@@ -9,11 +9,12 @@ import { randomInt } from "node:crypto";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { ADMIN_USER } from "../../calls/tables.ts";
-import { RefusedLogins } from "../auth/refused-logins.ts";
+import { AclLog, type LoginTarget } from "../auth/acl-log.ts";
 import type { Client } from "../client.ts";
-import type { ClientDirectory, ClientFilter, LoginTarget, RefusedLoginsView } from "../commands/session.ts";
+import type { ClientDirectory, ClientFilter, LoginCommand } from "../commands/session.ts";
 import type { ClientPause, PauseScope } from "../dispatch/pause.ts";
 import type { ClientSession } from "../state/session.ts";
+import { countWatchedKeys } from "./info-watches.ts";
 
 /**
  * Where the ids of a cluster's node begin. CLIENT TRACKING names another connection by its id, at whichever node, so the
@@ -24,10 +25,10 @@ export function drawFirstClientId(): number {
 }
 
 export class ClientList {
+  readonly aclLog: AclLog;
   readonly #clock: Clock;
   readonly #pause: ClientPause;
   readonly #clients = new Map<number, Client>();
-  readonly #refusedLogins: RefusedLogins;
   #lastId: number;
 
   /** @param deps `idsFrom` is where the ids of its clients begin. */
@@ -35,7 +36,7 @@ export class ClientList {
     this.#lastId = idsFrom;
     this.#clock = clock;
     this.#pause = pause;
-    this.#refusedLogins = new RefusedLogins(clock, log);
+    this.aclLog = new AclLog(clock, log);
   }
 
   get count(): number {
@@ -43,18 +44,28 @@ export class ClientList {
   }
 
   get refusedLoginCount(): number {
-    return this.#refusedLogins.count;
+    return this.aclLog.counts.auth;
   }
 
   /** Somebody gave a wrong administrator's password before being a client. */
   noteWrongAdmin(address: string): void {
-    this.#refusedLogins.note({
+    this.aclLog.noteLogin({
       target: "admin",
       userName: ADMIN_USER,
       command: "auth",
       client: `addr=${address}`,
       address,
     });
+  }
+
+  noteRefusedLogin(id: number, attempt: { target: LoginTarget; userName: string; command: LoginCommand }): void {
+    const client = this.#clients.get(id);
+    this.aclLog.noteLogin({ ...attempt, client: this.describe(client), address: client?.address ?? "" });
+  }
+
+  /** The client's line of CLIENT LIST, without its end. */
+  describe(client: Client | undefined): string {
+    return this.#line(client).trimEnd();
   }
 
   /** Clients that wait: for data, or for the end of a pause. */
@@ -92,9 +103,9 @@ export class ClientList {
       list: (filter) =>
         this.#matching(session, filter)
           .filter((client) => maySee(session, client))
-          .map((client) => this.#line(client))
+          .map((client) => this.#line(client, session))
           .join(""),
-      own: () => this.#line(this.#clients.get(session.id)),
+      own: () => this.#line(this.#clients.get(session.id), session),
       kill: (filter) => this.#kill(session, filter),
       unblock: (id, how) => {
         const client = this.#clients.get(id);
@@ -104,27 +115,6 @@ export class ClientList {
       },
       pause: (durationMs, what) => this.#pause.begin(pauseScopesOf(session), durationMs, what),
       unpause: () => this.#pause.end(pauseScopesOf(session)),
-      refusedLogins: this.#refusedLoginsFor(session),
-    };
-  }
-
-  #refusedLoginsFor(session: ClientSession): RefusedLoginsView {
-    const { access } = session;
-    const isSeen = (target: LoginTarget) =>
-      typeof target === "string" ? access.mayAdminister : access.isAdmin || target === access.table.id;
-    return {
-      note: (target, userName, command) => {
-        const client = this.#clients.get(session.id);
-        this.#refusedLogins.note({
-          target,
-          userName,
-          command,
-          client: this.#line(client).trimEnd(),
-          address: client?.address ?? "",
-        });
-      },
-      list: (limit) => this.#refusedLogins.list(isSeen, limit),
-      reset: () => this.#refusedLogins.forget(isSeen),
     };
   }
 
@@ -142,9 +132,11 @@ export class ClientList {
     return [...this.#clients.values()].filter((client) => matches(client, filter, { session, nowMs }));
   }
 
-  #line(client: Client | undefined): string {
+  /** @param asker the version of its table decides which fields there are. Default: the client itself. */
+  #line(client: Client | undefined, asker = client?.session): string {
     if (client === undefined) return "";
     const { session } = client;
+    const isRedis74 = asker?.access.table.isRedis74 === true;
     const nowMs = this.#clock.monotonicMs();
     const { inputBytes, outputBytes, pendingCount } = client.bufferUse;
     const fields: Record<string, string | number> = {
@@ -155,12 +147,13 @@ export class ClientList {
       name: session.identity.name,
       age: Math.floor((nowMs - client.connectedMs) / 1000),
       idle: Math.floor((nowMs - client.lastActiveMs) / 1000),
-      flags: flagsOf(client, this.#pause.isWaiting(client)),
+      flags: flagsOf(client, this.#pause.isWaiting(client), isRedis74),
       db: session.access.database,
       sub: session.pubsub.count("channel"),
       psub: session.pubsub.count("pattern"),
       ssub: session.pubsub.count("shard"),
       multi: session.transaction.isOpen ? session.transaction.queuedCount : -1,
+      ...(isRedis74 && { watch: countWatchedKeys([session]) }),
       qbuf: inputBytes,
       "qbuf-free": 0,
       "argv-mem": 0,
@@ -185,7 +178,7 @@ export class ClientList {
   }
 }
 
-function flagsOf(client: Client, isPaused: boolean): string {
+function flagsOf(client: Client, isPaused: boolean, isRedis74: boolean): string {
   const { state } = client.session.tracking;
   let flags = client.session.isMonitor ? "O" : "";
   if (client.session.isSubscribed) flags += "P";
@@ -194,6 +187,7 @@ function flagsOf(client: Client, isPaused: boolean): string {
   if (state !== undefined) flags += `t${state.isRedirectBroken ? "R" : ""}${state.isBroadcast ? "B" : ""}`;
   if (client.session.isReadOnly) flags += "r";
   if (client.session.isNoEvict) flags += "e";
+  if (client.session.isNoTouch && isRedis74) flags += "T";
   return flags === "" ? "N" : flags;
 }
 

@@ -2,10 +2,10 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { MonitorLine } from "../../wire/monitor.ts";
+import { REDACTED, secretsOf } from "../auth/secret-arguments.ts";
 
 /** Of the arguments of one command. Each is counted with its quotes and a space. */
 export const MAX_SHOWN_BYTES = 256 * 1024;
-const REDACTED = '"(redacted)"';
 const ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\\\",
   '"': '\\"',
@@ -23,7 +23,7 @@ export function quoteCommand(argv: Argv): string {
   for (let i = 0; i < argv.count && roomBytes > 0; i++) {
     const cutBytes = Math.max(0, argv.lengthOf(i) - roomBytes);
     const text = argv.buf.toString("latin1", argv.start(i), argv.end(i) - cutBytes);
-    words.push(isSecret(i) ? REDACTED : quote(cutBytes === 0 ? text : `${text}... (${cutBytes} more bytes)`));
+    words.push(isSecret(i) ? quote(REDACTED) : quote(cutBytes === 0 ? text : `${text}... (${cutBytes} more bytes)`));
     roomBytes -= text.length + 3;
   }
   if (words.length < argv.count) words.push(`"... (${argv.count - words.length} more arguments)"`);
@@ -39,13 +39,4 @@ export function formatLine({ micros, database, source, command }: MonitorLine, t
 function quote(text: string): string {
   const escaped = (one: string) => ESCAPES[one] ?? `\\x${one.charCodeAt(0).toString(16).padStart(2, "0")}`;
   return `"${text.replace(/[^ -~]|["\\]/g, escaped)}"`;
-}
-
-function secretsOf(argv: Argv): (index: number) => boolean {
-  const isWord = (index: number, word: string) =>
-    argv.lengthOf(index) === word.length && argv.text(index).toLowerCase() === word;
-  if (isWord(0, "auth")) return (index) => index > 0;
-  // A HELLO whose version or options are wrong may have a password in it all the same.
-  if (isWord(0, "hello")) return (index) => [index - 1, index - 2].some((at) => at > 0 && isWord(at, "auth"));
-  return () => false;
 }

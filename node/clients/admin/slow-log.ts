@@ -7,6 +7,7 @@
 import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { TableId } from "../../meta/ids.ts";
+import { REDACTED, secretsOf } from "../auth/secret-arguments.ts";
 import type { Client } from "../client.ts";
 import type { SlowEntry, SlowLogView } from "../commands/session.ts";
 
@@ -110,10 +111,14 @@ function shorten({ argv, queued = [] }: SlowCommand): Buffer[] {
   const count = argv.count + queued.length;
   const shown = count > MAX_ARGUMENTS ? MAX_ARGUMENTS - 1 : count;
   const args = Array.from({ length: shown }, (_, i) =>
-    i < argv.count ? headOf(argv.view(i)) : headOf(lineOf(queued[i - argv.count] as Argv)),
+    i < argv.count ? headOf(shownAt(argv, i)) : headOf(lineOf(queued[i - argv.count] as Argv)),
   );
   if (shown < count) args.push(Buffer.from(`... (${count - shown} more arguments)`));
   return args;
+}
+
+function shownAt(argv: Argv, index: number): Buffer {
+  return secretsOf(argv)(index) ? Buffer.from(REDACTED) : argv.view(index);
 }
 
 function headOf(part: Buffer): Buffer {
@@ -125,7 +130,7 @@ function headOf(part: Buffer): Buffer {
 /** As much of a command as may be shown, in one piece. */
 function lineOf(argv: Argv): Buffer {
   const words = Array.from({ length: Math.min(argv.count, MAX_ARGUMENTS) }, (_, i) => {
-    const word = argv.view(i).subarray(0, MAX_ARGUMENT_BYTES);
+    const word = shownAt(argv, i).subarray(0, MAX_ARGUMENT_BYTES);
     return i === 0 ? word : Buffer.concat([SPACE, word]);
   });
   return Buffer.concat(words);

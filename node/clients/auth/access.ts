@@ -6,16 +6,18 @@
  * - What was proven holds for the table it was proven for, not for its name: another table may bear that later.
  * - Where no administrator's password is set, users of `default` may change the node's options, as in a Redis without a
  *   password. That gives them no rights over tables that have one.
+ * - A user of a table enters no other table, not even an open one. What it may do in its own is up to user-gate.ts.
  */
 
-import { Argv } from "../../base/argv.ts";
+import { Argv, type ScriptCaller } from "../../base/argv.ts";
 import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } from "../../calls/tables.ts";
 import { readDatabase } from "../../commands/keys/databases.ts";
 import type { Command } from "../../commands/table/command.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
-import type { Session, SessionAccess, UserDescription } from "../commands/session.ts";
+import type { Session, SessionAccess } from "../commands/session.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
+import { UserLogin } from "./user-login.ts";
 
 /** Whether an error of AUTH says that name or password are wrong. */
 export function isRefusal(error: string): boolean {
@@ -26,6 +28,8 @@ export class Access implements SessionAccess {
   table: TableView;
   database = 0;
   userName = DEFAULT_TABLE;
+  /** Set while the connection is logged in as a user of a table. */
+  user: UserLogin | undefined = undefined;
   readonly #tables: Tables;
   /** Tables that were entered by a password, or while none was wanted. */
   readonly #entered = new Set<TableView>();
@@ -33,6 +37,8 @@ export class Access implements SessionAccess {
   #isInside = false;
   /** Whether the connection said who it is, or began to work as it was. */
   #hasBegun = false;
+  /** The table whose own password the connection gave. */
+  #proven: TableView | undefined;
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -50,7 +56,7 @@ export class Access implements SessionAccess {
   }
 
   get homeName(): string {
-    return this.isAdmin ? DEFAULT_TABLE : this.userName;
+    return this.isAdmin ? DEFAULT_TABLE : (this.user?.table.name ?? this.userName);
   }
 
   get mayAdminister(): boolean {
@@ -76,6 +82,11 @@ export class Access implements SessionAccess {
     if (!this.mayAdminister) return false;
     // Who is nobody's yet may be about to log in where this connection has no rights.
     return owner === undefined ? !this.#tables.hasLoginBeside(this.#tables.default) : owner.isOpen;
+  }
+
+  /** Whether it may create, change and delete the table's users. Having entered while the table was open is not enough. */
+  managesUsersOf(table: TableView): boolean {
+    return this.isAdmin || (table === this.#proven && !table.isOpen);
   }
 
   /** The tables that it has given the password of, or has entered while they wanted none. */
@@ -106,7 +117,7 @@ export class Access implements SessionAccess {
   /** Looks the table up by its name again. Another one than before has to be entered anew. */
   refresh(): void {
     const table = this.#tables.named(this.table.name);
-    if (table === undefined || table === this.table) return;
+    if (table === undefined || table === this.table || this.user !== undefined) return;
     this.table = table;
     this.#isInside = this.#entered.has(table);
     this.#enterOpen();
@@ -116,7 +127,18 @@ export class Access implements SessionAccess {
   authenticate(user: string | undefined, password: Buffer): string | undefined {
     if (user === ADMIN_USER) {
       if (!this.#tables.isAdminPassword(password)) return ERRORS.wrongPassword;
+      // A user's hold on its table must not outlast its rules.
+      if (this.user !== undefined) this.#leaveAll();
       this.userName = ADMIN_USER;
+      return undefined;
+    }
+    const found = user === undefined ? undefined : this.#tables.findLogin(user);
+    if (found !== undefined) {
+      const login = new UserLogin(this.#tables, found.table, found.user);
+      const { isOn, isNoPass } = login.permissions.rules;
+      const isRight = matchesAny(found.user.passwordHashes, password);
+      if (!isOn || !(isRight || isNoPass)) return ERRORS.wrongPassword;
+      this.#logIn(found.table, login);
       return undefined;
     }
     const table = this.#tables.named(user ?? DEFAULT_TABLE);
@@ -124,10 +146,8 @@ export class Access implements SessionAccess {
     // Compared for tables that do not exist, too: the time of the answer tells nobody which ones do.
     const isRight = matchesAny(table?.passwordHashes ?? [], password);
     if (table === undefined || !(table.isOpen || isRight)) return ERRORS.wrongPassword;
-    this.userName = table.name;
-    this.#hasBegun = true;
-    this.#entered.clear();
-    this.#enter(table);
+    this.#logIn(table, undefined);
+    if (isRight) this.#proven = table;
     return undefined;
   }
 
@@ -155,40 +175,39 @@ export class Access implements SessionAccess {
 
   knowsUser(name: string): boolean {
     if (name === ADMIN_USER || name === this.userName || name === this.table.name) return true;
-    const table = this.#tables.named(name);
-    return table !== undefined && this.governs(table);
+    const table = this.#tables.named(name) ?? this.#tables.findLogin(name)?.table;
+    return table !== undefined && (this.governs(table) || table.name === this.homeName);
   }
 
-  users(): readonly UserDescription[] {
-    const users = this.#tables.all().filter((table) => table.name === this.userName || this.governs(table));
-    const described = users.map(({ name, isOpen, passwordHashes }) => ({
-      name,
-      isOpen,
-      passwordHashes: this.isAdmin ? passwordHashes : [],
-      mayAdminister: name === DEFAULT_TABLE && !this.#tables.hasAdmin,
-    }));
-    if (!this.isAdmin) return described;
-    const { adminPasswordHashes: passwordHashes } = this.#tables;
-    return [{ name: ADMIN_USER, isOpen: false, passwordHashes, mayAdminister: true }, ...described];
-  }
-
-  /** For the session of a script, whose client has entered the table: it has the rights of that table's user. */
-  actFor(table: TableView): void {
-    this.userName = table.name;
-    this.#hasBegun = true;
-    this.#entered.clear();
-    this.#enter(table);
+  /** For the session of a script, whose client has entered the table: it has the rights of the script's user, or of the table. */
+  actFor(table: TableView, caller: ScriptCaller | undefined): void {
+    const user = caller && { name: caller.login.slice(table.name.length + 1), rules: caller.rules };
+    this.#logIn(table, user && new UserLogin(this.#tables, table, user));
   }
 
   /** As after connecting. */
   reset(): void {
-    this.#entered.clear();
-    this.#isInside = false;
+    this.#leaveAll();
     this.#hasBegun = false;
     this.database = 0;
     this.userName = DEFAULT_TABLE;
     this.table = this.#tables.default;
     this.#enterOpen();
+  }
+
+  #logIn(table: TableView, user: UserLogin | undefined): void {
+    this.#leaveAll();
+    this.user = user;
+    this.userName = user?.login ?? table.name;
+    this.#hasBegun = true;
+    this.#enter(table);
+  }
+
+  #leaveAll(): void {
+    this.#entered.clear();
+    this.#isInside = false;
+    this.#proven = undefined;
+    this.user = undefined;
   }
 
   #selectTable(name: string): string | undefined {
@@ -204,7 +223,7 @@ export class Access implements SessionAccess {
   }
 
   #mayEnter(table: TableView): boolean {
-    return table.isOpen || this.#entered.has(table);
+    return this.#entered.has(table) || (table.isOpen && this.user === undefined);
   }
 
   #enter(table: TableView): void {

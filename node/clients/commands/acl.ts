@@ -1,18 +1,18 @@
 /**
- * ACL: users as Redis 7.0 describes them. Here they are the tables and the administrator: manifests make them, so what would
- * change them is refused. A connection is told of itself and of those whose clients it may see; password hashes
- * are the administrator's to see. Source: redis.io/docs/latest/commands/acl-list and its kin.
+ * ACL and its subcommands. Those about users are in acl-users.ts.
+ * Source: redis.io/docs/latest/commands/acl-list and its kin.
  */
 
 import { randomBytes } from "node:crypto";
 import type { Argv } from "../../base/argv.ts";
-import { CATEGORIES } from "../../commands/table/categories.ts";
-import type { Command } from "../../commands/table/command.ts";
-import { ERRORS, wrongArityText, wrongSubcommandText } from "../../resp/error-texts.ts";
+import { CATEGORIES } from "../../meta/acl/categories.ts";
+import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { readTexts, replyTexts } from "./argument-texts.ts";
+import type { AclLogEntry } from "./acl-port.ts";
+import { deleteUsers, dryRun, getUser, listUsers, nameUsers, setUser } from "./acl-users.ts";
+import { replyTexts } from "./argument-texts.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
-import type { Session, UserDescription } from "./session.ts";
+import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands, refuse } from "./session-rows.ts";
 
 const MAX_PASSWORD_BITS = 4096;
@@ -21,63 +21,9 @@ const DEFAULT_LOG_ENTRIES = 10;
 
 const NO_FILE =
   "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration.";
-const NO_CHANGE =
-  "ERR users cannot be created or changed with ACL: each PikaTable is a user, and its spec.passwordSecretRef sets the password";
 
 function wrongSyntax(argv: Argv): string {
   return wrongSubcommandText(argv.text(1), "ACL");
-}
-
-/** The rules about commands: all, without those that only administrators have. */
-function commandRules(session: Session, { mayAdminister }: UserDescription): string {
-  if (mayAdminister) return "+@all";
-  const refused = session.commands.list().filter(({ flags }) => flags.includes("admin"));
-  return ["+@all", ...refused.map(({ name }) => `-${name}`)].join(" ");
-}
-
-function list(session: Session, _argv: Argv, reply: ReplyWriter): void {
-  const users = session.access.users();
-  reply.array(users.length);
-  for (const user of users) {
-    const passwords = user.isOpen ? ["nopass"] : user.passwordHashes.map((hash) => `#${hash}`);
-    reply.bulkText(["user", user.name, "on", ...passwords, "~* &*", commandRules(session, user)].join(" "));
-  }
-}
-
-function users(session: Session, _argv: Argv, reply: ReplyWriter): void {
-  replyTexts(
-    reply,
-    session.access.users().map(({ name }) => name),
-  );
-}
-
-function userNamed(session: Session, name: string): UserDescription | undefined {
-  return session.access.users().find((user) => user.name === name);
-}
-
-function getUser(session: Session, argv: Argv, reply: ReplyWriter): void {
-  const user = userNamed(session, argv.text(2));
-  if (user === undefined) {
-    reply.nil();
-    return;
-  }
-  const flags = user.isOpen ? ["on", "nopass"] : ["on"];
-  reply.map(6);
-  reply.bulkText("flags");
-  reply.set(flags.length);
-  for (const flag of flags) reply.bulkText(flag);
-  reply.bulkText("passwords");
-  replyTexts(reply, user.passwordHashes);
-  for (const [name, value] of [
-    ["commands", commandRules(session, user)],
-    ["keys", "~*"],
-    ["channels", "&*"],
-  ] as const) {
-    reply.bulkText(name);
-    reply.bulkText(value);
-  }
-  reply.bulkText("selectors");
-  reply.array(0);
 }
 
 function categories(session: Session, argv: Argv, reply: ReplyWriter): void {
@@ -126,53 +72,16 @@ function makePassword(_session: Session, argv: Argv, reply: ReplyWriter): void {
   );
 }
 
-/** ACL DRYRUN user command [argument …]. */
-function dryRun(session: Session, argv: Argv, reply: ReplyWriter): void {
-  const user = userNamed(session, argv.text(2));
-  if (user === undefined) {
-    reply.error(`ERR User '${argv.text(2).slice(0, 128)}' not found`);
-    return;
-  }
-  const command = findCommand(session, argv);
-  if (typeof command === "string") {
-    reply.error(command);
-    return;
-  }
-  const count = argv.count - 3;
-  if (command.arity >= 0 ? count !== command.arity : count < -command.arity) reply.error(wrongArityText(command.name));
-  else if (user.mayAdminister || !command.flags.includes("admin")) reply.ok();
-  else reply.bulkText(`This user has no permissions to run the '${command.name}' command`);
-}
-
-/** The command that begins with the fourth argument, or the error. */
-function findCommand(session: Session, argv: Argv): Command<Session> | string {
-  const name = argv.text(3).toLowerCase();
-  const { commands } = session;
-  const subcommand = argv.count > 4 ? commands.named(`${name}|${argv.text(4).toLowerCase()}`) : undefined;
-  const found = subcommand ?? (name.includes("|") ? undefined : commands.named(name));
-  if (found !== undefined) return found;
-  const isContainer = argv.count === 4 && commands.list().some((command) => command.name.startsWith(`${name}|`));
-  return isContainer ? wrongArityText(name) : `ERR Command '${argv.text(3).slice(0, 128)}' not found`;
-}
-
-/** ACL DELUSER: those that do not exist are as good as deleted, the others are refused. */
-function deleteUsers(session: Session, argv: Argv, reply: ReplyWriter): void {
-  const names = readTexts(argv, 2);
-  if (names.includes("default")) reply.error("ERR The 'default' user cannot be removed");
-  else if (names.some((name) => session.access.knowsUser(name))) reply.error(NO_CHANGE);
-  else reply.integer(0);
-}
-
 /** ACL LOG [count | RESET]. */
 function log(session: Session, argv: Argv, reply: ReplyWriter): void {
   if (argv.count > 3) {
     reply.error(wrongSyntax(argv));
     return;
   }
-  const { refusedLogins } = session.clients;
+  const { acl } = session;
   const asked = argv.count === 3 ? argv.text(2) : String(DEFAULT_LOG_ENTRIES);
   if (asked.toLowerCase() === "reset") {
-    refusedLogins.reset();
+    acl.resetLog();
     reply.ok();
     return;
   }
@@ -180,27 +89,34 @@ function log(session: Session, argv: Argv, reply: ReplyWriter): void {
     reply.error(ERRORS.notInteger);
     return;
   }
-  const entries = refusedLogins.list(Math.max(0, Number(asked)));
+  const entries = acl.listLog(Math.max(0, Number(asked)));
   reply.array(entries.length);
-  for (const entry of entries) {
-    reply.map(7);
-    reply.bulkText("count");
-    reply.integer(entry.count);
-    for (const [name, value] of [
-      ["reason", "auth"],
-      // Nobody logs in within a transaction here.
-      ["context", "toplevel"],
-      ["object", entry.command],
-      ["username", entry.userName],
-    ] as const) {
-      reply.bulkText(name);
-      reply.bulkText(value);
-    }
-    reply.bulkText("age-seconds");
-    reply.double(Math.round(entry.ageMs) / 1000);
-    reply.bulkText("client-info");
-    reply.bulkText(entry.client);
-  }
+  for (const entry of entries) replyEntry(reply, entry, acl.isRedis74);
+}
+
+function replyEntry(reply: ReplyWriter, entry: AclLogEntry, isRedis74: boolean): void {
+  reply.map(isRedis74 ? 10 : 7);
+  reply.bulkText("count");
+  reply.integer(entry.count);
+  reply.bulkText("reason");
+  reply.bulkText(entry.reason);
+  reply.bulkText("context");
+  reply.bulkText(entry.context);
+  reply.bulkText("object");
+  reply.bulk(Buffer.from(entry.object, "latin1"));
+  reply.bulkText("username");
+  reply.bulkText(entry.userName);
+  reply.bulkText("age-seconds");
+  reply.double(Math.round(entry.ageMs) / 1000);
+  reply.bulkText("client-info");
+  reply.bulkText(entry.client);
+  if (!isRedis74) return;
+  reply.bulkText("entry-id");
+  reply.integer(entry.id);
+  reply.bulkText("timestamp-created");
+  reply.integer(entry.createdMs);
+  reply.bulkText("timestamp-last-updated");
+  reply.integer(entry.updatedMs);
 }
 
 const SYNTAX = {
@@ -227,8 +143,9 @@ const subcommands = defineSessionCommands("server", [
     arity: -3,
     flags: ANY_TIME,
     execute: deleteUsers,
+    traits: ["changesUsers"],
     categories: ["admin"],
-    docs: "6.0.0 | O(1) | Refused: users are the tables and admin.",
+    docs: "6.0.0 | O(N) for N users | Deletes users of a table, and closes their connections at all nodes.",
   },
   {
     name: "acl|dryrun",
@@ -257,7 +174,7 @@ const subcommands = defineSessionCommands("server", [
     name: "acl|list",
     arity: 2,
     flags: ANY_TIME,
-    execute: list,
+    execute: listUsers,
     categories: ["admin"],
     docs: "6.0.0 | O(1) | Describes the users as lines of an ACL file.",
   },
@@ -275,7 +192,7 @@ const subcommands = defineSessionCommands("server", [
     flags: ANY_TIME,
     execute: log,
     categories: ["admin"],
-    docs: "6.0.0 | O(1) | Shows the logins that were refused lately, or forgets them.",
+    docs: "6.0.0 | O(1) | Shows the logins and commands that this node refused lately, or forgets them.",
   },
   {
     name: "acl|save",
@@ -289,15 +206,16 @@ const subcommands = defineSessionCommands("server", [
     name: "acl|setuser",
     arity: -3,
     flags: ANY_TIME,
-    execute: refuse(NO_CHANGE),
+    execute: setUser,
+    traits: ["changesUsers"],
     categories: ["admin"],
-    docs: "6.0.0 | O(1) | Refused: users are the tables and admin.",
+    docs: "6.0.0 | O(N) for N rules | Creates or changes a user of a table, named by its full login.",
   },
   {
     name: "acl|users",
     arity: 2,
     flags: ANY_TIME,
-    execute: users,
+    execute: nameUsers,
     categories: ["admin"],
     docs: "6.0.0 | O(1) | Lists the names of the users.",
   },

@@ -64,7 +64,8 @@ function readKillFilter(session: Session, argv: Argv): ClientFilter | string {
         filter = { ...filter, type: value.toLowerCase() };
         break;
       case "maxage":
-        if (!/^\d{1,12}$/.test(value)) return ERRORS.notInteger;
+        if (session.access.table.isRedis74 && !/^[1-9]\d{0,17}$/.test(value)) return maxAgeError(value);
+        if (!/^\d{1,18}$/.test(value)) return ERRORS.notInteger;
         filter = { ...filter, maxAgeSeconds: Number(value) };
         break;
       case "skipme":
@@ -76,6 +77,12 @@ function readKillFilter(session: Session, argv: Argv): ClientFilter | string {
     }
   }
   return argv.count % 2 === 0 ? filter : ERRORS.syntax;
+}
+
+function maxAgeError(value: string): string {
+  return /^(0|-[1-9]\d*)$/.test(value)
+    ? "ERR maxage should be greater than 0"
+    : "ERR maxage is not an integer or out of range";
 }
 
 function kill(session: Session, argv: Argv, reply: ReplyWriter): void {
@@ -102,14 +109,11 @@ function setName(session: Session, argv: Argv, reply: ReplyWriter): void {
 function setInfo(session: Session, argv: Argv, reply: ReplyWriter): void {
   const value = argv.text(3);
   const what = argv.text(2).toLowerCase();
-  if (!isClientName(value)) reply.error(`ERR ${what} cannot contain spaces, newlines or special characters.`);
-  else if (what === "lib-name") {
-    session.identity.libraryName = value;
+  if (what !== "lib-name" && what !== "lib-ver") reply.error(`ERR Unrecognized option '${argv.text(2)}'`);
+  else if (isClientName(value)) {
+    session.identity[what === "lib-name" ? "libraryName" : "libraryVersion"] = value;
     reply.ok();
-  } else if (what === "lib-ver") {
-    session.identity.libraryVersion = value;
-    reply.ok();
-  } else reply.error(`ERR Unrecognized option '${argv.text(2)}'`);
+  } else reply.error(`ERR ${argv.text(2)} cannot contain spaces, newlines or special characters.`);
 }
 
 function wrongSyntax(argv: Argv): string {
@@ -172,10 +176,14 @@ function noEvict(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.ok();
 }
 
-/** Keys have no time of last use here, so there is nothing to switch. */
-function noTouch(_session: Session, argv: Argv, reply: ReplyWriter): void {
-  if (/^(on|off)$/i.test(argv.text(2))) reply.ok();
-  else reply.error(ERRORS.syntax);
+function noTouch(session: Session, argv: Argv, reply: ReplyWriter): void {
+  const mode = argv.text(2).toLowerCase();
+  if (mode !== "on" && mode !== "off") {
+    reply.error(ERRORS.syntax);
+    return;
+  }
+  session.isNoTouch = mode === "on";
+  reply.ok();
 }
 
 function getName(session: Session, _argv: Argv, reply: ReplyWriter): void {

@@ -12,6 +12,7 @@ import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { SubscriptionKind } from "../../wire/pubsub.ts";
+import { refuseSentinelChannel } from "../sentinel/channels.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";
 
@@ -34,6 +35,8 @@ function unsubscribe(kind: SubscriptionKind): Execute {
 
 function publish(isSharded: boolean): Execute {
   return (session, argv, reply) => {
+    const refusal = isSharded ? undefined : refuseSentinelChannel(session.access.table, argv.view(1));
+    if (refusal !== undefined) return reply.error(refusal);
     const result = session.pubsub.publish({ isSharded, channel: argv.view(1), message: argv.view(2) });
     if (typeof result !== "object") return replyCount(reply, result);
     return result.then((count) => (later) => replyCount(later, count));
@@ -140,7 +143,7 @@ export const pubsubCommands = [
         arity: -2,
         flags: FLAGS,
         execute: subscribe("channel"),
-        traits: ["forSubscribers", "waits"],
+        traits: ["forSubscribers", "waits", "usesChannels"],
         docs: "2.0.0 | O(N) for N channels | Listens to channels. Answered once every living node knows of it.",
       },
       {
@@ -148,7 +151,7 @@ export const pubsubCommands = [
         arity: -2,
         flags: FLAGS,
         execute: subscribe("pattern"),
-        traits: ["forSubscribers", "waits"],
+        traits: ["forSubscribers", "waits", "usesChannelPatterns"],
         docs: "2.0.0 | O(N) for N patterns | Listens to the channels that match patterns.",
       },
       {
@@ -157,7 +160,7 @@ export const pubsubCommands = [
         flags: FLAGS,
         keys: allKeys(CHANNEL),
         execute: subscribe("shard"),
-        traits: ["forSubscribers", "waits"],
+        traits: ["forSubscribers", "waits", "usesChannels"],
         docs: "7.0.0 | O(N) for N channels | Listens to shard channels, at any node.",
       },
       {
@@ -190,7 +193,7 @@ export const pubsubCommands = [
         arity: 3,
         flags: [...FLAGS, "fast"],
         execute: publish(false),
-        traits: ["pausedAsWrite"],
+        traits: ["pausedAsWrite", "usesChannel"],
         docs: "2.0.0 | O(N+M) for N listeners and M patterns | Sends a message to a channel's listeners at all nodes, and counts them.",
       },
       {
@@ -199,7 +202,7 @@ export const pubsubCommands = [
         flags: [...FLAGS, "fast"],
         keys: oneKey(CHANNEL),
         execute: publish(true),
-        traits: ["pausedAsWrite"],
+        traits: ["pausedAsWrite", "usesChannel"],
         docs: "7.0.0 | O(N) for N listeners | Sends a message to a shard channel's listeners at all nodes, and counts them.",
       },
       {

@@ -6,13 +6,16 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import type { TableView } from "../../calls/tables.ts";
 import type { Command, LaterReply } from "../../commands/table/command.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { SessionAcl } from "./acl-port.ts";
 import type { SessionPubSub } from "./pubsub-port.ts";
 import type { SessionRestore } from "./restore-port.ts";
 import type { SessionScripts } from "./scripting-port.ts";
+import type { SentinelView } from "./sentinel-port.ts";
 import type { SessionMonitor, SessionTracking } from "./tracking-port.ts";
 
 /** What a connection said about itself. */
@@ -25,8 +28,15 @@ export interface ClientIdentity {
 
 /** Who the connection is and which table it sees. */
 export interface SessionAccess {
-  readonly table: { readonly id: TableId; readonly name: string; readonly slots: number };
-  /** `default`, the name of a table, or `admin`. */
+  readonly table: {
+    readonly id: TableId;
+    readonly name: string;
+    readonly slots: number;
+    readonly isStandalone: boolean;
+    readonly isRedis74: boolean;
+    readonly limits: TableView["limits"];
+  };
+  /** `default`, the name of a table, the login of a table's user, or `admin`. */
   readonly userName: string;
   /** The selected one of the table's numbered databases. */
   readonly database: number;
@@ -37,46 +47,11 @@ export interface SessionAccess {
   readonly mayAdminister: boolean;
   /** Whether there is such a user, as far as the connection may know: its own, `admin`, and those whose clients it may see. */
   knowsUser(name: string): boolean;
-  /** The users that ACL tells the connection of: its own, and those whose clients it may see. */
-  users(): readonly UserDescription[];
   /** SELECT: undefined, or the error. */
   select(database: string): string | undefined;
 }
 
-/** A user as ACL describes it: a table, or the administrator. */
-export interface UserDescription {
-  readonly name: string;
-  /** Any password is taken. */
-  readonly isOpen: boolean;
-  /** SHA-256 in hex, as in ACL LIST of Redis. Told to the administrator alone. */
-  readonly passwordHashes: readonly string[];
-  /** May use the commands that are flagged `admin`. */
-  readonly mayAdminister: boolean;
-}
-
-/** Whom a login was for: a table, the administrator, or nobody who exists. */
-export type LoginTarget = TableId | "admin" | "unknown";
-
-/** Logins that were refused with the same command and name, within a minute of each other. */
-export interface RefusedLogin {
-  readonly count: number;
-  readonly userName: string;
-  readonly command: LoginCommand;
-  /** The line of CLIENT LIST of the connection that was refused last. */
-  readonly client: string;
-  /** Since the last one. */
-  readonly ageMs: number;
-}
-
 export type LoginCommand = "auth" | "hello";
-
-/** Logins refused by this node: the administrator sees all, others those for their own table. */
-export interface RefusedLoginsView {
-  note(target: LoginTarget, userName: string, command: LoginCommand): void;
-  /** The newest first. */
-  list(limit: number): readonly RefusedLogin[];
-  reset(): void;
-}
 
 /** MULTI and WATCH of a connection. */
 export interface SessionTransaction {
@@ -118,7 +93,6 @@ export interface ClientDirectory {
   unblock(id: number, how: "timeout" | "error"): boolean;
   pause(durationMs: number, what: "all" | "write"): void;
   unpause(): void;
-  readonly refusedLogins: RefusedLoginsView;
 }
 
 /** CONFIG. Names are lower case. */
@@ -189,6 +163,11 @@ export interface CommandLatency {
   readonly cumulative: readonly (readonly [micros: number, count: number])[];
 }
 
+export interface SyncCounts {
+  readonly leaders: number;
+  readonly followers: number;
+}
+
 /** What the node does for administrators, and what it tells about itself. */
 export interface NodeControl {
   /** The text of INFO's sections (lower case; empty: the default ones). */
@@ -210,6 +189,9 @@ export interface NodeControl {
    * (all of the table where it wrote to none or to many); waits for `count` up to a time (0: for ever).
    */
   waitReplicas(count: number, timeoutMs: number): Promise<number>;
+  /** WAITAOF: as `waitReplicas`, but a write counts where it is synced to disk. `leaders` is 1 if all its leaders have synced it. */
+  waitSynced(wanted: SyncCounts, timeoutMs: number): Promise<SyncCounts>;
+  readonly sentinel: SentinelView;
   /** Milliseconds since 1970 (whole) and the microseconds of that millisecond. */
   now(): { readonly ms: number; readonly micros: number };
   /** LASTSAVE: when the last batch was durable in the database, or the last save that was asked for, seconds since 1970. */
@@ -226,6 +208,7 @@ export interface Session {
   setProtocol(protocol: Protocol): void;
   readonly identity: ClientIdentity;
   readonly access: SessionAccess;
+  readonly acl: SessionAcl;
   readonly transaction: SessionTransaction;
   readonly pubsub: SessionPubSub;
   /** Whether it listens to any channel or pattern. */
@@ -244,12 +227,14 @@ export interface Session {
   readonly scripts: SessionScripts;
   readonly restore: SessionRestore;
   /**
-   * AUTH: undefined when the password is right, else the error. `user` is a table's name or `admin`; undefined: the table
-   * `default`.
+   * AUTH: undefined when the password is right, else the error. `user` is a table's name, a user's login or `admin`;
+   * undefined: the table `default`.
    */
   login(command: LoginCommand, user: string | undefined, password: Buffer): string | undefined;
   setReplyMode(mode: ReplyMode): void;
   setNoEvict(isOn: boolean): void;
+  /** After CLIENT NO-TOUCH ON. */
+  isNoTouch: boolean;
   /** Closes the connection once all that was replied is sent. */
   closeAfterReply(): void;
   /** RESET: as after connecting. */

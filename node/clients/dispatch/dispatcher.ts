@@ -34,19 +34,21 @@ import {
   slotOfCommand,
 } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
+import { needsAdministrator } from "../../commands/table/permit.ts";
 import { levelTooLowText, MAX_FEATURE_LEVEL, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { redisSlotOf } from "../../meta/slot.ts";
 import type { Decoder } from "../../resp/decoder.ts";
 import { ERRORS, noPermissionText } from "../../resp/error-texts.ts";
 import type { AwaitedCommand, Statistics } from "../admin/statistics.ts";
+import type { UserGate } from "../auth/user-gate.ts";
 import type { Client, Verdict } from "../client.ts";
 import type { Session } from "../commands/session.ts";
-import { setsOnlyTable } from "../commands/table-parameters.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import { peekPipeline } from "./pipeline-peek.ts";
+import { passQuota } from "./quota-gate.ts";
 import { isShutOut } from "./restore-gate.ts";
 import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
 import { hangUpWhenSpread } from "./spread-meanwhile.ts";
@@ -58,6 +60,7 @@ export interface DispatcherDeps {
   readonly calls: Calls;
   readonly pause: ClientPause;
   readonly observers: Observers;
+  readonly users: UserGate;
   readonly statistics: Statistics;
   readonly clock: Clock;
   readonly log: Logger;
@@ -88,6 +91,11 @@ export class Dispatcher {
 
   /** Runs one command of a client. `argv` is read before this returns, unless the verdict is to dispatch it again. */
   dispatch(client: Client, argv: Argv): Verdict {
+    return client.session.access.table.limits === undefined ? this.pass(client, argv) : passQuota(client, argv, this);
+  }
+
+  /** As `dispatch`, behind the table's quota. */
+  pass(client: Client, argv: Argv): Verdict {
     return this.#observers.isActive ? this.#observers.dispatch(client, argv, this) : this.run(client, argv);
   }
 
@@ -110,7 +118,11 @@ export class Dispatcher {
       if (error !== undefined) return this.#refuseAny(client, argv, error);
     }
     session.access.noteCommand(found);
-    if (plan.command.isAdmin && !session.access.mayAdminister && !setsOnlyTable(found.name, argv))
+    const { user } = session.access;
+    if (user !== undefined) {
+      const error = this.#deps.users.refusalOf(client, user, { command: found, argv });
+      if (error !== undefined) return this.#refuse(client, error);
+    } else if (found.isAdmin && !session.access.mayAdminister && needsAdministrator(found, argv))
       return this.#refuse(client, noPermissionText(found.name));
     if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
       const error = refusalByLevel(found, argv, session.access.table.featureLevel);
@@ -278,6 +290,7 @@ export class Dispatcher {
     const { reply } = this.#turn;
     const queued = plan.command.isExec ? session.transaction.queued : [];
     const mark = reply.length;
+    reply.isRedis74 = session.access.table.isRedis74;
     const later = (plan.command as SessionCommand<Session>).execute(session, argv, reply);
     if (later === undefined) {
       if (queued.length > 0) this.#countQueued({ client, plan, argv, begunMs, queued }, mark);

@@ -14,11 +14,11 @@ const MAX_TRACKED = 1024;
 /** Enough of a reply to recognise every error below. */
 const COMPARED_BYTES = 96;
 
-type Table = Pick<TableView, "name" | "exists" | "wantsTogether">;
+type Table = Pick<TableView, "name" | "exists" | "wantsTogether"> & Partial<Pick<TableView, "limits">>;
 
 interface Recipient {
   readonly address: string;
-  readonly session: { readonly access: { readonly table: Table } };
+  readonly session: { readonly access: { readonly table: Table; readonly user?: object | undefined } };
 }
 
 const crossSlotHint = ({ wantsTogether }: Table) =>
@@ -26,13 +26,18 @@ const crossSlotHint = ({ wantsTogether }: Table) =>
     ? "keys of several slots were refused: the table's slots are not on the same nodes yet, see 'pika status'"
     : "keys of several slots were refused: give the keys one {hash tag}, or set 'leaders: Together' for the table";
 
+const outOfMemoryHint = ({ limits }: Table) =>
+  limits?.maxBytes !== undefined && limits.usedBytes > 0.9 * limits.maxBytes
+    ? "a command was refused: the table has reached quota.maxBytes; delete keys, or raise the quota"
+    : "a command was refused: client buffers fill this node's memory, see maxmemory-clients";
+
 /** By the beginning of the error. A hint is undefined where the error needs no explanation. */
 const HINTS: readonly (readonly [string, (table: Table) => string | undefined])[] = [
   [ERRORS.crossSlot, crossSlotHint],
   [ERRORS.nonLocalKey, crossSlotHint],
   [ERRORS.slotNotServed, () => "a command was refused: its slot has no leader that serves, see 'pika status'"],
   [ERRORS.clusterDown, () => "a command was refused: this node cannot reach the slot's leader"],
-  [ERRORS.outOfMemory, () => "a command was refused: client buffers fill this node's memory, see maxmemory-clients"],
+  [ERRORS.outOfMemory, outOfMemoryHint],
   [NO_PERMISSION, () => "a command was refused: it needs AUTH admin <password>"],
   [
     ERRORS.noAuth,
@@ -56,8 +61,10 @@ export class ErrorHints {
 
   /** @param reply an error reply in RESP. */
   note(reply: Buffer, client: Recipient, command: string): void {
-    const { table } = client.session.access;
+    const { table, user } = client.session.access;
     const text = reply.toString("latin1", 1, COMPARED_BYTES);
+    // What the rules of a user deny is in ACL LOG.
+    if (user !== undefined && text.startsWith(NO_PERMISSION)) return;
     const hint = HINTS.find(([start]) => text.startsWith(start.slice(0, COMPARED_BYTES - 1)))?.[1](table);
     if (hint === undefined) return;
     const key = `${table.name} ${hint}`;

@@ -4,17 +4,26 @@ import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
 import type { Calls } from "../../calls/calls.ts";
 import { render } from "../../calls/replies.ts";
+import type { TableView } from "../../calls/tables.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
 import type { SessionCommand } from "../../commands/table/command.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import { refusal } from "../../scripts/limits.ts";
 import { readReplyValue } from "../../scripts/reply-values.ts";
-import type { CallingScript, CommandDirectory, NodeCommand } from "../../scripts/script-context.ts";
+import {
+  type CallingScript,
+  type CommandDirectory,
+  NOT_ALLOWED,
+  type NodeCommand,
+} from "../../scripts/script-context.ts";
 import type { Announcer } from "../../shard/announcer.ts";
 import { createClusterView } from "../admin/cluster-view.ts";
 import type { InfoText } from "../admin/info.ts";
+import type { UserGate } from "../auth/user-gate.ts";
 import type { Session } from "../commands/session.ts";
+import { answerWaitInScript } from "../commands/waits.ts";
+import { refuseSentinelChannel } from "../sentinel/channels.ts";
 import { ClientSession, type SessionServices } from "../state/session.ts";
 
 interface NodeCommandDeps {
@@ -23,10 +32,11 @@ interface NodeCommandDeps {
   readonly calls: Calls;
   readonly announcer: Announcer;
   readonly services: () => SessionServices;
+  readonly users: UserGate;
 }
 
 export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory {
-  const { registry, info, announcer, services } = deps;
+  const { registry, info, services } = deps;
   let shared: Session | undefined;
   const sharedSession = () => {
     shared ??= new ClientSession(0, services());
@@ -43,18 +53,28 @@ export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory 
     }
   }
   nodeCommands.set("info", {
-    execute: (_, argv, reply) => {
+    execute: (script, argv, reply) => {
       const sections = Array.from({ length: argv.count - 1 }, (_, i) => argv.text(i + 1).toLowerCase());
-      reply.verbatim("txt", info.writeAtOnce(sections));
+      reply.verbatim("txt", info.writeAtOnce(sections, tableOf(script, deps)));
     },
   });
-  nodeCommands.set("publish", publishing(announcer, false));
-  nodeCommands.set("spublish", publishing(announcer, true));
-  return { resolve: (argv) => registry.resolve(argv), nodeCommands };
+  nodeCommands.set("publish", publishing(deps, false));
+  nodeCommands.set("spublish", publishing(deps, true));
+  nodeCommands.set("waitaof", { execute: (_, argv, reply) => answerWaitInScript(argv, reply) });
+  // Redis allows it in scripts since 7.2.
+  nodeCommands.set("wait", {
+    execute: (script, argv, reply) =>
+      tableOf(script, deps).isRedis74 ? answerWaitInScript(argv, reply) : reply.error(NOT_ALLOWED),
+  });
+  return {
+    resolve: (argv) => registry.resolve(argv),
+    nodeCommands,
+    onDenial: (table, denial) => deps.users.noteScriptDenial(table, denial),
+  };
 }
 
 function sessionOf(script: CallingScript, { calls, services }: NodeCommandDeps): Session {
-  const table = present(calls.tables.get(script.table as TableId), "the table of a script that runs");
+  const table = tableOf(script, { calls });
   // A call of its own would wait for the script, which holds the table.
   const listKeys = () => {
     const keys = render(2, (reply) => script.callData(Argv.of("keys", "*"), reply));
@@ -63,17 +83,22 @@ function sessionOf(script: CallingScript, { calls, services }: NodeCommandDeps):
   };
   const clusterOf = () => createClusterView(calls, () => table, listKeys);
   const session = new ClientSession(0, { ...services(), clusterOf });
-  session.access.actFor(table);
+  session.access.actFor(table, script.caller);
   return session;
 }
 
-function publishing(announcer: Announcer, isSharded: boolean): NodeCommand {
+function tableOf(script: CallingScript, { calls }: Pick<NodeCommandDeps, "calls">): TableView {
+  return present(calls.tables.get(script.table as TableId), "the table of a script that runs");
+}
+
+function publishing({ announcer, calls }: NodeCommandDeps, isSharded: boolean): NodeCommand {
   return {
     hasEffect: true,
     execute: (script, argv, reply) => {
       const table = script.table as TableId;
       const publication = { isSharded, channel: argv.view(1), message: argv.view(2) };
-      const count = announcer.countListeners(table, publication);
+      const reserved = isSharded ? undefined : refuseSentinelChannel(tableOf(script, { calls }), publication.channel);
+      const count = reserved ?? announcer.countListeners(table, publication);
       if (typeof count === "string") return reply.error(count);
       script.afterCommit(() => announcer.announce(table, publication), argv.sizeBytes());
       return reply.integer(count);

@@ -111,6 +111,13 @@ export class Subscriber implements SessionPubSub, Hearer {
     return this.#confirm(`${PREFIXES[kind]}unsubscribe`, confirmations, reply);
   }
 
+  /** Whether `isAllowed` is true for all its subscriptions. */
+  hasOnly(isAllowed: (name: Buffer, isPattern: boolean) => boolean): boolean {
+    return SUBSCRIPTION_KINDS.every((kind) =>
+      [...(this.#held[kind]?.keys() ?? [])].every((name) => isAllowed(Buffer.from(name, "latin1"), kind === "pattern")),
+    );
+  }
+
   /** Ends all subscriptions without a word. */
   reset(): void {
     for (const kind of SUBSCRIPTION_KINDS) this.#leave(kind);

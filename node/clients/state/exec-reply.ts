@@ -35,6 +35,7 @@ export async function completeExec(
     }
     let later = undefined as void | Promise<LaterReply>;
     const bytes = render(session.protocol, (reply) => {
+      reply.isRedis74 = session.access.table.isRedis74;
       later = command.execute(session, argv, reply);
     });
     parts.push(later === undefined ? bytes : render(session.protocol, await later));

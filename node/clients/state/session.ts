@@ -8,7 +8,9 @@ import type { Lane } from "../../calls/lane.ts";
 import { DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
 import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
 import type { Protocol } from "../../resp/reply.ts";
+import type { ClientList } from "../admin/client-list.ts";
 import { Access, isRefusal } from "../auth/access.ts";
+import type { SessionAcl } from "../commands/acl-port.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
 import type { SessionScripts } from "../commands/scripting-port.ts";
 import type {
@@ -40,6 +42,8 @@ export interface SessionServices {
   readonly newLane: () => Lane;
   readonly config: ConfigParameters;
   readonly commands: CommandCatalog;
+  readonly noteRefusedLogin: ClientList["noteRefusedLogin"];
+  readonly aclOf: (session: ClientSession) => SessionAcl;
   readonly subscriberOf: (session: ClientSession) => Subscriber;
   readonly clientsOf: (session: ClientSession) => ClientDirectory;
   readonly slowLogOf: (session: ClientSession) => SlowLogView;
@@ -81,6 +85,7 @@ export class ClientSession implements Session {
   missCount = 0;
   isSubscribed = false;
   isNoEvict = false;
+  isNoTouch = false;
   /** The table that PKRESTORE BEGIN has let it into. */
   restoredTable: TableView | undefined;
   readonly #services: SessionServices;
@@ -109,6 +114,10 @@ export class ClientSession implements Session {
 
   get commands(): CommandCatalog {
     return this.#services.commands;
+  }
+
+  get acl(): SessionAcl {
+    return this.#services.aclOf(this);
   }
 
   get pubsub(): Subscriber {
@@ -194,6 +203,7 @@ export class ClientSession implements Session {
     const { userName } = this.access;
     const error = this.access.authenticate(user, password);
     if (this.access.userName !== userName && !this.access.isAdmin) this.#subscriber?.revoke();
+    if (this.access.userName !== userName && this.access.user !== undefined) this.#monitor?.end();
     if (error === undefined) this.#visitor?.follow();
     if (error === undefined || !isRefusal(error)) return error;
     const { tables } = this.#services;
@@ -201,7 +211,7 @@ export class ClientSession implements Session {
     const target = tables.findUser(name);
     // Who mixed the two up gave the password as the name: that must not be written down.
     const isSwapped = target === "unknown" && tables.findUser(password.toString()) !== "unknown";
-    this.clients.refusedLogins.note(target, isSwapped ? SWAPPED : name, command);
+    this.#services.noteRefusedLogin(this.id, { target, userName: isSwapped ? SWAPPED : name, command });
     return error;
   }
 
@@ -241,6 +251,7 @@ export class ClientSession implements Session {
     this.replyMode = "on";
     this.#modeAfterSkip = "on";
     this.isNoEvict = false;
+    this.isNoTouch = false;
     this.restoredTable = undefined;
   }
 

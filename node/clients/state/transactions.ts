@@ -67,6 +67,10 @@ export class Transaction implements SessionTransaction {
     return this.#queuedBytes;
   }
 
+  get watchedKeys(): ExecCalls["watchedKeys"] {
+    return this.#calls.watchedKeys;
+  }
+
   get isWatching(): boolean {
     return this.#calls.watchedSlot >= 0;
   }
@@ -101,6 +105,11 @@ export class Transaction implements SessionTransaction {
     this.#queuedBytes += owned.buf.length + COMMAND_BYTES;
     this.#commands.push({ plan, argv: owned });
     return undefined;
+  }
+
+  /** Puts another command in the place of a queued one. */
+  replace(index: number, command: QueuedCommand): void {
+    this.#commands[index] = command;
   }
 
   discard(): void {

@@ -17,7 +17,7 @@ export class Guest {
   }
 
   invalidate(keys: Invalidation): void {
-    this.owner.invalidate(keys === "all" ? keys : keys.map((key) => `__table@${this.table.name}__:${key}`));
+    this.owner.invalidate(keys, `__table@${this.table.name}__:`);
   }
 }
 

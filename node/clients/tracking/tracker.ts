@@ -7,6 +7,8 @@
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { TableView } from "../../calls/tables.ts";
+import { permitsKey } from "../../commands/table/permit.ts";
+import { READ } from "../../meta/acl/selector.ts";
 import type { Client } from "../client.ts";
 import type { RedirectTarget, TrackingOptions, TrackingState } from "../commands/tracking-port.ts";
 import type { Wish } from "../state/visits.ts";
@@ -98,10 +100,15 @@ export class Tracker implements TrackingState {
     while (this.#laneNumbers.length > 0) this.#deps.lanes.delete(this.#laneNumbers.pop() as number);
   }
 
-  /** Never to be called within the dispatch of a command, whose reply has no place yet. */
-  invalidate(keys: Invalidation): void {
+  /**
+   * Never to be called within the dispatch of a command, whose reply has no place yet.
+   * @param prefix is put before each key.
+   */
+  invalidate(changed: Invalidation, prefix = ""): void {
     const { client } = this;
     if (client === undefined) return;
+    const keys = changed === "all" ? changed : this.#shown(client, changed, prefix);
+    if (keys !== changed && keys.length === 0) return;
     if (keys === "all") {
       this.mayCache = false;
       this.hasSpoken = false;
@@ -119,6 +126,15 @@ export class Tracker implements TrackingState {
     this.client.session.lane.origin = undefined;
     this.client = undefined;
     this.noteIdle();
+  }
+
+  /** A user hears only of keys that its rules let it read. Without BCAST any access will do, as it does for EXISTS. */
+  #shown({ session }: Client, keys: readonly string[], prefix: string): readonly string[] {
+    const { user } = session.access;
+    const access = this.isBroadcast ? READ : 0;
+    const known =
+      user === undefined ? keys : keys.filter((key) => permitsKey(user, Buffer.from(key, "latin1"), access));
+    return prefix === "" ? known : known.map((key) => prefix + key);
   }
 
   #isBlockedOn(keys: Invalidation): boolean {

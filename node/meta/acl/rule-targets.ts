@@ -8,7 +8,7 @@ const UNKNOWN_FAULT = "Unknown command or category name in ACL";
 const NESTED_FAULT = "Allowing first-arg of a subcommand is not supported";
 
 /** Commands of Redis that do not exist here. A rule may name them, to no effect, so that ported rules load. */
-const ABSENT = "failover migrate pfdebug pfselftest psync replconf restore-asking sync cluster|myshardid".split(" ");
+const ABSENT = "failover migrate pfdebug pfselftest psync replconf restore-asking sync".split(" ");
 /** In Redis DEBUG has no subcommands, so a rule may allow any first argument of it. */
 const OPEN_CONTAINER = "debug";
 

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { LogFields } from "../../../../node/base/log.ts";
 import { silentLogger } from "../../../../node/base/log.ts";
-import { RefusedLogins } from "../../../../node/clients/auth/refused-logins.ts";
+import { AclLog, MAX_DENIALS } from "../../../../node/clients/auth/acl-log.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 
@@ -12,9 +12,9 @@ function watched() {
   const clock = new VirtualClock();
   const lines: LogFields[] = [];
   const log = { ...silentLogger, warn: (fields: LogFields) => lines.push(fields) };
-  const logins = new RefusedLogins(clock, log);
-  const refuse = (target: Parameters<RefusedLogins["note"]>[0]["target"], userName: string, address = "10.0.0.1:5") =>
-    logins.note({ target, userName, command: "auth", client: `addr=${address}`, address });
+  const logins = new AclLog(clock, log);
+  const refuse = (target: Parameters<AclLog["noteLogin"]>[0]["target"], userName: string, address = "10.0.0.1:5") =>
+    logins.noteLogin({ target, userName, command: "auth", client: `addr=${address}`, address });
   return { clock, lines, logins, refuse };
 }
 
@@ -35,7 +35,7 @@ it("one table's refused logins push out nobody else's, and users that do not exi
   expect(logins.list((target) => target === ORDERS, 3)).toHaveLength(3);
   logins.forget((target) => target === ORDERS);
   expect(logins.list((target) => target === ORDERS, 3)).toEqual([]);
-  expect(logins.count).toBe(2002);
+  expect(logins.counts.auth).toBe(2002);
 });
 
 it("what repeats within a minute is one entry that tells of the last", () => {
@@ -44,8 +44,8 @@ it("what repeats within a minute is one entry that tells of the last", () => {
   clock.advance(59_000);
   refuse(ORDERS, "orders", "10.0.0.2:6");
   clock.advance(500);
-  expect(logins.list(() => true, 10)).toEqual([
-    { count: 2, userName: "orders", command: "auth", client: "addr=10.0.0.2:6", ageMs: 500 },
+  expect(logins.list(() => true, 10)).toMatchObject([
+    { id: 0, count: 2, userName: "orders", object: "auth", client: "addr=10.0.0.2:6", ageMs: 500 },
   ]);
   clock.advance(61_000);
   refuse(ORDERS, "orders");
@@ -63,4 +63,25 @@ it("the log has ten lines a minute about each user, and counts what it left out"
   expect(lines.at(-1)).toEqual({ address: "10.0.0.1:5", user: "orders", refusedBefore: 15 });
   refuse("unknown", "x".repeat(100));
   expect(lines.at(-1)).toEqual({ address: "10.0.0.1:5", user: "x".repeat(64) });
+});
+
+it("denied commands push out no refused login, and a reset of the statistics spares the metric", () => {
+  const { logins, refuse } = watched();
+  refuse(ORDERS, "orders");
+  for (let i = 0; i < 2 * MAX_DENIALS; i++) {
+    logins.noteDenial(ORDERS, {
+      reason: "key",
+      context: "toplevel",
+      object: `k${i}`,
+      userName: "orders_a",
+      client: "",
+    });
+  }
+  const all = logins.list(() => true, 1000);
+  expect(all).toHaveLength(MAX_DENIALS + 1);
+  expect(all.at(-1)).toMatchObject({ reason: "auth" });
+  expect(logins.describe()).toMatchObject({ acl_access_denied_auth: 1, acl_access_denied_key: 2 * MAX_DENIALS });
+  logins.resetStatistics();
+  expect(logins.describe()).toMatchObject({ acl_access_denied_auth: 0, acl_access_denied_key: 0 });
+  expect(logins.counts.auth).toBe(1);
 });

@@ -1,0 +1,40 @@
+/** A connection's login as a user of a table. It follows the user's rules, and ends with the user. */
+
+import type { ScriptCaller } from "../../base/argv.ts";
+import type { Tables, TableView } from "../../calls/tables.ts";
+import type { Caller } from "../../commands/table/permit.ts";
+import type { Permissions } from "../../meta/acl/permissions.ts";
+import { loginOf, type TableUser } from "../../meta/table-users.ts";
+
+/** The rules of a deleted user, for what its connection does until it is closed. */
+const NO_RULES = "";
+
+export class UserLogin implements Caller {
+  readonly table: TableView;
+  readonly login: string;
+  permissions: Permissions;
+  readonly #tables: Tables;
+  readonly #user: Pick<TableUser, "name" | "id">;
+
+  constructor(tables: Tables, table: TableView, user: Pick<TableUser, "name" | "id" | "rules">) {
+    this.table = table;
+    this.login = loginOf(table.name, user.name);
+    this.permissions = tables.permissions.of(user.rules);
+    this.#tables = tables;
+    this.#user = user;
+  }
+
+  /** Takes over the rules of the newest topology. A later user of the same name is another user. */
+  refresh(): "same" | "changed" | "deleted" {
+    const found = this.table.exists ? this.table.findUser(this.#user.name) : undefined;
+    const user = found?.id === this.#user.id ? found : undefined;
+    if (user?.rules === this.permissions.text) return "same";
+    this.permissions = this.#tables.permissions.of(user?.rules ?? NO_RULES);
+    return user === undefined ? "deleted" : "changed";
+  }
+
+  /** What a script of the connection takes along to the node that runs it. */
+  asScriptCaller(clientId: number): ScriptCaller {
+    return { login: this.login, rules: this.permissions.text, clientId };
+  }
+}

@@ -1,0 +1,148 @@
+/**
+ * The one check of what a user of a table may run. The dispatcher, EXEC, scripts and ACL DRYRUN all ask it. Pure.
+ *
+ * Invariants
+ * 1. A command is allowed if one selector allows it with all its keys and channels. Selectors do not add up.
+ * 2. No rule gives an administrator's command, a change of users, or another table.
+ * 3. A name that takes too long to match is refused.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { type ByteRange, matchesAll, matchesGlob } from "../../datatypes/glob.ts";
+import type { Pattern, Permissions, SelectorPermissions } from "../../meta/acl/permissions.ts";
+import { lowerAscii, READ, WRITE } from "../../meta/acl/selector.ts";
+import { EVENTS_PARAMETER } from "../../meta/event-classes.ts";
+import { MAX_RULES_LENGTH } from "../../meta/table-users.ts";
+import { readKeyRange } from "../keys/key-ranges.ts";
+import { readSortOptions } from "../keys/sort-options.ts";
+import type { Command } from "./command.ts";
+import { CHANNEL } from "./key-access.ts";
+import { accessAt, findKeyPositions } from "./keys.ts";
+
+/** For one key or channel and all patterns of a selector: a few milliseconds. */
+const MAX_MATCH_STEPS = 1_000_000;
+
+export interface Caller {
+  /** `<table>_<user>`. */
+  readonly login: string;
+  readonly permissions: Permissions;
+}
+
+export type Denial =
+  | { readonly reason: "command" }
+  /** `position` is the argument that names it. */
+  | { readonly reason: "key" | "channel"; readonly position: number }
+  /** The option returns values of keys that the command does not name, so it needs the right to read all keys. */
+  | { readonly reason: "option"; readonly option: string };
+
+const COMMAND_DENIED: Denial = { reason: "command" };
+/** As in Redis, the selector that came furthest gives the reason. */
+const PROGRESS: Readonly<Record<Denial["reason"], number>> = { command: 0, key: 1, channel: 2, option: 3 };
+
+/** Undefined if the user may run the command. Its number of arguments must have been checked. */
+export function permit(caller: Caller, command: Command<never>, argv: Argv): Denial | undefined {
+  if (command.isNoAuth) return undefined;
+  if (isBeyondUsers(caller, command, argv)) return COMMAND_DENIED;
+  let furthest = COMMAND_DENIED;
+  for (const selector of caller.permissions.selectors) {
+    if (!allowsCommand(selector, command, argv)) continue;
+    const denial = checkKeys(selector, command, argv) ?? checkChannels(selector, command, argv);
+    if (denial === undefined) return undefined;
+    if (isFurther(denial, furthest)) furthest = denial;
+  }
+  return furthest;
+}
+
+/** Whether the command changes or stops the node. A CONFIG SET of the table's own parameter does not. */
+export function needsAdministrator(command: Command<never>, argv: Argv): boolean {
+  if (!command.isAdmin || command.name !== "config|set") return command.isAdmin;
+  for (let i = 2; i < argv.count; i += 2) if (argv.text(i).toLowerCase() !== EVENTS_PARAMETER) return true;
+  return false;
+}
+
+/** Whether any selector gives this access to the key. With an access of 0, any pattern that matches will do. */
+export function permitsKey({ permissions }: Caller, key: Buffer, access: number): boolean {
+  const name = { buf: key, start: 0, end: key.length };
+  return permissions.selectors.some(({ keys }) => keys === undefined || matchesAny(keys, name, access));
+}
+
+/** Whether any selector allows a subscription. */
+export function permitsChannel({ permissions }: Caller, channel: Buffer, isPattern: boolean): boolean {
+  const name = { buf: channel, start: 0, end: channel.length };
+  return permissions.selectors.some(({ channels }) => channels === undefined || hasChannel(channels, name, isPattern));
+}
+
+function isBeyondUsers({ login }: Caller, command: Command<never>, argv: Argv): boolean {
+  if (command.scope === "data") return command.isAdmin;
+  if (needsAdministrator(command, argv) || command.traits.includes("changesUsers")) return true;
+  if (command.name !== "select") return false;
+  const word = argv.text(1);
+  return !/^-?\d+$/.test(word) && word !== login.slice(0, login.lastIndexOf("_"));
+}
+
+function allowsCommand(selector: SelectorPermissions, command: Command<never>, argv: Argv): boolean {
+  const verdict = selector.verdictOn(command);
+  if (typeof verdict === "boolean") return verdict;
+  return argv.count > 1 && argv.lengthOf(1) <= MAX_RULES_LENGTH && verdict.has(lowerAscii(argv.text(1)));
+}
+
+function checkKeys({ keys }: SelectorPermissions, command: Command<never>, argv: Argv): Denial | undefined {
+  if (keys === undefined) return undefined;
+  // Where the positions are unclear, the command gives its error and touches no key.
+  for (const position of findKeyPositions(command.keys, argv) ?? []) {
+    const use = accessAt(command.keys, argv, position);
+    if (use === CHANNEL) continue;
+    const access = (use.needsRead ? READ : 0) | (use.needsWrite ? WRITE : 0);
+    if (!matchesAny(keys, argumentAt(argv, position), access)) return { reason: "key", position };
+  }
+  const option = findUnboundedRead(command, argv);
+  if (option === undefined || keys.some((pattern) => (pattern.access & READ) !== 0 && matchesAll(pattern))) {
+    return undefined;
+  }
+  return { reason: "option", option };
+}
+
+/** The option by which the command reads values of keys that it does not name. */
+function findUnboundedRead(command: Command<never>, argv: Argv): string | undefined {
+  const { keys } = command;
+  if (keys.kind === "find" && keys.findPrefixes !== undefined && keys.findPrefixes(argv).length > 0) {
+    const options = readSortOptions(argv, true);
+    return typeof options !== "string" && options.by.kind === "key" ? "BY" : "GET";
+  }
+  if (command.scope !== "data" || !command.isWalk) return undefined;
+  const range = readKeyRange(argv);
+  return typeof range !== "string" && range.hasValues ? "STRING_WITH_VALUE" : undefined;
+}
+
+function checkChannels({ channels }: SelectorPermissions, command: Command<never>, argv: Argv): Denial | undefined {
+  if (channels === undefined || command.scope === "data") return undefined;
+  const { traits } = command;
+  const isPattern = traits.includes("usesChannelPatterns");
+  const end = isPattern || traits.includes("usesChannels") ? argv.count : traits.includes("usesChannel") ? 2 : 0;
+  for (let position = 1; position < end; position++) {
+    if (!hasChannel(channels, argumentAt(argv, position), isPattern)) return { reason: "channel", position };
+  }
+  return undefined;
+}
+
+function hasChannel(channels: readonly Pattern[], name: ByteRange, isPattern: boolean): boolean {
+  if (!isPattern) return matchesAny(channels, name, 0);
+  return channels.some(({ buf }) => buf.compare(name.buf, name.start, name.end) === 0);
+}
+
+function matchesAny(patterns: readonly Pattern[], name: ByteRange, access: number): boolean {
+  const work = { leftSteps: MAX_MATCH_STEPS };
+  for (const pattern of patterns) {
+    if ((pattern.access & access) === access && matchesGlob(pattern, name, work)) return true;
+  }
+  return false;
+}
+
+function argumentAt(argv: Argv, position: number): ByteRange {
+  return { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
+}
+
+function isFurther(denial: Denial, other: Denial): boolean {
+  if (denial.reason !== other.reason) return PROGRESS[denial.reason] > PROGRESS[other.reason];
+  return "position" in denial && "position" in other && denial.position > other.position;
+}
