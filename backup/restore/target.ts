@@ -12,7 +12,14 @@ import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
 import type { Address } from "../../operator/cli/import/address.ts";
 import { type Command, Connection } from "../../operator/cli/import/connection.ts";
 import { ErrorReply, type Reply } from "../../operator/cli/import/reply-parser.ts";
-import { type ClusterNode, itemsOf, unlessRefused } from "../../operator/cli/import/server.ts";
+import {
+  type ClusterNode,
+  errorReplyOf,
+  isClusterDisabled,
+  itemsOf,
+  readNodeId,
+  unlessRefused,
+} from "../../operator/cli/import/server.ts";
 
 /** XINFO STREAM has two entries in its reply, and each may be as large as a command. */
 const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
@@ -131,7 +138,11 @@ export class Target {
     lane.disconnect();
     const [seconds, microseconds] = itemsOf(await lane.call(this.entry, ["TIME"]));
     this.#clockOffsetMs = Math.round(1000 * Number(seconds) + Number(microseconds) / 1000) - this.clock.wallMs();
-    const reply = await unlessRefused(lane.call(this.entry, ["CLUSTER", "SLOTS"]));
+    const asked = lane.call(this.entry, ["CLUSTER", "SLOTS"]).catch((error: unknown) => {
+      if (!isClusterDisabled(errorReplyOf(error))) throw error;
+      return lane.call(this.entry, ["PKCLUSTER", "SLOTS"]);
+    });
+    const reply = await unlessRefused(asked);
     const nodes = new Map<string, ClusterNode>();
     const ranges = itemsOf(reply ?? []).map((range) => {
       const [first, last, ...members] = itemsOf(range);
@@ -268,7 +279,7 @@ export class Lane {
       const code = PASSING.test(text) || node.id !== undefined ? "Interrupted" : "NotLoggedIn";
       throw new OperatingError(code, `the target refuses the login: ${text}`);
     }
-    if (node.id !== undefined && String(await connection.send(["CLUSTER", "MYID"], REPLY_BYTES)) !== node.id) {
+    if (node.id !== undefined && (await readNodeId(connection)) !== node.id) {
       throw interrupted(`${node.host}:${node.port} is not the node that the target announces there`);
     }
   }

@@ -12,7 +12,7 @@ import { NO_KEYS, SEVERAL_SLOTS, slotOfKeys, UNCLEAR_KEYS } from "../commands/ta
 import { ERRORS } from "../resp/error-texts.ts";
 import type { BatchStep } from "../shard/executor.ts";
 import type { Forward } from "../wire/forward.ts";
-import type { ReplicaWaits } from "./replica-waits.ts";
+import { type ReplicaWaits, readWaitLimits } from "./replica-waits.ts";
 import type { Routes } from "./routes.ts";
 import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "./slot-call.ts";
 import type { SplitCalls } from "./split.ts";
@@ -56,12 +56,13 @@ export class PeerRequests {
     if (forward.since !== undefined && forward.epoch < routes.epoch) return undefined;
     if (forward.isExec) return this.#ofExec(target, forward.commands, watch);
     const argv = forward.commands[0] as Argv;
-    if (argv.count === 3 && argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "wait") {
+    const limits = readWaitLimits(argv);
+    if (limits !== undefined) {
       if (target.slot === LED_SLOTS && routes.hasFailover && forward.epoch !== routes.epoch) return undefined;
       // A peer that is behind does not know whether the slot has lost writes since.
       if (routes.hasFailover && forward.epoch < routes.epoch) return undefined;
-      const [count, timeoutMs] = [Number(argv.text(1)), Number(argv.text(2))];
-      return count >= 0 && timeoutMs >= 0 ? waits.callOf(target, routes.self, { count, timeoutMs }) : ERRORS.notInteger;
+      const isValid = limits.count >= 0 && limits.timeoutMs >= 0 && (limits.sync?.leaderCount ?? 0) >= 0;
+      return isValid ? waits.callOf(target, routes.self, limits) : ERRORS.notInteger;
     }
     const command = this.#check(target, argv);
     if (typeof command !== "object") return command;

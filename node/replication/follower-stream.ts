@@ -189,7 +189,8 @@ export class FollowerStream {
     if (this.#state === "opening") this.log.dropPartialCopy();
     const isFirst = this.#state === "opening";
     this.#state = "streaming";
-    if (isFirst && this.log.isConsistent) this.#confirm();
+    // A new stream tells the leader nothing of what is durable here, and WAITAOF needs that also of an idle slot.
+    if (isFirst && (this.log.isConsistent || (!this.isFetch && this.log.last.index > 0))) this.#acknowledge();
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
     if (entries.length === 0 && this.isInSync) this.#attempts = 0;

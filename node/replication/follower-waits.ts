@@ -13,6 +13,8 @@ export interface WaitTarget {
   readonly table: TableId;
   readonly slot: number;
   readonly index: number;
+  /** A follower counts only once it has reported the entry as synced to its disk. */
+  readonly isSynced?: boolean;
 }
 
 export interface WaitOptions {
@@ -51,7 +53,7 @@ export async function waitForFollowers(
 export async function waitForProgress(
   isOver: () => boolean,
   options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
-  { source, clock }: { readonly source: FollowerProgressSource; readonly clock: Clock },
+  { source, clock }: { readonly source: Pick<FollowerProgressSource, "onProgress">; readonly clock: Clock },
 ): Promise<void> {
   if (options.signal?.aborted || isOver()) return;
   const { promise, resolve } = Promise.withResolvers<void>();

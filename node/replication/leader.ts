@@ -211,7 +211,8 @@ export class ReplicationLeader implements FollowerProgressSource {
     for (const { track, replica } of slot.followers.values()) {
       if (only === undefined ? replica === uncounted : replica !== only) continue;
       if (assignment?.replicas.some(({ id }) => id === replica) === false) continue;
-      if (track.mode === "streaming" && track.appendedIndex >= target.index) count++;
+      const index = target.isSynced ? track.durableIndex : track.appendedIndex;
+      if (track.mode === "streaming" && index >= target.index) count++;
     }
     return count;
   }

@@ -22,19 +22,28 @@ export function makeClusterId(): ClusterId {
   return randomBytes(16).toString("hex") as ClusterId;
 }
 
+/** The options of `pika node` that describe the table `default`. */
+interface DefaultTableOptions {
+  readonly standaloneSlots: number;
+  readonly clientRouting?: "forward" | "standalone";
+  readonly redisVersion?: "7.0" | "7.4";
+}
+
 export class StandaloneTopology implements TopologySource {
   readonly isConfirmed = true;
   readonly #topology: Topology;
 
-  /** @param slots of the table `default`; @throws OperatingError `InvalidOption` where it is no power of two. */
-  constructor(cluster: ClusterId, node: TopologyNode, slots: number) {
+  /** @throws OperatingError `InvalidOption` where the number of slots is no power of two. */
+  constructor(cluster: ClusterId, node: TopologyNode, given: number | DefaultTableOptions) {
+    const options = typeof given === "number" ? { standaloneSlots: given } : given;
+    const slots = options.standaloneSlots;
     if (!isSlotCount(slots)) {
       throw new OperatingError(
         "InvalidOption",
         `--standalone-slots is ${slots}; allowed are powers of two from 1 to 16384`,
       );
     }
-    this.#topology = makeTopology(cluster, node, slots);
+    this.#topology = makeTopology(cluster, node, options);
   }
 
   current(): Topology {
@@ -46,14 +55,16 @@ export class StandaloneTopology implements TopologySource {
   }
 }
 
-function makeTopology(clusterId: ClusterId, node: TopologyNode, slots: number): Topology {
+function makeTopology(clusterId: ClusterId, node: TopologyNode, options: DefaultTableOptions): Topology {
+  const slots = options.standaloneSlots;
   const table: TopologyTable = {
     id: TABLE,
     name: "default",
     slots,
     replicas: 1,
     consistency: "Asynchronous",
-    clientRouting: "Forward",
+    clientRouting: options.clientRouting === "standalone" ? "Standalone" : "Forward",
+    ...(options.redisVersion === "7.4" && { redisVersion: "7.4" }),
     hashSeed: clusterId.slice(0, 16),
     passwordHashes: [],
     leaders: "Together",

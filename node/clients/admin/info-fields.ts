@@ -1,5 +1,5 @@
 /**
- * The fields of INFO in Redis 7.0, by section and in its order, with what Redis itself says where the thing is off or has not
+ * The fields of INFO in Redis 7.4, by section and in its order, with what Redis itself says where the thing is off or has not
  * happened: dashboards and exporters read them. What a node knows better replaces them (info.ts, node-info.ts).
  */
 
@@ -20,19 +20,20 @@ const SERVER: Fields = {
   ...{ redis_mode: "", os: "", arch_bits: 64, monotonic_clock: "POSIX clock_gettime", multiplexing_api: "" },
   ...{ atomicvar_api: "c11-builtin", gcc_version: "0.0.0", process_id: 0, process_supervised: "no", run_id: NO_ID },
   ...{ tcp_port: 0, server_time_usec: 0, uptime_in_seconds: 0, uptime_in_days: 0, hz: 10, configured_hz: 10 },
-  ...{ lru_clock: 0, executable: "", config_file: "", io_threads_active: 0 },
+  ...{ lru_clock: 0, executable: "", config_file: "", io_threads_active: 0, listener0: "" },
 };
 
 const CLIENTS = zeros(
   "connected_clients cluster_connections maxclients client_recent_max_input_buffer client_recent_max_output_buffer " +
-    "blocked_clients tracking_clients clients_in_timeout_table",
+    "blocked_clients tracking_clients pubsub_clients watching_clients clients_in_timeout_table total_watched_keys " +
+    "total_blocking_keys total_blocking_keys_on_nokey",
 );
 
 const MEMORY: Fields = {
   ...zeros(
     "used_memory used_memory_human used_memory_rss used_memory_rss_human used_memory_peak used_memory_peak_human " +
       "used_memory_peak_perc used_memory_overhead used_memory_startup used_memory_dataset used_memory_dataset_perc " +
-      "allocator_allocated allocator_active allocator_resident total_system_memory total_system_memory_human",
+      "allocator_allocated allocator_active allocator_resident allocator_muzzy total_system_memory total_system_memory_human",
   ),
   ...{ used_memory_lua: 0, used_memory_vm_eval: 0, used_memory_lua_human: "0B" },
   ...zeros("used_memory_scripts_eval number_of_cached_scripts number_of_functions number_of_libraries"),
@@ -42,8 +43,8 @@ const MEMORY: Fields = {
   ...zeros("allocator_frag_ratio allocator_frag_bytes allocator_rss_ratio allocator_rss_bytes rss_overhead_ratio"),
   ...zeros("rss_overhead_bytes mem_fragmentation_ratio mem_fragmentation_bytes mem_not_counted_for_evict"),
   ...zeros("mem_replication_backlog mem_total_replication_buffers mem_clients_slaves mem_clients_normal"),
-  ...zeros("mem_cluster_links mem_aof_buffer mem_allocator active_defrag_running lazyfree_pending_objects"),
-  lazyfreed_objects: 0,
+  ...zeros("mem_cluster_links mem_aof_buffer mem_allocator mem_overhead_db_hashtable_rehashing"),
+  ...zeros("active_defrag_running lazyfree_pending_objects lazyfreed_objects"),
 };
 
 const PERSISTENCE: Fields = {
@@ -65,16 +66,20 @@ const STATS: Fields = {
   ...zeros("total_net_output_bytes total_net_repl_input_bytes total_net_repl_output_bytes"),
   ...{ instantaneous_input_kbps: "0.00", instantaneous_output_kbps: "0.00" },
   ...{ instantaneous_input_repl_kbps: "0.00", instantaneous_output_repl_kbps: "0.00" },
-  ...zeros("rejected_connections sync_full sync_partial_ok sync_partial_err expired_keys"),
+  ...zeros("rejected_connections sync_full sync_partial_ok sync_partial_err expired_subkeys expired_keys"),
   expired_stale_perc: "0.00",
-  ...zeros("expired_time_cap_reached_count expire_cycle_cpu_milliseconds evicted_keys evicted_clients"),
+  ...zeros("expired_time_cap_reached_count expire_cycle_cpu_milliseconds evicted_keys evicted_clients evicted_scripts"),
   ...zeros("total_eviction_exceeded_time current_eviction_exceeded_time keyspace_hits keyspace_misses"),
   ...zeros("pubsub_channels pubsub_patterns pubsubshard_channels latest_fork_usec total_forks migrate_cached_sockets"),
   ...zeros("slave_expires_tracked_keys active_defrag_hits active_defrag_misses active_defrag_key_hits"),
   ...zeros("active_defrag_key_misses total_active_defrag_time current_active_defrag_time tracking_total_keys"),
   ...zeros("tracking_total_items tracking_total_prefixes unexpected_error_replies total_error_replies"),
   ...zeros("dump_payload_sanitizations total_reads_processed total_writes_processed io_threaded_reads_processed"),
-  ...zeros("io_threaded_writes_processed reply_buffer_shrinks reply_buffer_expands"),
+  ...zeros("io_threaded_writes_processed client_query_buffer_limit_disconnections"),
+  ...zeros("client_output_buffer_limit_disconnections reply_buffer_shrinks reply_buffer_expands eventloop_cycles"),
+  ...zeros("eventloop_duration_sum eventloop_duration_cmd_sum instantaneous_eventloop_cycles_per_sec"),
+  ...zeros("instantaneous_eventloop_duration_usec acl_access_denied_auth acl_access_denied_cmd"),
+  ...zeros("acl_access_denied_key acl_access_denied_channel"),
 };
 
 const REPLICATION: Fields = {
@@ -87,6 +92,16 @@ const CPU: Fields = {
   ...{ used_cpu_sys: 0, used_cpu_user: 0, used_cpu_sys_children: "0.000000", used_cpu_user_children: "0.000000" },
   ...{ used_cpu_sys_main_thread: 0, used_cpu_user_main_thread: 0 },
 };
+
+/** What Redis 7.2 and 7.4 added. Only a table with `redisVersion: "7.4"` shows these. */
+export const FIELDS_SINCE_72: ReadonlySet<string> = new Set([
+  ...["listener0", "pubsub_clients", "watching_clients", "total_watched_keys", "total_blocking_keys"],
+  ...["total_blocking_keys_on_nokey", "allocator_muzzy", "mem_overhead_db_hashtable_rehashing", "expired_subkeys"],
+  ...["evicted_scripts", "client_query_buffer_limit_disconnections", "client_output_buffer_limit_disconnections"],
+  ...["eventloop_cycles", "eventloop_duration_sum", "eventloop_duration_cmd_sum"],
+  ...["instantaneous_eventloop_cycles_per_sec", "instantaneous_eventloop_duration_usec"],
+  ...["acl_access_denied_auth", "acl_access_denied_cmd", "acl_access_denied_key", "acl_access_denied_channel"],
+]);
 
 /** By section; sections without an entry have no lines of their own. */
 export const INFO_FIELDS: Readonly<Record<string, Fields>> = {

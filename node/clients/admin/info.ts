@@ -1,15 +1,20 @@
 /**
  * The text of INFO: Redis's sections and fields (info-fields.ts), from what the parts of the node tell. The data plane adds
- * lines of its own.
+ * lines of its own. The figures are the node's. The asker's table decides about the version, the mode and the quota.
  */
 
 import { arch, machine, release, type as systemName, totalmem } from "node:os";
 import type { Clock } from "../../base/clock.ts";
+import type { Calls } from "../../calls/calls.ts";
+import type { TableView } from "../../calls/tables.ts";
 import type { NodeId } from "../../meta/ids.ts";
-import { REDIS_VERSION } from "../commands/connection.ts";
+import { modeOf, versionOf } from "../commands/redis-version.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { ClientList } from "./client-list.ts";
-import { INFO_FIELDS } from "./info-fields.ts";
+import { FIELDS_SINCE_72, INFO_FIELDS } from "./info-fields.ts";
+import { keepFollowersOfTable } from "./info-replication.ts";
+import { countWatchedKeys } from "./info-watches.ts";
+import { quotaLines } from "./quota-info.ts";
 import type { Saves } from "./saves.ts";
 import type { Statistics } from "./statistics.ts";
 
@@ -19,6 +24,9 @@ export type InfoLines = Readonly<Record<string, string | number>>;
 export interface InfoSources {
   readonly clock: Clock;
   readonly nodeId: NodeId;
+  readonly calls: Pick<Calls, "routes" | "blocked" | "scripting">;
+  /** The address that the node listens on. */
+  readonly host: string;
   readonly clients: ClientList;
   readonly statistics: Statistics;
   readonly pubsub: () => InfoLines;
@@ -67,6 +75,14 @@ function sectionText(section: string, lines: InfoLines): string {
   return `# ${title}\r\n${text.join("")}`;
 }
 
+interface InfoAsker {
+  readonly table: TableView;
+  /** Counts the table's records by database. Called only if the keyspace is wanted. */
+  readonly countKeys: () => Promise<readonly KeyCounts[]>;
+  /** Replaces lines of the section `replication`. */
+  readonly asReplica: InfoLines;
+}
+
 export class InfoText {
   readonly #sources: InfoSources;
   readonly #startedMs: number;
@@ -76,35 +92,69 @@ export class InfoText {
     this.#startedMs = sources.clock.monotonicMs();
   }
 
-  /** @param countKeys counts the records of the asker's table by database, asked for only if the keyspace is wanted. */
-  async write(
-    asked: readonly string[],
-    countKeys: () => Promise<readonly KeyCounts[]>,
-    asReplica: InfoLines = {},
-  ): Promise<string> {
+  async write(asked: readonly string[], { table, countKeys, asReplica }: InfoAsker): Promise<string> {
     const parts: string[] = [];
     for (const section of wantedSections(asked)) {
-      const all = section === "keyspace" ? await keyspace(countKeys) : this.lines(section);
+      const all = section === "keyspace" ? keyspace(await countKeys(), table) : this.lines(section, table);
       parts.push(sectionText(section, section === "replication" ? { ...all, ...asReplica } : all));
     }
     return parts.join("\r\n");
   }
 
   /** For a script, which cannot wait for the count of keys: the keyspace is empty. */
-  writeAtOnce(asked: readonly string[]): string {
-    const parts = wantedSections(asked).map((section) => sectionText(section, this.lines(section)));
+  writeAtOnce(asked: readonly string[], table: TableView): string {
+    const parts = wantedSections(asked).map((section) => sectionText(section, this.lines(section, table)));
     return parts.join("\r\n");
   }
 
   /** Of one section, but for the keyspace. */
-  lines(section: string): InfoLines {
-    return { ...INFO_FIELDS[section], ...this.#lines(section), ...this.#sources.extra(section) };
+  lines(section: string, table: TableView): InfoLines {
+    const all = {
+      ...INFO_FIELDS[section],
+      ...this.#lines(section, table),
+      ...(table.isRedis74 && this.#linesSince72(section)),
+      ...this.#sources.extra(section),
+      ...quotaLines(table.limits, section, human),
+    };
+    const lines = table.isRedis74
+      ? all
+      : Object.fromEntries(Object.entries(all).filter(([name]) => !FIELDS_SINCE_72.has(name)));
+    return table.isStandalone ? this.#asStandalone(section, lines, table) : lines;
   }
 
-  #lines(section: string): InfoLines {
+  #asStandalone(section: string, lines: InfoLines, { id }: TableView): InfoLines {
+    if (section === "clients") return { ...lines, cluster_connections: 0 };
+    if (section === "cluster") return { cluster_enabled: 0 };
+    return section === "replication" ? keepFollowersOfTable(lines, id, this.#sources.calls.routes) : lines;
+  }
+
+  #linesSince72(section: string): InfoLines {
+    const { calls, clients, statistics, host, port, plans } = this.#sources;
+    if (section === "server") return { listener0: `name=tcp,bind=${host},port=${port()}` };
+    if (section === "clients") {
+      const sessions = [...clients.all()].map(({ session }) => session);
+      const watching = sessions.filter(({ transaction }) => transaction.isWatching);
+      return {
+        pubsub_clients: sessions.filter(({ isSubscribed }) => isSubscribed).length,
+        watching_clients: watching.length,
+        total_watched_keys: countWatchedKeys(watching),
+        total_blocking_keys: calls.blocked.keyCount,
+        total_blocking_keys_on_nokey: calls.blocked.groupKeyCount,
+      };
+    }
+    if (section !== "stats") return {};
+    return {
+      evicted_scripts: calls.scripting.evals.cache.evictedCount,
+      client_output_buffer_limit_disconnections: statistics.outputLimitCloses,
+      ...statistics.eventLoop.describe(),
+      eventloop_duration_cmd_sum: Math.round(1000 * [...plans()].reduce((sum, { totalMs }) => sum + totalMs, 0)),
+    };
+  }
+
+  #lines(section: string, table: TableView): InfoLines {
     switch (section) {
       case "server":
-        return this.#server();
+        return this.#server(table);
       case "clients":
         return this.#clients();
       case "memory":
@@ -128,13 +178,13 @@ export class InfoText {
     }
   }
 
-  #server(): InfoLines {
+  #server(table: TableView): InfoLines {
     const { clock, nodeId, port } = this.#sources;
     const wallMs = clock.wallMs();
     const uptimeSeconds = Math.floor((clock.monotonicMs() - this.#startedMs) / 1000);
     return {
-      redis_version: REDIS_VERSION,
-      redis_mode: "cluster",
+      redis_version: versionOf(table),
+      redis_mode: modeOf(table),
       server_name: "pika-cluster",
       os: `${systemName()} ${release()} ${machine()}`,
       arch_bits: arch().includes("64") || arch() === "s390x" ? 64 : 32,
@@ -310,10 +360,11 @@ function cpu(): InfoLines {
   };
 }
 
-/** The average time to live is not known: 0, as Redis says where it has not sampled any. */
-async function keyspace(countKeys: () => Promise<readonly KeyCounts[]>): Promise<InfoLines> {
-  const lines = (await countKeys()).flatMap(({ all, expiring }, database) =>
-    all > 0 ? [[`db${database}`, `keys=${all},expires=${expiring},avg_ttl=0`]] : [],
+/** The average time to live is not known, nor how many hashes have expiring fields. Redis says 0 before it has sampled any. */
+function keyspace(counts: readonly KeyCounts[], { isRedis74 }: TableView): InfoLines {
+  const unknown = isRedis74 ? "avg_ttl=0,subexpiry=0" : "avg_ttl=0";
+  const lines = counts.flatMap(({ all, expiring }, database) =>
+    all > 0 ? [[`db${database}`, `keys=${all},expires=${expiring},${unknown}`]] : [],
   );
   return Object.fromEntries(lines);
 }

@@ -7,6 +7,7 @@ import { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import { delay } from "../../base/clock.ts";
 import type { Calls } from "../../calls/calls.ts";
+import type { WaitLimits } from "../../calls/replica-waits.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
@@ -14,6 +15,7 @@ import { isErrorReply } from "../../resp/reply-scan.ts";
 import { replicaLines } from "../commands/cluster-role.ts";
 import type { NodeControl } from "../commands/session.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
+import { createSentinelView } from "../sentinel/masters.ts";
 import type { ClientSession } from "../state/session.ts";
 import type { InfoText, KeyCounts } from "./info.ts";
 import type { Saves } from "./saves.ts";
@@ -33,9 +35,21 @@ export interface NodeControlDeps {
 
 export function createNodeControl(session: ClientSession, deps: NodeControlDeps): NodeControl {
   const { clock, info, node, saves, statistics } = deps;
+  const wait = (limits: WaitLimits) => {
+    const { table } = session.access;
+    const { leaving, written, lane } = session;
+    const writeEpoch = lane.takeWriteEpoch();
+    return deps.calls.waits.wait(table, { ...limits, slots: written.of(table.id), signal: leaving, writeEpoch });
+  };
   return {
-    info: (sections) => info.write(sections, () => countKeys(session, deps), replicaLines(session)),
-    infoLines: (section) => info.lines(section),
+    info: (sections) =>
+      info.write(sections, {
+        table: session.access.table,
+        countKeys: () => countKeys(session, deps),
+        asReplica: replicaLines(session),
+      }),
+    infoLines: (section) => info.lines(section, session.access.table),
+    sentinel: createSentinelView(deps.calls, session.access),
     latencies: () =>
       [...deps.plans()]
         .filter(({ callCount }) => callCount > 0)
@@ -53,17 +67,9 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     shutdown: () => node.onShutdown(),
     setActiveExpiry: (isOn) => node.setActiveExpiry(isOn),
     sleep: (durationMs) => delay(clock, durationMs),
-    waitReplicas: (count, timeoutMs) => {
-      const { table } = session.access;
-      const { leaving, written, lane } = session;
-      return deps.calls.waits.wait(table, {
-        slots: written.of(table.id),
-        count,
-        timeoutMs,
-        signal: leaving,
-        writeEpoch: lane.takeWriteEpoch(),
-      });
-    },
+    waitReplicas: async (count, timeoutMs) => (await wait({ count, timeoutMs })).followers,
+    waitSynced: ({ leaders, followers }, timeoutMs) =>
+      wait({ count: followers, timeoutMs, sync: { leaderCount: leaders } }),
     now: () => ({ ms: clock.wallMs(), micros: Math.floor((clock.monotonicMs() % 1) * 1000) }),
     lastSaveSeconds: () => saves.lastSeconds(),
     save: () => saves.save(),

@@ -14,6 +14,7 @@ import type { Client } from "../client.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { QueuedCommand } from "../state/exec-reply.ts";
 import type { ReplyWatcher } from "../state/reply-queue.ts";
+import { EventLoopUse } from "./event-loop-use.ts";
 import { LatencyEvents } from "./latency-events.ts";
 import { MemoryPeak } from "./memory-peak.ts";
 import type { SlowCommand, SlowLog } from "./slow-log.ts";
@@ -47,6 +48,7 @@ export interface AwaitedCommand {
 
 export class Statistics implements ReplyWatcher<AwaitedCommand> {
   readonly memory = new MemoryPeak();
+  readonly eventLoop = new EventLoopUse();
   inputBytes = 0;
   outputBytes = 0;
   /** Reads from sockets that brought something, and writes to them. */
@@ -59,6 +61,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   connectionCount = 0;
   rejectedConnections = 0;
   protocolErrors = 0;
+  /** Connections that were closed for their output limits. */
+  outputLimitCloses = 0;
   /** Smoothed, a second. */
   commandsPerSecond = 0;
   inputBytesPerSecond = 0;
@@ -181,6 +185,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   /** To be called once a second. */
   tick(): void {
     this.memory.measure();
+    this.eventLoop.tick();
     const now = { commands: this.commandCount, input: this.inputBytes, output: this.outputBytes };
     const last = this.#last;
     this.#last = now;
@@ -200,6 +205,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.connectionCount = 0;
     this.rejectedConnections = 0;
     this.protocolErrors = 0;
+    this.outputLimitCloses = 0;
+    this.eventLoop.reset();
     this.#last = { commands: 0, input: 0, output: 0 };
   }
 }

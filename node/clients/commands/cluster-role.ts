@@ -1,7 +1,7 @@
 /**
  * The role that INFO, ROLE and HELLO tell a connection. Plain clients refuse a server that calls itself a replica, and any
  * node takes their writes. So a node is a replica only to a connection that has asked for one with READONLY, in a table whose
- * slots lead together on another node.
+ * slots lead together on another node. A Standalone table is a master on every node.
  */
 
 import type { TopologyNode } from "../../meta/topology.ts";
@@ -11,7 +11,7 @@ import type { Session } from "./session.ts";
 
 /** The master that this node is a replica of for the connection; undefined where it is a master. */
 export function masterFollowed(session: Session): TopologyNode | undefined {
-  if (!session.isReadOnly) return undefined;
+  if (!session.isReadOnly || session.access.table.isStandalone) return undefined;
   const master = masterOfTogether(session);
   return master?.id === session.cluster.self ? undefined : master;
 }

@@ -9,9 +9,15 @@
  * slots lead together shows one master, also while its slots change their leader one by one, and no node that holds nothing of it.
  */
 
+import type { NodeId } from "../../meta/ids.ts";
 import { redisSlotRange } from "../../meta/slot.ts";
 import type { SlotAssignment, Topology, TopologyNode } from "../../meta/topology.ts";
 import type { Session } from "./session.ts";
+
+/** Redis's node names have 40 hex digits, ours 32: padded, as clients check the length. */
+export function nodeName(id: NodeId): string {
+  return id.padEnd(40, "0");
+}
 
 /** A master with what it leads; without ranges where it holds nothing of the table. */
 export interface ClusterShard {

@@ -2,27 +2,30 @@
  * CLUSTER and its kin, for clients that know Redis Cluster: the truth about the connection's table, told from the
  * topology. A slot of the table is one contiguous range of Redis slots, so every range here is contiguous and all
  * 16,384 Redis slots are covered. Nothing changes the cluster here: that is the manager's.
+ * A Standalone table refuses all of it, as a Redis without cluster support does. PKCLUSTER still describes such a table to our tools.
  * Source: redis.io/docs/latest/commands, group cluster; the line format of CLUSTER NODES is described there.
  */
 
+import { createHash } from "node:crypto";
 import type { Argv } from "../../base/argv.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
-import type { NodeId } from "../../meta/ids.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../meta/slot.ts";
 import type { TopologyNode } from "../../meta/topology.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { type ClusterShard, shardsOf } from "./cluster-shards.ts";
+import { type ClusterShard, nodeName, shardsOf } from "./cluster-shards.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
 import type { Session } from "./session.ts";
-import { ANY_TIME, answerEmpty, answerOk, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
-
-/** Redis's node names have 40 hex digits, ours 32: padded, as clients check the length. */
-const NAME_DIGITS = 40;
-
-function nodeName(id: NodeId): string {
-  return id.padEnd(NAME_DIGITS, "0");
-}
+import {
+  ANY_TIME,
+  answerEmpty,
+  answerOk,
+  defineSessionCommands,
+  type Execute,
+  refuse,
+  type SessionCommands,
+  type SessionRow,
+} from "./session-rows.ts";
 
 function replySlotsNode(reply: ReplyWriter, node: TopologyNode): void {
   reply.array(4);
@@ -210,8 +213,36 @@ function setReadOnly(isOn: boolean): Execute {
   };
 }
 
+function myId(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  reply.bulkText(nodeName(session.cluster.self));
+}
+
+/** A Together table is one shard, whose id outlasts a failover. In a spread table a shard is named after its master. */
+function myShardId(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const { self } = session.cluster;
+  const { clusterId, tables } = session.cluster.current();
+  const { id } = session.access.table;
+  const all = shardsOf(session);
+  const own = all.find(({ master, replicas }) => [master, ...replicas].some((node) => node.id === self)) ?? all[0];
+  const master = tables.get(id)?.leaders === "Together" ? "" : (own?.master.id ?? self);
+  reply.bulkText(createHash("sha1").update(`${clusterId} ${id} ${master}`).digest("hex"));
+}
+
+const NO_CLUSTER = "ERR This instance has cluster support disabled";
+
+function defineClusterCommands(rows: readonly SessionRow[]): SessionCommands {
+  const unlessStandalone =
+    (execute: Execute): Execute =>
+    (session, argv, reply) =>
+      session.access.table.isStandalone ? reply.error(NO_CLUSTER) : execute(session, argv, reply);
+  return defineSessionCommands(
+    "cluster",
+    rows.map((row) => ({ ...row, execute: unlessStandalone(row.execute) })),
+  );
+}
+
 /** The subcommands that HELP lists. */
-const subcommands = defineSessionCommands("cluster", [
+const subcommands = defineClusterCommands([
   {
     name: "cluster|info",
     arity: 2,
@@ -224,16 +255,24 @@ const subcommands = defineSessionCommands("cluster", [
     name: "cluster|myid",
     arity: 2,
     flags: ANY_TIME,
-    execute: (session, _argv, reply) => reply.bulkText(nodeName(session.cluster.self)),
-    traits: ["inScripts"],
+    execute: myId,
+    traits: ["inScriptsWithTable"],
     docs: "3.0.0 | O(N) for N slots | The node's name.",
+  },
+  {
+    name: "cluster|myshardid",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: myShardId,
+    traits: ["inScriptsWithTable"],
+    docs: "7.2.0 | O(N) for N slots | The id of the node's shard.",
   },
   {
     name: "cluster|keyslot",
     arity: 3,
     flags: ANY_TIME,
     execute: keySlot,
-    traits: ["inScripts"],
+    traits: ["inScriptsWithTable"],
     docs: "3.0.0 | O(N) for N slots | The Redis slot of a key.",
   },
   {
@@ -313,9 +352,31 @@ const subcommands = defineSessionCommands("cluster", [
   },
 ]);
 
+const ownSubcommands = defineSessionCommands(
+  "cluster",
+  Object.entries({ info, myid: myId, nodes, slots }).map(([name, execute]) => ({
+    name: `pkcluster|${name}`,
+    arity: 2,
+    flags: ANY_TIME,
+    execute,
+    docs: `1.0.0 | O(N) for N slots | Pika's: CLUSTER ${name.toUpperCase()}, also in a Standalone table.`,
+  })),
+);
+
 export const clusterCommands = [
   ...subcommands,
+  ...ownSubcommands,
   ...defineSessionCommands("cluster", [
+    {
+      name: "pkcluster|help",
+      arity: 2,
+      flags: ANY_TIME,
+      execute: answerHelp("PKCLUSTER", summarize(ownSubcommands)),
+      traits: ["inScripts"],
+      docs: "1.0.0 | O(1) | Lists the subcommands.",
+    },
+  ]),
+  ...defineClusterCommands([
     {
       name: "cluster|addslots",
       arity: -3,
@@ -446,7 +507,7 @@ export const clusterCommands = [
       arity: 2,
       flags: ANY_TIME,
       execute: answerHelp("CLUSTER", summarize(subcommands)),
-      traits: ["inScripts"],
+      traits: ["inScriptsWithTable"],
       docs: "3.0.0 | O(N) for N slots | Lists the subcommands.",
     },
     {

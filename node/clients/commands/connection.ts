@@ -7,11 +7,9 @@ import type { Argv } from "../../base/argv.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import { masterFollowed } from "./cluster-role.ts";
+import { modeOf, versionOf } from "./redis-version.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
-
-/** The version that clients are told, by which they choose what to send: that of the Redis whose commands these are. */
-export const REDIS_VERSION = "7.0.15";
 
 function ping(session: Session, argv: Argv, reply: ReplyWriter): void {
   if (argv.count > 2) reply.error(wrongArityText("ping"));
@@ -113,13 +111,13 @@ function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.bulkText("server");
   reply.bulkText("redis");
   reply.bulkText("version");
-  reply.bulkText(REDIS_VERSION);
+  reply.bulkText(versionOf(session.access.table));
   reply.bulkText("proto");
   reply.integer(options.protocol);
   reply.bulkText("id");
   reply.integer(session.id);
   reply.bulkText("mode");
-  reply.bulkText("cluster");
+  reply.bulkText(modeOf(session.access.table));
   reply.bulkText("role");
   reply.bulkText(masterFollowed(session) === undefined ? "master" : "replica");
   reply.bulkText("modules");

@@ -6,24 +6,10 @@
 import type { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { replyTexts } from "./argument-texts.ts";
+import { readNames, replyTexts } from "./argument-texts.ts";
 import { replyReplicaRole } from "./cluster-role.ts";
 import type { Session } from "./session.ts";
-import { ANY_TIME, defineSessionCommands, type Execute, refuse } from "./session-rows.ts";
-
-function wait(session: Session, argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
-  if (!/^-?\d{1,9}$/.test(argv.text(1)) || !/^-?\d{1,15}$/.test(argv.text(2))) {
-    reply.error(ERRORS.notInteger);
-    return;
-  }
-  const timeoutMs = Number(argv.text(2));
-  if (timeoutMs < 0) {
-    reply.error(ERRORS.timeoutNegative);
-    return;
-  }
-  const count = session.transaction.isExecuting ? 0 : Number(argv.text(1));
-  return session.node.waitReplicas(count, timeoutMs).then((found) => (later: ReplyWriter) => later.integer(found));
-}
+import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";
 
 /** What INFO replication tells, as ROLE has it. */
 function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
@@ -41,7 +27,12 @@ function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
   for (const fields of followers) replyTexts(reply, fields);
 }
 
-const NO_REPLICAOF = "ERR REPLICAOF not allowed in cluster mode.";
+/** Some clients take the words "cluster mode" in an error for the sign of a cluster. */
+function replicaOf(session: Session, argv: Argv, reply: ReplyWriter): void {
+  if (!session.access.table.isStandalone) reply.error("ERR REPLICAOF not allowed in cluster mode.");
+  else if (readNames(argv, 1).join(" ") === "no one") reply.ok();
+  else reply.error("ERR REPLICAOF is not supported: copy the data of another server with 'pika import'");
+}
 
 function save(session: Session): ReturnType<Execute> {
   return session.node
@@ -93,15 +84,6 @@ export const habitCommands = defineSessionCommands("server", [
     docs: "1.0.0 | O(1) | Says that there is nothing to do.",
   },
   {
-    name: "wait",
-    arity: 3,
-    flags: ANY_TIME,
-    execute: wait,
-    traits: ["waits"],
-    categories: ["connection"],
-    docs: "3.0.0 | O(1) | Waits until followers have the connection's writes.",
-  },
-  {
     name: "role",
     arity: 1,
     flags: ["fast", ...ANY_TIME],
@@ -114,14 +96,14 @@ export const habitCommands = defineSessionCommands("server", [
     name: "replicaof",
     arity: 3,
     flags: ["admin", "stale"],
-    execute: refuse(NO_REPLICAOF),
+    execute: replicaOf,
     docs: "5.0.0 | O(1) | Refused: replicas are made by the manager.",
   },
   {
     name: "slaveof",
     arity: 3,
     flags: ["admin", "stale"],
-    execute: refuse(NO_REPLICAOF),
+    execute: replicaOf,
     docs: "1.0.0 | O(1) | Refused: replicas are made by the manager.",
   },
 ]);

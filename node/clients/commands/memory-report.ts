@@ -19,9 +19,13 @@ function figuresOf(session: Session, keyCount: number): readonly Figure[] {
   const of = (name: string) => Number.parseFloat(String(lines[name] ?? 0));
   const whole = (name: string, field: string): Figure => [name, of(field), "whole"];
   const fraction = (name: string, field: string): Figure => [name, of(field), "fraction"];
+  // These measure parts of Redis that have no counterpart here.
+  const since74 = (names: readonly string[]) =>
+    session.access.table.isRedis74 ? names.map((name): Figure => [name, 0, "whole"]) : [];
   const dataBytes = of("used_memory_dataset");
   return [
     whole("overhead.total", "used_memory_overhead"),
+    ...since74(["overhead.db.hashtable.lut", "overhead.db.hashtable.rehashing", "db.dict.rehashing.count"]),
     ["keys.count", keyCount, "whole"],
     ["keys.bytes-per-key", keyCount === 0 ? 0 : Math.floor(dataBytes / keyCount), "whole"],
     whole("dataset.bytes", "used_memory_dataset"),
@@ -30,6 +34,7 @@ function figuresOf(session: Session, keyCount: number): readonly Figure[] {
     whole("allocator.allocated", "allocator_allocated"),
     whole("allocator.active", "allocator_active"),
     whole("allocator.resident", "allocator_resident"),
+    ...since74(["allocator.muzzy"]),
     fraction("allocator-fragmentation.ratio", "allocator_frag_ratio"),
     whole("allocator-fragmentation.bytes", "allocator_frag_bytes"),
     fraction("allocator-rss.ratio", "allocator_rss_ratio"),

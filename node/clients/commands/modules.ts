@@ -6,8 +6,8 @@
 import type { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { REDIS_VERSION } from "./connection.ts";
 import { answerHelp } from "./help-reply.ts";
+import { versionOf } from "./redis-version.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, answerEmpty, defineSessionCommands, refuse } from "./session-rows.ts";
 
@@ -15,10 +15,10 @@ const NO_MODULES =
   'ERR MODULE command not allowed. If the enable-module-command option is set to "local", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.';
 
 /** LOLWUT [VERSION n …]: the last line of what Redis draws. */
-function lolwut(_session: Session, argv: Argv, reply: ReplyWriter): void {
+function lolwut(session: Session, argv: Argv, reply: ReplyWriter): void {
   const isAsked = argv.count > 2 && argv.text(1).toLowerCase() === "version";
   if (isAsked && !/^-?\d{1,18}$/.test(argv.text(2))) reply.error(ERRORS.notInteger);
-  else reply.verbatim("txt", `Redis ver. ${REDIS_VERSION}\n`);
+  else reply.verbatim("txt", `Redis ver. ${versionOf(session.access.table)}\n`);
 }
 
 const moduleHelp = answerHelp("MODULE", [["LIST", "Always empty: there are no modules."]]);
@@ -66,7 +66,7 @@ export const moduleCommands = defineSessionCommands("server", [
     arity: -1,
     flags: ["readonly", "fast"],
     execute: lolwut,
-    traits: ["inScripts"],
+    traits: ["inScriptsWithTable"],
     docs: "5.0.0 | O(1) | Answers the version of Redis that is spoken.",
   },
 ]);

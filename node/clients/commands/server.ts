@@ -8,6 +8,7 @@ import type { Argv } from "../../base/argv.ts";
 import { EVENTS_PARAMETER, showEventClasses } from "../../meta/event-classes.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
+import { quotaParameter } from "../admin/quota-info.ts";
 import { readNames, readTexts } from "./argument-texts.ts";
 import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";
@@ -23,8 +24,9 @@ function configGet(session: Session, argv: Argv, reply: ReplyWriter): void {
   const found = session.config.get(readTexts(argv, 2));
   reply.map(found.size);
   for (const [name, value] of found) {
+    const shown = quotaParameter(session.access.table.limits, name) ?? value;
     reply.bulkText(name);
-    reply.bulkText(name === EVENTS_PARAMETER ? showEventClasses(session.pubsub.eventClasses) : value);
+    reply.bulkText(name === EVENTS_PARAMETER ? showEventClasses(session.pubsub.eventClasses) : shown);
   }
 }
 

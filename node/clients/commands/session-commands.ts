@@ -15,11 +15,13 @@ import { objectHelpCommands } from "./object-help.ts";
 import { pubsubCommands } from "./pubsub.ts";
 import { restoreCommands } from "./restore.ts";
 import { scriptingCommands } from "./scripting.ts";
+import { sentinelCommands } from "./sentinel.ts";
 import { serverCommands } from "./server.ts";
 import type { Session } from "./session.ts";
 import { streamHelpCommands } from "./stream-help.ts";
 import { monitorCommands } from "./tracking.ts";
 import { transactionCommands } from "./transactions.ts";
+import { waitCommands } from "./waits.ts";
 
 export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...connectionCommands,
@@ -30,8 +32,10 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...serverCommands,
   ...debugCommands,
   ...habitCommands,
+  ...waitCommands,
   ...commandTableCommands,
   ...clusterCommands,
+  ...sentinelCommands,
   ...objectHelpCommands,
   ...streamHelpCommands,
   ...latencyCommands,

@@ -11,7 +11,7 @@ import type { Session } from "./session.ts";
 export type Execute = SessionCommand<Session>["execute"];
 export type SessionCommands = readonly SessionCommand<Session>[];
 
-interface SessionRow extends Row<Execute> {
+export interface SessionRow extends Row<Execute> {
   readonly flags: readonly ReadFlag[];
   readonly keys?: KeySpec<false>;
 }

@@ -7,7 +7,7 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 import { RdbWriter, readRdbVersion } from "../../../node/base/rdb-payload.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
 import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
-import { findMasters, identify, isAtLeast, isReplica, type ServerFacts } from "./survey.ts";
+import { clusterCommandOf, findMasters, identify, isAtLeast, isReplica, type ServerFacts } from "./survey.ts";
 
 export interface Ends {
   readonly source: Server;
@@ -100,7 +100,7 @@ async function sampleKeys(source: Server, facts: ServerFacts): Promise<readonly 
 /** Answers whether the target has RESTORE. */
 async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean> {
   const isCluster = facts.isSharded || facts.product === "Pika cluster";
-  if (isCluster && /^cluster_state:fail/m.test(String(await target.call(["CLUSTER", "INFO"])))) {
+  if (isCluster && /^cluster_state:fail/m.test(String(await target.call([clusterCommandOf(facts), "INFO"])))) {
     throw unfit("the target is not ready: some of its slots have no leader (cluster_state:fail)");
   }
   if (!isCluster && (await isReplica(target))) throw unfit("the target is a replica: give the address of its master");

@@ -144,8 +144,17 @@ export class Server {
   }
 }
 
-async function readNodeId(connection: Connection): Promise<string | undefined> {
-  const id = await connection.send(["CLUSTER", "MYID"], SMALL_REPLY_BYTES);
+/** Whether this is the error of a server without cluster support. A Standalone table then answers PKCLUSTER. */
+export function isClusterDisabled(errorText: string): boolean {
+  return errorText.includes("cluster support disabled");
+}
+
+/** The id by which the cluster's node list names the node at this connection. */
+export async function readNodeId(connection: Connection): Promise<string | undefined> {
+  let id = await connection.send(["CLUSTER", "MYID"], SMALL_REPLY_BYTES);
+  if (id instanceof ErrorReply && isClusterDisabled(id.text)) {
+    id = await connection.send(["PKCLUSTER", "MYID"], SMALL_REPLY_BYTES);
+  }
   if (!(id instanceof ErrorReply)) return String(id);
   // Kvrocks has no CLUSTER MYID.
   return /^(\S+) \S+ myself/m.exec(String(await connection.send(["CLUSTER", "NODES"], NODES_BYTES)))?.[1];

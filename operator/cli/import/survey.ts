@@ -43,8 +43,13 @@ export async function identify(server: Server): Promise<ServerFacts> {
   }
   const product = productOf(info);
   const version = VERSION_FIELDS.map((field) => info.get(field)).find(Boolean) ?? "";
-  if (mode === "cluster") await learnNodes(server);
+  if (mode === "cluster" || product === "Pika cluster") await learnNodes(server, clusterCommandOf({ product, info }));
   return { product, version, isSharded: mode === "cluster" && product !== "Pika cluster", info };
+}
+
+/** A Standalone table refuses CLUSTER, but it has nodes to fall back on like any other. */
+export function clusterCommandOf({ product, info }: Pick<ServerFacts, "product" | "info">): string {
+  return product === "Pika cluster" && info.get("redis_mode") === "standalone" ? "PKCLUSTER" : "CLUSTER";
 }
 
 function productOf(info: ReadonlyMap<string, string>): Product {
@@ -74,9 +79,9 @@ export async function isReplica(server: Server): Promise<boolean> {
 }
 
 /** Answers the masters that have slots. */
-async function learnNodes(server: Server): Promise<readonly ClusterNode[]> {
+async function learnNodes(server: Server, command = "CLUSTER"): Promise<readonly ClusterNode[]> {
   const { entry } = server;
-  const lines = String(await server.callAt(entry, ["CLUSTER", "NODES"], INFO_BYTES)).trim();
+  const lines = String(await server.callAt(entry, [command, "NODES"], INFO_BYTES)).trim();
   const nodes = lines.split("\n").map((line) => {
     const [id = "", announced = "", flags = "", ...rest] = line.trim().split(" ");
     // The node that answers may be known here by another address than it knows itself by.

@@ -1,0 +1,15 @@
+/** The channels on which Sentinel clients learn the address of a master. */
+
+export const SWITCH_CHANNEL = "+switch-master";
+
+/** rueidis also connects to the addresses in `+reboot` and `+sentinel`. */
+const RESERVED = [SWITCH_CHANNEL, "+reboot", "+sentinel"].map((name) => Buffer.from(name));
+
+/**
+ * The error for a PUBLISH on such a channel, or undefined. Clients send their password to the address in these messages,
+ * so a user who may only publish must not be able to forge one.
+ */
+export function refuseSentinelChannel(table: { readonly isStandalone: boolean }, channel: Buffer): string | undefined {
+  if (!table.isStandalone || !RESERVED.some((name) => name.equals(channel))) return undefined;
+  return `ERR the channel '${channel}' is reserved for Sentinel messages in a table with clientRouting: Standalone`;
+}

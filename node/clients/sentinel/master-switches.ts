@@ -1,0 +1,115 @@
+/**
+ * Sends `+switch-master` when a Standalone table gets another master. Jedis, rueidis and Lettuce's master/replica mode leave a dead
+ * node only on this message. Like a Sentinel, each node tells only its own subscribers, and only what it sees itself.
+ *
+ * The table's own subscribers hear it, also by patterns. Sentinel connections that did not log in are in the table `default`.
+ * They hear it of every table that they could enter, but not by a pattern, so an application there gets no new messages.
+ */
+
+import type { Clock, Timer } from "../../base/clock.ts";
+import { render } from "../../calls/replies.ts";
+import { DEFAULT_TABLE, type TableView } from "../../calls/tables.ts";
+import type { TopologyNode } from "../../meta/topology.ts";
+import type { ClientList } from "../admin/client-list.ts";
+import type { Audience } from "../pubsub/audience.ts";
+import type { Interests } from "../pubsub/interests.ts";
+import { MAX_MATCH_STEPS } from "../pubsub/publisher.ts";
+import type { ClientSession } from "../state/session.ts";
+import { SWITCH_CHANNEL } from "./channels.ts";
+import { type Cluster, findMaster } from "./masters.ts";
+
+/** A lost link can change a master without a new topology. */
+const CHECK_MS = 500;
+const CHANNEL = Buffer.from(SWITCH_CHANNEL);
+
+interface MasterSwitchesDeps {
+  readonly clock: Clock;
+  readonly calls: Cluster;
+  readonly clients: ClientList;
+  readonly interests: Interests;
+}
+
+interface Listener {
+  readonly session: ClientSession;
+  readonly audience: Audience;
+}
+
+export class MasterSwitches {
+  readonly #deps: MasterSwitchesDeps;
+  /** The last master of each Standalone table, as `host port`. */
+  #addresses = new Map<TableView, string>();
+  #timer: Timer | undefined;
+  #isRunning = false;
+
+  constructor(deps: MasterSwitchesDeps) {
+    this.#deps = deps;
+    // The routes take a topology after the tables.
+    deps.calls.tables.onUpdate(() => queueMicrotask(this.#check));
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.#check();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#timer?.cancel();
+  }
+
+  readonly #check = (): void => {
+    const { calls, clock } = this.#deps;
+    this.#timer?.cancel();
+    if (!this.#isRunning) return;
+    const before = this.#addresses;
+    this.#addresses = new Map();
+    let listeners: readonly Listener[] | undefined;
+    for (const table of calls.tables.all().filter(({ isStandalone }) => isStandalone)) {
+      const master = findMaster(calls, table);
+      const from = before.get(table);
+      // While no leader is up, clients gain nothing by going to another dead one.
+      const to = master === undefined || (master.isDown && from !== undefined) ? from : addressOf(master.node);
+      if (to !== undefined) this.#addresses.set(table, to);
+      if (from === undefined || from === to) continue;
+      listeners ??= this.#findListeners();
+      for (const listener of listeners) if (hears(listener, table)) send(listener, `${table.name} ${from} ${to}`);
+    }
+    if (this.#addresses.size > 0) this.#timer = clock.after(CHECK_MS, this.#check);
+  };
+
+  #findListeners(): Listener[] {
+    const { clients, interests } = this.#deps;
+    const audiences = new Map<TableView, readonly Audience[]>();
+    const listeners: Listener[] = [];
+    for (const { session } of clients.all()) {
+      if (!session.isSubscribed) continue;
+      const { table } = session.access;
+      const matching =
+        audiences.get(table) ?? interests.of(table.id)?.match(CHANNEL, false, { leftSteps: MAX_MATCH_STEPS }) ?? [];
+      audiences.set(table, matching);
+      for (const audience of matching) if (audience.local?.has(session.pubsub)) listeners.push({ session, audience });
+    }
+    return listeners;
+  }
+}
+
+function addressOf({ announceHost, announcePort }: TopologyNode): string {
+  return `${announceHost} ${announcePort}`;
+}
+
+function hears({ session: { access }, audience }: Listener, table: TableView): boolean {
+  if (access.table === table) return true;
+  return audience.kind === "channel" && access.table.name === DEFAULT_TABLE && access.couldEnter(table);
+}
+
+function send({ session, audience }: Listener, message: string): void {
+  const isPattern = audience.kind === "pattern";
+  const bytes = render(session.protocol, (out) => {
+    out.push(isPattern ? 4 : 3);
+    out.bulkText(isPattern ? "pmessage" : "message");
+    if (isPattern) out.bulk(Buffer.from(audience.name, "latin1"));
+    out.bulk(CHANNEL);
+    out.bulkText(message);
+  });
+  session.pubsub.push(bytes);
+}

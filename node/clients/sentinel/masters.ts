@@ -1,0 +1,71 @@
+/**
+ * Which node Sentinel clients are sent to (docs/develop/standalone.md). Any node serves any key, so every choice is correct, and
+ * the best one is stable and saves the forwarding. The master is the leader of the table's first slot. If that node is down,
+ * it is the first other leader that is up, so a spread table stays reachable while some of its slots are not.
+ */
+
+import type { Calls } from "../../calls/calls.ts";
+import type { TableView } from "../../calls/tables.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import type { SlotAssignment, TopologyNode } from "../../meta/topology.ts";
+import type { Instance, Master, SentinelView } from "../commands/sentinel-port.ts";
+
+export type Cluster = Pick<Calls, "routes" | "asker" | "tables">;
+
+function isDown({ routes, asker }: Cluster, node: NodeId): boolean {
+  return node !== routes.self && asker.find(node) === undefined;
+}
+
+function instancesOf(cluster: Cluster, nodes: readonly (TopologyNode | undefined)[]): Instance[] {
+  return nodes.flatMap((node) =>
+    node === undefined || node.state === "retired" ? [] : [{ node, isDown: isDown(cluster, node.id) }],
+  );
+}
+
+function leaderOf({ replicas, leader }: SlotAssignment): NodeId | undefined {
+  return replicas[leader]?.node;
+}
+
+/** Undefined while no slot of the table has a leader. */
+export function findMaster(cluster: Cluster, table: TableView): Master | undefined {
+  const { assignments, nodes } = cluster.routes.topology;
+  const slots = assignments.get(table.id) ?? [];
+  const isServed = (slot: SlotAssignment) => {
+    const leader = leaderOf(slot);
+    return leader !== undefined && !isDown(cluster, leader);
+  };
+  const slot = slots.find(isServed) ?? slots.find((one) => leaderOf(one) !== undefined);
+  if (slot === undefined) return undefined;
+  const [master] = instancesOf(cluster, [nodes.get(leaderOf(slot) as NodeId)]);
+  const followers = slot.replicas.filter(({ isLearner }, i) => i !== slot.leader && !isLearner);
+  const replicas = instancesOf(
+    cluster,
+    followers.map(({ node }) => nodes.get(node)),
+  );
+  return master && { ...master, name: table.name, term: slot.term, replicas };
+}
+
+export function createSentinelView(cluster: Cluster, access: { couldEnter(table: TableView): boolean }): SentinelView {
+  const { tables, routes } = cluster;
+  const isVisible = (table: TableView) => table.isStandalone && access.couldEnter(table);
+  return {
+    get isAvailable() {
+      return tables.all().some(isVisible);
+    },
+    masters: () =>
+      tables
+        .all()
+        .filter(isVisible)
+        .flatMap((table) => findMaster(cluster, table) ?? [])
+        .sort((a, b) => (a.name < b.name ? -1 : 1)),
+    find: (name) => {
+      const table = tables.named(name);
+      return table !== undefined && isVisible(table) ? findMaster(cluster, table) : undefined;
+    },
+    otherSentinels: () =>
+      instancesOf(
+        cluster,
+        [...routes.topology.nodes.values()].filter(({ id }) => id !== routes.self),
+      ),
+  };
+}
