@@ -17,6 +17,7 @@ spec:
     name: demo
   tableName: default
   leaders: Together
+  redisVersion: "7.4"
 ---
 # A small table: one slot, with a replica on three nodes.
 apiVersion: pika.io/v1alpha1

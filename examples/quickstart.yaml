@@ -19,6 +19,8 @@ spec:
   tableName: default
   # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.
   leaders: Together
+  # It reports Redis 7.4, which client-side caching in redis-py and Jedis needs.
+  redisVersion: "7.4"
 ---
 # A separate keyspace with a password. Its leaders are spread over all nodes:  redis-cli --user orders --pass quick-start-only
 apiVersion: pika.io/v1alpha1

@@ -1,6 +1,6 @@
 /**
  * Applies a spec of which the managers refuse some fields until the feature level has risen. The refusal names the field and the
- * level, so this file knows no field. An existing object keeps the stored value of such a field, and gets all other changes. A new
+ * level, so a new field needs no code here. An existing object keeps the stored value of such a field, and gets all other changes. A new
  * table is not created, because it would lack a guarantee that its manifest asks for.
  */
 
@@ -45,13 +45,15 @@ export async function putOrDefer<Spec extends object>(
   }
 }
 
-/** The plan without the tables that were not created. */
+/** The plan without the tables and the logins that were not created. */
 export function withoutDeferredTables<Plan extends { readonly tables: readonly { readonly name: string }[] }>(
   plan: Plan,
   deferred: readonly DeferredField[],
 ): Plan {
   const missing = new Set(deferred.filter(({ rest }) => rest === "notCreated").map(({ table }) => table));
-  return { ...plan, tables: plan.tables.filter(({ name }) => !missing.has(name)) };
+  const userless = new Set(deferred.filter(({ field }) => field === "users").map(({ table }) => table));
+  const tables = plan.tables.filter(({ name }) => !missing.has(name));
+  return { ...plan, tables: tables.map((table) => (userless.has(table.name) ? { ...table, logins: [] } : table)) };
 }
 
 const MEANWHILE: Readonly<Record<DeferredField["rest"], string>> = {

@@ -32,7 +32,9 @@ export interface ImportVerbDeps extends CopyVerbDeps {
 }
 
 /** The flags that `addEndOptions` adds. */
-export type EndFlags = { readonly [Name in `${Side}${"PasswordFile" | "CaFile" | "TlsServerName"}`]?: string };
+export type EndFlags = {
+  readonly [Name in `${Side}${"PasswordFile" | "CaFile" | "TlsServerName" | "CertFile" | "KeyFile"}`]?: string;
+};
 
 interface ImportFlags extends EndFlags {
   readonly replace: boolean;
@@ -91,7 +93,8 @@ export function addImport(program: Command, deps: ImportVerbDeps): void {
       const { runImport } = await import("./import/run-import.ts");
       isComplete = await runImport({ ...options, source: readEnd("source", source, { flags, deps }) }, deps);
     } else {
-      if ((flags.sourcePasswordFile ?? flags.sourceCaFile ?? flags.sourceTlsServerName) !== undefined)
+      const { sourcePasswordFile, sourceCaFile, sourceTlsServerName, sourceCertFile, sourceKeyFile } = flags;
+      if ((sourcePasswordFile ?? sourceCaFile ?? sourceTlsServerName ?? sourceCertFile ?? sourceKeyFile) !== undefined)
         command.error("error: the options for the source's password and TLS need a URL as the source");
       const file = { path: source, database: flags.sourceDatabase, isSalvaging: flags.salvage };
       isComplete = await deps.importFile({ ...options, ...file }, deps);
@@ -117,7 +120,9 @@ export function addEndOptions(command: Command, sides: readonly Side[]): void {
       .option(
         `--${side}-tls-server-name <name>`,
         `host name to verify the ${side}'s certificate against, instead of the URL's`,
-      );
+      )
+      .option(`--${side}-cert-file <file>`, `client certificate (PEM) for a rediss:// ${side} that requires one`)
+      .option(`--${side}-key-file <file>`, "private key (PEM) of that certificate");
   }
 }
 
@@ -128,6 +133,8 @@ export function readEnd(side: Side, url: string, { flags, deps }: { flags: EndFl
     passwordVariable: deps.environment[passwordVariableOf(side)],
     caFile: flags[`${side}CaFile`],
     tlsServerName: flags[`${side}TlsServerName`],
+    certFile: flags[`${side}CertFile`],
+    keyFile: flags[`${side}KeyFile`],
   };
 }
 

@@ -177,6 +177,8 @@ class Patience {
 export class LocalCluster {
   readonly #deps: LocalClusterDeps;
   readonly #engines = new LocalEngines();
+  /** Whether each node's process was started with client certificates required. */
+  readonly #checksClients = new Map<string, boolean>();
   /** The generation that the manager had before the first plan of this process: plans are counted on from there. */
   #former: number | undefined;
 
@@ -207,7 +209,7 @@ export class LocalCluster {
     const generation = this.#former + options.generation;
     const wanted: PutClusterRequest["spec"] = {
       nodes: plan.nodes.length,
-      adminPasswordHashes: this.#hashesOf(plan.adminPassword),
+      adminPasswordHashes: this.#hashesOf(plan.adminPassword, plan.previousAdminPassword),
       nodeConfig: plan.liveConfig,
       ...plan.heldLevel,
       ...plan.failover,
@@ -224,6 +226,7 @@ export class LocalCluster {
     const tableCount = withoutDeferredTables(plan, deferred).tables.length;
     let status = await this.#untilReady(patience, plan, tableCount);
     if (await this.#awaitModeChanges(patience, plan)) status = await this.#untilReady(patience, plan, tableCount);
+    status = (await this.#changeClientChecks(patience, plan)) ?? status;
     const level = plan.engine && LEVEL_OF_ENGINE[plan.engine];
     if (level !== undefined && status.featureLevel < level) {
       return { ...status, deferred: [...deferred, { field: ENGINE_FIELD, level, rest: "applied" }] };
@@ -237,6 +240,7 @@ export class LocalCluster {
     const nodes = [...plan.nodes, ...plan.leaving];
     const starting = nodes.map(processOf).filter((name) => !supervisor.names().includes(name));
     const outdated = this.#engines.adopt(plan.engine, starting);
+    for (const name of starting) this.#checksClients.set(name, checksClients(plan));
     this.#ensure(plan);
     for (const node of nodes.filter((one) => outdated.includes(processOf(one)))) {
       if (isConverting((await askReadiness(node)) ?? "")) await this.#restart(plan, node);
@@ -249,7 +253,27 @@ export class LocalCluster {
 
   async #restart(plan: LocalPlan, node: LocalNode): Promise<void> {
     await this.#deps.supervisor.remove(processOf(node));
+    this.#checksClients.set(processOf(node), checksClients(plan));
     this.#ensure(plan);
+  }
+
+  /**
+   * Client certificates are required by a flag, so nodes restart for a change: one at a time, each in a cluster that is ready.
+   * @returns the status after the last restart; undefined if there was none.
+   */
+  async #changeClientChecks(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
+    let status: StatusReply | undefined;
+    for (const node of [...plan.nodes, ...plan.leaving]) {
+      if (this.#checksClients.get(processOf(node)) === checksClients(plan)) continue;
+      patience.signal.throwIfAborted();
+      await this.#restart(plan, node);
+      patience.begin();
+      // For a moment, the manager still shows the old process as ready.
+      while ((await this.#readinessOf(patience, node)) !== undefined)
+        await patience.wait(`${node.name} restarts for spec.tls.clientCertificates`);
+      status = await this.#untilReady(patience, plan);
+    }
+    return status;
   }
 
   /**
@@ -401,7 +425,7 @@ export class LocalCluster {
 
   #specOf(table: LocalTable): PutTableRequest["spec"] {
     const { slots, replicas, consistency = "Asynchronous", clientRouting, password } = table;
-    const passwordHashes = this.#hashesOf(password);
+    const passwordHashes = this.#hashesOf(password, table.previousPassword);
     return {
       slots,
       replicas,
@@ -410,12 +434,13 @@ export class LocalCluster {
       passwordHashes,
       ...minInSyncOf(table),
       ...tablePlacementOf(table),
+      ...table.features,
       ...(table.restore && { restore: true }),
     };
   }
 
-  #hashesOf(password: string): string[] {
-    return password === "" ? [] : [this.#deps.hashPassword(password)];
+  #hashesOf(password: string, previous = ""): string[] {
+    return [password, previous].filter((one) => one !== "").map((one) => this.#deps.hashPassword(one));
   }
 
   async #untilAccepted<T>(patience: Patience, ask: () => Promise<T>): Promise<T> {
@@ -466,6 +491,10 @@ export class LocalCluster {
       await patience.wait(missing, cause, pauseMs);
     }
   }
+}
+
+function checksClients({ clientCertificates }: LocalPlan): boolean {
+  return clientCertificates !== undefined;
 }
 
 function processOf({ index }: LocalNode): string {

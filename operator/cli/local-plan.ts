@@ -7,8 +7,9 @@
  */
 
 import type { OptionTable } from "../../node/base/options.ts";
-import { findPasswordDoubt } from "../../node/base/password-doubt.ts";
 import type { StorageEngine } from "../../node/meta/storage-engine.ts";
+import { USERS_LEVEL } from "../../node/meta/table-users.ts";
+import type { ClientRouting } from "../../node/meta/topology.ts";
 import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../api/v1alpha1/consistency.ts";
 import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { findHeldBelow, heldLevelOf } from "../api/v1alpha1/held-level.ts";
@@ -17,8 +18,7 @@ import { findConfigFault, liveConfigOf, startFlagsOf } from "../api/v1alpha1/nod
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.ts";
-import { findPasswordFault, secretValue } from "../api/v1alpha1/secret.ts";
-import { findUnbuiltOfCluster, findUnbuiltOfTable, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
+import { findUnbuiltOfCluster, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
 import {
   type LocalBackup,
   type LocalRestore,
@@ -26,7 +26,16 @@ import {
   planBackup,
   planRestore,
 } from "./backup/backup-plan.ts";
+import { type ClientCertificateFiles, planClientCertificates } from "./local-client-certificates.ts";
 import { DEFAULT_HOST } from "./local-host.ts";
+import {
+  findSharedBindings,
+  type LocalFeatures,
+  type LocalPasswords,
+  listPasswordDoubts,
+  planFeatures,
+  planPasswords,
+} from "./local-logins.ts";
 import { type LocalTls, planLocalTls } from "./local-tls.ts";
 import { formatCount } from "./output.ts";
 
@@ -40,16 +49,14 @@ export interface LocalNode {
   readonly httpPort: number;
 }
 
-export interface LocalTable extends ReturnType<typeof tablePlacementOf> {
+export interface LocalTable extends ReturnType<typeof tablePlacementOf>, LocalPasswords, LocalFeatures {
   readonly name: string;
   readonly slots: number;
   readonly replicas: number;
   readonly minInSyncReplicas?: number | undefined;
   /** Absent: Asynchronous. */
   readonly consistency?: "Consistent";
-  readonly clientRouting: "Forward" | "Redirect";
-  /** "" for none. */
-  readonly password: string;
+  readonly clientRouting: ClientRouting;
   readonly connectionSecret?: string;
   readonly restore?: LocalRestore;
 }
@@ -74,10 +81,12 @@ export interface LocalPlan {
   readonly placement: ReturnType<typeof clusterPlacementOf>;
   /** Absent where clients have no TLS. */
   readonly tls?: LocalTls;
+  readonly clientCertificates?: ClientCertificateFiles;
   readonly backup?: LocalBackup;
   readonly tables: readonly LocalTable[];
   /** "" for none: as in a Redis without a password, the default table's connections are administrators. */
   readonly adminPassword: string;
+  readonly previousAdminPassword?: string;
   /** What a person should know: fields without a meaning here, fewer managers than asked for. */
   readonly notices: readonly string[];
 }
@@ -118,36 +127,30 @@ export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions):
     if (table.ok) tables.push(table.table);
     else problems.push(...table.problems);
   }
-  const admin = adminPassword(cluster, manifest);
+  const admin = planPasswords(cluster.object.spec.auth?.adminSecretRef, manifest);
+  if (typeof admin === "string") problems.push(cluster.problem(["spec", "auth", "adminSecretRef"], admin));
   const { tls, notice, problem } = planLocalTls(cluster, manifest);
+  const { files: clientCertificates, problems: ofClients } = planClientCertificates(cluster, manifest);
   const { backup, problems: ofBackup } = planBackup(cluster, manifest, options.portBase);
-  problems.push(...[admin.problem, problem].filter((found) => found !== undefined), ...ofBackup);
-  if (problems.length > 0) return { ok: false, problems };
-  const plan = assemble(cluster.object, tables, { ...options, adminPassword: admin.password });
+  problems.push(...findSharedBindings(manifest), ...(problem ? [problem] : []), ...ofClients, ...ofBackup);
+  if (problems.length > 0 || typeof admin === "string") return { ok: false, problems };
+  const plan = assemble(cluster.object, tables, { ...options, admin });
   const ignored = listIgnoredFields(cluster.object, manifest).map(describeIgnored);
-  const notices = [...plan.notices, ...ignored, ...doubtsOf(manifest, cluster.object), ...(notice ? [notice] : [])];
-  const secure = tls && { tls, liveConfig: { ...plan.liveConfig, tlsMode: tls.mode } };
-  return { ok: true, plan: { ...plan, ...secure, ...(backup && { backup }), notices } };
-}
-
-/** Passwords that are taken as they are, and may not be what their writer meant. */
-function doubtsOf(manifest: Manifest, cluster: PikaCluster): string[] {
-  const refs = [
-    cluster.spec.auth?.adminSecretRef,
-    ...manifest.tables.map(({ object }) => object.spec.passwordSecretRef),
+  const notices = [
+    ...plan.notices,
+    ...ignored,
+    ...listPasswordDoubts(manifest, cluster.object),
+    ...(notice ? [notice] : []),
   ];
-  const notices = new Set<string>();
-  for (const ref of refs) {
-    const doubt = ref && findPasswordDoubt(findSecret(manifest, ref) ?? "");
-    if (doubt !== undefined) notices.add(`the value of ${ref?.key} in the Secret ${ref?.name} ${doubt}`);
-  }
-  return [...notices];
+  const secure = tls && { tls, liveConfig: { ...plan.liveConfig, tlsMode: tls.mode } };
+  const certified = clientCertificates && { clientCertificates };
+  return { ok: true, plan: { ...plan, ...secure, ...certified, ...(backup && { backup }), notices } };
 }
 
 function assemble(
   cluster: PikaCluster,
   tables: readonly LocalTable[],
-  options: LocalPlanOptions & { readonly adminPassword: string },
+  options: LocalPlanOptions & { readonly admin: LocalPasswords },
 ): LocalPlan {
   const { spec } = cluster;
   const managerCount = options.hasEtcd ? spec.manager.replicas : 1;
@@ -185,7 +188,8 @@ function assemble(
     failover: failoverOf(spec),
     placement: clusterPlacementOf(spec),
     tables,
-    adminPassword: options.adminPassword,
+    adminPassword: options.admin.password,
+    ...(options.admin.previousPassword !== undefined && { previousAdminPassword: options.admin.previousPassword }),
     notices,
   };
 }
@@ -268,7 +272,6 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   if (spec.clusterRef.name !== cluster.metadata.name) {
     report(["clusterRef", "name"], `is not the PikaCluster in these files, which is ${cluster.metadata.name}`);
   }
-  for (const { path, reason } of findUnbuiltOfTable(spec)) report(path, `not supported: ${reason}`);
   const isConsistent = spec.consistency === "Consistent";
   const held = isConsistent ? findHeldBelow(CONSISTENT_LEVEL, cluster.spec.featureLevel) : undefined;
   if (held !== undefined) report(["consistency"], `not supported: ${held}`);
@@ -296,20 +299,13 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   } else if (minInSyncReplicas > 0 && cluster.spec.featureLevel === "1") {
     report(["minInSyncReplicas"], `not supported: ${LEVEL_IS_HELD}`);
   }
-  let password = "";
-  if (spec.passwordSecretRef) {
-    const found = findSecret(manifest, spec.passwordSecretRef);
-    const fault = found === undefined ? noSecret(spec.passwordSecretRef) : badSecret(spec.passwordSecretRef, found);
-    if (fault !== undefined) report(["passwordSecretRef"], fault);
-    else password = found ?? "";
-  }
+  const passwords = planPasswords(spec.passwordSecretRef, manifest);
+  if (typeof passwords === "string") report(["passwordSecretRef"], passwords);
   const { slots, clientRouting, connectionSecret } = spec;
-  const first = manifest.tables.find(({ object }) => object.spec.connectionSecret === connectionSecret);
-  if (connectionSecret && first !== located)
-    report(["connectionSecret"], "is already used by another table; choose another name");
+  const { problems: ofFeatures, ...features } = planFeatures(located, manifest);
   const { restore, problems: ofRestore } = planRestore(located, cluster, manifest);
-  problems.push(...ofRestore);
-  if (problems.length > 0) return { ok: false, problems };
+  problems.push(...ofFeatures, ...refuseHeld(located, cluster, features), ...ofRestore);
+  if (problems.length > 0 || typeof passwords === "string") return { ok: false, problems };
   return {
     ok: true,
     table: {
@@ -317,7 +313,8 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       slots,
       replicas,
       clientRouting,
-      password,
+      ...passwords,
+      ...features,
       ...(connectionSecret ? { connectionSecret } : {}),
       ...(isConsistent && { consistency: "Consistent" }),
       ...minInSyncOf(spec),
@@ -327,40 +324,16 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   };
 }
 
+/** These fields would wait for ever. */
+function refuseHeld(located: Located<PikaTable>, cluster: PikaCluster, { features }: LocalFeatures): ManifestProblem[] {
+  const held = findHeldBelow(USERS_LEVEL, cluster.spec.featureLevel);
+  if (held === undefined) return [];
+  const routing = located.object.spec.clientRouting === "Standalone" ? ["clientRouting"] : [];
+  const fields = [...Object.keys(features ?? {}), ...routing];
+  return fields.map((field) => located.problem(["spec", field], `not supported: ${held}`));
+}
+
 function countAllowed(cluster: PikaCluster, { zones, nodes }: NonNullable<LocalTable["placement"]>): number {
   const all = Array.from({ length: cluster.spec.nodes.replicas }, (_, index) => planNode(cluster, index, 0));
   return all.filter(({ zone, name }) => (zones?.includes(zone) ?? true) && (nodes?.includes(name) ?? true)).length;
-}
-
-interface SecretRef {
-  readonly name: string;
-  readonly key: string;
-}
-
-function findSecret(manifest: Manifest, ref: SecretRef): string | undefined {
-  // Of two with one name the later holds, as where they are applied to Kubernetes.
-  const located = manifest.secrets.findLast(({ object }) => object.metadata.name === ref.name);
-  const value = located && secretValue(located.object, ref.key);
-  return value === "" ? undefined : value;
-}
-
-function noSecret(ref: SecretRef): string {
-  return `there is no Secret ${ref.name} with a value for ${ref.key} in these files`;
-}
-
-function badSecret(ref: SecretRef, password: string): string | undefined {
-  const fault = findPasswordFault(password);
-  return fault && `the value of ${ref.key} in the Secret ${ref.name} ${fault}`;
-}
-
-function adminPassword(
-  located: Located<PikaCluster>,
-  manifest: Manifest,
-): { password: string; problem?: ManifestProblem } {
-  const ref = located.object.spec.auth?.adminSecretRef;
-  if (!ref) return { password: "" };
-  const password = findSecret(manifest, ref);
-  const fault = password === undefined ? noSecret(ref) : badSecret(ref, password);
-  if (fault === undefined) return { password: password ?? "" };
-  return { password: "", problem: located.problem(["spec", "auth", "adminSecretRef"], fault) };
 }

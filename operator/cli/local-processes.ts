@@ -3,6 +3,8 @@
 import { hostPort } from "../../node/base/host-port.ts";
 import { shareMemory } from "../../node/base/memory-limit.ts";
 import { measurePlace } from "../../node/base/place.ts";
+import { CLIENT_CA_FILE } from "../api/v1alpha1/client-tls.ts";
+import { clientCertificatePath } from "./local-client-certificates.ts";
 import type { LocalPlan } from "./local-plan.ts";
 import type { StateDirectory } from "./state-directory.ts";
 import type { ProcessSpec } from "./supervisor.ts";
@@ -51,6 +53,7 @@ export function specifyProcesses(
     const place = ["--host", plan.host, "--announce-host", plan.host, "--data-dir", state.dataOf(name)];
     // It is read only once TLS is turned on, which then needs no restart.
     place.push("--tls-dir", state.tlsDirectory);
+    if (plan.clientCertificates) place.push("--tls-client-ca-file", clientCertificatePath(state, CLIENT_CA_FILE));
     const config = Object.entries(plan.startFlags).flatMap(([flag, value]) => [`--${flag}`, value]);
     return {
       name,

@@ -10,6 +10,7 @@ import { issueAuthority, issueCertificate } from "../../node/base/certificate-is
 import { makeDirectory } from "../../node/base/directories.ts";
 import { createServerCredentials } from "../../node/base/tls-credentials.ts";
 import { bindingEntries } from "../api/v1alpha1/binding.ts";
+import { writeClientCertificates } from "./local-client-certificates.ts";
 import type { LocalPlan } from "./local-plan.ts";
 import type { LocalCertificate } from "./local-tls.ts";
 import type { StateDirectory } from "./state-directory.ts";
@@ -22,6 +23,7 @@ const RENEWAL_MS = 30 * DAY_MS;
 /** Before the nodes are told to use it. Where TLS is off the files stay, since a node may still be reading them. */
 export async function writeCertificate(plan: LocalPlan, state: StateDirectory, nowMs: number): Promise<void> {
   if (plan.tls === undefined) return;
+  writeClientCertificates(plan.clientCertificates, state);
   const certificate = plan.tls.certificate ?? readTrial(state, plan.host, nowMs) ?? (await issueTrial(plan, nowMs));
   if (plan.tls.certificate === undefined) writeFiles(state, trialDirectory(state), filesOf(certificate));
   writeFiles(state, state.tlsDirectory, filesOf(certificate));
@@ -32,7 +34,8 @@ export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: St
   const caFile = join(state.tlsDirectory, "ca.crt");
   const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
   const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure };
-  for (const { name, password, connectionSecret } of tables) {
+  const logins = tables.flatMap((table) => [table, ...(table.logins ?? [])]);
+  for (const { name, password, connectionSecret } of logins) {
     if (connectionSecret === undefined) continue;
     writeFiles(
       state,
@@ -42,7 +45,7 @@ export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: St
   }
   removeOthers(
     state.bindingsDirectory,
-    tables.map(({ connectionSecret }) => connectionSecret),
+    logins.map(({ connectionSecret }) => connectionSecret),
   );
 }
 

@@ -26,9 +26,11 @@ interface LocalTlsResult {
 }
 
 export function planLocalTls(cluster: Located<PikaCluster>, { secrets }: Manifest): LocalTlsResult {
-  const { mode, secretRef } = cluster.object.spec.tls;
+  const { mode, secretRef, certManager } = cluster.object.spec.tls;
   if (mode === "Disabled") return {};
   const tls = { mode: mode === "Required" ? "required" : "preferred", certificate: undefined } as const;
+  if (certManager !== undefined)
+    return { tls, notice: "spec.tls.certManager has no effect outside Kubernetes: using a generated test certificate" };
   if (secretRef === undefined) return { tls };
   const secret = secrets.findLast(({ object }) => object.metadata.name === secretRef.name)?.object;
   if (secret === undefined) {

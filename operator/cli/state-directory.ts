@@ -4,6 +4,7 @@
  *   secret        the cluster's secret, 64 hex digits, readable by the owner only
  *   manifest.yaml the manifests that `up` or `apply` took last, joined
  *   tls/, tls-trial/, bindings/<name>/  the certificate for clients, the one that `up` made, and connection Secrets
+ *   client-certificates/  the CAs that may issue client certificates, and the certificates of restores
  *   logs/         one file a process
  *   node-<i>/, manager-<i>/  data of the processes
  *   archiver/, restore-<table>/  the CA certificates of their archive, and a restore's temporary data

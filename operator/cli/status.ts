@@ -15,6 +15,7 @@ import { describeBlockers, membersOf, recommendEngine } from "../api/v1alpha1/st
 import { listBackupLines, printArchive, summarizeBackup } from "./backup/backup-status.ts";
 import { describeMoves } from "./move-wait.ts";
 import { formatCount, type Output } from "./output.ts";
+import { listQuotaFindings, printQuotas, printUsers } from "./table-limits.ts";
 
 export interface StatusSource {
   status(): Promise<StatusReply>;
@@ -61,6 +62,8 @@ export async function runStatus(
     ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "CONSISTENCY"],
     tables.map(tableRow),
   );
+  printQuotas(tables, output);
+  printUsers(tables, output);
   if (status.backup) printArchive(status.backup, backups ?? [], output);
   for (const line of listBackupLines(status.backup, backups ?? [], tables)) output.line(line);
   printFindings({ status, nodes, tables }, options.localNotes ?? [], output);
@@ -80,6 +83,7 @@ function printFindings(
   for (const table of tables) {
     const lostMajority = table.isSettling ? undefined : describeLostMajority(table.slots);
     if (lostMajority !== undefined) output.line(`error: ${table.name}: ${lostMajority}`);
+    for (const line of listQuotaFindings(table)) output.line(line);
   }
   const obstacles = status.moves?.obstacles.map(({ text }) => text) ?? [];
   for (const text of obstacles) output.line(`obstacle: ${text}`);

@@ -17,6 +17,7 @@ import { type BackupManagerPort, describeBackups, LocalBackups } from "./backup/
 import { type DeferredField, describeDeferred, withoutDeferredTables } from "./deferred-fields.ts";
 import { describeProgress, LocalCluster, type ManagerPort, type Progress, STORE_DEADLINE_MS } from "./local-cluster.ts";
 import { DEFAULT_HOST } from "./local-host.ts";
+import type { LocalLogin } from "./local-logins.ts";
 import { countLocalMembers, findLocalClusterId } from "./local-members.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./local-plan.ts";
 import { refuseBusyPorts } from "./local-ports.ts";
@@ -397,8 +398,10 @@ export function describeReady(
   const lines = [`ready: cluster ${plan.cluster} at ${addresses.join(", ")} (any node answers for all)`];
   const ca = plan.tls?.certificate?.ca === "" ? "" : ` --cacert ${quote(join(state.tlsDirectory, "ca.crt"))}`;
   const host = plan.host === DEFAULT_HOST ? "" : ` -h ${plan.host}`;
-  const client = `redis-cli${host} -p ${first}${plan.tls ? ` --tls${ca}` : ""}`;
+  const client = `redis-cli${host} -p ${first}${plan.tls ? ` --tls${ca}` : ""}${plan.clientCertificates ? " --cert FILE --key FILE" : ""}`;
   if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);
+  const describeBinding = (secret: string | undefined, indent: string) =>
+    secret ? [`${indent}its connection Secret: ${join(state.bindingsDirectory, secret)}/`] : [];
   for (const table of withoutDeferredTables(plan, deferred).tables) {
     const { name, slots, replicas, connectionSecret } = table;
     const isDeferred = deferred.some(
@@ -406,12 +409,16 @@ export function describeReady(
     );
     const mode = table.consistency === undefined || isDeferred ? "" : ", consistent";
     lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table)}`);
-    if (connectionSecret) lines.push(`    its connection Secret: ${join(state.bindingsDirectory, connectionSecret)}/`);
+    lines.push(...describeBinding(connectionSecret, "    "));
+    for (const login of table.logins ?? []) {
+      lines.push(`    user ${login.name}   ${client}${describeLogin(login)}`);
+      lines.push(...describeBinding(login.connectionSecret, "      "));
+    }
   }
   return [...lines, ...describeDeferred(deferred).map((note) => `note: ${note}`)];
 }
 
-function describeLogin({ name, password }: LocalPlan["tables"][number]): string {
+function describeLogin({ name, password }: LocalLogin): string {
   if (password !== "") return ` --user ${name} --pass …`;
   return name === "default" ? "" : `, then SELECT ${name}`;
 }

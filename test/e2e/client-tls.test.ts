@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, expect, test } from "vitest";
+import { TestAuthority } from "../support/certificates.ts";
 import { LocalClusterProcess, PIKA, run } from "../support/local-cluster.ts";
 
 const manifest = (mode: string) => `apiVersion: pika.io/v1alpha1
@@ -61,4 +62,27 @@ test("Disabled, Preferred, Required: no write fails, and our tools go on working
   const authorities = ["source", "target"].flatMap((side) => [`--${side}-ca-file`, bound("ca.crt")]);
   expect(await run(PIKA, ["import", source, target, ...authorities], cluster.dataDir)).toMatchObject({ code: 0 });
   expect((await run("redis-cli", [...flags.split(" "), "dbsize"])).stdout).toBe("2\n");
+}, 120_000);
+
+test("pika apply makes every node require a client certificate, which pika export presents", async () => {
+  const { ca, cert, key } = await (await TestAuthority.create("clients")).identity("client");
+  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "clients" }, stringData: { ca } };
+  const text = manifest("Required, clientCertificates: {caSecretRef: {name: clients, key: ca}}");
+  const refused = await cluster.apply(cluster.write("m.yaml", text));
+  expect(refused.stderr).toContain("spec.tls.clientCertificates.caSecretRef: there is no Secret clients");
+  expect(await cluster.apply(cluster.write("m.yaml", `${text}---\n${JSON.stringify(secret)}`))).toMatchObject({
+    code: 0,
+  });
+  const exportFrom = (node: number, ...flags: string[]) => {
+    const args = ["export", `rediss://localhost:${cluster.clientPort(node)}`, "out.rdb", ...flags];
+    return run(PIKA, [...args, "--source-ca-file", bound("ca.crt")], cluster.dataDir);
+  };
+  for (const node of [0, 1]) expect((await exportFrom(node)).stderr).toContain("requires a client certificate");
+  const identity = [
+    "--source-cert-file",
+    cluster.write("c.crt", cert),
+    "--source-key-file",
+    cluster.write("c.key", key),
+  ];
+  expect(await exportFrom(0, ...identity)).toMatchObject({ code: 0 });
 }, 120_000);

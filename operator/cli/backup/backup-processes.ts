@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { hostPort } from "../../../node/base/host-port.ts";
+import { restoreCertificateArgs } from "../local-client-certificates.ts";
 import type { LocalPlan, LocalTable } from "../local-plan.ts";
 import { managerUrls } from "../local-processes.ts";
 import type { StateDirectory } from "../state-directory.ts";
@@ -70,6 +71,7 @@ export function specifyRestore(
       ...storeArgs(store, caFileOf(name, state)),
       ...toArgs(flags),
       ...(isTls ? tlsArgs(plan, state) : []),
+      ...restoreCertificateArgs(plan.clientCertificates, target.name, state),
       url,
     ],
     variables: { ...store.variables, PIKA_TARGET_PASSWORD: target.password || "any" },

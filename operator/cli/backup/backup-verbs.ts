@@ -55,6 +55,9 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly targetPasswordFile: string;
   readonly targetCaFile: string;
   readonly targetTlsServerName: string;
+  /** A client certificate and its key; both or neither. */
+  readonly targetCertFile?: string | undefined;
+  readonly targetKeyFile?: string | undefined;
 }
 
 export interface BackupFunctions {
@@ -166,6 +169,8 @@ export function addRestore(program: Command, deps: BackupVerbDeps): void {
       "--target-tls-server-name <name>",
       "host name to verify the target's certificate against, instead of the URL's",
     )
+    .option("--target-cert-file <file>", "client certificate (PEM) for a rediss:// target that requires one")
+    .option("--target-key-file <file>", "private key (PEM) of that certificate")
     .addHelpText("after", RESTORE_HELP)
     // The errors of the command line repeat what was typed.
     .configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) })
@@ -186,6 +191,8 @@ export function addRestore(program: Command, deps: BackupVerbDeps): void {
         targetPasswordFile: flags.targetPasswordFile ?? "",
         targetCaFile: flags.targetCaFile ?? "",
         targetTlsServerName: flags.targetTlsServerName ?? "",
+        targetCertFile: flags.targetCertFile,
+        targetKeyFile: flags.targetKeyFile,
       });
     });
 }

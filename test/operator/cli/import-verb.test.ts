@@ -72,3 +72,34 @@ test("a certificate is verified against the TLS server name, as behind a forward
   expect((await named("demo:9221")).failure).toMatch(/must be a DNS name without a port/);
   expect([(await named("demo.default.svc")).exitCode, await target.ask("GET", "k")]).toEqual([0, "v"]);
 });
+
+test("a client certificate is presented to a server that requires one", async () => {
+  const folder = makeFolder();
+  const pems = await (await TestAuthority.create("test")).identity("redis", { names: ["db.example"] });
+  const [ca = "", cert = "", key = ""] = (["ca", "cert", "key"] as const).map((name) => {
+    writeFileSync(join(folder, name), pems[name]);
+    return join(folder, name);
+  });
+  const port = String(await freePort());
+  const tls = ["--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", ca];
+  const [source, target] = await Promise.all([startRedis(), startRedis(...tls)]);
+  await source.ask("SET", "k", "v");
+  const runWith = (...flags: string[]) =>
+    run([
+      source.url,
+      `rediss://127.0.0.1:${port}`,
+      "--target-ca-file",
+      ca,
+      "--target-tls-server-name",
+      "db.example",
+      ...flags,
+    ]);
+  expect((await runWith()).failure).toMatch(
+    /pass a client certificate with --target-cert-file|closed|ECONNRESET|EPIPE/,
+  );
+  expect((await runWith("--target-cert-file", cert)).failure).toContain("must be given together");
+  expect((await runWith("--target-cert-file", cert, "--target-key-file", ca)).failure).toContain("unencrypted key");
+  expect((await runWith("--source-cert-file", cert, "--source-key-file", key)).failure).toContain("rediss://");
+  expect((await runWith("--target-cert-file", cert, "--target-key-file", key)).exitCode).toBe(0);
+  expect(await target.ask("GET", "k")).toBe("v");
+});

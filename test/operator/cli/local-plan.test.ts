@@ -80,7 +80,6 @@ describe("planLocalCluster", () => {
     [cluster("{nodes: {config: {cashBytes: 1}}}"), "spec.nodes.config.cashBytes: is not an option"],
     [cluster("{nodes: {config: {port: 1}}}"), "spec.nodes.config.port: is set by what starts the nodes; leave it out"],
     [table("{clusterRef: {name: demo}}"), "there is no PikaCluster in these files"],
-    [cluster("{nodes: {}, tls: {certManager: {issuerRef: {name: i}}}}"), "spec.tls.certManager: not supported"],
     [cluster("{nodes: {}, featureLevel: '1', failover: {detectionSeconds: 9}}"), "spec.failover: not supported"],
     [cluster("{nodes: {}, suspend: true}"), "spec.suspend: not supported"],
     [cluster("{nodes: {}, version: 9.0.0}"), "spec.version: not supported"],
@@ -104,7 +103,6 @@ describe("planLocalCluster", () => {
       cluster("{nodes: {replicas: 2}}") + table("{clusterRef: {name: demo}, consistency: Consistent}"),
       "spec.replicas: is 3 by default in a consistent table; the cluster has 2 nodes",
     ],
-    [cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, quota: {maxBytes: 1Gi}}"), "spec.quota: not supported"],
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, placement: {zones: [a]}}"),
       "spec.placement: allows 0 of the 3 nodes, and replicas is 2",
@@ -115,7 +113,7 @@ describe("planLocalCluster", () => {
     ],
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, passwordSecretRef: {name: s, key: line}}") + secret,
-      "the value of line in the Secret s has a line break in it",
+      "the value of line in Secret s has a line break in it",
     ],
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, passwordSecretRef: {name: s, key: empty}}") + secret,
@@ -123,6 +121,15 @@ describe("planLocalCluster", () => {
     ],
   ])("refuses with the field and the reason: %#", (text, message) => {
     expect(problemsOf(text).join("\n")).toContain(message);
+  });
+
+  test("uses a test certificate instead of cert-manager, and says so", () => {
+    const { tls, notices } = plan(
+      cluster("{nodes: {}, tls: {mode: Required, certManager: {issuerRef: {name: i}}}}"),
+      true,
+    );
+    expect(tls).toMatchObject({ mode: "required", certificate: undefined });
+    expect(notices).toEqual([expect.stringMatching(/^spec.tls.certManager has no effect outside Kubernetes/)]);
   });
 
   test("names what has no meaning on one machine", () => {

@@ -108,3 +108,15 @@ test("shows a table's mode, a change of it, and what to do about a lost majority
     /error: t: 8 of 8 slots have lost the majority .*--accept-data-loss/,
   );
 });
+
+test("shows quotas with their use, and users, only where a table has them", async () => {
+  const users = [{ name: "reader", rules: `on ~\u001b[2J${"k".repeat(100)}` }];
+  const spec = { passwordHashes: [], users, quota: { maxBytes: 4e9, maxOpsPerSecond: 50 } } as never;
+  const quota = { isFull: true, isThrottled: true, opsPerSecond: 49, evictedKeys: 0 };
+  const lines = await print({}, {}, { spec, quota, bytes: 3.9e9, dynamicUsers: ["job"] });
+  expect(lines).toContainEqual(["t", "full,throttled", "3.9 GB (98%)", "4.0 GB", "noeviction", "0", "49", "50"]);
+  expect(lines).toContainEqual(["t_reader", "spec", expect.stringMatching(/^on ~\?\[2Jk+…$/)]);
+  expect(lines).toContainEqual(["t_job", "ACL SETUSER", "see ACL GETUSER"]);
+  expect(lines.join("\n")).toMatch(/^error: t: .*OOM.*^warning: t: .*delayed/ms);
+  expect((await print({}, {}, {})).join("\n")).not.toMatch(/QUOTA|USER/);
+});
