@@ -31,6 +31,7 @@ import { LiveOptions } from "./live-options.ts";
 import { ManagerAgent } from "./manager-agent.ts";
 import { NodeReporter } from "./node-report.ts";
 import { Peering } from "./peering.ts";
+import { RelayedUsers } from "./relayed-users.ts";
 import { readTopologyFile } from "./topology-file.ts";
 import { VerifyAgent } from "./verify/verify-agent.ts";
 
@@ -171,6 +172,9 @@ export class Member {
     server.restoreGate.useManagers((body) =>
       agent.ask("POST", "/v1/restore", { schema: restoreStepReplySchema, body, timeoutMs: RESTORE_STEP_TIMEOUT_MS }),
     );
+    const users = new RelayedUsers({ agent, clock: this.#node.clock, log: this.#node.log });
+    await this.#node.run(users);
+    server.useUserStore(users.store);
     const set = server.config.set.bind(server.config);
     await this.#node.run(new LiveOptions(this.#options, { source: agent, set, log: this.#node.log }));
     // Not before: a copy of a living node's data would take that node's links from it.

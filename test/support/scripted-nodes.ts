@@ -90,6 +90,15 @@ export class ScriptedNodes {
     return ScriptedNodes.#start(play, { count: machines.length, table, cluster: {} });
   }
 
+  /** A manager that knows feature level 3 and the cluster's spec, and nothing else. */
+  static async withoutNodes(cluster: Pick<ClusterSpec, "nodes"> & Partial<ClusterSpec>) {
+    const play = new ScriptedNodes();
+    play.#machines = ["a"];
+    await play.elect();
+    await play.session.putCluster({ owner: "o", generation: 1, spec: { adminPasswordHashes: [], ...cluster } });
+    return play;
+  }
+
   static async #start(
     play: ScriptedNodes,
     { count, table, cluster }: { count: number; table: Partial<TableSpec>; cluster: Partial<ClusterSpec> },

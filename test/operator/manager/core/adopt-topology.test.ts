@@ -9,9 +9,11 @@ import {
 } from "../../../../operator/manager/core/adopt-topology.ts";
 import { type ClusterState, findTable, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster, putTable } from "../../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../operator/manager/core/numbers.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
+import { relayChange } from "../../../../operator/manager/core/table-users.ts";
 import { MetadataKeys } from "../../../../operator/manager/store/keys.ts";
 import { diffStates } from "../../../../operator/manager/store/state-diff.ts";
 import { clusterWith, planContext, registerRequest, tableSpec } from "../../../support/cluster-states.ts";
@@ -83,6 +85,19 @@ describe("what a node knows and the metadata do not", () => {
       hashSeed: identityOf(lost, "alpha"),
       passwordHashes: PASSWORDS.new,
     });
+  });
+
+  test.each(["old", "alpha"])("has the users of ACL SETUSER of %s, though its spec was declared again", (name) => {
+    const declared = (user: string) => ({ users: [{ name: user, rules: "", passwordHashes: [] }] });
+    const { found, restored } = lose((state) => {
+      const before = put(withLevel(state, 3), name, declared("removed"));
+      const table = findTable(before, name)?.table.id as never;
+      const change = { action: "set", name: "job", words: [] } as const;
+      const result = relayChange(before, { id: "", table, knownEpoch: 0, change });
+      return result.ok ? result.state : expect.unreachable(result.message);
+    });
+    const state = adopt(put(withLevel(restored, 3), name, declared("added")), found, { wasWished: () => true });
+    expect(findTable(state, name)?.table.users?.map((user) => user.name)).toEqual(["added", "job"]);
   });
 
   test.each([

@@ -1,0 +1,52 @@
+import { mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { StoredUsers } from "../../../node/standalone/stored-users.ts";
+import { toTopology } from "../../../operator/manager/core/cluster-state.ts";
+import { clusterWith, withTable } from "../../support/cluster-states.ts";
+
+const topology = toTopology(withTable(clusterWith([""]), "default"), []);
+const inner = { isConfirmed: true, current: () => topology, onChange: () => () => {} };
+const usersOf = (stored: StoredUsers) => [...(stored.current()?.tables.values() ?? [])][0]?.users;
+
+function makeDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "stored-users-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
+}
+
+test("concurrent changes add up, each in a new epoch, and survive a restart", async () => {
+  const directory = makeDirectory();
+  const stored = new StoredUsers(inner, directory);
+  expect(stored.current()).toBe(topology);
+  const epochs: number[] = [];
+  stored.onChange(() => epochs.push((stored.current()?.epoch ?? 0) - topology.epoch));
+  await Promise.all(["~a", "~b", "~b"].map((pattern) => stored.store.setUser("default", "job", [pattern])));
+  expect(epochs).toEqual([1, 2]);
+  const [before] = usersOf(stored) ?? [];
+  expect(before?.rules).toContain("~a ~b");
+  const restarted = new StoredUsers(inner, directory);
+  expect(usersOf(restarted)).toEqual([before]);
+  expect(await restarted.store.deleteUsers("default", ["job", "other"])).toBe(1);
+  const again = new StoredUsers(inner, directory);
+  expect(usersOf(again)).toBeUndefined();
+  await again.store.setUser("default", "job", []);
+  expect(usersOf(again)?.[0]?.id).not.toBe(before?.id);
+});
+
+test("a change that cannot be written has no effect, and the next one works", async () => {
+  const directory = makeDirectory();
+  const stored = new StoredUsers(inner, directory);
+  mkdirSync(join(directory, "users.json.new"));
+  await expect(stored.store.setUser("default", "a", [])).rejects.toThrow("users.json cannot be written: EISDIR");
+  rmdirSync(join(directory, "users.json.new"));
+  await stored.store.setUser("default", "b", []);
+  expect(usersOf(stored)?.map(({ name }) => name)).toEqual(["b"]);
+});
+
+test.each(["{", '{"schema":"users","version":2,"nextId":1}'])("a file with %s is refused, not overwritten", (text) => {
+  const directory = makeDirectory();
+  writeFileSync(join(directory, "users.json"), text);
+  expect(() => new StoredUsers(inner, directory)).toThrow(/users\.json cannot be used: .*remove it/);
+});

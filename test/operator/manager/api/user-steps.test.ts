@@ -1,0 +1,103 @@
+/** Users, quotas and the fields of feature level 3, through the manager's calls and its store. */
+
+import { describe, expect, test } from "vitest";
+import { randomHex } from "../../../../node/base/mac.ts";
+import type { ClusterSpec, TableSpec } from "../../../../node/meta/manager-api.ts";
+import type { UserChange } from "../../../../node/meta/users-api.ts";
+import { registerRequest, tableSpec } from "../../../support/cluster-states.ts";
+import { ScriptedBackup } from "../../../support/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+
+const reader = (rules: string) => [{ name: "reader", rules, passwordHashes: ["a".repeat(64)] }];
+const set = (name: string, ...words: string[]): UserChange => ({ action: "set", name, words });
+const refusal = (code: string, text: string) => ({ error: { code, message: expect.stringContaining(text) } });
+const relay = (cluster: ScriptedBackup, change: UserChange, over: object = {}) =>
+  cluster.play.post("/v1/users", { id: randomHex(16), table: cluster.sent().id, knownEpoch: 0, change, ...over });
+const namesOf = (cluster: ScriptedBackup) => cluster.sent().users?.map(({ name }) => name);
+
+const NEW_FIELDS: readonly Partial<TableSpec>[] = [
+  { users: reader("+get") },
+  { quota: { maxBytes: 1 } },
+  { redisVersion: "7.4" },
+  { clientRouting: "Standalone" },
+];
+
+test("a change is stored with its id, so the next manager does not apply it again", async () => {
+  const cluster = await ScriptedBackup.start(undefined, { users: reader("+get") });
+  const id = randomHex(16);
+  const first = await relay(cluster, set("job", "(+get ~a)"), { id });
+  expect(first).toEqual({ epoch: cluster.play.state.epoch, deletedCount: 0 });
+  const before = cluster.sent().users;
+  await cluster.play.elect();
+  expect(await relay(cluster, set("job", "(+get ~a)"), { id })).toEqual(first);
+  await cluster.putTable("t", { users: reader("+get") });
+  expect(cluster.sent().users).toEqual(before);
+  expect(cluster.table()).toMatchObject({ dynamicUsers: ["job"], spec: { users: reader("+get") } });
+});
+
+test("the reply waits for the other nodes, but for a second at most", async () => {
+  const cluster = await ScriptedBackup.start();
+  const { play } = cluster;
+  const { epoch } = (await relay(cluster, set("a"))) as { epoch: number };
+  for (const node of [0, 1]) expect(play.session.heartbeats.of(play.node(node).nodeId)?.knownEpoch).toBe(epoch);
+  play.node(1).reachesManager = false;
+  const startMs = play.clock.monotonicMs();
+  expect(await relay(cluster, set("b"))).toMatchObject({ deletedCount: 0 });
+  expect(play.clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(1000);
+  expect(play.clock.monotonicMs() - startMs).toBeLessThan(1200);
+});
+
+test("restored metadata gets the users that the nodes have, and takes no change before that", async () => {
+  const cluster = await ScriptedBackup.start();
+  await relay(cluster, set("deleted"));
+  const restoreMetadata = await cluster.play.copyMetadata();
+  await relay(cluster, { action: "delete", names: ["deleted"] });
+  await relay(cluster, set("later"));
+  const spec = Object.assign({}, ...NEW_FIELDS);
+  await cluster.putTable("t", spec);
+  const before = cluster.sent();
+  expect(await relay(cluster, set("early"), { knownEpoch: cluster.play.state.epoch + 1 })).toMatchObject(
+    refusal("ManagerSettling", "restored"),
+  );
+  await restoreMetadata();
+  expect(cluster.sent()).toEqual(before);
+  expect(namesOf(cluster)).toEqual(["later", "reader"]);
+  expect(cluster.table().spec).toMatchObject({ ...spec, users: [{ name: "reader" }] });
+});
+
+test("one table's loop of changes is slowed down, and other tables are not", async () => {
+  const cluster = await ScriptedBackup.start();
+  await cluster.putTable("other");
+  const large = (i: number) => set(`u${i % 15}`, "reset", `~${i}${"k".repeat(4000)}`);
+  let count = 0;
+  while (count < 200 && !("error" in (await relay(cluster, large(count))))) count++;
+  expect(await relay(cluster, large(count))).toMatchObject(refusal("TooManyChanges", "too often"));
+  expect(await relay(cluster, set("a"), { table: cluster.sent("other").id })).toMatchObject({ deletedCount: 0 });
+  await cluster.play.pass(1000);
+  expect(await relay(cluster, large(count))).toMatchObject({ deletedCount: 0 });
+});
+
+describe.each(NEW_FIELDS)("%j", (fields) => {
+  const [field] = Object.keys(fields);
+  const waits = { error: { code: "NotSupported", path: `spec.${field}`, message: expect.stringContaining("level 3") } };
+
+  test("waits for feature level 3 in a cluster with data", async () => {
+    const old = new ScriptedBackup(await ScriptedNodes.start(1, { slots: 2 }));
+    const { tables } = old.play.state;
+    for (const name of ["t", "new"]) expect(await old.putTable(name, fields)).toMatchObject(waits);
+    expect(old.play.state.tables).toBe(tables);
+  });
+
+  test.each<[string, Partial<ClusterSpec>, number | undefined, number]>([
+    ["no node has registered", {}, undefined, 3],
+    ["a new node has registered", {}, 3, 3],
+    ["a node of 0.2.0 has registered", {}, 2, 1],
+    ["the level is held", { featureLevel: 2 }, undefined, 1],
+  ])("in a new cluster is stored only together with level 3: %s", async (_, cluster, nodeLevel, level) => {
+    const play = await ScriptedNodes.withoutNodes({ nodes: 3, ...cluster });
+    if (nodeLevel) await play.session.register(registerRequest(0, { maxFeatureLevel: nodeLevel }));
+    const { body } = await play.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec(fields) });
+    expect(body).toMatchObject(level === 3 ? { epoch: play.state.epoch } : waits);
+    expect([play.state.settings.featureLevel, play.state.tables.size]).toEqual([level, level === 3 ? 1 : 0]);
+  });
+});
