@@ -18,7 +18,7 @@ import { measurePlace, type Place } from "./base/place.ts";
 import { Prng } from "./base/prng.ts";
 import { NodeFileSystem } from "./binlog/file-system.ts";
 import { Calls } from "./calls/calls.ts";
-import type { WaitQuestion } from "./calls/replica-waits.ts";
+import type { WaitFollowers, WaitQuestion } from "./calls/replica-waits.ts";
 import { drawFirstClientId } from "./clients/admin/client-list.ts";
 import { listPlaneParameters } from "./clients/admin/parameters.ts";
 import { ClientServer } from "./clients/client-server.ts";
@@ -38,7 +38,9 @@ import type { ClusterId, NodeId } from "./meta/ids.ts";
 import type { Topology, TopologyNode } from "./meta/topology.ts";
 import type { TopologySource } from "./meta/topology-source.ts";
 import type { NodeOptions } from "./options/node-options.ts";
+import { Quotas } from "./quota/quotas.ts";
 import { type FollowerProgressSource, type WaitTarget, waitForFollowers } from "./replication/follower-waits.ts";
+import { waitForSyncs } from "./replication/sync-waits.ts";
 import { openWithReserve } from "./shard/disk-reserve.ts";
 import {
   leadAll,
@@ -50,10 +52,12 @@ import {
   wholeSetAside,
 } from "./standalone/standalone.ts";
 import { PasswordedTopology, protectNewData, startsProtected } from "./standalone/standalone-access.ts";
+import { StoredUsers } from "./standalone/stored-users.ts";
 import { HttpThread } from "./status/http-thread.ts";
 import { describeNode } from "./status/node-info.ts";
 import { observeNode } from "./status/node-metrics.ts";
 import { StartWait } from "./status/start-wait.ts";
+import { observeTables } from "./status/table-metrics.ts";
 import { isDamage } from "./storage/damage-watch.ts";
 import { NodeStorage } from "./storage/node-storage.ts";
 
@@ -63,6 +67,8 @@ const NO_FOLLOWERS: FollowerProgressSource = { countFollowersAt: () => 0, onProg
 const LEAST_RESERVE_BYTES = 64 * 1024 * 1024;
 /** Opening the database writes two memtables to the disk. */
 const RESERVE_MEMTABLES = 3;
+/** What tables with an eviction policy may take beside the cache, as a share of it. */
+const SKETCH_SHARE = 1 / 16;
 
 export interface NodeDeps {
   /** Told to the managers; default "0.0.0". */
@@ -106,6 +112,7 @@ class PikaNode implements RunningNode {
   #plane: DataPlane | undefined;
   #member: Member | undefined;
   #server: ClientServer | undefined;
+  #quotas: Quotas | undefined;
   #http: HttpThread | undefined;
   #storage: NodeStorage | undefined;
   #hasFailed = false;
@@ -168,11 +175,7 @@ class PikaNode implements RunningNode {
     protectNewData(directory);
     const cluster = directory.identity.cluster ?? makeClusterId();
     directory.join(cluster);
-    const topology = new StandaloneTopology(
-      cluster,
-      this.#describe(directory.identity.node),
-      this.#options.standaloneSlots,
-    );
+    const topology = new StandaloneTopology(cluster, this.#describe(directory.identity.node), this.#options);
     const plane = await this.#startPlane(directory, cluster, () => topology.current());
     await this.#wait.until("its slots to be led", leadAll(plane.replicas, topology.current()));
     await this.#serveAlone(directory, plane, topology);
@@ -189,9 +192,15 @@ class PikaNode implements RunningNode {
       await this.#run(passworded);
       source = passworded;
     }
+    // Quarantined data keeps the users that its cluster had.
+    const users = directory.isSetAside ? undefined : new StoredUsers(source, directory.path);
+    if (users) await this.#run(users);
+    source = users ?? source;
     const calls = this.#createCalls(plane, source, directory.identity.node);
     await this.#run(calls);
-    await this.#run(this.#createServer({ plane, source, calls, isProtected }));
+    const server = this.#createServer({ plane, source, calls, isProtected });
+    if (users) server.useUserStore(users.store);
+    await this.#run(server);
   }
 
   /** To read what a retired node left. */
@@ -219,6 +228,7 @@ class PikaNode implements RunningNode {
       showPeering: (isPeering) => this.#http?.set("isPeering", isPeering),
       plane: () => this.#plane,
       server: () => this.#server,
+      quotas: () => this.#quotas,
       diskBytes: () => this.#storage?.diskBytes ?? 0,
       storage: () => this.#storage?.report,
       hasFailed: () => this.#hasFailed,
@@ -228,7 +238,7 @@ class PikaNode implements RunningNode {
   }
 
   #createCalls(plane: DataPlane, topology: TopologySource, self: NodeId): Calls {
-    return new Calls({
+    const calls = new Calls({
       self,
       clock: this.#clock,
       log: this.#log,
@@ -240,6 +250,15 @@ class PikaNode implements RunningNode {
       seed: randomBytes(4).readUInt32LE(),
       fatal: this.#fatal,
     });
+    const random = new Prng(randomBytes(4).readUInt32LE());
+    this.#quotas = new Quotas(
+      { sketchBytes: SKETCH_SHARE * this.#limits.memory.cacheBytes },
+      { clock: this.#clock, calls, shards: plane.executors, engine: plane.engine, random, fatal: this.#fatal },
+    );
+    this.#parts.push(this.#quotas);
+    this.#quotas.start().catch(this.#fatal);
+    observeTables(this.#metrics, this.#quotas);
+    return calls;
   }
 
   async #startPlane(
@@ -359,7 +378,10 @@ class PikaNode implements RunningNode {
         node: {
           infoLines: (section) => describeNode(section, told),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
-          resetStatistics: () => plane.executors.resetKeyspace(),
+          resetStatistics: () => {
+            plane.executors.resetKeyspace();
+            for (const table of this.#quotas?.tables ?? []) table.resetStatistics();
+          },
           saveTarget: plane,
           onShutdown: () => this.#deps.onStop(undefined),
           parameters: listPlaneParameters(plane, this.#options, { log: this.#logSettings, check: storage.check }),
@@ -377,14 +399,17 @@ class PikaNode implements RunningNode {
     return server;
   }
 
-  #waitFollowers(plane: DataPlane, question: WaitQuestion): Promise<number> {
+  #waitFollowers(plane: DataPlane, question: WaitQuestion): ReturnType<WaitFollowers> {
     const { table, slots } = question;
     const targets: WaitTarget[] = [];
     for (const slot of slots ?? [...plane.executors.leading(table)].map((shard) => shard.slot)) {
       targets.push({ table, slot, index: plane.replicas.find(table, slot)?.last.index ?? 0 });
     }
     const source = this.#member?.peering?.followerProgress ?? NO_FOLLOWERS;
-    return waitForFollowers(targets, question, { source, clock: this.#clock });
+    const deps = { source, clock: this.#clock, replicas: plane.replicas };
+    return question.sync
+      ? waitForSyncs(targets, { ...question, ...question.sync }, deps)
+      : waitForFollowers(targets, question, deps);
   }
 
   async #startHttp(node: NodeId): Promise<void> {

@@ -57,6 +57,20 @@ export class Metrics {
     }
   }
 
+  /** As `observe`, with one label. `read` gives each value of the label that exists now, with its number. */
+  observeEach(
+    { label, ...named }: Omit<MetricOptions, "labels"> & { readonly label: string },
+    read: () => Iterable<readonly [string, number]>,
+  ): void {
+    const options = { ...named, labels: [label] };
+    function collect(this: Counter<string> | Gauge<string>): void {
+      this.reset();
+      for (const [value, number] of read()) this.inc({ [label]: value }, number);
+    }
+    if (options.name.endsWith("_total")) new Counter({ ...this.#common(options, "counter"), collect });
+    else new Gauge({ ...this.#common(options, "gauge"), collect });
+  }
+
   /** The process's memory, CPU, event loop and garbage collection. */
   observeProcess(prefix: string): void {
     collectDefaultMetrics({ register: this.#registry, prefix });

@@ -64,6 +64,7 @@ export class Calls implements Service {
   readonly changes: KeyChanges;
   readonly turn: Turn;
   readonly backlog: Backlog;
+  readonly blocked: BlockedCalls;
   readonly split: SplitCalls;
   readonly waits: ReplicaWaits;
   readonly asker: Asker;
@@ -115,6 +116,7 @@ export class Calls implements Service {
     this.changes = executors.changes;
     this.turn = turn;
     this.backlog = backlog;
+    this.blocked = blocked;
     this.asker = asker;
     this.held = held;
     this.followerReads = new FollowerReads(world, executors);

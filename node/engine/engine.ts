@@ -37,7 +37,9 @@ import { OverlayTransaction } from "./overlay-transaction.ts";
 import { dropPagesAhead } from "./pages-ahead.ts";
 import { ReadPath } from "./read-path.ts";
 import { RecordCache } from "./record-cache.ts";
+import { RecordSampler } from "./record-sampler.ts";
 import { SideTransactions } from "./side-transactions.ts";
+import { verifySize } from "./size-check.ts";
 import { Slab } from "./slab.ts";
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
 import { type SlotIdentity, SlotSpace } from "./slot-space.ts";
@@ -91,7 +93,9 @@ export class Engine {
   readonly keyspaces: KeyspaceCollector;
   readonly expirer: Expirer;
   readonly incoming: IncomingGenerations;
+  readonly sampler: RecordSampler;
   readonly #store: Store;
+  readonly #clock: Clock;
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
   readonly #transaction: OverlayTransaction;
@@ -116,6 +120,8 @@ export class Engine {
     };
     const reads = new ReadPath(options, { store, cache, clock, fatal: readFailed });
     this.#store = store;
+    this.#clock = clock;
+    this.sampler = new RecordSampler(store, cache);
     this.#cache = cache;
     this.#reads = reads;
     this.#snapshotDeps = { cache, store, loads: new Map(), fatal: readFailed };
@@ -363,6 +369,12 @@ export class Engine {
   /** The slot's applied index has moved without a change of its data: it is flushed too, or the log would be kept for it. */
   noteApplied(space: SlotSpace): void {
     this.#cache.dirty.enqueue(space);
+  }
+
+  /** Checks the slot's size against what the database has: see size-check.ts. */
+  verifySize(space: SlotSpace, signal: AbortSignal): Promise<void> {
+    const runAlone = (work: () => Promise<void>) => this.flusher.runAlone(work);
+    return verifySize(space, { store: this.#store, clock: this.#clock, dirty: this.#cache.dirty, runAlone }, signal);
   }
 
   /** What of the slot's log the database has durably: entries up to here are not needed for recovery. */

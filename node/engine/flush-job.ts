@@ -42,32 +42,39 @@ export async function assembleBatch(
   for (;;) {
     const parts = job.filter(({ frozen }) => !frozen.isAbandoned);
     const batch = deps.store.newBatch();
+    const erasedBytes: number[] = [];
     for (const part of parts) {
-      await encodeEntries(part, batch, deps);
+      erasedBytes.push(await encodeEntries(part, batch, deps));
       await measureUnseen(part, deps.store);
     }
     if (parts.some(({ frozen }) => frozen.isAbandoned)) {
       batch.discard();
       continue;
     }
-    for (const part of parts) finishPart(part, batch);
+    for (const [i, part] of parts.entries()) finishPart(part, batch, erasedBytes[i] as number);
     batch.put(countersKey(), deps.counters());
     return { batch, parts };
   }
 }
 
-async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: FlushJobDeps): Promise<void> {
+/** Answers the bytes of the pages that it has left out because their trees were dropped. */
+async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: FlushJobDeps): Promise<number> {
   const { slab } = deps.cache;
   const { list } = frozen;
   const target = { frozen, out: batch };
   const erase = (key: Buffer) => batch.delete(key);
   // Not left to the collector: it takes what it finds of a tree from the slot's size, which the cache does for these.
-  const dropped = { frozen, out: { put: erase, delete: erase } };
+  let erasedBytes = 0;
+  const erasePage = (key: Buffer, value: Buffer) => {
+    erasedBytes += PAGE_KEY_BYTES + value.length;
+    erase(key);
+  };
+  const dropped = { frozen, out: { put: erasePage, delete: erase } };
   const pace = new Pace(deps.clock);
   frozen.phase = "encoding";
   // Before the puts: a record may have an earlier expiry again.
   for (let step = 0; step < frozen.staleExpiryKeys.count; step++) {
-    if (frozen.isAbandoned) return;
+    if (frozen.isAbandoned) return 0;
     batch.delete(frozen.staleExpiryKeys.at(step));
     if (pace.isDue(step)) await pace.nextTurn();
   }
@@ -80,6 +87,7 @@ async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: Flu
     if (ref !== 0) encodeEntry(slab, ref, deps.cache.isOfTrees(ref, frozen.droppedTrees) ? dropped : target);
     if (pace.isDue(step)) await pace.nextTurn();
   }
+  return erasedBytes;
 }
 
 /** Takes pages that were deleted unread from the slot's size, as the database still has them; of many by a sample. */
@@ -101,7 +109,10 @@ async function measureUnseen({ space, frozen }: FlushPart, store: Store): Promis
   space.sizeBytes -= sizeBytes;
 }
 
-function finishPart({ space, frozen }: FlushPart, batch: StoreBatch): void {
+function finishPart({ space, frozen }: FlushPart, batch: StoreBatch, erasedBytes: number): void {
+  // The slot itself loses these bytes when the flush settles. A crash or a snapshot sees only this record.
+  if (erasedBytes > 0)
+    frozen.record = { ...frozen.record, sizeBytes: Math.max(0, frozen.record.sizeBytes - erasedBytes) };
   const { generation } = frozen.record;
   frozen.early.addTo(batch);
   for (const tree of frozen.droppedTrees) batch.put(droppedTreeKey(generation, tree), NOTHING);

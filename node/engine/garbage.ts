@@ -120,7 +120,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     // Alone: the slot record says the size, too, and no flush may write another one meanwhile.
     await this.deps.runAlone(async () => {
       let size: SizeChange | undefined;
-      const { doneCount } = await this.#deleteMarked(
+      const { doneCount, entries } = await this.#deleteMarked(
         marks,
         (mark) => treeRange(generation, parseDroppedTreeKey(mark)),
         (batch, entries) => {
@@ -129,8 +129,13 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
         },
       );
       size?.apply();
-      // What was cached of a dropped tree left the slot's size when its flush had ended: the record does not know that yet.
-      if (space.flushed.sizeBytes !== space.sizeBytes) this.deps.cache.dirty.enqueue(space);
+      if (space.generation === generation && space.deadBytes !== undefined) {
+        for (const { key, value } of entries) {
+          space.deadBytes.noteCollected(parseDroppedTreeKey(key), PAGE_KEY_BYTES + value.length);
+        }
+        for (const mark of marks.slice(0, doneCount))
+          space.deadBytes.noteCollected(parseDroppedTreeKey(mark), Infinity);
+      }
       const isLeft = doneCount < marks.length || marks.length === TURN_KEYS;
       if (isLeft && space.generation === generation) space.mayHaveDroppedTrees = true;
     });

@@ -222,6 +222,7 @@ export function droppedTreeKey(generation: Generation, tree: TreeId): Buffer {
   return key;
 }
 
+/** It also reads the tree from the key of a page. */
 export function parseDroppedTreeKey(key: Buffer): TreeId {
   return key.readUInt16BE(PREFIX_BYTES) * TWO_32 + readU32(key, PREFIX_BYTES + 2);
 }

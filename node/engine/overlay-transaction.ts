@@ -20,6 +20,7 @@ import { Prng } from "../base/prng.ts";
 import type { Keyspace, ReplacedDatabases } from "../meta/databases.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "./cache-entry.ts";
 import { DatabaseOverlay } from "./database-overlay.ts";
+import { type DeadBytes, visitTrees } from "./dead-bytes.ts";
 import { pageKey, recordKey, recordKeyOffset } from "./key-codec.ts";
 import { lostPage, Misses } from "./misses.ts";
 import { Overlay, type TouchedVisitor } from "./overlay.ts";
@@ -35,7 +36,7 @@ import {
 import { PageEdits } from "./page-edits.ts";
 import type { ReadPath } from "./read-path.ts";
 import type { RecordCache } from "./record-cache.ts";
-import { recordExpireAtMs } from "./record-format.ts";
+import { isRecordTree } from "./record-format.ts";
 import { scanKeyspace } from "./record-scan.ts";
 import { ScanOrder } from "./scan-order.ts";
 import type { Ref } from "./slab.ts";
@@ -66,6 +67,8 @@ export class OverlayTransaction implements Transaction {
   readonly #view = new View();
   readonly #edited = new View();
   readonly #discarded: TreeId[] = [];
+  /** Records with trees that were read from the database, in a slot that estimates its dead bytes. */
+  #loadedValues: Buffer[] | undefined;
   #space: SlotSpace | undefined;
   #hasWrites = false;
   /** The slot takes it over with a commit that writes, and only then: a replay finds the trees that the first run made. */
@@ -178,14 +181,28 @@ export class OverlayTransaction implements Transaction {
     if (hadWrites) {
       space.nextTreeId = this.#nextTreeId;
       space.databases = this.#databases.map;
+      const { deadBytes } = space;
+      if (deadBytes !== undefined && this.#discarded.length > 0) this.#noteDropped(deadBytes);
       this.#commit.writeTo(space);
       space.keyCount += this.#countDelta;
+      if (deadBytes !== undefined && this.#databases.flushed !== 0) deadBytes.noteFlushed(space);
       for (const tree of this.#discarded) space.droppedTrees.push(tree);
       this.#cache.dirty.enqueue(space);
     }
     if (abandoned !== undefined) this.#cache.dropListed(abandoned);
     this.#end(space);
     return hadWrites;
+  }
+
+  /** The sizes of the discarded trees are in their records as these were before the transaction. */
+  #noteDropped(deadBytes: DeadBytes): void {
+    const discarded = new Set(this.#discarded);
+    const note = (tree: TreeId, sizeBytes: number) => discarded.has(tree) && deadBytes.noteDropped(tree, sizeBytes);
+    for (const buf of this.#loadedValues ?? []) visitTrees({ buf, start: 0, end: buf.length }, note);
+    for (let i = 0; i < this.#overlay.count; i++) {
+      const { pageFlag, ref } = this.#overlay.at(i);
+      if (pageFlag === 0 && ref !== 0 && this.#cache.view(ref, this.#view)) visitTrees(this.#view, note);
+    }
   }
 
   /** Drops the overlay. What was read from the database is kept in the cache. */
@@ -350,6 +367,7 @@ export class OverlayTransaction implements Transaction {
     this.#overlay.clear();
     this.#scanOrder = undefined;
     this.#discarded.length = 0;
+    this.#loadedValues = undefined;
     this.#countDelta = 0;
     this.#lastEnd = -1;
   }
@@ -363,6 +381,7 @@ export class OverlayTransaction implements Transaction {
   }
 
   #end(space: SlotSpace): void {
+    if (this.#overlay.hasLoaded) this.#loadedValues = undefined;
     if (this.#overlay.hasLoaded && !this.#databases.isEmptied) {
       for (let i = 0; i < this.#overlay.count; i++) {
         const entry = this.#overlay.at(i);
@@ -425,7 +444,7 @@ export class OverlayTransaction implements Transaction {
     if (!existed || entry.pageFlag !== 0) return;
     const isNew = (flags & FLAG_DIRTY) !== 0 && (flags & FLAG_PARITY) === this.#activeSpace().parity;
     // Before a lasting transaction commits, a flush may store the record.
-    entry.setPreviousExpiry(this.#cache.expireAtMs(ref), !isNew || this.#isLasting);
+    this.#cache.copyExpiry(ref, entry, !isNew || this.#isLasting);
   }
 
   /** The cache may have moved or evicted any entry since a lasting transaction met it. */
@@ -450,6 +469,10 @@ export class OverlayTransaction implements Transaction {
     const entry = this.#overlay.addRecord(hash, buf, start, end);
     entry.keyspace = this.#databases.keyspace;
     this.#setLoaded(entry, value);
+    if (this.#activeSpace().deadBytes !== undefined && value !== undefined && isRecordTree(value, 0)) {
+      this.#loadedValues ??= [];
+      this.#loadedValues.push(value);
+    }
     return entry;
   }
 
@@ -519,7 +542,7 @@ export class OverlayTransaction implements Transaction {
     entry.state = OVERLAY_LOADED;
     entry.setWhole(value ?? EMPTY);
     entry.setPrevious(0, value !== undefined, value === undefined ? 0 : entry.keyEnd - entry.keyStart + value.length);
-    if (entry.pageFlag === 0 && value !== undefined) entry.setPreviousExpiry(recordExpireAtMs(value, 0), true);
+    if (entry.pageFlag === 0 && value !== undefined) entry.setPreviousExpiry(value, 0, true);
   }
 
   /** The overlay's entry of a page that is about to be written. Whether the database has it does not matter. */

@@ -32,7 +32,6 @@ import { EvictedFilter } from "./evicted-filter.ts";
 import type { Generation } from "./key-codec.ts";
 import type { OverlayEntry } from "./overlay-entry.ts";
 import { PageReaders } from "./page-readers.ts";
-import { recordExpireAtMs } from "./record-format.ts";
 import { ALLOCATED, type Ref, type Slab, type SlabChunk } from "./slab.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
 import type { TreeId, View } from "./transaction.ts";
@@ -145,14 +144,12 @@ export class RecordCache {
     return ((words[at + WORD_FLAGS] as number) & KEY_LENGTH_MASK) + (words[at + WORD_LENGTH] as number);
   }
 
-  /** When the record at `ref`, which exists, expires, ms since 1970; 0 where it has no expiry. */
-  expireAtMs(ref: Ref): number {
+  /** Gives `entry` the expiries of the record at `ref`, which exists. See `setPreviousExpiry`. */
+  copyExpiry(ref: Ref, entry: OverlayEntry, isStored: boolean): void {
     const { buf, words } = this.slab.chunkOf(ref);
     const at = this.slab.wordOf(ref);
-    return recordExpireAtMs(
-      buf,
-      (at << 2) + ENTRY_HEADER_BYTES + ((words[at + WORD_FLAGS] as number) & KEY_LENGTH_MASK),
-    );
+    const start = (at << 2) + ENTRY_HEADER_BYTES + ((words[at + WORD_FLAGS] as number) & KEY_LENGTH_MASK);
+    entry.setPreviousExpiry(buf, start, isStored);
   }
 
   /**
@@ -284,6 +281,7 @@ export class RecordCache {
       if (space.isComplete) this.drop(ref);
     } else if (isDropped) {
       space.sizeBytes -= this.sizeOf(ref);
+      space.deadBytes?.noteCollected(this.#treeOf(ref), this.sizeOf(ref));
       this.drop(ref);
     }
   }
@@ -291,8 +289,11 @@ export class RecordCache {
   /** Whether the entry is a page of one of these trees. */
   isOfTrees(ref: Ref, trees: ReadonlySet<TreeId>): boolean {
     if (trees.size === 0 || (this.flagsOf(ref) & FLAG_PAGE) === 0) return false;
-    const { buf } = this.slab.chunkOf(ref);
-    return trees.has(buf.readUIntBE((this.slab.wordOf(ref) << 2) + ENTRY_HEADER_BYTES, 6));
+    return trees.has(this.#treeOf(ref));
+  }
+
+  #treeOf(page: Ref): TreeId {
+    return this.slab.chunkOf(page).buf.readUIntBE((this.slab.wordOf(page) << 2) + ENTRY_HEADER_BYTES, 6);
   }
 
   /** Frees the entries of abandoned lists: they must not come back if the slot goes back to their generation. */

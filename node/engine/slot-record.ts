@@ -3,7 +3,7 @@
  * Written in the same batch as the slot's dirty records, so that data and position always agree.
  * Source: docs/formats/keys.md, "Slot record". 80 bytes, big-endian:
  *
- * version u8 (1) · flags u8 (0) · 0 u16 · crc u32 · replica u64 · generation u64 · index u64 · term u64 · nowMs u64 ·
+ * version u8 (1) · flags u8 (1: size verified) · 0 u16 · crc u32 · replica u64 · generation u64 · index u64 · term u64 · nowMs u64 ·
  * key count u64 · next tree id u64 · bytes u64 · expiring count u64
  * Version 2 goes on with (term u64 · index u64) for each term end. A record without any is written in version 1.
  * Version 3 is that of a slot with databases. Before the term ends it has the next key space u32, and for each of 17 databases
@@ -22,6 +22,7 @@ const SLOT_RECORD_BYTES = 80;
 const DATABASE_BYTES = 20;
 const DATABASES_BYTES = 4 + (INTERNAL_DATABASE + 1) * DATABASE_BYTES;
 const TERM_END_BYTES = 16;
+const SIZE_VERIFIED = 1;
 /** So many of a slot's last terms are remembered. */
 export const MAX_TERM_ENDS = 16;
 
@@ -52,6 +53,8 @@ export interface SlotRecord {
   readonly nextTreeId: number;
   /** Estimated bytes of keys and values of records and pages. */
   readonly sizeBytes: number;
+  /** `sizeBytes` was checked against the stored entries (size-check.ts). Older releases ignore and clear it. */
+  readonly isSizeVerified?: boolean;
   /** Of the terms before the applied one, the oldest first. Kept from feature level 2 on. */
   readonly termEnds?: readonly TermEnd[] | undefined;
   /** Undefined while the generation has used database 0 alone. */
@@ -62,6 +65,7 @@ export function encodeSlotRecord(record: SlotRecord): Buffer {
   const { termEnds = [], databases } = record;
   const out = Buffer.alloc(SLOT_RECORD_BYTES + (databases ? DATABASES_BYTES : 0) + termEnds.length * TERM_END_BYTES);
   out[0] = versionOf(databases !== undefined, termEnds.length);
+  out[1] = record.isSizeVerified ? SIZE_VERIFIED : 0;
   writeU32(out, 4, record.applied.crc);
   let at = writeU64(out, 8, record.replica);
   at = writeU64(out, at, record.generation);
@@ -97,6 +101,7 @@ export function decodeSlotRecord(buf: Buffer): SlotRecord {
     nextTreeId: readNumber(buf, 56),
     sizeBytes: readNumber(buf, 64),
     expiringCount: readNumber(buf, 72),
+    ...(((buf[1] as number) & SIZE_VERIFIED) !== 0 && { isSizeVerified: true }),
     ...(length > 0 && {
       termEnds: Array.from({ length }, (_, i) => readTermEnd(buf, termEndsAt + i * TERM_END_BYTES)),
     }),

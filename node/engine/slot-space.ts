@@ -13,6 +13,7 @@ import { assert } from "../base/assert.ts";
 import type { HashKey } from "../base/hash.ts";
 import { FLAG_PARITY } from "./cache-entry.ts";
 import { DatabaseMap } from "./database-map.ts";
+import { DeadBytes } from "./dead-bytes.ts";
 import { type DirtyList, type EarlyWrites, KeyPack } from "./dirty-list.ts";
 import type { Generation } from "./key-codec.ts";
 import { MAX_TERM_ENDS, type SlotRecord } from "./slot-record.ts";
@@ -79,6 +80,10 @@ export class SlotSpace {
   nextTreeId: number;
   /** Keys and values of records and pages, estimated. */
   sizeBytes: number;
+  /** See SlotRecord. */
+  isSizeVerified: boolean;
+  /** Set while the slot's table has a size limit. */
+  deadBytes: DeadBytes | undefined;
   isComplete: boolean;
   isTracked: boolean;
   parity = 0;
@@ -136,6 +141,7 @@ export class SlotSpace {
     this.databases = record.databases && new DatabaseMap(record.databases);
     this.nextTreeId = record.nextTreeId;
     this.sizeBytes = record.sizeBytes;
+    this.isSizeVerified = record.isSizeVerified === true;
     this.isComplete = isComplete;
     this.isTracked = isComplete;
     this.flushed = record;
@@ -144,6 +150,11 @@ export class SlotSpace {
   /** Records of key spaces that no database has any more. */
   get abandonedCount(): number {
     return this.databases === undefined ? 0 : this.keyCount - this.databases.keptCount;
+  }
+
+  /** What a quota counts: `sizeBytes` without what was deleted, as far as that is known. */
+  get usedBytes(): number {
+    return this.deadBytes?.liveBytes(this) ?? Math.max(0, this.sizeBytes);
   }
 
   /** Bytes of entries that no freeze has taken yet. */
@@ -190,6 +201,7 @@ export class SlotSpace {
       expiringCount: this.expiringCount,
       nextTreeId: this.nextTreeId,
       sizeBytes: Math.max(0, this.sizeBytes),
+      ...(this.isSizeVerified && { isSizeVerified: true }),
       termEnds: this.termEnds,
       databases: this.databases?.toRecord(),
     };
@@ -201,6 +213,7 @@ export class SlotSpace {
     this.expiringCount = 0;
     this.databases = undefined;
     this.sizeBytes = 0;
+    this.deadBytes &&= new DeadBytes();
     this.isComplete = true;
     this.isTracked = true;
     this.droppedTrees = [];
@@ -228,6 +241,8 @@ export class SlotSpace {
     this.databases = flushed.databases && new DatabaseMap(flushed.databases);
     this.nextTreeId = flushed.nextTreeId;
     this.sizeBytes = flushed.sizeBytes;
+    this.isSizeVerified = flushed.isSizeVerified === true;
+    this.deadBytes &&= new DeadBytes();
     this.isComplete = false;
     this.isTracked = false;
     this.nextExpiryMs = 0;

@@ -18,6 +18,7 @@ import {
 } from "../meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import type { Topology } from "../meta/topology.ts";
+import type { Quotas } from "../quota/quotas.ts";
 import type { FollowingStatus } from "../replication/follower.ts";
 import type { NodeReport } from "./manager-agent.ts";
 import type { Peering } from "./peering.ts";
@@ -39,6 +40,7 @@ export interface ReportSources {
   readonly plane: () => DataPlane | undefined;
   readonly peering: () => Peering | undefined;
   readonly server: () => ClientServer | undefined;
+  readonly quotas?: () => Quotas | undefined;
   readonly featureLevel: () => number;
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
@@ -130,12 +132,14 @@ export class NodeReporter implements NodeReport {
         if (role !== "leader") continue;
         const known = tables.get(table) ?? { keys: 0, bytes: 0 };
         known.keys += shard.recordCount;
-        known.bytes += Math.max(0, shard.data.sizeBytes);
+        known.bytes += shard.data.usedBytes ?? Math.max(0, shard.data.sizeBytes);
         tables.set(table, known);
         rates.set(table, (rates.get(table) ?? 0) + this.#loads.rateOf(replica));
       }
     }
+    const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];
     return {
+      ...(quotas.length > 0 && { quotas }),
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),
       connectedClients: server()?.clients.count ?? 0,
       memoryBytes: measureMemory().rss,

@@ -35,6 +35,10 @@ export class EngineSlotData implements SlotData {
     return this.space.sizeBytes;
   }
 
+  get usedBytes(): number {
+    return this.space.usedBytes;
+  }
+
   get termEnds(): SlotData["termEnds"] {
     return this.space.termEnds;
   }

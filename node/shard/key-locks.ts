@@ -111,6 +111,11 @@ export class KeyLocks {
     return this.#locks.find((lock) => lock.isAwaited && lock.table === table);
   }
 
+  /** Whether a command in steps holds the key. One character of the name is a byte. */
+  isLocked(table: TableId, name: string): boolean {
+    return this.#locks.some((lock) => lock.isHeld && lock.table === table && lock.keys.has(name));
+  }
+
   /** A lock that one of these commands would break. The caller is to wait for it. */
   findBlocking(table: TableId, steps: readonly KeyedCommand[]): KeyLock | undefined {
     const held = this.#locks.filter((lock) => lock.isHeld && lock.table === table);

@@ -2,6 +2,7 @@
 
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { SlotData } from "./slot-data.ts";
+import type { SlotQuota } from "./slot-quota.ts";
 
 export interface RunSlot {
   readonly log: SlotLog;
@@ -12,6 +13,7 @@ export interface RunSlot {
   /** Grows whenever the data may change other than by a command of this leader. */
   readonly interruptionCount: number;
   commandCount: number;
+  readonly quota: SlotQuota | undefined;
   nowMs(): number;
   /** A command is about to look at its records. */
   noteUse(): void;

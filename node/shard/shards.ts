@@ -11,6 +11,7 @@ import type { Executors } from "./executor.ts";
 import { type FollowerOutcome, type FollowerRead, readOnFollower } from "./follower-read.ts";
 import { HeldTables } from "./held-tables.ts";
 import type { ShardNode } from "./shard-node.ts";
+import type { SlotQuota } from "./slot-quota.ts";
 import type { SlotShard } from "./slot-shard.ts";
 
 export class Shards implements Executors {
@@ -18,6 +19,7 @@ export class Shards implements Executors {
   readonly #node: ShardNode;
   /** By table, then by slot. */
   readonly #tables = new Map<TableId, (SlotShard | undefined)[]>();
+  readonly #quotas = new Map<TableId, SlotQuota>();
   /** How many shards have someone who wants to know of what was written. */
   #listenerCount = 0;
   /** Turns that could not be logged. */
@@ -77,6 +79,7 @@ export class Shards implements Executors {
     // Data that are ahead of their log are being taken back.
     if (shard?.role !== "follower" || shard.state.index > Math.min(shard.log.index, shard.commitIndex))
       return "refused";
+    shard.quota?.noteFollowerUse(slot, read.command, read.argv);
     return readOnFollower(this.#node, shard, read);
   }
 
@@ -96,6 +99,18 @@ export class Shards implements Executors {
     }
     while (slots.length <= shard.slot) slots.push(undefined);
     slots[shard.slot] = shard;
+    shard.quota = this.#quotas.get(shard.table);
+  }
+
+  /** Gives the table's replicas a quota, also those that come later. Undefined takes it away. */
+  setQuota(table: TableId, quota: SlotQuota | undefined): void {
+    if (quota === undefined) this.#quotas.delete(table);
+    else this.#quotas.set(table, quota);
+    for (const shard of this.ofTable(table)) shard.quota = quota;
+  }
+
+  *ofTable(table: TableId): Iterable<SlotShard> {
+    for (const shard of this.#tables.get(table) ?? []) if (shard) yield shard;
   }
 
   remove(shard: SlotShard): void {

@@ -56,6 +56,8 @@ export interface SlotData {
   readonly nextExpiryMs: number;
   /** Keys and values, estimated. */
   readonly sizeBytes: number;
+  /** See SlotSpace. Absent where deleted data leaves `sizeBytes` at once. */
+  readonly usedBytes?: number;
   readonly termEnds?: SlotRecord["termEnds"];
   /** @param isBeside the transaction of another slot is open, and ends after this one. */
   begin(stamp: TransactionStamp, isBeside?: boolean): void;

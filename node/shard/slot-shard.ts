@@ -39,11 +39,12 @@ import type { ReplicaRole } from "./replica-log.ts";
 import type { RunSlot } from "./run-slot.ts";
 import type { FinishedRun, ShardNode } from "./shard-node.ts";
 import { MAX_ENTRY_BYTES, MAX_MISSES, type SlotData, type SlotState, TOO_LARGE } from "./slot-data.ts";
+import type { SlotQuota } from "./slot-quota.ts";
 import { replayUpTo } from "./slot-replay.ts";
 import { SlotTime } from "./slot-time.ts";
 import { SteppedRun } from "./stepped-run.ts";
 import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./table-run.ts";
-import { areUnchanged, isAbsent, markKeys, readExpireAtMs } from "./watch-marks.ts";
+import { areUnchanged, isAbsent, markKeys, readExpiry } from "./watch-marks.ts";
 
 const NOT_LEADER: Refusal = { reason: "notLeader" };
 const FENCED: Refusal = { reason: "fenced" };
@@ -67,6 +68,8 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   /** Of a consistent table: no flush, and no replay at a follower, goes beyond it. Infinity in other tables. */
   commitIndex = Number.POSITIVE_INFINITY;
   leadership: Leadership | undefined = undefined;
+  /** Set while its table has a quota. */
+  quota: SlotQuota | undefined = undefined;
   interruptionCount = 0;
   /** Commands executed for clients since the slot's load was last measured. */
   commandCount = 0;
@@ -160,6 +163,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     reply.end();
     this.#missCount = 0;
     this.commandCount++;
+    this.quota?.noteUse(command, argv);
     if (command.countsLookups) node.countLookups();
     if (hasEvents) node.events.announceLast();
     if (hasChanges) this.#commit();
@@ -181,6 +185,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun {
+    this.quota?.noteUse(command, argv);
     if (reach !== undefined || steppingOf(command) !== undefined) {
       return new SteppedRun(this, this.#node, { command, argv, slotCount: reach?.slots });
     }
@@ -244,6 +249,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     state.crc = log.crc;
     state.nowMs = this.#node.stamp.nowMs;
     this.data.commit(state);
+    this.quota?.noteCommit(log.slot);
     this.leadership?.noteEntry({ slot: log.slot, term: log.term, index: log.index });
   }
 
@@ -285,7 +291,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     const nowMs = this.nowMs();
     this.#watchers ??= new KeyWatchers();
     try {
-      return this.#watchers.versionOf(key, nowMs, () => readExpireAtMs(this, key));
+      return this.#watchers.versionOf(key, nowMs, () => readExpiry(this, key));
     } catch (thrown) {
       // Only while the database is closed: nothing can be read then.
       if (thrown !== MISS) throw thrown;
@@ -557,7 +563,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   #isLimited(): boolean {
-    const error = this.#node.deps.refuseForRoom();
+    const error = this.#node.deps.refuseForRoom() ?? this.quota?.refuseGrowth();
     if (error === undefined) return false;
     this.refusal = { reason: "limit", error };
     return true;

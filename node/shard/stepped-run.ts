@@ -56,6 +56,11 @@ interface PreparedWrite {
   readonly stepped: SteppedCommand;
 }
 
+/** Without `expiredMs`: putting an old one back would lose what other commands have noted since. */
+function countedLookups(): { found: number; absent: number } {
+  return { found: lookups.found, absent: lookups.absent };
+}
+
 export class SteppedRun extends SlotRun {
   writtenSlots: readonly number[] = [];
   /** The table's number of slots where the keys may lie in several of them. */
@@ -131,7 +136,7 @@ export class SteppedRun extends SlotRun {
     if (isWhole) finishSteps(steps);
     const isEnough = () => this.#isReplyFinal && this.#reply.length >= REPLY_STEP_BYTES;
     const isDone = !isEnough() && takeStep(steps, node.deps.clock, isEnough);
-    this.#lookups = { ...lookups };
+    this.#lookups = countedLookups();
     this.#passReply(reply, isWhole ? Number.POSITIVE_INFINITY : REPLY_STEP_BYTES);
     if (!isWhole && (!isDone || this.#reply.length > 0)) return "more";
     // This step may have read a key that was live at the first step, and is not any more.
@@ -141,7 +146,7 @@ export class SteppedRun extends SlotRun {
     return "done";
   }
 
-  #begin({ protocol, outputLimitBytes }: ReplyWriter): { stamp: StepStamp; steps: Steps } {
+  #begin({ protocol, isRedis74, outputLimitBytes }: ReplyWriter): { stamp: StepStamp; steps: Steps } {
     const { node, host, command, argv } = this;
     const slotCount = this.#slotCount;
     const home = this.#enter(host.log.slot);
@@ -155,7 +160,7 @@ export class SteppedRun extends SlotRun {
     }
     const seed = command.isRandom ? node.deps.seeds.nextUint32() : 0;
     const stamp = { nowMs: this.#nowMs(), seed, level: node.deps.level() };
-    Object.assign(this.#reply, { protocol, outputLimitBytes });
+    Object.assign(this.#reply, { protocol, isRedis74, outputLimitBytes });
     return { stamp, steps: this.#prepare({ command, argv }, slots, stamp) };
   }
 
@@ -166,10 +171,11 @@ export class SteppedRun extends SlotRun {
     yield* main.execute(step, this.#reply, events?.tx);
     this.#isReplyFinal = true;
     this.#announce = events?.finish(this.#keepReplyHead());
-    const counted = { ...lookups };
+    const counted = countedLookups();
     if (main.trial.changes.length > 0 && this.#slotCount !== undefined) yield* this.#prepareEffects(main, stamp);
     else if (main.trial.changes.length > 0) {
-      this.#writes.push({ slot: this.#enter(host.log.slot), argv: step.argv, stepped: main });
+      const argv = steppingOf(step.command)?.pinTime?.(step.argv, stamp.nowMs) ?? step.argv;
+      this.#writes.push({ slot: this.#enter(host.log.slot), argv, stepped: main });
       yield* main.prepareCommit();
     }
     const sizeBytes = this.#writes.reduce((sum, { argv }) => sum + argv.sizeBytes() + 4 * argv.count + 4, 0);
@@ -200,7 +206,7 @@ export class SteppedRun extends SlotRun {
   #commit(stamp: StepStamp): void {
     const { node } = this;
     const bySlot = Map.groupBy(this.#writes, ({ slot }) => slot);
-    const counted = { ...lookups };
+    const counted = countedLookups();
     const open: RunSlot[] = [];
     Object.assign(node.stamp, stamp, { mayMiss: false });
     try {
@@ -257,7 +263,10 @@ export class SteppedRun extends SlotRun {
   }
 
   #validUntilMs(): number {
-    return Math.min(...this.#commands.map(({ validUntilMs }) => validUntilMs));
+    // A field that expires changes no page, so a read may show it. A write must replay alike at the time of its entry.
+    const mayWrite = this.command.flags.includes("write");
+    const deadlines = mayWrite ? this.#commands.map(({ trial }) => trial.deadlineMs) : [];
+    return Math.min(...deadlines, ...this.#commands.map(({ validUntilMs }) => validUntilMs));
   }
 
   /** @throws NOT_SERVED */

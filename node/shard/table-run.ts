@@ -28,10 +28,12 @@ import {
   slotOfKeys,
   type TableReach,
 } from "../commands/table/key-slots.ts";
+import { unlogged } from "../commands/table/unlogged.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { type SlotTransactions, TrialTransaction } from "../engine/trial-transaction.ts";
 import { INTERNAL_DATABASE } from "../meta/databases.ts";
+import { levelTooLowText } from "../meta/protocol-version.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -101,6 +103,9 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #isInEffects = false;
   #eventCount = 0;
   #afterCommit: (() => void)[] | undefined;
+  /** The running script is refused a command that grows a full table. */
+  #isScriptLimited = false;
+  #scriptCallCount = 0;
 
   /** Without a stamp of its own, the transaction of `home` has begun with the node's. With one, it is a lasting run. */
   constructor(node: ShardNode, home: RunSlot, { reach, lastingStamp }: RunShape) {
@@ -143,7 +148,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
       const { command } = batch[index] as BatchStep;
       if (this.#executeAt(batch, index, reply) === BLOCK) {
         if (mayBlock) return "block";
-        writeTimeout(command, reply);
+        this.#timeOut(command, reply);
       }
       const isTimed = !command.flags.includes("fast") || index % UNTIMED_COMMANDS === UNTIMED_COMMANDS - 1;
       if (isTimed && index < batch.length - 1 && deps.clock.monotonicMs() > endMs) throw LONG;
@@ -155,7 +160,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     // A script may have been killed in the middle of a walk.
     if (index !== this.#stepIndex) this.#walk = undefined;
     this.#stepIndex = index;
-    if (this.#executeAt(batch, index, reply) === BLOCK) writeTimeout((batch[index] as BatchStep).command, reply);
+    if (this.#executeAt(batch, index, reply) === BLOCK) this.#timeOut((batch[index] as BatchStep).command, reply);
   }
 
   #executeAt(batch: readonly BatchStep[], index: number, reply: ReplyWriter): typeof BLOCK | void {
@@ -175,6 +180,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     if (listener && command.traits.includes("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
     if (command.program !== undefined) return command.program(this, argv, reply);
     if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
+    this.#home.slot.quota?.noteUse(command, argv);
     const { found, absent } = lookups;
     let result: typeof BLOCK | void;
     if (slot === ALL_SLOTS) result = this.#walkOn({ command, argv }, reply);
@@ -191,12 +197,42 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return result;
   }
 
+  beginScript(flags: readonly string[] | undefined): string | undefined {
+    this.#isScriptLimited = flags === undefined;
+    return flags === undefined || flags.includes("allow-oom") ? undefined : this.#home.slot.quota?.refuseGrowth();
+  }
+
   call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean {
+    // A follower of an older release could not replay it.
+    if (command.level > (this.#lastingStamp ?? this.#node.stamp).level) {
+      reply.error(levelTooLowText(command.name, command.level));
+      return true;
+    }
+    const { quota } = this.#home.slot;
+    if (quota !== undefined && argv.database !== INTERNAL_DATABASE) {
+      const error = this.#isScriptLimited && command.isLimited ? quota.refuseGrowth() : undefined;
+      if (error !== undefined) {
+        reply.error(error);
+        return true;
+      }
+      if (command.isWrite) this.#isScriptLimited = false;
+      this.#scriptCallCount++;
+    }
     // As in Redis, a script that has begun to write may end its work.
     const refusal = command.isLimited ? this.#node.deps.refuseForRoom() : undefined;
     const result = refusal === undefined || this.hasWrites ? this.execute(command, argv, reply) : reply.error(refusal);
-    if (result === BLOCK) writeTimeout(command, reply);
+    if (result === BLOCK) this.#timeOut(command, reply);
     return result !== OUT_OF_REACH;
+  }
+
+  /** Ends a command that has just answered BLOCK, and may not wait. */
+  #timeOut(command: DataCommand, reply: ReplyWriter): void {
+    const { deps, replayReply } = this.#node;
+    for (const note of command.reading?.takeNotes?.() ?? []) {
+      replayReply.clear();
+      this.execute(deps.resolve(note) as DataCommand, note, replayReply);
+    }
+    writeTimeout(command, reply);
   }
 
   afterCommit(run: () => void): void {
@@ -223,10 +259,11 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     // A write draws by its place in the entry, as its replay will. Two reads in a row must not draw the same.
     context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -1 - this.#readCount));
     share.slot.commandCount++;
+    const unloggedCount = unlogged.count;
     const result = this.#isInEffects ? step.command.execute(context) : this.#executeWithEvents(step.command);
     // Only now, since a read that has missed must draw the same again.
     if (!isWrite) this.#readCount++;
-    else if (result !== BLOCK) share.commands.push(step);
+    else if (result !== BLOCK && unlogged.count === unloggedCount) share.commands.push(step);
     return result;
   }
 
@@ -264,6 +301,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     shares.length = 0;
     for (const { slot } of changed) slot.notifyWatchers();
     for (const run of this.#afterCommit ?? []) run();
+    if (this.#scriptCallCount > 0) this.#home.slot.quota?.noteScriptCalls(this.#scriptCallCount);
     return changed.map((share) => share.log.slot);
   }
 

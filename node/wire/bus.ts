@@ -18,6 +18,8 @@ export const TOPICS = {
   tracking: 5,
   monitor: 6,
   eventSettings: 7,
+  quota: 8,
+  scriptDenials: 16,
 } as const;
 
 export type TopicName = Exclude<keyof typeof TOPICS, "greetingBegins" | "greetingEnds">;

@@ -12,6 +12,7 @@ import type { ListenerSettings } from "../connection/listener.ts";
 import type { OutputLimits } from "../connection/output-limits.ts";
 import { between, type Parameter, parseMemory } from "./config.ts";
 import { listOptionParameters } from "./option-parameters.ts";
+import { listMemoryParameters } from "./quota-info.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { Statistics } from "./statistics.ts";
 
@@ -101,7 +102,7 @@ export function listParameters(settings: ServerSettings, server: ServerFacts): r
     slowlogMicros: (micros) =>
       statistics.setThreshold("slowLog", micros < 0 ? Number.POSITIVE_INFINITY : micros / 1000),
   });
-  return [EVENTS, ...ofOptions, ...listOtherParameters(settings, server)];
+  return [EVENTS, ...ofOptions, ...listOtherParameters(settings, server), ...listMemoryParameters(server.log)];
 }
 
 export type ScriptOptions = Pick<NodeOptions, "busyReplyMs" | "scriptLimitMs">;

@@ -1,0 +1,50 @@
+/** What INFO and CONFIG say about a table's `quota.maxBytes`, in the fields in which Redis reports `maxmemory`. */
+
+import type { Logger } from "../../base/log.ts";
+import type { TableLimits } from "../../calls/table-limits.ts";
+import type { Parameter } from "./config.ts";
+
+/**
+ * The fields that replace the node's in a section of INFO. Tools divide `used_memory` by `maxmemory`, so both are the table's.
+ * @param human writes a size as Redis does.
+ */
+export function quotaLines(
+  limits: TableLimits | undefined,
+  section: string,
+  human: (sizeBytes: number) => string,
+): Readonly<Record<string, string | number>> {
+  if (limits?.maxBytes === undefined) return {};
+  if (section === "stats") return { evicted_keys: limits.evictedKeys };
+  if (section !== "memory") return {};
+  const { maxBytes, usedBytes, policy } = limits;
+  return {
+    used_memory: usedBytes,
+    used_memory_human: human(usedBytes),
+    maxmemory: maxBytes,
+    maxmemory_human: human(maxBytes),
+    maxmemory_policy: policy,
+  };
+}
+
+/** What CONFIG GET answers in place of the node's value. Undefined for other parameters, and for tables without a size limit. */
+export function quotaParameter(limits: TableLimits | undefined, name: string): string | undefined {
+  if (limits?.maxBytes === undefined) return undefined;
+  if (name === "maxmemory") return String(limits.maxBytes);
+  return name === "maxmemory-policy" ? limits.policy : undefined;
+}
+
+/** People port these lines from redis.conf. They are accepted, and must never start deleting data. */
+export function listMemoryParameters(log: Logger): readonly Parameter[] {
+  const ignored = (name: string, unset: string, field: string) => ({
+    name,
+    value: unset,
+    apply: (value: string) => {
+      if (value.toLowerCase() === unset) return;
+      log.warn({ value: value.slice(0, 64) }, `CONFIG SET ${name} has no effect: set the table's ${field} instead`);
+    },
+  });
+  return [
+    { ...ignored("maxmemory", "0", "quota.maxBytes"), kind: "memory" },
+    { ...ignored("maxmemory-policy", "noeviction", "quota.evictionPolicy"), kind: "text" },
+  ];
+}

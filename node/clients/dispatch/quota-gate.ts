@@ -1,0 +1,42 @@
+/**
+ * Applies a table's quota where a client's command enters the cluster. A forwarded command has passed this gate at its
+ * first node, so peer links are never throttled.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { TableLimits } from "../../calls/table-limits.ts";
+import type { Command } from "../../commands/table/command.ts";
+import type { Client, Verdict } from "../client.ts";
+import type { Session } from "../commands/session.ts";
+import type { CommandPlan } from "./command-plan.ts";
+
+export interface GatedDispatcher {
+  planOf(argv: Argv): CommandPlan | undefined;
+  /** Dispatches behind the gate. */
+  pass(client: Client, argv: Argv): Verdict;
+  refuse(client: Client, text: string, plan: CommandPlan): Verdict;
+}
+
+/** Dispatches a command of a client whose table has a quota. */
+export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatcher): Verdict {
+  const { access, transaction } = client.session;
+  const limits = access.table.limits as TableLimits;
+  const plan = dispatcher.planOf(argv);
+  if (plan === undefined || !isCounted(plan.command) || !access.isAuthenticated || access.table.isRestoring) {
+    return dispatcher.pass(client, argv);
+  }
+  const isThrottled = !access.isAdmin;
+  if (isThrottled && !limits.admits(client)) return "retry";
+  // As in Redis, a command that is refused while it is queued makes EXEC fail. The leader checks again at EXEC.
+  const { command } = plan;
+  const refusal =
+    transaction.isOpen && command.scope === "data" && command.isLimited ? limits.refuseGrowth() : undefined;
+  const verdict = refusal === undefined ? dispatcher.pass(client, argv) : dispatcher.refuse(client, refusal, plan);
+  if (isThrottled && verdict !== "retry" && verdict !== "whenEmpty") limits.charge(client);
+  return verdict;
+}
+
+/** Commands on data, and those that publish. Logins, health checks and commands about the connection are free. */
+function isCounted(command: Command<Session>): boolean {
+  return command.scope === "data" || (command.group === "pubsub" && command.traits.includes("pausedAsWrite"));
+}

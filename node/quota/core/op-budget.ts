@@ -1,0 +1,108 @@
+/**
+ * One node's part of a table's `maxOpsPerSecond` (docs/decisions/0040-quotas.md). Pure.
+ *
+ * Every node keeps a copy of one balance: the limit fills it, and the commands of all nodes drain it. A node gets tokens at a
+ * rate that is proportional to the balance and to its share of the waiting connections. So the balance settles where the
+ * cluster's rate equals the limit, wherever the load is.
+ */
+
+/** At rest the balance holds the commands of so long. Reports must take much less, or the rate would swing. */
+const SETTLE_SECONDS = 0.25;
+/** Small limits need a balance of a few commands. */
+const LEAST_BALANCE = 4;
+/** Lets busy nodes make up for the shares that others leave unused. */
+const HEADROOM = 1.25;
+/** What may run at once after a pause. */
+const BURST_SECONDS = 0.05;
+const LEAST_BURST = 2;
+/** No script holds its table's clients up for longer. */
+const MAX_DEBT_SECONDS = 5;
+/** Copies of the balance that differ by less are left alone: that much is in flight. */
+const TOLERANCE_SECONDS = 0.04;
+/** So much use is reported at once. */
+const REPORT_SECONDS = 0.02;
+
+export class OpBudget {
+  readonly limit: number;
+  /** The mean number of throttled connections here, and at all other nodes together. */
+  ownWaiting = 0;
+  otherWaiting = 0;
+  readonly #settleSeconds: number;
+  readonly #maxBalance: number;
+  readonly #maxTokens: number;
+  #balance: number;
+  #tokens: number;
+  #unreportedCount = 0;
+  #atMs: number;
+
+  constructor(limit: number, nowMs: number) {
+    this.limit = limit;
+    this.#settleSeconds = Math.max(SETTLE_SECONDS, LEAST_BALANCE / limit);
+    this.#maxBalance = HEADROOM * limit * this.#settleSeconds;
+    this.#maxTokens = Math.max(LEAST_BURST, BURST_SECONDS * limit);
+    this.#balance = this.#maxBalance;
+    this.#tokens = this.#maxTokens;
+    this.#atMs = nowMs;
+  }
+
+  /** While it is, no command runs, not even with a token that was taken before. */
+  get isInDebt(): boolean {
+    return this.#balance <= 0;
+  }
+
+  /** Whole tokens that can be taken, as of the last `advance`. */
+  get available(): number {
+    return this.isInDebt ? 0 : Math.floor(this.#tokens);
+  }
+
+  get hasUnreported(): boolean {
+    return this.#unreportedCount > 0;
+  }
+
+  get isReportDue(): boolean {
+    return this.#unreportedCount >= REPORT_SECONDS * this.limit;
+  }
+
+  /** How far the balance is below its maximum, in milliseconds of the limit. */
+  get debtMs(): number {
+    return Math.round((1000 * (this.#maxBalance - this.#balance)) / this.limit);
+  }
+
+  advance(nowMs: number): void {
+    const seconds = (nowMs - this.#atMs) / 1000;
+    this.#atMs = nowMs;
+    this.#balance = Math.min(this.#maxBalance, this.#balance + this.limit * seconds);
+    const weight = Math.max(1, this.ownWaiting);
+    const rate = ((Math.max(0, this.#balance) / this.#settleSeconds) * weight) / (weight + this.otherWaiting);
+    this.#tokens = Math.min(this.#maxTokens, this.#tokens + rate * seconds);
+  }
+
+  /** Takes tokens, or gives unused ones back with a negative count. */
+  take(count: number): void {
+    this.#tokens = Math.min(this.#maxTokens, this.#tokens - count);
+  }
+
+  /** Commands have run here. */
+  spend(count: number): void {
+    this.#unreportedCount += count;
+    this.#drain(count);
+  }
+
+  takeUnreported(): number {
+    const count = this.#unreportedCount;
+    this.#unreportedCount = 0;
+    return count;
+  }
+
+  /** Commands have run at another node. The copies of the balance drift apart when a node starts or stalls, so they converge here. */
+  noteReport(count: number, debtMs: number): void {
+    this.#drain(count);
+    const difference = this.#maxBalance - (debtMs * this.limit) / 1000 - this.#balance;
+    const beyond = Math.abs(difference) - Math.max(1, TOLERANCE_SECONDS * this.limit);
+    if (beyond > 0) this.#drain((-Math.sign(difference) * beyond) / 2);
+  }
+
+  #drain(count: number): void {
+    this.#balance = Math.max(-MAX_DEBT_SECONDS * this.limit, this.#balance - count);
+  }
+}

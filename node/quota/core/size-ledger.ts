@@ -1,0 +1,128 @@
+/**
+ * One node's account of a table's size, and the rules that follow from it (docs/decisions/0040-quotas.md). Pure.
+ *
+ * Invariants
+ * 1. Each slot counts once, with the last size that was heard. So a failover neither doubles nor loses it.
+ * 2. The growth that other leaders have not confirmed stays within a window, so they miss at most 3 % of the limit.
+ * 3. Above the limit, the node with the coldest keys evicts first. The others join within the next 2 %.
+ * 4. From 4 % above the limit, writers may add half of what eviction frees.
+ */
+
+const UNCONFIRMED_SHARE = 0.03;
+const EVICTION_BAND = 0.02;
+const SLOWDOWN_SHARE = 1.04;
+/** A change of this share of the limit is reported at once. It is also the most that slowed writers can save up. */
+const STEP_SHARE = 0.005;
+/** Coldness travels as its logarithm: so many steps for a factor of two. */
+const STEPS_AN_OCTAVE = 16;
+const MIDDLE_STEP = 2 ** 15;
+/** A node whose keys are so many steps warmer than the coldest waits for half of the band. */
+const HALF_BAND_STEPS = 4;
+
+/** A positive coldness as it is compared and sent: from 1 to 65,535. */
+export function coldnessStep(coldness: number): number {
+  return Math.max(1, Math.min(2 * MIDDLE_STEP - 1, MIDDLE_STEP + Math.round(STEPS_AN_OCTAVE * Math.log2(coldness))));
+}
+
+export class SizeLedger {
+  maxBytes: number;
+  usedBytes = 0;
+  /** The nodes that lead slots of the table, without this one. */
+  otherLeaderCount = 0;
+  /** What this node has added since the report that all other leaders have confirmed. */
+  unconfirmedBytes = 0;
+  readonly #sizes: Float64Array;
+  readonly #changed = new Set<number>();
+  #unreportedBytes = 0;
+  #creditBytes = 0;
+  /** The part of the band in which this node leaves the eviction to others. */
+  #deference = 0;
+
+  constructor(slotCount: number, maxBytes: number) {
+    this.#sizes = new Float64Array(slotCount);
+    this.maxBytes = maxBytes;
+  }
+
+  get isOver(): boolean {
+    return this.usedBytes > this.maxBytes;
+  }
+
+  get hasChanges(): boolean {
+    return this.#changed.size > 0;
+  }
+
+  /** Whether the others must hear of the changes before the next regular report. */
+  get isReportDue(): boolean {
+    return (
+      Math.abs(this.#unreportedBytes) >= STEP_SHARE * this.maxBytes || 2 * this.unconfirmedBytes > this.#windowBytes
+    );
+  }
+
+  get awaitsConfirmation(): boolean {
+    return this.unconfirmedBytes > this.#windowBytes;
+  }
+
+  /** Whether writers of a table that can evict must wait. */
+  get awaitsEviction(): boolean {
+    return this.#creditBytes <= 0 && this.#isFarOver;
+  }
+
+  /** What this node is to evict now. Nothing unless it is positive. */
+  get excessBytes(): number {
+    return this.usedBytes - this.maxBytes * (1 + EVICTION_BAND * this.#deference);
+  }
+
+  get #windowBytes(): number {
+    return (UNCONFIRMED_SHARE * this.maxBytes) / this.otherLeaderCount;
+  }
+
+  get #isFarOver(): boolean {
+    return this.usedBytes > SLOWDOWN_SHARE * this.maxBytes;
+  }
+
+  /** The size of a slot that this node leads. */
+  setLed(slot: number, sizeBytes: number): void {
+    const growthBytes = sizeBytes - (this.#sizes[slot] as number);
+    if (growthBytes === 0) return;
+    if (growthBytes > 0 && this.#isFarOver) this.#creditBytes -= growthBytes;
+    this.#changed.add(slot);
+    this.#unreportedBytes += growthBytes;
+    this.unconfirmedBytes = this.otherLeaderCount === 0 ? 0 : Math.max(0, this.unconfirmedBytes + growthBytes);
+    this.setHeard(slot, sizeBytes);
+  }
+
+  /** The size of a slot that another node leads, or none. */
+  setHeard(slot: number, sizeBytes: number): void {
+    const growthBytes = sizeBytes - (this.#sizes[slot] as number);
+    this.#sizes[slot] = sizeBytes;
+    this.usedBytes += growthBytes;
+    if (!this.#isFarOver) this.#creditBytes = 0;
+    else if (growthBytes < 0) {
+      const shareBytes = -growthBytes / (2 * (1 + this.otherLeaderCount));
+      this.#creditBytes = Math.min(STEP_SHARE * this.maxBytes, this.#creditBytes + shareBytes);
+    }
+  }
+
+  /** Both as `coldnessStep` gives them, or 0 where they are not known. `coldest` is that of the other nodes. */
+  compareColdness(own: number, coldest: number): void {
+    this.#deference = 1 - 2 ** (Math.min(0, own - coldest) / HALF_BAND_STEPS);
+  }
+
+  /** The slot is part of the next report, even if it has not changed. */
+  repeat(slot: number): void {
+    this.#changed.add(slot);
+  }
+
+  /** The sizes for a report. */
+  takeChanges(): { readonly slot: number; readonly usedBytes: number }[] {
+    const sizes = Array.from(this.#changed, (slot) => ({ slot, usedBytes: this.#sizes[slot] as number }));
+    this.#changed.clear();
+    this.#unreportedBytes = 0;
+    return sizes;
+  }
+
+  /** The other leaders have a report that was made when `unconfirmedBytes` was this. */
+  confirm(sizeBytes: number): void {
+    this.unconfirmedBytes = Math.max(0, this.unconfirmedBytes - sizeBytes);
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Chooses victims from samples: the coldest fifth of each, as Redis evicts one key for five that it samples. The runners-up
+ * compete again with the next sample. Pure.
+ */
+
+import type { SampledRecord } from "../../engine/record-sampler.ts";
+
+const SAMPLES_A_VICTIM = 5;
+const MAX_RUNNERS_UP = 128;
+
+export interface Candidate extends SampledRecord {
+  readonly slot: number;
+}
+
+export interface Victim extends Candidate {
+  /** When it was chosen. The lowest goes first. */
+  readonly rank: number;
+}
+
+export class VictimPool {
+  /** The coldest last. */
+  #victims: Victim[] = [];
+  #runnersUp: readonly Victim[] = [];
+
+  get isEmpty(): boolean {
+    return this.#victims.length === 0;
+  }
+
+  /** Of the victim in the middle, or undefined without any. */
+  get typicalRank(): number | undefined {
+    return this.#victims[this.#victims.length >> 1]?.rank;
+  }
+
+  /** @param keepsRunnersUp false where ranks say nothing about a key beyond this sample. */
+  refill(sample: readonly Candidate[], rankOf: (candidate: Candidate) => number, keepsRunnersUp: boolean): void {
+    const earlier = keepsRunnersUp ? [...this.#runnersUp, ...this.#victims] : [];
+    const byName = new Map([...earlier, ...sample].map((one) => [`${one.database} ${one.key}`, one]));
+    const ranked = Array.from(byName.values(), ({ slot, database, key, hash, expireAtMs, sizeBytes }) => {
+      const victim = { slot, database, key, hash, expireAtMs, sizeBytes, rank: 0 };
+      victim.rank = rankOf(victim);
+      return victim;
+    });
+    // The low bits of the hash break ties, so that the order of sampling does not.
+    ranked.sort((one, other) => one.rank - other.rank || (one.hash & 0xffff) - (other.hash & 0xffff));
+    const count = Math.ceil(sample.length / SAMPLES_A_VICTIM);
+    this.#runnersUp = ranked.slice(count, count + MAX_RUNNERS_UP);
+    this.#victims = ranked.slice(0, count).reverse();
+  }
+
+  /** The coldest victims, until they have `sizeBytes` or are `maxCount`. Those that fail `isStill` are dropped. */
+  take(sizeBytes: number, maxCount: number, isStill: (victim: Victim) => boolean): Victim[] {
+    const taken: Victim[] = [];
+    for (let leftBytes = sizeBytes; leftBytes > 0 && taken.length < maxCount; ) {
+      const victim = this.#victims.pop();
+      if (victim === undefined) break;
+      if (!isStill(victim)) continue;
+      taken.push(victim);
+      leftBytes -= victim.sizeBytes;
+    }
+    return taken;
+  }
+}

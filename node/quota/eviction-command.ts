@@ -1,0 +1,65 @@
+/**
+ * How a leader deletes its victims. The log gets a plain DEL, so followers, archives and WATCH need to know nothing of eviction.
+ * Only the keyspace events differ.
+ */
+
+import { Argv } from "../base/argv.ts";
+import { commandNamed } from "../commands/registry.ts";
+import type { DataCommand, DataContext } from "../commands/table/command.ts";
+import { hasRecordExpiry } from "../engine/record-format.ts";
+import { View } from "../engine/transaction.ts";
+import { ReplyWriter } from "../resp/reply.ts";
+import { headerNumber } from "../resp/reply-scan.ts";
+import type { Outcome, SlotExecutor } from "../shard/executor.ts";
+
+const DEL = commandNamed("del");
+
+export interface Deletion {
+  /** The keys that were deleted. */
+  readonly count: number;
+  readonly outcome: Outcome;
+  /** Keys that have lost their expiry since they were chosen. If there are any, nothing was deleted. */
+  readonly spared: readonly string[];
+}
+
+export class EvictionCommand {
+  readonly #command: DataCommand;
+  readonly #reply = new ReplyWriter({ isLimited: false });
+  readonly #value = new View();
+  #spared: string[] = [];
+
+  /** @param isVolatile only keys with an expiry may be deleted. */
+  constructor(isVolatile: boolean) {
+    this.#command = {
+      ...DEL,
+      traits: [...DEL.traits, "noTouch"],
+      execute: isVolatile ? (context) => this.#deleteVolatile(context) : DEL.execute,
+      events: (run) => {
+        for (const story of run.stories) if (story.wasLive && !story.isLive) run.emit("e", "evicted", story);
+      },
+    };
+  }
+
+  /** @param keys one character a byte. */
+  run(slot: SlotExecutor, database: number, keys: readonly string[]): Deletion {
+    const argv = Argv.join(["DEL", ...keys].map((key) => Buffer.from(key, "latin1")));
+    argv.database = database;
+    for (let position = 1; position < argv.count; position++) slot.readAhead(argv, position);
+    this.#spared = [];
+    this.#reply.clear();
+    const outcome = slot.execute(this.#command, argv, this.#reply);
+    return { outcome, count: outcome === "done" ? headerNumber(this.#reply.buf, 0) : 0, spared: this.#spared };
+  }
+
+  /** The replay deletes all keys of the entry, so this deletes all or none. */
+  #deleteVolatile(context: DataContext): void {
+    const { argv, tx, reply } = context;
+    const value = this.#value;
+    for (let i = 1; i < argv.count; i++) {
+      const isThere = tx.readRecord(argv.buf, argv.start(i), argv.end(i), value);
+      if (isThere && !hasRecordExpiry(value.buf, value.start)) this.#spared.push(argv.text(i));
+    }
+    if (this.#spared.length === 0) DEL.execute(context);
+    else reply.integer(0);
+  }
+}

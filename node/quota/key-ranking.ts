@@ -1,0 +1,53 @@
+/** What an eviction policy makes of a table's keys on one node: which may go, in which order, and what it remembers of their use. */
+
+import type { Prng } from "../base/prng.ts";
+import { saltOf } from "../engine/keyspace-salt.ts";
+import type { SampleRequest } from "../engine/record-sampler.ts";
+import type { EvictionPolicy } from "../meta/table-quota.ts";
+import { FrequencySketch } from "./core/frequency-sketch.ts";
+import { RecencySketch } from "./core/recency-sketch.ts";
+import type { UseSketch } from "./core/use-sketch.ts";
+import type { Candidate, Victim } from "./core/victim-pool.ts";
+
+/** Smaller differences in the time to live mean nothing between nodes. */
+const LEAST_TTL_MS = 100;
+
+/** What a sketch knows a key by. */
+export function useHashOf(keyHash: number, database: number): number {
+  return (keyHash ^ saltOf(database)) >>> 0;
+}
+
+export class KeyRanking {
+  readonly among: SampleRequest["among"];
+  /** Of the policies that go by use. */
+  readonly sketch: UseSketch | undefined;
+  readonly #random: Prng;
+
+  constructor(policy: Exclude<EvictionPolicy, "noeviction">, random: Prng, nowMs: number) {
+    this.#random = random;
+    this.among = policy.startsWith("allkeys") ? "all" : policy === "volatile-ttl" ? "soonest" : "volatile";
+    if (policy.endsWith("lru")) this.sketch = new RecencySketch(nowMs);
+    else if (policy.endsWith("lfu")) this.sketch = new FrequencySketch();
+  }
+
+  readonly rankOf = ({ hash, database, expireAtMs }: Candidate): number => {
+    if (this.sketch !== undefined) return this.sketch.rankOf(useHashOf(hash, database));
+    return this.among === "soonest" ? expireAtMs : this.#random.nextFloat();
+  };
+
+  /** Whether the victim was used after it was chosen. */
+  wasUsed(victim: Victim): boolean {
+    return this.sketch !== undefined && this.rankOf(victim) > victim.rank;
+  }
+
+  /** See `UseSketch.coldnessOf`. @param node its clocks, and how many keys it may evict. */
+  coldnessOf(
+    rank: number,
+    node: { readonly nowMs: number; readonly wallMs: number; readonly keyCount: number },
+  ): number {
+    if (this.sketch !== undefined) return this.sketch.coldnessOf(rank, node.nowMs);
+    if (this.among === "soonest") return 1 / (LEAST_TTL_MS + Math.max(0, rank - node.wallMs));
+    // A lottery that each node wins in proportion to its keys.
+    return node.keyCount / -Math.log(Math.max(Number.EPSILON, this.#random.nextFloat()));
+  }
+}

@@ -1,0 +1,230 @@
+/** One table with a quota on this node: its two limits behind the ports of the calls and the slots, and its counters. */
+
+import type { Argv } from "../base/argv.ts";
+import { type HashKey, hash32 } from "../base/hash.ts";
+import type { TableLimits, ThrottledClient } from "../calls/table-limits.ts";
+import type { TableView } from "../calls/tables.ts";
+import type { DataCommand } from "../commands/table/command.ts";
+import { findKeyPositions } from "../commands/table/keys.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { QuotaReport } from "../meta/quota-report.ts";
+import type { EvictionPolicy } from "../meta/table-quota.ts";
+import { ERRORS } from "../resp/error-texts.ts";
+import type { SlotQuota } from "../shard/slot-quota.ts";
+import { MAX_READ_KEYS, type QuotaMessage } from "../wire/quota.ts";
+import { useHashOf } from "./key-ranking.ts";
+import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+import { SizeLimit } from "./size-limit.ts";
+import { Throttle } from "./throttle.ts";
+
+/** Only a restore sees it, so it need not be Redis's text. */
+const FULL_IN_RESTORE = "OOM the table has reached quota.maxBytes, and a restore never evicts keys: raise the quota";
+/** Of a command with more keys, only these count as used. Hashing a million would stall the thread. */
+const MAX_USED_KEYS = 4096;
+const NO_SIZES = { flags: { wantsSizes: false, canEvict: false }, sizes: [], coldness: 0 };
+const NO_OPS = { opCount: 0, waiting: 0, debtMs: 0 };
+
+export class LimitedTable implements TableLimits, SlotQuota {
+  readonly view: TableView;
+  /** Of this node, since the table got its quota or the node started. */
+  readonly counts = { opCount: 0, throttledMs: 0, evictedKeys: 0, refusedWrites: 0 };
+  size: SizeLimit | undefined;
+  throttle: Throttle | undefined;
+  readonly reportSoon: () => void;
+  readonly #world: QuotaWorld;
+  /** The last count of evictions that each peer has reported, and what they have added up to here. */
+  readonly #peerEvictions = new Map<NodeId, number>();
+  #otherEvictedKeys = 0;
+  #toldEvictedKeys = 0;
+  /** What was read here after READONLY, by the leader that must hear of it. */
+  #followerReads = new Map<NodeId, Set<number>>();
+  #stopping: Promise<unknown> = Promise.resolve();
+  /** The time of the last tick, which is exact enough for the sketches. */
+  #nowMs: number;
+  #hashKey: HashKey | undefined;
+
+  constructor(view: TableView, world: QuotaWorld, reportSoon: (table: LimitedTable) => void) {
+    this.view = view;
+    this.#world = world;
+    this.#nowMs = world.clock.monotonicMs();
+    this.reportSoon = () => reportSoon(this);
+  }
+
+  get maxBytes(): number | undefined {
+    return this.size?.ledger.maxBytes;
+  }
+
+  get policy(): EvictionPolicy {
+    return this.view.quota?.evictionPolicy ?? "noeviction";
+  }
+
+  get usedBytes(): number {
+    return this.size?.ledger.usedBytes ?? 0;
+  }
+
+  get evictedKeys(): number {
+    return this.counts.evictedKeys + this.#otherEvictedKeys;
+  }
+
+  get delaysGrowth(): boolean {
+    return this.size?.delaysGrowth === true;
+  }
+
+  get hasNews(): boolean {
+    return Boolean(this.size?.hasNews || this.throttle?.hasNews) || this.counts.evictedKeys !== this.#toldEvictedKeys;
+  }
+
+  /** For the managers. */
+  get status(): QuotaReport {
+    return {
+      table: this.view.id,
+      isFull: this.size?.isFull ?? false,
+      isThrottled: this.throttle?.isThrottling ?? false,
+      opsPerSecond: Math.round(this.throttle?.opsPerSecond ?? 0),
+      evictedKeys: this.counts.evictedKeys,
+    };
+  }
+
+  /** Follows the table's view. */
+  configure(): void {
+    const { maxBytes, maxOpsPerSecond } = this.view.quota ?? {};
+    const { clock } = this.#world;
+    if (maxOpsPerSecond !== this.throttle?.limit) {
+      this.throttle?.stop();
+      const deps = { clock, counts: this.counts, reportSoon: this.reportSoon };
+      this.throttle = maxOpsPerSecond === undefined ? undefined : new Throttle(maxOpsPerSecond, deps);
+    }
+    if (maxBytes === undefined) return this.#stopSize();
+    this.size ??= new SizeLimit(this, this.#world);
+    this.size.configure(maxBytes, this.view.isRestoring ? "noeviction" : this.policy);
+    this.size.tick(clock.monotonicMs());
+    // The routes get the new topology right after the tables.
+    queueMicrotask(() => this.#countLeaders());
+  }
+
+  otherLeaders(): readonly NodeId[] {
+    const { table, self } = this.#world.calls.routes;
+    return table?.leaders(this.view.id).filter((node) => node !== self) ?? [];
+  }
+
+  /** @param sketchBytes what it may take to remember the use of keys. */
+  tick(nowMs: number, sketchBytes: number): void {
+    const { size } = this;
+    this.#nowMs = nowMs;
+    this.throttle?.tick(nowMs);
+    if (size === undefined) return;
+    this.#countLeaders();
+    size.tick(nowMs);
+    size.evictor?.ranking.sketch?.fit(size.ledKeyCount, sketchBytes);
+  }
+
+  /** CONFIG RESETSTAT. The metrics go on. */
+  resetStatistics(): void {
+    this.#otherEvictedKeys = -this.counts.evictedKeys;
+  }
+
+  async stop(): Promise<void> {
+    this.throttle?.stop();
+    this.throttle = undefined;
+    this.#stopSize();
+    await this.#stopping;
+  }
+
+  admits(client: ThrottledClient): boolean {
+    return this.throttle?.admits(client) ?? true;
+  }
+
+  charge(client: ThrottledClient): void {
+    this.throttle?.charge(client);
+  }
+
+  refuseGrowth(): string | undefined {
+    if (!this.size?.isFull) return undefined;
+    this.counts.refusedWrites++;
+    return this.view.isRestoring ? FULL_IN_RESTORE : ERRORS.outOfMemory;
+  }
+
+  whenRoom(again: () => void): void {
+    if (this.size === undefined) setImmediate(again);
+    else this.size.whenRoom(again);
+  }
+
+  noteCommit(slot: number): void {
+    this.size?.noteCommit(slot);
+  }
+
+  noteUse(command: DataCommand, argv: Argv): void {
+    const sketch = this.size?.evictor?.ranking.sketch;
+    if (sketch !== undefined) for (const hash of this.#hashKeys(command, argv)) sketch.touch(hash, this.#nowMs);
+  }
+
+  noteFollowerUse(slot: number, command: DataCommand, argv: Argv): void {
+    if (this.size?.evictor?.ranking.sketch === undefined) return;
+    const leader = this.#world.calls.routes.table?.peerOf(this.view.id, slot);
+    if (leader === undefined) return;
+    const hashes = this.#followerReads.get(leader) ?? new Set();
+    this.#followerReads.set(leader, hashes);
+    for (const hash of this.#hashKeys(command, argv)) if (hashes.size < MAX_READ_KEYS) hashes.add(hash);
+  }
+
+  noteScriptCalls(count: number): void {
+    this.throttle?.spend(count);
+  }
+
+  /** For all other nodes. */
+  takeReport(): QuotaMessage {
+    const { evictedKeys } = this.counts;
+    this.#toldEvictedKeys = evictedKeys;
+    const limits = { ...(this.size?.takeReport() ?? NO_SIZES), ...(this.throttle?.takeReport() ?? NO_OPS) };
+    return { table: this.view.id, evictedKeys, readKeys: [], ...limits };
+  }
+
+  /** For single leaders. Nothing else in such a message counts. */
+  takeFollowerReads(): ReadonlyMap<NodeId, QuotaMessage> | undefined {
+    const reads = this.#followerReads;
+    if (reads.size === 0) return undefined;
+    this.#followerReads = new Map();
+    const base = { table: this.view.id, evictedKeys: 0, ...NO_SIZES, ...NO_OPS };
+    const wanted = [...reads].filter(([, hashes]) => hashes.size > 0);
+    return new Map(wanted.map(([leader, hashes]) => [leader, { ...base, readKeys: [...hashes] }]));
+  }
+
+  noteReport(from: NodeId, message: QuotaMessage): void {
+    if (message.readKeys.length > 0) {
+      for (const hash of message.readKeys) this.size?.evictor?.ranking.sketch?.touch(hash, this.#nowMs);
+      return;
+    }
+    // A lower count is that of a peer that has restarted.
+    const before = this.#peerEvictions.get(from) ?? 0;
+    this.#otherEvictedKeys += message.evictedKeys - (message.evictedKeys < before ? 0 : before);
+    this.#peerEvictions.set(from, message.evictedKeys);
+    this.size?.noteReport(from, message);
+    this.throttle?.noteReport(from, message);
+  }
+
+  #countLeaders(): void {
+    if (this.size !== undefined) this.size.ledger.otherLeaderCount = this.otherLeaders().length;
+  }
+
+  #stopSize(): void {
+    const { size } = this;
+    this.size = undefined;
+    if (size !== undefined) this.#stopping = Promise.all([this.#stopping, size.stop()]).then(() => undefined);
+  }
+
+  /** Of the keys that the command uses. */
+  #hashKeys(command: DataCommand, argv: Argv): readonly number[] {
+    const positions =
+      command.isProgram || command.traits.includes("noTouch") ? [] : findKeyPositions(command.keys, argv);
+    const hashKey = this.#hashKey ?? this.#findHashKey();
+    if (positions === undefined || hashKey === undefined) return [];
+    const used = positions.length > MAX_USED_KEYS ? positions.slice(0, MAX_USED_KEYS) : positions;
+    return used.map((at) => useHashOf(hash32(hashKey, argv.buf, argv.start(at), argv.end(at)), argv.database));
+  }
+
+  #findHashKey(): HashKey | undefined {
+    const [shard] = this.#world.shards.ofTable(this.view.id);
+    this.#hashKey = shard && spaceOf(shard).hashKey;
+    return this.#hashKey;
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * The quotas of a node's tables: it follows the topology, exchanges reports with the other nodes, and has the sizes of replicas
+ * verified. No manager takes part. Without a quota it has no timer and sends nothing.
+ */
+
+import { every, type Timer } from "../base/clock.ts";
+import { OperatingError } from "../base/errors.ts";
+import type { Service } from "../base/lifecycle.ts";
+import type { Topic } from "../calls/bus.ts";
+import type { TableId } from "../meta/ids.ts";
+import { type QuotaMessage, quotaCodec } from "../wire/quota.ts";
+import { LimitedTable } from "./limited-table.ts";
+import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+
+const TICK_MS = 100;
+/** Writers wait so long for a leader that does not confirm a report. */
+const CONFIRM_MS = 500;
+/** Between two searches for replicas whose size is not verified. */
+const VERIFY_PAUSE_MS = 1000;
+
+export interface QuotasOptions {
+  /** What all tables together may take to remember the use of their keys. */
+  readonly sketchBytes: number;
+}
+
+export class Quotas implements Service {
+  readonly #options: QuotasOptions;
+  readonly #world: QuotaWorld;
+  readonly #topic: Topic<readonly QuotaMessage[]>;
+  readonly #tables = new Map<TableId, LimitedTable>();
+  /** Those whose report leaves at the end of this turn. */
+  readonly #due = new Set<LimitedTable>();
+  /** Those that wait for the other leaders to confirm a report. */
+  readonly #confirming = new Set<LimitedTable>();
+  readonly #stopped = new AbortController();
+  #timer: Timer | undefined;
+  #verifying: Promise<void> | undefined;
+  #verifiedMs = Number.NEGATIVE_INFINITY;
+  #stopping: Promise<unknown> = Promise.resolve();
+
+  /** It must be made before the node has links. */
+  constructor(options: QuotasOptions, world: QuotaWorld) {
+    this.#options = options;
+    this.#world = world;
+    this.#topic = world.calls.bus.open("quota", quotaCodec, {
+      take: (from, messages) => {
+        for (const message of messages) this.#tables.get(message.table)?.noteReport(from, message);
+      },
+      greet: () => {
+        for (const table of this.#tables.values()) table.size?.repeatAll();
+      },
+      forget: (peer) => {
+        for (const table of this.#tables.values()) table.size?.forget(peer);
+      },
+    });
+  }
+
+  get tables(): readonly LimitedTable[] {
+    return [...this.#tables.values()];
+  }
+
+  async start(): Promise<void> {
+    this.#world.calls.tables.onUpdate(() => this.#followTables());
+    this.#followTables();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort(new OperatingError("Stopping", "the node stops"));
+    this.#followTables();
+    await Promise.all([this.#stopping, this.#verifying]);
+  }
+
+  #followTables(): void {
+    const { calls, shards, clock } = this.#world;
+    const limited = this.#stopped.signal.aborted
+      ? []
+      : calls.tables.all().filter(({ quota }) => (quota?.maxBytes ?? quota?.maxOpsPerSecond) !== undefined);
+    const wanted = new Set(limited);
+    for (const table of this.tables.filter(({ view }) => !wanted.has(view))) {
+      this.#tables.delete(table.view.id);
+      table.view.limits = undefined;
+      shards.setQuota(table.view.id, undefined);
+      this.#stopping = Promise.all([this.#stopping, table.stop()]).then(() => undefined);
+    }
+    for (const view of limited) {
+      const table = this.#tables.get(view.id) ?? new LimitedTable(view, this.#world, (due) => this.#reportSoon(due));
+      if (view.limits === undefined) shards.setQuota(view.id, table);
+      this.#tables.set(view.id, table);
+      view.limits = table;
+      table.configure();
+    }
+    if (limited.length > 0) this.#timer ??= every(clock, TICK_MS, () => this.#tick());
+    else {
+      this.#timer?.cancel();
+      this.#timer = undefined;
+    }
+  }
+
+  #tick(): void {
+    const nowMs = this.#world.clock.monotonicMs();
+    const { tables } = this;
+    const sketchCount = tables.filter(({ size }) => size?.evictor?.ranking.sketch && size.ledKeyCount > 0).length;
+    for (const table of tables) {
+      table.tick(nowMs, this.#options.sketchBytes / Math.max(1, sketchCount));
+      for (const [leader, reads] of table.takeFollowerReads() ?? []) this.#topic.tell(leader, [reads]);
+    }
+    this.#report(tables.filter(({ hasNews }) => hasNews));
+    if (this.#verifying !== undefined || nowMs - this.#verifiedMs < VERIFY_PAUSE_MS) return;
+    this.#verifying = this.#verifySizes().finally(() => {
+      this.#verifying = undefined;
+      this.#verifiedMs = this.#world.clock.monotonicMs();
+    });
+  }
+
+  #reportSoon(table: LimitedTable): void {
+    if (this.#due.size === 0) this.#world.calls.turn.atEnd(this.#reportDue);
+    this.#due.add(table);
+  }
+
+  readonly #reportDue = (): void => {
+    const due = [...this.#due].filter((table) => table.view.limits === table);
+    this.#due.clear();
+    this.#report(due);
+    this.#world.calls.bus.flush();
+  };
+
+  #report(tables: readonly LimitedTable[]): void {
+    if (tables.length === 0) return;
+    this.#topic.tellAll(tables.map((table) => table.takeReport()));
+    for (const table of tables) this.#confirm(table);
+  }
+
+  /** The bus keeps its order, so the answer to an empty question confirms the report before it. */
+  #confirm(table: LimitedTable): void {
+    const { size } = table;
+    const sizeBytes = size?.ledger.unconfirmedBytes ?? 0;
+    if (size === undefined || sizeBytes === 0 || this.#confirming.has(table)) return;
+    this.#confirming.add(table);
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    const timer = this.#world.clock.after(CONFIRM_MS, () => resolve(undefined));
+    void Promise.all(table.otherLeaders().map((leader) => this.#topic.ask(leader, []))).then(resolve);
+    void promise.then(() => {
+      timer.cancel();
+      this.#confirming.delete(table);
+      if (table.size === size) size.confirm(sizeBytes);
+    });
+  }
+
+  /** One replica at a time. What fails is tried again in the next search. */
+  async #verifySizes(): Promise<void> {
+    const { shards, engine, fatal } = this.#world;
+    const { signal } = this.#stopped;
+    try {
+      for (const table of this.tables) {
+        for (const shard of [...shards.ofTable(table.view.id)]) {
+          const space = spaceOf(shard);
+          if (table.size !== undefined && !space.isSizeVerified && !shard.isClosed)
+            await engine.verifySize(space, signal);
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof OperatingError)) fatal(error);
+    }
+  }
+}

@@ -1,0 +1,238 @@
+/** A table's `maxBytes` on one node: it keeps the ledger up to date, and decides whether writes run, wait or are refused. */
+
+import type { TableView } from "../calls/tables.ts";
+import { DeadBytes } from "../engine/dead-bytes.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { EvictionPolicy } from "../meta/table-quota.ts";
+import type { SlotShard } from "../shard/slot-shard.ts";
+import type { QuotaMessage } from "../wire/quota.ts";
+import { SizeLedger } from "./core/size-ledger.ts";
+import { Evictor } from "./evictor.ts";
+import { KeyRanking } from "./key-ranking.ts";
+import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+
+/** From this share of the limit on, a table whose size changes keeps victims ready. */
+const NEAR_SHARE = 0.9;
+/** All sizes are repeated so often, in case a former leader's last report came after the first of the new one. */
+const REPEAT_MS = 5000;
+/** Above the limit every leader reports at each tick. One that is silent for so many ticks is not relied on to evict. */
+const SILENT_TICKS = 20;
+
+export interface SizeLimitOwner {
+  readonly view: TableView;
+  readonly counts: { evictedKeys: number };
+  readonly reportSoon: () => void;
+}
+
+interface PeerState {
+  readonly canEvict: boolean;
+  readonly coldness: number;
+  silentTicks: number;
+}
+
+export class SizeLimit {
+  readonly ledger: SizeLedger;
+  evictor: Evictor | undefined;
+  /** Of the slots that this node leads, as of the last tick. */
+  ledKeyCount = 0;
+  readonly #owner: SizeLimitOwner;
+  readonly #world: QuotaWorld;
+  /** Who has reported each slot, as long as its link lasts. */
+  readonly #reporters = new Map<number, NodeId>();
+  readonly #peers = new Map<NodeId, PeerState>();
+  #policy: EvictionPolicy = "noeviction";
+  #stopping: Promise<unknown> = Promise.resolve();
+  /** Undefined after a change. */
+  #canEvictHere: boolean | undefined;
+  #toldCanEvict = false;
+  #toldColdness = 0;
+  #wantsSizes = true;
+  #repeatedMs = Number.NEGATIVE_INFINITY;
+  #tickUsedBytes = 0;
+  /** Each is a lane, which waits for one call at a time. */
+  #waiters: (() => void)[] = [];
+
+  constructor(owner: SizeLimitOwner, world: QuotaWorld) {
+    this.#owner = owner;
+    this.#world = world;
+    this.ledger = new SizeLedger(owner.view.slots, Number.POSITIVE_INFINITY);
+  }
+
+  /** Whether writes that grow the table are refused. */
+  get isFull(): boolean {
+    return this.ledger.isOver && !this.#canEvict;
+  }
+
+  get delaysGrowth(): boolean {
+    const { ledger } = this;
+    if (ledger.awaitsEviction && this.#canEvict) return true;
+    return ledger.awaitsConfirmation && !this.isFull;
+  }
+
+  get hasNews(): boolean {
+    if (this.ledger.hasChanges || this.#wantsSizes) return true;
+    if (this.evictor === undefined) return this.#toldCanEvict;
+    if (this.#canEvictLocally !== this.#toldCanEvict || this.evictor.coldness !== this.#toldColdness) return true;
+    return this.ledger.isOver && this.#toldCanEvict;
+  }
+
+  get #canEvictLocally(): boolean {
+    this.#canEvictHere ??= this.evictor?.canEvict() ?? false;
+    return this.#canEvictHere;
+  }
+
+  get #canEvict(): boolean {
+    if (this.evictor === undefined) return false;
+    return this.#canEvictLocally || this.#peers.values().some(isEvicting);
+  }
+
+  configure(maxBytes: number, policy: EvictionPolicy): void {
+    const { clock, random } = this.#world;
+    const { view, counts } = this.#owner;
+    this.ledger.maxBytes = maxBytes;
+    if (policy === this.#policy) return;
+    this.#policy = policy;
+    this.#stopEvictor();
+    if (policy === "noeviction") return;
+    const owner = { table: view.id, ledger: this.ledger, counts, onColdness: () => this.#compareColdness() };
+    this.evictor = new Evictor(new KeyRanking(policy, random, clock.monotonicMs()), owner, this.#world);
+  }
+
+  whenRoom(again: () => void): void {
+    this.#waiters.push(again);
+  }
+
+  /** It is called in the middle of a command. */
+  noteCommit(slot: number): void {
+    this.ledger.setLed(slot, usedBytesOf(this.#world.shards.find(this.#owner.view.id, slot) as SlotShard));
+    this.#canEvictHere = undefined;
+    this.#react();
+  }
+
+  /** Takes in what has changed without a command: expiry, collected garbage, roles. */
+  tick(nowMs: number): void {
+    const { ledger, isFull } = this;
+    const isRepeat = nowMs - this.#repeatedMs >= REPEAT_MS;
+    if (isRepeat) this.#repeatedMs = nowMs;
+    this.ledKeyCount = 0;
+    for (const shard of this.#world.shards.ofTable(this.#owner.view.id)) {
+      const { slot } = shard;
+      const usedBytes = usedBytesOf(shard);
+      if (shard.isLeading) {
+        ledger.setLed(slot, usedBytes);
+        this.#reporters.delete(slot);
+        this.ledKeyCount += shard.recordCount;
+        if (isRepeat) ledger.repeat(slot);
+        if (isFull) hastenCollection(shard);
+      } else if (!this.#reporters.has(slot) && shard.state.index > 0) ledger.setHeard(slot, usedBytes);
+    }
+    for (const peer of this.#peers.values()) peer.silentTicks = ledger.isOver ? peer.silentTicks + 1 : 0;
+    this.#compareColdness();
+    const isChanging = ledger.usedBytes !== this.#tickUsedBytes && ledger.usedBytes > NEAR_SHARE * ledger.maxBytes;
+    this.#tickUsedBytes = ledger.usedBytes;
+    this.evictor?.tick(nowMs, isChanging || ledger.isOver);
+    this.#canEvictHere = undefined;
+    this.#react();
+  }
+
+  /** The next report has the sizes of all slots that this node leads. */
+  repeatAll(): void {
+    for (const shard of this.#world.shards.leading(this.#owner.view.id))
+      if (shard.isLeading) this.ledger.repeat(shard.slot);
+    this.#owner.reportSoon();
+  }
+
+  takeReport(): Pick<QuotaMessage, "flags" | "sizes" | "coldness"> {
+    const flags = { wantsSizes: this.#wantsSizes, canEvict: this.#canEvictLocally };
+    this.#wantsSizes = false;
+    this.#toldCanEvict = flags.canEvict;
+    this.#toldColdness = this.evictor?.coldness ?? 0;
+    return { flags, sizes: this.ledger.takeChanges(), coldness: this.#toldColdness };
+  }
+
+  noteReport(from: NodeId, { flags, sizes, coldness }: QuotaMessage): void {
+    const { id, slots } = this.#owner.view;
+    for (const { slot, usedBytes } of sizes) {
+      if (slot >= slots || this.#world.shards.find(id, slot)?.isLeading) continue;
+      this.ledger.setHeard(slot, usedBytes);
+      this.#reporters.set(slot, from);
+    }
+    this.#peers.set(from, { canEvict: flags.canEvict, coldness, silentTicks: 0 });
+    if (flags.wantsSizes) this.repeatAll();
+    this.#compareColdness();
+    this.#react();
+  }
+
+  /** See `SizeLedger.confirm`. */
+  confirm(sizeBytes: number): void {
+    this.ledger.confirm(sizeBytes);
+    this.#react();
+  }
+
+  /** The peer's link has ended. Its slots keep their sizes, or take those of the replicas here. */
+  forget(peer: NodeId): void {
+    this.#peers.delete(peer);
+    for (const [slot, reporter] of this.#reporters) if (reporter === peer) this.#reporters.delete(slot);
+  }
+
+  /** Resolves when no read for this limit is under way any more. */
+  async stop(): Promise<void> {
+    this.#stopEvictor();
+    this.#wakeWaiters();
+    for (const shard of this.#world.shards.ofTable(this.#owner.view.id)) spaceOf(shard).deadBytes = undefined;
+    await this.#stopping;
+  }
+
+  #stopEvictor(): void {
+    this.#stopping = Promise.all([this.#stopping, this.evictor?.stop()]).then(() => undefined);
+    this.evictor = undefined;
+    this.#canEvictHere = undefined;
+  }
+
+  #compareColdness(): void {
+    let coldest = 0;
+    for (const peer of this.#peers.values()) if (isEvicting(peer)) coldest = Math.max(coldest, peer.coldness);
+    this.ledger.compareColdness(this.evictor?.coldness ?? 0, coldest);
+  }
+
+  #react(): void {
+    if (this.ledger.isReportDue) this.#owner.reportSoon();
+    if (this.ledger.isOver && this.#canEvictLocally) this.evictor?.wake();
+    if (this.#waiters.length > 0 && !this.delaysGrowth) this.#wakeWaiters();
+  }
+
+  /** In their order, and never within a command. */
+  #wakeWaiters(): void {
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    setImmediate(() => {
+      // Those that have no room yet keep their places before the ones that have just had their turn.
+      const count = waiters.findIndex((again) => {
+        if (this.#owner.view.limits?.delaysGrowth) return true;
+        again();
+        return false;
+      });
+      if (count < 0) return;
+      const later = this.#waiters;
+      this.#waiters = [];
+      for (const again of [...waiters.slice(count), ...later]) this.#owner.view.limits?.whenRoom(again);
+    });
+  }
+}
+
+function isEvicting({ canEvict, silentTicks }: PeerState): boolean {
+  return canEvict && silentTicks < SILENT_TICKS;
+}
+
+function usedBytesOf(shard: SlotShard): number {
+  const space = spaceOf(shard);
+  space.deadBytes ??= new DeadBytes();
+  return space.usedBytes;
+}
+
+/** What was deleted is only estimated until a flush. A table that refuses writes gets that flush at once. */
+function hastenCollection(shard: SlotShard): void {
+  const space = spaceOf(shard);
+  const hasDead = space.droppedTrees.length > 0 || space.unseenPages.count > 0 || space.abandonedCount > 0;
+  if (hasDead && space.isQueued) space.queuedSinceTick = Number.NEGATIVE_INFINITY;
+}

@@ -1,0 +1,194 @@
+/**
+ * Makes the connections of one table wait for their share of `maxOpsPerSecond`.
+ *
+ * Invariants
+ * 1. Connections that wait get equal grants in the order of their arrival, however long their pipelines are.
+ * 2. A connection waits for one command at a time, so the number of clients bounds the queue.
+ */
+
+import type { Clock, Timer } from "../base/clock.ts";
+import type { ThrottledClient } from "../calls/table-limits.ts";
+import type { NodeId } from "../meta/ids.ts";
+import type { QuotaMessage } from "../wire/quota.ts";
+import { OpBudget } from "./core/op-budget.ts";
+
+/** Between two rounds of grants. */
+const ROUND_MS = { least: 4, most: 50 };
+/** Connections woken in one round, so that it takes a few milliseconds at most. */
+const ROUND_CLIENTS = 512;
+/** A node that has not reported for so long has no waiting connections. */
+const SILENCE_MS = 500;
+/** A table counts as throttled for so long after a connection has waited. */
+const THROTTLED_MS = 5000;
+const RATE_PERIOD_MS = 1000;
+const MAX_U32 = 2 ** 32 - 1;
+
+export interface ThrottleCounts {
+  opCount: number;
+  /** How long at least one connection has waited. */
+  throttledMs: number;
+}
+
+export interface ThrottleDeps {
+  readonly clock: Clock;
+  readonly counts: ThrottleCounts;
+  readonly reportSoon: () => void;
+}
+
+export class Throttle {
+  /** Of this node, in the last whole second. */
+  opsPerSecond = 0;
+  readonly #budget: OpBudget;
+  readonly #deps: ThrottleDeps;
+  readonly #waiting = new Set<ThrottledClient>();
+  /** Tokens that connections may still use, until the next tick. */
+  readonly #grants = new Map<ThrottledClient, number>();
+  readonly #peers = new Map<NodeId, { readonly waiting: number; readonly atMs: number }>();
+  #timer: Timer | undefined;
+  #roundMs = 0;
+  #tickMs: number;
+  /** The time that connections have waited since the last tick, all together. */
+  #waitedMs = 0;
+  #lastWaitMs = Number.NEGATIVE_INFINITY;
+  #rateFrom: { readonly atMs: number; readonly opCount: number };
+
+  constructor(limit: number, deps: ThrottleDeps) {
+    this.#deps = deps;
+    this.#tickMs = deps.clock.monotonicMs();
+    this.#budget = new OpBudget(limit, this.#tickMs);
+    this.#rateFrom = { atMs: this.#tickMs, opCount: deps.counts.opCount };
+  }
+
+  get limit(): number {
+    return this.#budget.limit;
+  }
+
+  get isThrottling(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#lastWaitMs < THROTTLED_MS;
+  }
+
+  /** Whether the other nodes need a report. */
+  get hasNews(): boolean {
+    return this.#budget.hasUnreported || this.#budget.ownWaiting > 0;
+  }
+
+  admits(client: ThrottledClient): boolean {
+    const budget = this.#budget;
+    if (this.#grants.has(client) && !budget.isInDebt) return true;
+    if (this.#waiting.size === 0) {
+      if (budget.available === 0) budget.advance(this.#deps.clock.monotonicMs());
+      if (budget.available > 0) return true;
+    }
+    this.#waiting.add(client);
+    this.#scheduleRound();
+    return false;
+  }
+
+  charge(client: ThrottledClient): void {
+    const granted = this.#grants.get(client);
+    if (granted === undefined) this.#budget.take(1);
+    else if (granted > 1) this.#grants.set(client, granted - 1);
+    else this.#grants.delete(client);
+    this.spend(1);
+  }
+
+  /** Counts commands that have run. Those of scripts have had no token, and later commands wait for them. */
+  spend(count: number): void {
+    this.#deps.counts.opCount += count;
+    this.#budget.spend(count);
+    if (this.#budget.isReportDue) this.#deps.reportSoon();
+  }
+
+  tick(nowMs: number): void {
+    const budget = this.#budget;
+    budget.advance(nowMs);
+    for (const client of this.#grants.keys()) this.#revoke(client);
+    const waiting = (budget.ownWaiting + this.#waitedMs / Math.max(1, nowMs - this.#tickMs)) / 2;
+    budget.ownWaiting = waiting < 0.01 ? 0 : waiting;
+    this.#waitedMs = 0;
+    this.#tickMs = nowMs;
+    this.#sumPeers(nowMs);
+    const { opCount } = this.#deps.counts;
+    if (nowMs - this.#rateFrom.atMs < RATE_PERIOD_MS) return;
+    this.opsPerSecond = (1000 * (opCount - this.#rateFrom.opCount)) / (nowMs - this.#rateFrom.atMs);
+    this.#rateFrom = { atMs: nowMs, opCount };
+  }
+
+  takeReport(): Pick<QuotaMessage, "opCount" | "waiting" | "debtMs"> {
+    const budget = this.#budget;
+    budget.advance(this.#deps.clock.monotonicMs());
+    const opCount = Math.min(MAX_U32, budget.takeUnreported());
+    return { opCount, waiting: Math.round(100 * budget.ownWaiting), debtMs: budget.debtMs };
+  }
+
+  noteReport(from: NodeId, { opCount, waiting, debtMs }: QuotaMessage): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#budget.advance(nowMs);
+    // A node without commands may not have the limit yet, and its balance says nothing.
+    if (opCount > 0) this.#budget.noteReport(opCount, debtMs);
+    this.#peers.set(from, { waiting: waiting / 100, atMs: nowMs });
+    this.#sumPeers(nowMs);
+  }
+
+  /** The limit is gone or has changed: those who wait ask again. */
+  stop(): void {
+    this.#timer?.cancel();
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    queueMicrotask(() => {
+      for (const client of waiting) client.wake();
+    });
+  }
+
+  #sumPeers(nowMs: number): void {
+    this.#budget.otherWaiting = 0;
+    for (const [node, { waiting, atMs }] of this.#peers) {
+      if (nowMs - atMs > SILENCE_MS) this.#peers.delete(node);
+      else this.#budget.otherWaiting += waiting;
+    }
+  }
+
+  #scheduleRound(): void {
+    if (this.#timer !== undefined) return;
+    const { clock } = this.#deps;
+    this.#roundMs = clock.monotonicMs();
+    const pauseMs = Math.min(ROUND_MS.most, Math.max(ROUND_MS.least, 500 / this.limit));
+    this.#timer = clock.after(pauseMs, () => this.#runRound());
+  }
+
+  #runRound(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#timer = undefined;
+    this.#lastWaitMs = nowMs;
+    this.#deps.counts.throttledMs += nowMs - this.#roundMs;
+    this.#waitedMs += this.#waiting.size * (nowMs - this.#roundMs);
+    this.#budget.advance(nowMs);
+    // A connection that has closed leaves its grant to the next.
+    for (let leftCount = Math.min(ROUND_CLIENTS, this.#waiting.size); leftCount > 0 && this.#budget.available > 0; ) {
+      leftCount -= this.#grant(Math.min(leftCount, this.#budget.available));
+    }
+    if (this.#waiting.size > 0) this.#scheduleRound();
+  }
+
+  /** Divides the tokens among the first `count` connections, and answers that count. */
+  #grant(count: number): number {
+    const tokens = Math.floor(this.#budget.available / count);
+    const clients = this.#waiting.values().take(count).toArray();
+    for (const client of clients) {
+      this.#waiting.delete(client);
+      this.#revoke(client);
+      this.#grants.set(client, tokens);
+      this.#budget.take(tokens);
+    }
+    for (const client of clients) {
+      client.wake();
+      if (this.#grants.get(client) === tokens) this.#revoke(client);
+    }
+    return count;
+  }
+
+  #revoke(client: ThrottledClient): void {
+    this.#budget.take(-(this.#grants.get(client) ?? 0));
+    this.#grants.delete(client);
+  }
+}
