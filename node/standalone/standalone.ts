@@ -23,7 +23,7 @@ export function makeClusterId(): ClusterId {
 }
 
 /** The options of `pika node` that describe the table `default`. */
-interface DefaultTableOptions {
+export interface DefaultTableOptions {
   readonly standaloneSlots: number;
   readonly clientRouting?: "forward" | "standalone";
   readonly redisVersion?: "7.0" | "7.4";
@@ -34,8 +34,7 @@ export class StandaloneTopology implements TopologySource {
   readonly #topology: Topology;
 
   /** @throws OperatingError `InvalidOption` where the number of slots is no power of two. */
-  constructor(cluster: ClusterId, node: TopologyNode, given: number | DefaultTableOptions) {
-    const options = typeof given === "number" ? { standaloneSlots: given } : given;
+  constructor(cluster: ClusterId, node: TopologyNode, options: DefaultTableOptions) {
     const slots = options.standaloneSlots;
     if (!isSlotCount(slots)) {
       throw new OperatingError(

@@ -73,7 +73,7 @@ beforeAll(async () => {
       clock: new SystemClock(),
       logger,
       random: () => 0.5,
-      source: new StandaloneTopology(LOG_IDENTITY.cluster, self, SLOTS),
+      source: new StandaloneTopology(LOG_IDENTITY.cluster, self, { standaloneSlots: SLOTS }),
       host: live.plane.replicas,
       calls: live.calls,
       manager: ABSENT_MANAGER,
@@ -85,7 +85,7 @@ beforeAll(async () => {
   await good.start();
   const target = topologyNode(1, { id: LOG_IDENTITY.node, peerPort: peering.port });
   good.pool.apply({
-    ...new StandaloneTopology(LOG_IDENTITY.cluster, target, SLOTS).current(),
+    ...new StandaloneTopology(LOG_IDENTITY.cluster, target, { standaloneSlots: SLOTS }).current(),
     nodes: new Map([[target.id, target]]),
   });
   await waitFor(() => good.pool.link(LOG_IDENTITY.node), { what: "the good link" });

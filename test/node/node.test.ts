@@ -162,3 +162,16 @@ it("says what it waits for, joins once a manager is there, and gives a start up 
   await node.stop();
   await play.stop();
 });
+
+it("is one Redis 7.4 by its flags, and syncs its log for WAITAOF whatever the policy", async () => {
+  const { clientPort } = await start({ clientRouting: "standalone", redisVersion: "7.4", fsync: "no" });
+  const redis = new Redis({ port: clientPort, host: "127.0.0.1", retryStrategy: () => null });
+  expect(await redis.info("server")).toMatch(/redis_version:7\.4\.1\r\n.*redis_mode:standalone\r\n/s);
+  await redis.set("a", "1");
+  expect(await redis.call("WAITAOF", 0, 0, 0)).toEqual([0, 0]);
+  expect(await redis.call("WAITAOF", 1, 0, 0)).toEqual([1, 0]);
+  await redis.mset({ a: "2", b: "2" });
+  expect(await redis.call("WAITAOF", 1, 0, 0)).toEqual([1, 0]);
+  expect(await redis.call("WAITAOF", 0, 1, 10)).toEqual([1, 0]);
+  redis.disconnect();
+});

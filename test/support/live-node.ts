@@ -11,7 +11,7 @@ import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane } from "../../node/data-plane.ts";
 import { type ReplicaId, tableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
-import { leadAll, StandaloneTopology } from "../../node/standalone/standalone.ts";
+import { type DefaultTableOptions, leadAll, StandaloneTopology } from "../../node/standalone/standalone.ts";
 import { describeNode } from "../../node/status/node-info.ts";
 import { createCalls } from "./test-calls.ts";
 import { TestDisk } from "./test-data-plane.ts";
@@ -38,6 +38,8 @@ export interface LiveNodeOptions {
   /** The feature level that log entries are made at; the highest where this is absent. */
   readonly level?: () => number;
   readonly server?: Partial<ClientServerOptions>;
+  /** As the flags of `pika node`. */
+  readonly table?: Omit<DefaultTableOptions, "standaloneSlots">;
 }
 
 export class LiveNode {
@@ -53,7 +55,7 @@ export class LiveNode {
     this.plane = plane;
     this.complaints = complaints;
     this.#slots = options.slots ?? 4;
-    this.#topology = topologyOf(this.#slots);
+    this.#topology = topologyOf(this.#slots, options.table);
     this.calls = createCalls({
       self: LOG_IDENTITY.node,
       log: keepingLogger(complaints),
@@ -148,8 +150,11 @@ export class LiveNode {
   }
 }
 
-function topologyOf(slots: number): StandaloneTopology {
-  return new StandaloneTopology(LOG_IDENTITY.cluster, topologyNode(1, { id: LOG_IDENTITY.node }), slots);
+function topologyOf(standaloneSlots: number, table: LiveNodeOptions["table"] = {}): StandaloneTopology {
+  return new StandaloneTopology(LOG_IDENTITY.cluster, topologyNode(1, { id: LOG_IDENTITY.node }), {
+    ...table,
+    standaloneSlots,
+  });
 }
 
 function makePlane({ cacheBytes, level, disk = new TestDisk() }: LiveNodeOptions, complaints: Complaint[]): DataPlane {

@@ -72,3 +72,30 @@ test("in a transaction it does not wait, and bad arguments are refused", async (
   await client.send(command("WAIT", "x", 0)).expect("-ERR value is not an integer or out of range\r\n");
   await client.send(command("WAIT", 1, -1)).expect("-ERR timeout is negative\r\n");
 });
+
+test("WAITAOF asks each leader for its own sync and for that of its followers", async () => {
+  const asked: unknown[] = [];
+  const answers = [
+    [1, 2],
+    [0, 1],
+  ] as const;
+  const waitFollowers =
+    (index: number) =>
+    ({ slots, count, timeoutMs, sync }: WaitQuestion) => {
+      asked.push([index, [...(slots ?? [])], sync?.leaderCount, count, timeoutMs]);
+      return Promise.resolve(answers[index] ?? 0);
+    };
+  harness = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 4 }], waitFollowers }).start();
+  const client = await harness.raw(0);
+  await client.send(command("SET", "b", 1) + command("WAITAOF", 1, 2, 0)).expect("+OK\r\n*2\r\n:1\r\n:2\r\n");
+  await client.send(command("SET", "c", 1) + command("WAITAOF", 1, 1, 50)).expect("+OK\r\n*2\r\n:0\r\n:1\r\n");
+  const inMulti = command("MULTI") + command("WAITAOF", 1, 9, 0) + command("EXEC");
+  await client.send(inMulti).expect("+OK\r\n+QUEUED\r\n*1\r\n*2\r\n:0\r\n:1\r\n");
+  expect(asked).toEqual([
+    [0, [0], 1, 2, 0],
+    [0, [0], 1, 1, 50],
+    [1, [1], 1, 1, 50],
+    [0, [0], 0, 0, 0],
+    [1, [1], 0, 0, 0],
+  ]);
+});
