@@ -95,6 +95,20 @@ export class BlockedCalls {
     this.#clock = clock;
   }
 
+  /** Keys that somebody waits for. */
+  get keyCount(): number {
+    return this.#keys.size;
+  }
+
+  /** Those of them whose deletion ends the wait, because a consumer group reads them. */
+  get groupKeyCount(): number {
+    const keys = new Set<WatchedKey>();
+    for (const { blocked, watched } of this.#waiters) {
+      if (blocked.call.command.name === "xreadgroup") for (const key of watched) keys.add(key);
+    }
+    return keys.size;
+  }
+
   /** Whether `serve` has something to do: to be looked at after each command. */
   get hasTouched(): boolean {
     return this.#touched.size > 0;
@@ -189,6 +203,7 @@ export class BlockedCalls {
     const isAcross = call.isAcross && retry.argv === call.argv;
     let outcome = "block" as Outcome;
     const bytes = render(call.protocol, (reply) => {
+      reply.isRedis74 = call.table.isRedis74;
       outcome = isAcross
         ? executor.executeAcross(retry, reply, call.table)
         : executor.execute(retry.command, retry.argv, reply);
@@ -287,10 +302,14 @@ export function tellRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void 
   else owner.onMoved();
 }
 
+/** Why a blocked command is let go. */
+export type Release = "timeout" | "error" | "restoring" | { readonly error: string };
+
 /** The reply of a blocked command that is let go without being served. */
-export function releaseReply({ command, protocol }: CommandCall, how: "timeout" | "error" | "restoring"): Buffer {
+export function releaseReply({ command, protocol }: CommandCall, how: Release): Buffer {
   return render(protocol, (reply) => {
-    if (how === "error") reply.error(UNBLOCKED);
+    if (typeof how === "object") reply.error(how.error);
+    else if (how === "error") reply.error(UNBLOCKED);
     else if (how === "restoring") reply.error(RESTORING);
     else if (command.replyTimeout) command.replyTimeout(reply);
     else reply.nilArray();

@@ -51,6 +51,7 @@ export class FollowerReads {
       return "retry";
     }
     const fromMs = command.isQuick ? 0 : clock.monotonicMs();
+    reply.isRedis74 = table.isRedis74;
     const outcome = this.#executors.readAsFollower?.(table.id, slot, { command, argv, reply });
     if (!command.isQuick) backlog.spend(clock.monotonicMs() - fromMs);
     if (outcome !== "miss") return outcome === "done" ? "done" : undefined;

@@ -161,6 +161,10 @@ export class Lane implements CallLane, Pace {
     return open;
   }
 
+  callBeside(call: SlotCall): void {
+    void new Lane(this.world, "part").enqueue(call).whole();
+  }
+
   /** Hands back the calls that are not executed yet: all, or those that are chosen. */
   cancel(isChosen: (open: OpenCall) => boolean = () => true): void {
     for (let open = this.#head; open !== undefined; open = this.#behind(open)) if (isChosen(open)) open.cancel();

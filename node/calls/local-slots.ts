@@ -20,6 +20,7 @@ import { ReadAhead } from "./read-ahead.ts";
 import { execAbortText, failureText } from "./refusals.ts";
 import type { TableHolds } from "./scripts/table-holds.ts";
 import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
+import { waitsForRoom } from "./table-limits.ts";
 import type { Turn } from "./turn.ts";
 import type { LogEnd } from "./unconfirmed-groups.ts";
 
@@ -34,7 +35,7 @@ const HEAVY_BYTES = 64 * 1024;
  * serve the slot. `turnFull`, `backlog`: others have used up this turn. `delayed`: the database is behind.
  * `fewFollowers`: the slot has fewer than its table wants for a write. `held`: a long script or EXEC has the table.
  * `locked`: a command in steps has one of its keys. `overflow`: its reply exceeds the output limit of its client.
- * With a `need`, a script or an EXEC has interrupted itself.
+ * `overQuota`: see `waitsForRoom`. With a `need`, a script or an EXEC has interrupted itself.
  */
 export type Attempt =
   | Exclude<Outcome, "refused">
@@ -42,6 +43,7 @@ export type Attempt =
   | "turnFull"
   | "backlog"
   | "delayed"
+  | "overQuota"
   | "fewFollowers"
   | "held"
   | "locked"
@@ -101,9 +103,12 @@ export class LocalSlots {
     if (needsFollowers(call) && !deps.held.admits(call)) return "fewFollowers";
     if (pace.takesTurns && deps.turn.isFull) return "turnFull";
     if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
+    if (call.table.limits !== undefined && pace.isThrottled && waitsForRoom(call, call.table.limits))
+      return "overQuota";
     const isLight = call.kind === "command" && call.command.isQuick && call.weightBytes <= LIGHT_BYTES;
     const outerLimitBytes = this.outputLimitBytes;
     this.origin = pace.origin;
+    reply.isRedis74 = call.table.isRedis74;
     this.outputLimitBytes = reply.outputLimitBytes = pace.outputLimitBytes ?? Number.POSITIVE_INFINITY;
     const attempt =
       isLight || !pace.takesTurns ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);

@@ -125,6 +125,7 @@ export class LongRuns {
     let outcome = "more" as ReturnType<LongRun["step"]>;
     const piece = render(entry.call.protocol, (reply) => {
       reply.outputLimitBytes = entry.owner.outputLimitBytes;
+      reply.isRedis74 = entry.call.table.isRedis74;
       outcome = run.step(reply);
     });
     this.#deps.rests.noteStep(fromMs);

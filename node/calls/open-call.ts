@@ -25,11 +25,12 @@ import { sizeOfPieces } from "../wire/pieces.ts";
 import type { AskedCall } from "./asked-runs.ts";
 import type { Asker } from "./asker.ts";
 import type { Backlog } from "./backlog.ts";
-import { type BlockedCalls, releaseReply } from "./blocked.ts";
+import { type BlockedCalls, type Release, releaseReply } from "./blocked.ts";
 import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
 import type { LongRuns } from "./long-runs.ts";
+import { noteCall } from "./note-call.ts";
 import { fixStart, startIn, startReply } from "./read-start.ts";
 import {
   errorReply,
@@ -94,6 +95,8 @@ export interface CallLane extends Pace {
   wireNumber(): number;
   /** Until when a call that begins to wait for a leader now does so, monotonic ms. */
   waitEndMs(nowMs: number): number;
+  /** Runs a call outside of this lane's order. Nobody gets its reply. */
+  callBeside(call: SlotCall): void;
   /** No call begins until the function that this returns is called. */
   suspend(): () => void;
   onState(open: OpenCall, before: CallState): void;
@@ -192,7 +195,7 @@ export class OpenCall implements AskedCall {
   }
 
   /** Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply. */
-  unblock(how: "timeout" | "error" | "restoring" | "silently"): void {
+  unblock(how: Release | "silently"): void {
     const blocking = this.#blocking;
     if (blocking === undefined || !this.isBlocked || blocking.released !== undefined) return;
     blocking.released = how === "silently" ? HANDED_BACK : [releaseReply(this.call as CommandCall, how)];
@@ -311,6 +314,7 @@ export class OpenCall implements AskedCall {
     else if (attempt === "backlog") world.backlog.add(lane.suspend());
     else if (attempt === "held") world.scripting.holds.wait(this.call.table.id, lane.suspend());
     else if (attempt === "locked") void Promise.resolve(world.local.findLock(this.call)?.released).then(lane.suspend());
+    else if (attempt === "overQuota") this.call.table.limits?.whenRoom(lane.suspend());
     else if (attempt === "overflow") this.fail(OUTPUT_LIMIT_TEXT);
     else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
     else if (attempt === "delayed") {
@@ -413,7 +417,9 @@ export class OpenCall implements AskedCall {
     else {
       if (resolved !== undefined) fixStart(call, resolved);
       this.#become("parked");
+      const notes = call.command.reading?.takeNotes?.() ?? [];
       this.recall = blocked.add({ executor: local.executorOf(call), call, timeoutMs }, this);
+      for (const note of notes) this.#lane.callBeside(noteCall(call, note));
     }
   }
 

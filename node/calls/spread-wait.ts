@@ -16,6 +16,7 @@ import { type KeyByKey, type KeyPart, splitKeyByKey } from "../commands/multi-sl
 import { commandNamed } from "../commands/registry.ts";
 import { mayBlock } from "../commands/table/command.ts";
 import { findKeyPositions } from "../commands/table/keys.ts";
+import { AFTER_REDIS_7_0_LEVEL } from "../commands/table/levels.ts";
 import { slotOf } from "../meta/slot.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../resp/reply-scan.ts";
 import { releaseReply } from "./blocked.ts";
@@ -28,6 +29,7 @@ import {
   MAX_LOOKOUTS,
   READY,
 } from "./lookouts.ts";
+import { noteCall } from "./note-call.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { Parts } from "./parts.ts";
 import { errorReply } from "./refusals.ts";
@@ -154,7 +156,13 @@ export class SpreadWait {
     for (const [i, key] of keys.entries()) key.start = found[i]?.start;
     const ready = keys.filter((_, i) => found[i]?.count !== 0);
     const { epoch } = world.routes;
-    const replies = await new Parts(world).ask(ready.map((key) => this.#callOf(key, split.take(key, false))));
+    const takes = ready.map((key) => this.#callOf(key, split.take(key, false)));
+    const { note } = split;
+    const isNoted = note !== undefined && this.#what.table.featureLevel >= AFTER_REDIS_7_0_LEVEL;
+    const notes = isNoted
+      ? keys.filter((_, i) => found[i]?.count === 0).map((key) => noteCall(this.#what, note(key)))
+      : [];
+    const replies = (await new Parts(world).ask([...takes, ...notes])).slice(0, takes.length);
     if (command.isWrite) for (const { slot } of ready) onWritten(slot, epoch);
     const served = replies.filter((reply) => !isNilReply(reply) && !isErrorReply(reply));
     const error = replies.find(isErrorReply);

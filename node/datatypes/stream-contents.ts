@@ -7,7 +7,7 @@ import type { Transaction } from "../engine/transaction.ts";
 import type { LiveRecord } from "./record.ts";
 import { Stream } from "./stream.ts";
 import { FieldReader } from "./stream-entries.ts";
-import type { StreamGroup } from "./stream-group.ts";
+import { type ConsumerTimes, NEVER_ACTIVE, type StreamGroup } from "./stream-group.ts";
 import { readId, type StreamId } from "./stream-id.ts";
 import { countAddedUpTo } from "./stream-lag.ts";
 
@@ -55,8 +55,12 @@ export interface PendingContents {
 
 export interface ConsumerContents {
   readonly name: Buffer;
-  /** As `deliveredMs`. */
+  /** As `deliveredMs`. See ConsumerTimes for all three. */
   readonly seenMs: number;
+  /** `seenMs` where it is left out. */
+  readonly triedMs?: number;
+  /** `seenMs` where it is left out. Below 0 for never. */
+  readonly activeMs?: number;
 }
 
 /**
@@ -126,7 +130,7 @@ function readGroup(group: StreamGroup): GroupContents {
       deliveredMs,
       deliveryCount: BigInt.asUintN(64, deliveryCount),
     })),
-    consumers: consumers.map(({ name, seenMs }) => ({ name, seenMs })),
+    consumers: consumers.map(({ name, seenMs, triedMs, activeMs }) => ({ name, seenMs, triedMs, activeMs })),
   };
 }
 
@@ -161,12 +165,27 @@ function* writeGroup(stream: Stream, { name, lastId, entriesRead, pending, consu
   group.lastId = lastId;
   group.entriesRead = entriesRead ?? countAddedUpTo(stream, lastId);
   group.store();
-  const numbers = consumers.map((consumer) => group.seeConsumer(consumer.name, clampTime(consumer.seenMs)));
+  const numbers = consumers.map((consumer) => group.putConsumer(consumer.name, timesOf(consumer), undefined));
   for (const { id, consumerIndex, deliveredMs, deliveryCount } of pending) {
     const owner = numbers[consumerIndex] as number;
     group.putPending({ id, owner, deliveredMs: clampTime(deliveredMs), deliveryCount }, undefined);
     if (isPauseDue()) yield;
   }
+}
+
+function timesOf({ seenMs, triedMs = seenMs, activeMs }: ConsumerContents): ConsumerTimes {
+  const times = { seenMs: clampTime(seenMs), triedMs: clampTime(triedMs) };
+  if (activeMs === undefined) return { ...times, activeMs: times.seenMs };
+  return { ...times, activeMs: activeMs < 0 ? NEVER_ACTIVE : Math.min(activeMs, Number.MAX_SAFE_INTEGER - 1) };
+}
+
+/** The same without what only feature level 3 stores. */
+export function withoutActiveTimes(contents: StreamContents): StreamContents {
+  const groups = contents.groups.map((group) => ({
+    ...group,
+    consumers: group.consumers.map(({ name, seenMs }) => ({ name, seenMs })),
+  }));
+  return { ...contents, groups };
 }
 
 function clampTime(timeMs: number): number {

@@ -3,11 +3,12 @@
  * that a pending entry is small however long their names are. `g` and `c` are these numbers, as varints.
  *
  *   00 name          → g, last delivered id, entries read i64      a group
- *   g 01 name        → c, seen at u64                              a consumer
+ *   g 01 name        → c, seen at u64 [, tried at u64, active at u64]   a consumer
  *   g 02 c           → name
  *   g 03 id          → c, delivered at u64, delivery count u64     a pending entry
  *   g 04 c id        → nothing                                     the same, by its consumer
  *
+ * A consumer whose three times are equal has only the first, as all consumers of 0.2.0 do. "Active at" is stored plus 1.
  * Example: the group `g` with number 1 that has read nothing: 00 67 → 01, 16 bytes 00, 8 bytes ff.
  * Each operation on one consumer or one pending entry takes O(log n).
  */
@@ -30,10 +31,22 @@ const PENDING = 3;
 const OWNED = 4;
 const NOTHING = Buffer.alloc(0);
 
-export interface Consumer {
+/** A consumer's `activeMs` until it has got an entry. */
+export const NEVER_ACTIVE = -1;
+
+/** Milliseconds since 1970. */
+export interface ConsumerTimes {
+  /** When it was created, or last got an entry or its history: the seen time of Redis 7.0. */
+  readonly seenMs: number;
+  /** When it last tried to read or claim: the seen time of Redis 7.2 and later. */
+  readonly triedMs: number;
+  /** When an entry last became pending for it. */
+  readonly activeMs: number;
+}
+
+export interface Consumer extends ConsumerTimes {
   readonly name: Buffer;
   readonly number: number;
-  readonly seenMs: number;
 }
 
 export interface Pending {
@@ -127,14 +140,15 @@ export class StreamGroup {
     return bytesOf(present(this.#tree.get(this.#prefixOf(CONSUMER_NAME, owner)), "the name of a consumer"), 0);
   }
 
-  /** Notes that the consumer was seen, and makes it if it is new. Answers its number. */
-  seeConsumer(name: Buffer, seenMs: number): number {
+  /** Stores a consumer in place of `known`, which is what `findConsumer` gives for its name. Answers its number. */
+  putConsumer(name: Buffer, { seenMs, triedMs, activeMs }: ConsumerTimes, known: Consumer | undefined): number {
     const tree = this.#tree;
-    const known = this.findConsumer(name);
-    if (known?.seenMs === seenMs) return known.number;
+    if (known?.seenMs === seenMs && known.triedMs === triedMs && known.activeMs === activeMs) return known.number;
     const number = known?.number ?? tree.nextNumber++;
-    const value = withNumber(number, 8);
-    writeU64(value, value.length - 8, seenMs);
+    const isShort = triedMs === seenMs && activeMs === seenMs;
+    const value = withNumber(number, isShort ? 8 : 24);
+    const at = writeU64(value, varintSize(number), seenMs);
+    if (!isShort) writeU64(value, writeU64(value, at, triedMs), activeMs + 1);
     tree.put(withName(this.#prefix(CONSUMER), name), value);
     if (known !== undefined) return number;
     tree.put(this.#prefixOf(CONSUMER_NAME, number), name);
@@ -152,6 +166,11 @@ export class StreamGroup {
     tree.delete(withName(this.#prefix(CONSUMER), name));
     streamFacts.deletedConsumers++;
     return ids.length;
+  }
+
+  /** As `putConsumer` with one time for all, which gives the bytes of 0.2.0. */
+  seeConsumer(name: Buffer, seenMs: number): number {
+    return this.putConsumer(name, { seenMs, triedMs: seenMs, activeMs: seenMs }, this.findConsumer(name));
   }
 
   // ---- pending entries
@@ -245,7 +264,11 @@ function idOf(key: View): StreamId {
 }
 
 function decodeConsumer(name: Buffer, { buf, start, end }: View): Consumer {
-  return { name, number: readVarint(buf, start), seenMs: readU64(buf, end - 8) };
+  const number = readVarint(buf, start);
+  const at = start + varintSize(number);
+  const seenMs = readU64(buf, at);
+  if (at + 8 === end) return { name, number, seenMs, triedMs: seenMs, activeMs: seenMs };
+  return { name, number, seenMs, triedMs: readU64(buf, at + 8), activeMs: readU64(buf, at + 16) - 1 };
 }
 
 function decodePending(id: StreamId, { buf, start, end }: View): Pending {

@@ -126,6 +126,11 @@ export class Stream {
     groups.isEdited = false;
   }
 
+  /** Whether a group has changed since the stream was opened or saved. */
+  get hasEditedGroups(): boolean {
+    return this.#groups.isEdited;
+  }
+
   /** Saves it if a group has changed. A command that finds nothing to do makes no log entry this way. */
   saveGroups(): void {
     if (this.#groups.isEdited) this.save();
@@ -175,6 +180,7 @@ export class Stream {
   delete(id: StreamId): boolean {
     if (!this.entries.delete(id)) return false;
     if (id > this.maxDeletedId) this.maxDeletedId = id;
+    streamFacts.deletions++;
     this.#firstId = undefined;
     return true;
   }
@@ -188,6 +194,14 @@ export class Stream {
     }
     this.#firstId = undefined;
     return removed;
+  }
+
+  /** Trims the entries at the positions [from, to), which need not be the oldest. */
+  trimRange(from: number, to: number): void {
+    if (from === 0) this.entries.removeFirst(to);
+    else this.entries.tree.removeRange(from, to);
+    streamFacts.trims++;
+    this.#firstId = undefined;
   }
 
   // ---- groups

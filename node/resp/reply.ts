@@ -70,6 +70,7 @@ export class ReplyWriter {
   /** Forgets all, and gives back the room that an unusually long reply took. */
   clear(): void {
     this.length = 0;
+    this.isRedis74 = false;
     this.#start = Number.POSITIVE_INFINITY;
     if (this.buf.length > KEPT_BYTES) this.buf = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   }

@@ -446,8 +446,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   #checkOutput(): boolean {
     const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
     const why = this.#guard.check(outputBytes, this.#deps.outputLimits(this.session), this.#deps.clock);
-    if (why !== undefined) this.close(why);
-    return why === undefined;
+    if (why === undefined) return true;
+    this.#deps.statistics.outputLimitCloses++;
+    this.close(why);
+    return false;
   }
 
   #onDrain(): void {

@@ -36,20 +36,22 @@ interface BitPiece extends BitRange {
   readonly start: number;
 }
 
+/** The units from `first` to `last`, which count from the end where they are negative. */
+interface UnitRange {
+  readonly first: number;
+  readonly last: number;
+  readonly unitBits: number;
+}
+
+const NO_UNITS: UnitRange = { first: 1, last: 0, unitBits: 8 };
 const NO_BITS: BitRange = { from: 0, to: 0 };
 const record = new LiveRecord();
 
 export function executeBitcount(context: DataContext): void {
-  const { argv, reply, tx, part = WHOLE_REPLY } = context;
-  if (!record.findArgument(tx, argv, 1)) {
-    reply.integer(0);
-    return;
-  }
-  const range = record.type === RECORD_STRING ? readCountedRange(argv) : ERRORS.wrongType;
-  if (typeof range === "string") {
-    reply.error(range);
-    return;
-  }
+  const { argv, reply, part = WHOLE_REPLY } = context;
+  const range = findRange(context, readCountedRange(argv, reply.isRedis74));
+  if (range === undefined) return reply.integer(0);
+  if (typeof range === "string") return reply.error(range);
   let count = part.from === 0 ? 0 : part.tally;
   const isOver = walkBits(context, range, ({ from, to, buf, start }) => {
     if (buf !== undefined) count += countSetBits(buf, start, start + to - from);
@@ -60,21 +62,15 @@ export function executeBitcount(context: DataContext): void {
 }
 
 export function executeBitpos(context: DataContext): void {
-  const { argv, reply, tx } = context;
+  const { argv, reply } = context;
   const bit = readInteger(argv, 2);
   if (bit !== 0 && bit !== 1) {
     reply.error(bit === undefined ? ERRORS.notInteger : BAD_BIT);
     return;
   }
-  if (!record.findArgument(tx, argv, 1)) {
-    reply.integer(bit === 1 ? -1 : 0);
-    return;
-  }
-  const range = record.type === RECORD_STRING ? readSearchedRange(argv) : ERRORS.wrongType;
-  if (typeof range === "string") {
-    reply.error(range);
-    return;
-  }
+  const range = findRange(context, readSearchedRange(argv));
+  if (range === undefined) return reply.integer(bit === 1 ? -1 : 0);
+  if (typeof range === "string") return reply.error(range);
   let position = -1;
   const isOver = walkBits(context, range, (piece) => {
     position = findInPiece(bit, piece);
@@ -86,31 +82,43 @@ export function executeBitpos(context: DataContext): void {
   reply.integer(isBehind ? range.to : position);
 }
 
+/**
+ * Looks up the key, and answers its bits that were asked for. Undefined without the key, and a text is the error.
+ * Redis 7.4 checks the arguments before the key, and 7.0 after it.
+ */
+function findRange({ argv, reply, tx }: DataContext, asked: UnitRange | string): BitRange | string | undefined {
+  if (typeof asked === "string" && reply.isRedis74) return asked;
+  if (!record.findArgument(tx, argv, 1)) return undefined;
+  if (record.type !== RECORD_STRING) return ERRORS.wrongType;
+  if (typeof asked === "string") return asked;
+  return asked === NO_UNITS ? NO_BITS : chooseBits(asked);
+}
+
 function findInPiece(bit: 0 | 1, { from, to, buf, start }: BitPiece): number {
   if (buf === undefined) return bit === 0 ? from : -1;
   const found = findBit(bit, buf, start, start + to - from);
   return found < 0 ? -1 : from + found - start;
 }
 
-function readCountedRange(argv: Argv): BitRange | string {
-  if (argv.count === 2) return chooseBits(0, -1, 8);
+function readCountedRange(argv: Argv, isRedis74: boolean): UnitRange | string {
+  if (argv.count === 2) return { first: 0, last: -1, unitBits: 8 };
   if (argv.count !== 4 && argv.count !== 5) return ERRORS.syntax;
   const first = readInteger(argv, 2);
   const last = readInteger(argv, 3);
   if (first === undefined || last === undefined) return ERRORS.notInteger;
-  if (first < 0 && last < 0 && first > last) return NO_BITS;
   const unitBits = readUnitBits(argv, 4);
-  return unitBits === undefined ? ERRORS.syntax : chooseBits(Number(first), Number(last), unitBits);
+  if (first < 0 && last < 0 && first > last && (unitBits !== undefined || !isRedis74)) return NO_UNITS;
+  return unitBits === undefined ? ERRORS.syntax : { first: Number(first), last: Number(last), unitBits };
 }
 
-function readSearchedRange(argv: Argv): BitRange | string {
+function readSearchedRange(argv: Argv): UnitRange | string {
   if (argv.count > 6) return ERRORS.syntax;
   const first = argv.count > 3 ? readClampedInteger(argv, 3) : 0;
   if (first === undefined) return ERRORS.notInteger;
   const unitBits = readUnitBits(argv, 5);
   if (unitBits === undefined) return ERRORS.syntax;
   const last = argv.count > 4 ? readClampedInteger(argv, 4) : -1;
-  return last === undefined ? ERRORS.notInteger : chooseBits(first, last, unitBits);
+  return last === undefined ? ERRORS.notInteger : { first, last, unitBits };
 }
 
 /** The bits of the unit that argument `index` names; a byte where the command ends before it. */
@@ -119,8 +127,7 @@ function readUnitBits(argv: Argv, index: number): number | undefined {
   return isWord(argv, index, BIT) ? 1 : undefined;
 }
 
-/** The bits of the units from `first` to `last`, which count from the end where they are negative. */
-function chooseBits(first: number, last: number, unitBits: number): BitRange {
+function chooseBits({ first, last, unitBits }: UnitRange): BitRange {
   const count = (8 * stringSize(record)) / unitBits;
   const from = Math.max(0, first < 0 ? count + first : first);
   const to = Math.min(count, Math.max(0, last < 0 ? count + last : last) + 1);

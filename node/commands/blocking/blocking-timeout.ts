@@ -4,13 +4,14 @@ import type { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readDouble } from "../argument-reader.ts";
 
-/** Redis counts in 64-bit milliseconds, and calls negative what does not fit. */
+/** Redis counts in 64-bit milliseconds. Version 7.0 calls negative what does not fit. */
 const MAX_TIMEOUT_MS = 2 ** 63;
 
 /** The timeout at argument `index` in whole milliseconds, rounded up; a text is the error. */
-export function readTimeoutMs(argv: Argv, index: number): number | string {
+export function readTimeoutMs(argv: Argv, index: number, isRedis74 = false): number | string {
   const seconds = readDouble(argv, index);
   if (seconds === undefined) return ERRORS.timeoutNotFloat;
   const timeoutMs = Math.ceil(seconds * 1000);
+  if (timeoutMs >= MAX_TIMEOUT_MS && isRedis74) return "ERR timeout is out of range";
   return seconds < 0 || timeoutMs >= MAX_TIMEOUT_MS ? ERRORS.timeoutNegative : timeoutMs;
 }

@@ -1,11 +1,11 @@
 /**
- * The encoding that Redis 7.0 with its default configuration would give a value (OBJECT ENCODING): by the value as it
+ * The encoding that the table's version of Redis with its default configuration would give a value (OBJECT ENCODING): by the value as it
  * is, not by its history. At most some hundred elements are looked at.
  */
 
-import type { Argv } from "../../base/argv.ts";
 import { unreachable } from "../../base/assert.ts";
 import { Hash } from "../../datatypes/hash.ts";
+import { List } from "../../datatypes/list.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
 import { RedisSet } from "../../datatypes/set.ts";
 import { Zset } from "../../datatypes/zset.ts";
@@ -17,18 +17,22 @@ import {
   RECORD_STRING,
   RECORD_ZSET,
 } from "../../engine/record-format.ts";
-import type { Transaction } from "../../engine/transaction.ts";
 import { parseInteger } from "../argument-reader.ts";
+import type { DataContext } from "../table/command.ts";
 
 /** Where OBJECT ENCODING has its key. */
 const KEY_INDEX = 2;
 const EMBSTR_MAX_BYTES = 44;
 const HASH_LISTPACK_MAX_ENTRIES = 512;
 const ZSET_LISTPACK_MAX_ENTRIES = 128;
+const SET_LISTPACK_MAX_ENTRIES = 128;
 const LISTPACK_MAX_VALUE_BYTES = 64;
+/** Of a list's elements, with about what a listpack adds to each. */
+const LIST_LISTPACK_MAX_BYTES = 8192;
 export const INTSET_MAX_ENTRIES = 512;
 
 const hash = new Hash();
+const list = new List();
 const set = new RedisSet();
 const zset = new Zset();
 
@@ -38,19 +42,22 @@ interface SizedRange {
 }
 
 /** The encoding's name as OBJECT ENCODING answers it, of the live `record` that the command's key holds. */
-export function describeEncoding(tx: Transaction, argv: Argv, record: LiveRecord): string {
+export function describeEncoding({ argv, reply, tx }: DataContext, record: LiveRecord): string {
   const { type } = record;
   switch (type) {
     case RECORD_STRING:
       return describeString(record);
     case RECORD_LIST:
-      return "quicklist";
+      list.open(tx, argv, KEY_INDEX);
+      return reply.isRedis74 && list.sizeBytes() + list.count() < LIST_LISTPACK_MAX_BYTES ? "listpack" : "quicklist";
     case RECORD_HASH:
       hash.open(tx, argv, KEY_INDEX);
-      return isSmallHash() ? "listpack" : "hashtable";
+      if (!isSmallHash()) return "hashtable";
+      return hash.hasExpiries ? "listpackex" : "listpack";
     case RECORD_SET:
       set.open(tx, argv, KEY_INDEX);
-      return isIntset() ? "intset" : "hashtable";
+      if (isIntset()) return "intset";
+      return reply.isRedis74 && isSmallSet() ? "listpack" : "hashtable";
     case RECORD_ZSET:
       zset.open(tx, argv, KEY_INDEX);
       return isSmallZset() ? "listpack" : "skiplist";
@@ -70,7 +77,7 @@ function describeString(record: LiveRecord): string {
 }
 
 function isSmallHash(): boolean {
-  if (hash.count() > HASH_LISTPACK_MAX_ENTRIES) return false;
+  if (hash.storedCount() > HASH_LISTPACK_MAX_ENTRIES) return false;
   hash.seek(0);
   while (hash.next()) if (!isSmallValue(hash.element) || !isSmallValue(hash.value)) return false;
   return true;
@@ -80,6 +87,13 @@ function isSmallZset(): boolean {
   if (zset.count() > ZSET_LISTPACK_MAX_ENTRIES) return false;
   zset.seek(0);
   while (zset.next()) if (!isSmallValue(zset.element)) return false;
+  return true;
+}
+
+function isSmallSet(): boolean {
+  if (set.count() > SET_LISTPACK_MAX_ENTRIES) return false;
+  set.seek(0);
+  while (set.next()) if (!isSmallValue(set.element)) return false;
   return true;
 }
 

@@ -15,8 +15,9 @@ import { describeEncoding } from "./encoding.ts";
 
 const record = new LiveRecord();
 
-function executeEncoding({ argv, reply, tx }: DataContext): void {
-  if (record.findArgument(tx, argv, 2)) reply.bulkText(describeEncoding(tx, argv, record));
+function executeEncoding(context: DataContext): void {
+  const { argv, reply, tx } = context;
+  if (record.findArgument(tx, argv, 2)) reply.bulkText(describeEncoding(context, record));
   else reply.nil();
 }
 
@@ -36,13 +37,14 @@ function executeFreq({ argv, reply, tx }: DataContext): void {
 }
 
 /** What Redis's DEBUG OBJECT tells, as far as it means something here. */
-function executeDebug({ argv, reply, tx }: DataContext): void {
+function executeDebug(context: DataContext): void {
+  const { argv, reply, tx } = context;
   if (!record.findArgument(tx, argv, 2)) {
     reply.error(ERRORS.noSuchKey);
     return;
   }
   const sizeBytes = record.payloadSize;
-  const encoding = describeEncoding(tx, argv, record);
+  const encoding = describeEncoding(context, record);
   reply.simple(`Value at:0x0 refcount:1 encoding:${encoding} serializedlength:${sizeBytes} lru:0 lru_seconds_idle:0`);
 }
 

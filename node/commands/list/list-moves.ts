@@ -71,7 +71,7 @@ function executeMove(context: DataContext, ends: Ends | undefined): void {
 
 function executeBlockingMove(context: DataContext, ends: Ends | undefined): typeof BLOCK | undefined {
   const { argv, reply } = context;
-  const timeoutMs = readTimeoutMs(argv, argv.count - 1);
+  const timeoutMs = readTimeoutMs(argv, argv.count - 1, reply.isRedis74);
   const error = ends === undefined ? ERRORS.syntax : timeoutMs;
   if (typeof error === "string") reply.error(error);
   else if (ends !== undefined && !move(context, ends)) return BLOCK;

@@ -78,7 +78,7 @@ function executeBlocking(
   timeout: number,
   request: PopRequest | string,
 ): typeof BLOCK | undefined {
-  const timeoutMs = readTimeoutMs(context.argv, timeout);
+  const timeoutMs = readTimeoutMs(context.argv, timeout, context.reply.isRedis74);
   if (typeof request === "string") context.reply.error(request);
   else if (typeof timeoutMs === "string") context.reply.error(timeoutMs);
   else if (popFirst(context, request) === "nothing") return BLOCK;

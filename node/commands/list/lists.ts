@@ -2,8 +2,8 @@
 
 import type { Steps } from "../../base/steps.ts";
 import { List } from "../../datatypes/list.ts";
-import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
-import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { ERRORS, outsideRangeText, wrongArityText } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger, readInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { always, counted, popEvents, when } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -12,6 +12,7 @@ import type { DataCommand, DataContext } from "../table/command.ts";
 import { byElements, defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, INSERT, INSPECT, READ, READ_AND_DELETE, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { leaveUnlogged } from "../table/unlogged.ts";
 import { listMoveCommands } from "./list-moves.ts";
 import { listPopCommands } from "./list-pops.ts";
 import { listPositionCommands } from "./list-positions.ts";
@@ -183,11 +184,17 @@ function* executeInsert(context: DataContext, list: List): Steps {
   reply.integer(list.count());
 }
 
+const MAX_COUNT = 2n ** 63n - 1n;
+
 function* executeRemove(context: DataContext, list: List): Steps {
   const { argv, reply } = context;
   const count = readClampedInteger(argv, 2);
   if (count === undefined) {
     reply.error(ERRORS.notInteger);
+    return;
+  }
+  if (reply.isRedis74 && readInteger(argv, 2) === -MAX_COUNT - 1n && leaveUnlogged(context)) {
+    reply.error(outsideRangeText(-MAX_COUNT, MAX_COUNT));
     return;
   }
   if (!openCollection(context, list)) return;

@@ -8,6 +8,7 @@ import { Argv } from "../../base/argv.ts";
 import { assert } from "../../base/assert.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { readClampedInteger } from "../argument-reader.ts";
+import { emptyClaimOf } from "../stream/stream-consumers.ts";
 import { RESUMED, readRequest } from "../stream/stream-read-request.ts";
 import { WOKEN_COUNT } from "../stream/stream-reads.ts";
 import type { DataCommand } from "../table/command.ts";
@@ -34,6 +35,8 @@ export interface KeyByKey {
   ask(key: KeyPart, mode: "NOW" | "WAIT"): Argv;
   /** The command over that key alone. */
   take(key: KeyPart, isWoken: boolean): Argv;
+  /** Of XREADGROUP: the write that notes its consumer in a key that has nothing. */
+  readonly note?: ((key: KeyPart) => Argv) | undefined;
   /** Of a pop: the write that undoes the one with this reply. */
   putBack?(reply: Buffer): Argv;
 }
@@ -85,6 +88,7 @@ function splitRead(argv: Argv, isOfGroup: boolean): KeyByKey {
     isRead: true,
     appetite: isOfGroup ? maxCount || WOKEN_COUNT : 0,
     ask: (key, mode) => argv.derive("READY", mode, "STREAM", argv.view(key.position), idOf(key), ...group),
+    note: isOfGroup ? ({ position }) => emptyClaimOf(argv, groupIndex, position) : undefined,
     take: (key, isWoken) => {
       const count = ["COUNT", maxCount || (isWoken ? WOKEN_COUNT : 0)];
       return argv.derive(argv.view(0), ...options, ...count, "STREAMS", argv.view(key.position), idOf(key));

@@ -59,7 +59,7 @@ function* replaceValue({ command, argv, tx, reply }: Omit<Trial, "mark">, { data
     "RESTORE",
     key,
     expireAtMs,
-    yield* dumpAsRdb({ tx, argv: removal, record }),
+    yield* dumpAsRdb({ tx, argv: removal, record, hasActiveTimes: reply.isRedis74 }),
     "REPLACE",
     "ABSTTL",
   );

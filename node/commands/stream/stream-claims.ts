@@ -1,12 +1,13 @@
 /**
- * XCLAIM and XAUTOCLAIM: pending entries go to another consumer, who is made only when one does. A pending entry that the
- * stream no longer has is forgotten instead.
+ * XCLAIM and XAUTOCLAIM: pending entries go to another consumer. A pending entry that the stream no longer has is forgotten
+ * instead.
  */
 
 import type { Argv } from "../../base/argv.ts";
 import { Stream } from "../../datatypes/stream.ts";
 import type { Pending, StreamGroup } from "../../datatypes/stream-group.ts";
 import type { StreamId } from "../../datatypes/stream-id.ts";
+import { VISIT_LEVEL } from "../../datatypes/stream-visits.ts";
 import { View } from "../../engine/transaction.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
@@ -16,6 +17,8 @@ import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { levelOf } from "../table/levels.ts";
+import { leaveUnlogged } from "../table/unlogged.ts";
 import {
   INVALID_ID,
   openGroup,
@@ -25,6 +28,7 @@ import {
   showArgument,
   withErrorText,
 } from "./stream-arguments.ts";
+import { showsEmptyVisit, visit } from "./stream-consumers.ts";
 import { consumerEvents } from "./stream-events.ts";
 import { replyCounted, replyEntryOf, replyId } from "./stream-reply.ts";
 
@@ -37,6 +41,7 @@ const TIME = optionWord("time");
 const RETRYCOUNT = optionWord("retrycount");
 const LASTID = optionWord("lastid");
 const COUNT = optionWord("count");
+const CONSUMER_INDEX = 3;
 const DEFAULT_COUNT = 100;
 const MAX_COUNT = (2n ** 63n - 1n) / 16n;
 /** XAUTOCLAIM looks at so many pending entries for each that it may claim. */
@@ -65,13 +70,23 @@ class Claims {
 
   /** Claims an entry of the stream and writes it to the reply. One that was not pending counts as delivered once. */
   take(group: StreamGroup, id: StreamId, before: Pending | undefined): void {
-    const { argv, reply, tx } = this.#context;
-    this.#owner ??= group.seeConsumer(argv.view(3), tx.nowMs);
+    const { reply } = this.#context;
+    this.#owner ??= visit(this.#context, group, { nameIndex: CONSUMER_INDEX, outcome: "active" });
     const counted = (before?.deliveryCount ?? 1n) + (this.isIdOnly ? 0n : 1n);
     const deliveryCount = this.deliveryCount < 0n ? counted : this.deliveryCount;
     group.putPending({ id, owner: this.#owner, deliveredMs: this.deliveredMs, deliveryCount }, before);
     if (this.isIdOnly) replyId(reply, id);
     else replyEntryOf(reply, stream.entries, id);
+  }
+
+  /** Notes the attempt if nothing was claimed, and saves the stream. */
+  finish(group: StreamGroup): void {
+    const context = this.#context;
+    if (this.#owner === undefined && levelOf(context) >= VISIT_LEVEL) {
+      const isIdle = !stream.hasEditedGroups && !showsEmptyVisit(context, group, CONSUMER_INDEX);
+      if (!(isIdle && leaveUnlogged(context))) visit(context, group, { nameIndex: CONSUMER_INDEX, outcome: "empty" });
+    }
+    stream.saveGroups();
   }
 }
 
@@ -130,7 +145,7 @@ function executeXclaim(context: DataContext): string | void {
     group.store();
   }
   replyCounted(reply, () => claimEach(group, ids, claims));
-  stream.saveGroups();
+  claims.finish(group);
 }
 
 interface Sweep {
@@ -187,7 +202,7 @@ function executeXautoclaim(context: DataContext): string | void {
     group.deletePending(pending);
     replyId(reply, pending.id);
   }
-  stream.saveGroups();
+  claims.finish(group);
 }
 
 export const streamClaimCommands = defineCommands(

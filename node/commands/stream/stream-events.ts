@@ -7,6 +7,10 @@ export const xaddEvents: EventRule = (run) => {
   if (run.at(1)?.facts?.includes("trims")) run.emit("t", "xtrim", run.at(1));
 };
 
+export const deletionEvents: EventRule = (run) => {
+  if (run.at(1)?.facts?.includes("deletions")) run.emit("t", "xdel", run.at(1));
+};
+
 export const consumerEvents: EventRule = (run) => {
   for (const story of run.stories) {
     if (story.facts?.includes("createdConsumers")) run.emit("t", "xgroup-createconsumer", story);

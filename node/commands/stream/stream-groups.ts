@@ -12,6 +12,7 @@ import { defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, INSERT, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 import { INVALID_ID, isSign, noGroupText, readAnyId, readStreamId, withErrorText } from "./stream-arguments.ts";
+import { visit } from "./stream-consumers.ts";
 import { consumerEvents } from "./stream-events.ts";
 
 const stream = new Stream();
@@ -94,11 +95,11 @@ function executeDestroy(context: DataContext): string | void {
 }
 
 function executeCreateconsumer(context: DataContext): string | void {
-  const { argv, reply, tx } = context;
+  const { argv, reply } = context;
   const group = findGroup(context) ?? noGroupText(argv);
   if (typeof group === "string") return group;
   const isNew = group.findConsumer(argv.view(4)) === undefined;
-  if (isNew) group.seeConsumer(argv.view(4), tx.nowMs);
+  if (isNew) visit(context, group, { nameIndex: 4, outcome: "served" });
   stream.saveGroups();
   reply.integer(isNew ? 1 : 0);
 }

@@ -5,7 +5,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { Stream } from "../../datatypes/stream.ts";
-import type { StreamGroup } from "../../datatypes/stream-group.ts";
+import { NEVER_ACTIVE, type StreamGroup } from "../../datatypes/stream-group.ts";
 import { formatId } from "../../datatypes/stream-id.ts";
 import { progressOf } from "../../datatypes/stream-lag.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
@@ -88,8 +88,9 @@ function replyFullGroup(reply: ReplyWriter, group: StreamGroup, maxCount: number
     ...describePending(reply, group, { maxCount }),
     consumers: () => {
       reply.array(group.countConsumers());
-      for (const { name, number: owner, seenMs } of group.consumers()) {
-        replyFacts(reply, { name, "seen-time": seenMs, ...describePending(reply, group, { maxCount, owner }) });
+      for (const { name, number: owner, seenMs, triedMs, activeMs } of group.consumers()) {
+        const times = reply.isRedis74 ? { "seen-time": triedMs, "active-time": activeMs } : { "seen-time": seenMs };
+        replyFacts(reply, { name, ...times, ...describePending(reply, group, { maxCount, owner }) });
       }
     },
   });
@@ -137,8 +138,10 @@ function executeConsumers({ argv, reply, tx }: DataContext): string | void {
   const group = stream.findGroup(argv.view(3));
   if (group === undefined) return noGroupText(argv);
   reply.array(group.countConsumers());
-  for (const { name, number, seenMs } of group.consumers()) {
-    replyFacts(reply, { name, pending: group.countPending(number), idle: Math.max(0, tx.nowMs - seenMs) });
+  const ageOf = (timeMs: number) => (timeMs === NEVER_ACTIVE ? NEVER_ACTIVE : Math.max(0, tx.nowMs - timeMs));
+  for (const { name, number, seenMs, triedMs, activeMs } of group.consumers()) {
+    const ages = reply.isRedis74 ? { idle: ageOf(triedMs), inactive: ageOf(activeMs) } : { idle: ageOf(seenMs) };
+    replyFacts(reply, { name, pending: group.countPending(number), ...ages });
   }
 }
 

@@ -30,7 +30,7 @@ export interface ReadRequest {
 }
 
 /** A text is the error. */
-export function readRequest(argv: Argv, isOfGroup: boolean): ReadRequest | string {
+export function readRequest(argv: Argv, isOfGroup: boolean, isRedis74 = false): ReadRequest | string {
   const request = {
     timeoutMs: undefined,
     maxCount: 0,
@@ -49,7 +49,8 @@ export function readRequest(argv: Argv, isOfGroup: boolean): ReadRequest | strin
   request.firstKey = at + 1;
   request.keyCount = (argv.count - request.firstKey) / 2;
   if (!Number.isInteger(request.keyCount)) {
-    return "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
+    const [name, sign] = isRedis74 ? (isOfGroup ? ["'xreadgroup'", ">"] : ["'xread'", "$"]) : ["XREAD", "$"];
+    return `ERR Unbalanced ${name} list of streams: for each stream key an ID or '${sign}' must be specified.`;
   }
   return isOfGroup && request.groupIndex === 0 ? "ERR Missing GROUP option for XREADGROUP" : request;
 }

@@ -1,21 +1,26 @@
 /**
- * XREAD and XREADGROUP. With BLOCK, one that finds nothing answers BLOCK and has changed nothing, not even made its consumer.
+ * XREAD and XREADGROUP. With BLOCK, one that finds nothing answers BLOCK and has changed nothing. Its consumer is
+ * noted by writes of their own (`takeNotes`).
  * When a key of it is written, the same command runs over that key alone. For XREADGROUP that is what the log gets.
  */
 
 import { Argv } from "../../base/argv.ts";
-import { assert } from "../../base/assert.ts";
+import { assert, present } from "../../base/assert.ts";
 import { Stream } from "../../datatypes/stream.ts";
+import type { StreamGroup } from "../../datatypes/stream-group.ts";
 import { formatId, MAX_ID, type StreamId } from "../../datatypes/stream-id.ts";
+import { VISIT_LEVEL } from "../../datatypes/stream-visits.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { missesAllKeys } from "../events/event-rules.ts";
 import { viewsOf } from "../multi-slot/slot-effects.ts";
-import type { EffectRule } from "../table/command.ts";
-import { BLOCK, type DataContext } from "../table/command.ts";
+import { BLOCK, type DataContext, type EffectRule, type LaterOption } from "../table/command.ts";
 import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
 import { READ, READ_IN_GROUP } from "../table/key-access.ts";
+import { AFTER_REDIS_7_0_LEVEL, levelOf } from "../table/levels.ts";
+import { leaveUnlogged } from "../table/unlogged.ts";
 import { INVALID_ID, isSign, noKeyOrGroupText, readStreamId } from "./stream-arguments.ts";
+import { emptyClaimOf, showsEmptyVisit, visit } from "./stream-consumers.ts";
 import { deliverAgain, deliverNew } from "./stream-delivery.ts";
 import { consumerEvents } from "./stream-events.ts";
 import { hasBlockOption, RESUMED, type ReadRequest, readRequest, streamsKeys } from "./stream-read-request.ts";
@@ -26,18 +31,25 @@ const stream = new Stream();
 const UNDELIVERED = MAX_ID;
 /** A reader without COUNT that had to wait gets at most so many entries, as in Redis. */
 export const WOKEN_COUNT = 1000;
+const NO_KEYS: ReadonlySet<number> = new Set();
 
-const LAST_WITH_GROUP =
-  "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
+function notWithGroupText(sign: "$" | "+"): string {
+  return `ERR The ${sign} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The ${sign} ID would just return an empty result set.`;
+}
+
 const UNDELIVERED_WITHOUT_GROUP =
   "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
 
-/** Of the last execution that answered BLOCK: the ids that it waits behind, if it had `$` among them. */
+/** Of the last execution that answered BLOCK: the ids that it waits behind, if it had `$` or `+` among them. */
 let blockedStart: string | undefined;
+/** Of the same execution, until they are taken. */
+let blockedNotes: readonly Argv[] = [];
+/** Of the last XREADGROUP: the positions of the keys in which it has only noted an attempt that its table does not show. */
+let unshownKeys: ReadonlySet<number> = NO_KEYS;
 
 /** Checks the key at `keyIndex`, and answers the id that it is read behind, or the error. */
 function readStart(
-  { argv, tx }: DataContext,
+  { argv, reply, tx }: DataContext,
   request: Pick<ReadRequest, "groupIndex" | "keyCount" | "isResumed">,
   keyIndex: number,
 ): StreamId | string {
@@ -48,9 +60,11 @@ function readStart(
     return `${noKeyOrGroupText(argv, keyIndex, groupIndex)} in XREADGROUP with GROUP option`;
   }
   if (isSign(argv, idIndex, ">")) return groupIndex > 0 ? UNDELIVERED : UNDELIVERED_WITHOUT_GROUP;
-  if (!isSign(argv, idIndex, "$")) return readStreamId(argv, idIndex) ?? INVALID_ID;
-  if (groupIndex > 0) return LAST_WITH_GROUP;
-  return stream.exists ? stream.lastId : 0n;
+  const isFromLast = isSign(argv, idIndex, "+");
+  if (!isFromLast && !isSign(argv, idIndex, "$")) return readStreamId(argv, idIndex) ?? INVALID_ID;
+  if (groupIndex > 0) return isFromLast && !reply.isRedis74 ? INVALID_ID : notWithGroupText(isFromLast ? "+" : "$");
+  if (!stream.exists) return 0n;
+  return isFromLast && stream.length > 0 ? stream.entries.idAt(stream.length - 1) - 1n : stream.lastId;
 }
 
 /** Writes the key of the open stream and its entries behind `start`. False, with nothing done, where it has none to give. */
@@ -68,7 +82,8 @@ function serveStream(context: DataContext, request: ReadRequest, key: { index: n
     replyEntries(reply, stream.entries, positions);
     return true;
   }
-  const owner = group.seeConsumer(argv.view(request.groupIndex + 1), context.tx.nowMs);
+  const outcome = isHistory || request.isAcknowledged ? "served" : "active";
+  const owner = visit(context, group, { nameIndex: request.groupIndex + 1, outcome });
   if (isHistory) deliverAgain(context, { stream, group, owner }, { first: key.start + 1n, maxCount });
   else deliverNew(context, { stream, group, owner }, { ...positions, isAcknowledged: request.isAcknowledged });
   stream.saveGroups();
@@ -84,19 +99,21 @@ function serve(context: DataContext, request: ReadRequest): typeof BLOCK | strin
     const start = readStart(context, request, index);
     if (typeof start === "string") return start;
     starts.push(start);
-    hasOpenStart ||= isSign(argv, index + request.keyCount, "$");
+    hasOpenStart ||= isSign(argv, index + request.keyCount, "$") || isSign(argv, index + request.keyCount, "+");
   }
   const mark = reply.mark();
-  let servedCount = 0;
+  const emptyKeys: number[] = [];
   for (const [i, start] of starts.entries()) {
     const index = request.firstKey + i;
     if (request.keyCount > 1) stream.open(tx, argv, index);
-    if (stream.exists && serveStream(context, request, { index, start })) servedCount++;
+    if (!stream.exists || !serveStream(context, request, { index, start })) emptyKeys.push(index);
   }
+  const servedCount = request.keyCount - emptyKeys.length;
   if (servedCount === 0) {
     blockedStart = hasOpenStart ? starts.map(formatId).join(" ") : undefined;
     return BLOCK;
   }
+  if (notesAttempts(context, request)) noteAttempt(context, request, emptyKeys);
   const header = reply.mark();
   if (reply.protocol === 2) reply.array(servedCount);
   else reply.map(servedCount);
@@ -104,12 +121,51 @@ function serve(context: DataContext, request: ReadRequest): typeof BLOCK | strin
   return undefined;
 }
 
+function notesAttempts(context: DataContext, { groupIndex }: ReadRequest): boolean {
+  return groupIndex > 0 && levelOf(context) >= VISIT_LEVEL;
+}
+
+/** Opens a stream of an XREADGROUP that has found all its groups. */
+function reopenGroup({ argv, tx }: DataContext, { groupIndex }: ReadRequest, keyIndex: number): StreamGroup {
+  stream.open(tx, argv, keyIndex);
+  return present(stream.findGroup(argv.view(groupIndex)), "a group that was checked");
+}
+
+function showsAttempt(context: DataContext, request: ReadRequest, keyIndex: number): boolean {
+  return showsEmptyVisit(context, reopenGroup(context, request, keyIndex), request.groupIndex + 1);
+}
+
+function noteAttempt(context: DataContext, request: ReadRequest, emptyKeys: readonly number[]): void {
+  if (emptyKeys.length > 0) unshownKeys = new Set(emptyKeys.filter((index) => !showsAttempt(context, request, index)));
+  for (const index of emptyKeys) {
+    visit(context, reopenGroup(context, request, index), { nameIndex: request.groupIndex + 1, outcome: "empty" });
+    stream.saveGroups();
+  }
+}
+
 function executeRead(context: DataContext, isOfGroup: boolean): typeof BLOCK | void {
-  const request = readRequest(context.argv, isOfGroup);
-  if (typeof request === "string") return context.reply.error(request);
+  const { argv, reply } = context;
+  const request = readRequest(argv, isOfGroup, reply.isRedis74);
+  unshownKeys = NO_KEYS;
+  if (typeof request === "string") return reply.error(request);
   const result = serve(context, request);
-  if (typeof result === "string") context.reply.error(result);
-  else if (result === BLOCK) return request.timeoutMs === undefined ? context.reply.nilArray() : BLOCK;
+  if (typeof result === "string") return reply.error(result);
+  if (result !== BLOCK) return;
+  const { firstKey, keyCount } = request;
+  const keys = notesAttempts(context, request) ? Array.from({ length: keyCount }, (_, i) => firstKey + i) : [];
+  const shown = keys.filter((index) => showsAttempt(context, request, index));
+  if (request.timeoutMs !== undefined) {
+    blockedNotes = shown.map((index) => emptyClaimOf(argv, request.groupIndex, index));
+    return BLOCK;
+  }
+  if (keys.length > 0 && !(shown.length === 0 && leaveUnlogged(context))) noteAttempt(context, request, keys);
+  reply.nilArray();
+}
+
+function takeNotes(): readonly Argv[] {
+  const notes = blockedNotes;
+  blockedNotes = [];
+  return notes;
 }
 
 /** The request of a command that has blocked. */
@@ -128,7 +184,7 @@ function executeWokenGroupRead(context: DataContext): typeof BLOCK | void {
   const { argv, reply } = context;
   const result = serve(context, requestOf(argv, true));
   if (typeof result !== "string") return result;
-  reply.error(lostGroupText());
+  reply.error(reply.isRedis74 ? result : lostGroupText());
 }
 
 /** Why a consumer cannot wait on for the open stream. */
@@ -146,22 +202,27 @@ export function countReadable(
   { keyIndex, groupIndex, isWoken }: { keyIndex: number; groupIndex: number; isWoken: boolean },
 ): { count: number; start: string } | string {
   const start = readStart(context, { groupIndex, keyCount: 1, isResumed: isWoken && groupIndex === 0 }, keyIndex);
-  if (typeof start === "string") return isWoken && groupIndex > 0 ? lostGroupText() : start;
+  if (typeof start === "string") return isWoken && groupIndex > 0 && !context.reply.isRedis74 ? lostGroupText() : start;
   const group = groupIndex > 0 ? stream.findGroup(context.argv.view(groupIndex)) : undefined;
   if (group !== undefined && start !== UNDELIVERED) return { count: 1, start: formatId(start) };
   const count = stream.exists ? stream.length - stream.countUpTo(group?.lastId ?? start) : 0;
   return { count, start: formatId(start) };
 }
 
+/** The options that only XREADGROUP has. */
+function optionsOf(argv: Argv, { groupIndex, isAcknowledged }: ReadRequest): (string | Buffer)[] {
+  const group = groupIndex > 0 ? ["GROUP", argv.view(groupIndex), argv.view(groupIndex + 1)] : [];
+  return isAcknowledged ? [...group, "NOACK"] : group;
+}
+
 function overKey(argv: Argv, key: Buffer, isOfGroup: boolean): Argv {
-  const { groupIndex, isAcknowledged, maxCount, firstKey, keyCount } = requestOf(argv, isOfGroup);
+  const request = requestOf(argv, isOfGroup);
+  const { maxCount, firstKey, keyCount } = request;
   let index = firstKey;
   while (key.compare(argv.buf, argv.start(index), argv.end(index)) !== 0) index++;
-  const options: (string | Buffer)[] = isOfGroup ? ["GROUP", argv.view(groupIndex), argv.view(groupIndex + 1)] : [];
-  if (isAcknowledged) options.push("NOACK");
   return argv.derive(
     argv.view(0),
-    ...options,
+    ...optionsOf(argv, request),
     "COUNT",
     maxCount || WOKEN_COUNT,
     "STREAMS",
@@ -189,6 +250,7 @@ function waitOf(isOfGroup: boolean): CommandExtras {
     overKey: (argv, key) => overKey(argv, key, isOfGroup),
     reading: {
       asksToWait: hasBlockOption,
+      takeNotes,
       executeWoken: isOfGroup ? executeWokenGroupRead : executeWokenRead,
       queueOf: (argv) => (isOfGroup ? `group ${argv.text(2)}` : `behind ${argv.text(argv.count - 1)}`),
       start: isOfGroup ? undefined : { resolved: () => blockedStart, apply: withStart },
@@ -201,11 +263,24 @@ const readGroupsEffects: EffectRule = ({ argv, tx }) => {
   if (typeof request === "string") return [];
   const { firstKey, keyCount } = request;
   const changed = new Set(tx.changes.map(({ key }) => key.toString("latin1")));
+  // Without BLOCK, because an effect may only note an empty attempt.
+  const head = [argv.view(0), ...optionsOf(argv, request), "COUNT", request.maxCount, "STREAMS"];
   return viewsOf(argv, firstKey, firstKey + keyCount).flatMap((key, i) =>
-    changed.has(key.toString("latin1"))
-      ? [argv.derive(...viewsOf(argv, 0, firstKey), key, argv.view(firstKey + keyCount + i))]
+    changed.has(key.toString("latin1")) && !unshownKeys.has(firstKey + i)
+      ? [argv.derive(...head, key, argv.view(firstKey + keyCount + i))]
       : [],
   );
+};
+
+const FROM_LAST: LaterOption = {
+  name: "xread +",
+  level: AFTER_REDIS_7_0_LEVEL,
+  isUsed: (argv) => {
+    const request = readRequest(argv, false);
+    if (typeof request === "string") return false;
+    for (let at = request.firstKey + request.keyCount; at < argv.count; at++) if (isSign(argv, at, "+")) return true;
+    return false;
+  },
 };
 
 export const streamReadCommands = defineCommands(
@@ -218,6 +293,7 @@ export const streamReadCommands = defineCommands(
       keys: streamsKeys(READ, 1),
       execute: (context) => executeRead(context, false),
       ...waitOf(false),
+      laterOption: FROM_LAST,
       docs: "5.0.0 | O(log(N)+M) for each stream, where N is its length and M that of the reply | Returns the entries behind an id of each of several streams; waits for one if wanted.",
     },
     {

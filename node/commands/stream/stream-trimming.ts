@@ -3,9 +3,12 @@
 import type { Argv } from "../../base/argv.ts";
 import { NODE_ENTRIES, type Stream } from "../../datatypes/stream.ts";
 import type { StreamId } from "../../datatypes/stream-id.ts";
+import { StreamReferences } from "../../datatypes/stream-references.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { INVALID_ID, isSign, readStreamId } from "./stream-arguments.ts";
+import { type DeletionPolicy, readPolicy } from "./stream-policy.ts";
 
 const MAXLEN = optionWord("maxlen");
 const MINID = optionWord("minid");
@@ -14,11 +17,18 @@ const LIMIT = optionWord("limit");
 const DEFAULT_LIMIT = 100 * NODE_ENTRIES;
 
 export class Trimming {
+  policy: DeletionPolicy | undefined;
   #maxLength: number | undefined;
   #minId: StreamId | undefined;
   #isApproximate = false;
   /** 0 for no limit. */
   #limit: number | undefined;
+  readonly #knowsPolicies: boolean;
+
+  /** @param level of the log entry. To 0.2.0 a policy is an error, and at its level it must be one here too. */
+  constructor(level: number) {
+    this.#knowsPolicies = level >= AFTER_REDIS_7_0_LEVEL;
+  }
 
   get isAsked(): boolean {
     return this.#maxLength !== undefined || this.#minId !== undefined;
@@ -26,6 +36,10 @@ export class Trimming {
 
   /** Reads the option at `index`. Answers the argument behind it, `index` where it is none of these, or an error. */
   readOption(argv: Argv, index: number): number | string {
+    if (this.#knowsPolicies && this.policy === undefined) {
+      this.policy = readPolicy(argv, index);
+      if (this.policy !== undefined) return index + 1;
+    }
     if (index + 1 === argv.count) return index;
     if (isWord(argv, index, LIMIT)) {
       this.#limit = readClampedInteger(argv, index + 1);
@@ -64,6 +78,13 @@ export class Trimming {
         ? stream.entries.countBelow(this.#minId ?? 0n)
         : Math.max(0, stream.length - this.#maxLength);
     const limit = this.#isApproximate ? (this.#limit ?? DEFAULT_LIMIT) : 0;
-    return stream.trim(limit === 0 ? excess : Math.min(excess, limit), this.#isApproximate);
+    const count = limit === 0 ? excess : Math.min(excess, limit);
+    if (count === 0 || (this.policy ?? "keepref") === "keepref") return stream.trim(count, this.#isApproximate);
+    // As in Redis, these two policies go entry by entry, so `~` only limits them.
+    const references = new StreamReferences(stream);
+    if (this.policy === "acked")
+      return references.trimFree(count, this.#maxLength === undefined ? excess : stream.length);
+    references.dropOldest(count);
+    return stream.trim(count, false);
   }
 }

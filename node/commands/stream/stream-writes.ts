@@ -7,10 +7,12 @@ import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import { always, counted, when } from "../events/event-rules.ts";
-import type { DataContext } from "../table/command.ts";
+import type { DataContext, LaterOption } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { AFTER_REDIS_7_0_LEVEL, levelOf } from "../table/levels.ts";
+import { leaveUnlogged } from "../table/unlogged.ts";
 import { INVALID_ID, isSign, readIdText, readStreamId, readStreamIds, withErrorText } from "./stream-arguments.ts";
 import { xaddEvents } from "./stream-events.ts";
 import { replyId } from "./stream-reply.ts";
@@ -41,8 +43,8 @@ function readWantedId(argv: Argv, index: number): WantedId | undefined {
   return id === undefined ? undefined : { form, id };
 }
 
-function readAddition(argv: Argv): Addition | string {
-  const trimming = new Trimming();
+function readAddition(argv: Argv, level: number): Addition | string {
+  const trimming = new Trimming(level);
   let mayCreate = true;
   let at = 2;
   while (at < argv.count) {
@@ -74,8 +76,9 @@ function chooseId(wanted: WantedId, lastId: StreamId, nowMs: number): StreamId |
   return "ERR The ID specified in XADD is equal or smaller than the target stream top item";
 }
 
-function executeXadd({ argv, reply, tx }: DataContext): string | void {
-  const addition = readAddition(argv);
+function executeXadd(context: DataContext): string | void {
+  const { argv, reply, tx } = context;
+  const addition = readAddition(argv, levelOf(context));
   if (typeof addition === "string") return addition;
   if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
   if (!stream.exists && !addition.mayCreate) return reply.nil();
@@ -88,16 +91,21 @@ function executeXadd({ argv, reply, tx }: DataContext): string | void {
   replyId(reply, id);
 }
 
-function executeXtrim({ argv, reply, tx }: DataContext): string | void {
-  const trimming = new Trimming();
+function readTrimming(argv: Argv, level: number): Trimming | string {
+  const trimming = new Trimming(level);
   for (let at = 2; at < argv.count; ) {
     const next = trimming.readOption(argv, at);
     if (typeof next === "string") return next;
     if (next === at) return ERRORS.syntax;
     at = next;
   }
-  const error = trimming.check(true);
-  if (error !== undefined) return error;
+  return trimming.check(true) ?? trimming;
+}
+
+function executeXtrim(context: DataContext): string | void {
+  const { argv, reply, tx } = context;
+  const trimming = readTrimming(argv, levelOf(context));
+  if (typeof trimming === "string") return trimming;
   if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
   const removed = stream.exists ? trimming.apply(stream) : 0;
   if (removed > 0) stream.save();
@@ -143,12 +151,16 @@ function readCounters(argv: Argv): Counters | string {
   return counters;
 }
 
-function executeXsetid({ argv, reply, tx }: DataContext): string | void {
+function executeXsetid(context: DataContext): string | void {
+  const { argv, reply, tx } = context;
   const counters = readCounters(argv);
   if (typeof counters === "string") return counters;
   if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
   if (!stream.exists) return ERRORS.noSuchKey;
   const { lastId, entriesAdded, maxDeletedId } = counters;
+  if (reply.isRedis74 && lastId < stream.maxDeletedId && leaveUnlogged(context)) {
+    return "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id";
+  }
   if (stream.countUpTo(lastId) < stream.length) {
     return "ERR The ID specified in XSETID is smaller than the target stream top item";
   }
@@ -162,6 +174,14 @@ function executeXsetid({ argv, reply, tx }: DataContext): string | void {
   reply.ok();
 }
 
+function policyOption(command: string, read: (argv: Argv, level: number) => Addition | Trimming | string): LaterOption {
+  const isUsed = (argv: Argv): boolean => {
+    const found = read(argv, AFTER_REDIS_7_0_LEVEL);
+    return typeof found !== "string" && (found instanceof Trimming ? found : found.trimming).policy !== undefined;
+  };
+  return { name: `${command} keepref|delref|acked`, level: AFTER_REDIS_7_0_LEVEL, isUsed };
+}
+
 export const streamWriteCommands = defineCommands(
   "stream",
   [
@@ -171,6 +191,7 @@ export const streamWriteCommands = defineCommands(
       flags: ["write", "denyoom", "fast"],
       keys: oneKey(UPDATE),
       execute: withErrorText(executeXadd),
+      laterOption: policyOption("xadd", readAddition),
       events: xaddEvents,
       docs: "5.0.0 | O(log(N)) where N is the length of the stream, and the pages that are trimmed | Adds an entry to the end of a stream, and trims the stream if wanted; creates the key if it does not exist.",
     },
@@ -180,6 +201,7 @@ export const streamWriteCommands = defineCommands(
       flags: ["write"],
       keys: oneKey(DELETE_FROM),
       execute: withErrorText(executeXtrim),
+      laterOption: policyOption("xtrim", readTrimming),
       events: when(counted, "t", "xtrim"),
       docs: "5.0.0 | O(log(N)+P) where N is the length of the stream and P the number of pages that go | Removes the oldest entries of a stream, down to a length or an id.",
     },

@@ -15,6 +15,7 @@ import { INSPECT, READ } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 import { readInterval, withErrorText } from "./stream-arguments.ts";
 import { streamClaimCommands } from "./stream-claims.ts";
+import { streamDeletionCommands } from "./stream-deletions.ts";
 import { streamGroupCommands } from "./stream-groups.ts";
 import { streamInfoCommands } from "./stream-info.ts";
 import { streamPendingCommands } from "./stream-pending.ts";
@@ -95,6 +96,7 @@ export const streamCommands: readonly DataCommand[] = [
     NEW_COMMANDS_LEVEL,
   ),
   ...streamWriteCommands,
+  ...streamDeletionCommands,
   ...streamReadCommands,
   ...streamGroupCommands,
   ...streamPendingCommands,

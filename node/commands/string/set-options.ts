@@ -1,7 +1,8 @@
 /**
- * The options of SET and GETEX and which of them exclude each other, as Redis reads them: from left to right, the
+ * The options of SET, MSETEX and GETEX and which of them exclude each other, as Redis reads them: from left to right, the
  * first that does not fit what came before is a syntax error. One object is reused, so that SET makes no garbage.
- * `VX old` is Pika's. It is a condition with a reply of its own, so it excludes NX, XX and GET.
+ * `VX old` is Pika's. It is a condition with a reply of its own, so it excludes NX, XX and GET. IFEQ and its like
+ * exclude NX, XX, VX and each other.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -15,6 +16,7 @@ import {
 } from "../../datatypes/expiry.ts";
 import { ERRORS, invalidExpireText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
+import { readCondition, type ValueCondition } from "./value-conditions.ts";
 
 const EX = optionWord("EX");
 const PX = optionWord("PX");
@@ -39,26 +41,36 @@ export class SetOptions {
   amountIndex = 0;
   /** The argument with the value that VX expects; 0 without VX. */
   expectedIndex = 0;
+  /** IFEQ or one of its like, and the argument that it compares with. */
+  condition: ValueCondition | undefined;
+  conditionIndex = 0;
 
   clear(): void {
     this.nx = this.xx = this.get = this.keepTtl = this.persist = false;
-    this.unit = undefined;
+    this.unit = this.condition = undefined;
     this.expectedIndex = 0;
   }
 
-  /** Reads SET's options from argument 3 on. False: a syntax error. */
-  readForSet(argv: Argv): boolean {
+  /** Reads SET's options from argument `first` on. False: a syntax error. */
+  readForSet(argv: Argv, first = 3): boolean {
     this.clear();
-    for (let i = 3; i < argv.count; i++) {
+    for (let i = first; i < argv.count; i++) {
       if (isWord(argv, i, NX) && !this.xx) this.nx = true;
       else if (isWord(argv, i, XX) && !this.nx) this.xx = true;
       else if (isWord(argv, i, GET)) this.get = true;
       else if (isWord(argv, i, KEEPTTL) && this.unit === undefined) this.keepTtl = true;
       else if (!this.keepTtl && this.#readUnit(argv, i)) i++;
       else if (isWord(argv, i, VX) && i + 1 < argv.count) this.expectedIndex = ++i;
+      else if (this.#readCondition(argv, i)) this.conditionIndex = ++i;
       else return false;
     }
+    if (this.condition !== undefined) return !(this.nx || this.xx || this.expectedIndex > 0);
     return this.expectedIndex === 0 || !(this.nx || this.xx || this.get);
+  }
+
+  /** Reads MSETEX's options from argument `first` on. False: a syntax error. */
+  readForMsetex(argv: Argv, first: number): boolean {
+    return this.readForSet(argv, first) && !this.get && this.expectedIndex === 0 && this.condition === undefined;
   }
 
   /** Reads GETEX's options from argument 2 on. False: a syntax error. */
@@ -69,6 +81,13 @@ export class SetOptions {
       else if (!this.persist && this.#readUnit(argv, i)) i++;
       else return false;
     }
+    return true;
+  }
+
+  #readCondition(argv: Argv, index: number): boolean {
+    const condition = index + 1 < argv.count ? readCondition(argv, index) : undefined;
+    if (condition === undefined || (this.condition ?? condition) !== condition) return false;
+    this.condition = condition;
     return true;
   }
 

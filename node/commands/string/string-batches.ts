@@ -1,20 +1,27 @@
-/** The string commands over several keys: MGET, MSET, MSETNX. The first two are split when their slots differ. */
+/** The string commands over several keys: MGET, MSET, MSETNX, MSETEX. The first two are split when their slots differ. */
 
 import type { Argv } from "../../base/argv.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { isPast } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize, visitStringInSteps, writeString } from "../../datatypes/string.ts";
 import { RECORD_STRING } from "../../engine/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import { wrongArityText } from "../../resp/error-texts.ts";
+import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
+import { readClampedInteger } from "../argument-reader.ts";
+import { viewsOf } from "../multi-slot/slot-effects.ts";
 import { inSteps } from "../steps/in-steps.ts";
-import type { DataContext, EffectRule } from "../table/command.ts";
+import type { DataCommand, DataContext, EffectRule } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { CREATE, OVERWRITE, READ } from "../table/key-access.ts";
-import { allKeys, keyRange } from "../table/keys.ts";
-import { setPairsEvents } from "./string-events.ts";
+import { allKeys, keyRange, numberedKeys } from "../table/keys.ts";
+import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
+import { readExpireAt, SetOptions } from "./set-options.ts";
+import { msetexEvents, setPairsEvents } from "./string-events.ts";
 
 const record = new LiveRecord();
+const options = new SetOptions();
+const MAX_PAIRS = 2 ** 31 - 1;
 
 function* executeMget({ argv, reply, tx }: DataContext, read: LiveRecord): Steps {
   reply.array(argv.count - 1);
@@ -66,7 +73,64 @@ function storePairs(tx: Transaction, argv: Argv): void {
 const setPairsEffects: EffectRule = ({ argv }) =>
   Array.from({ length: argv.count >>> 1 }, (_, i) => argv.derive("SET", argv.view(2 * i + 1), argv.view(2 * i + 2)));
 
-export const stringBatchCommands = defineCommands("string", [
+/** Reads MSETEX into `options`, and answers where its pairs end and when they expire (0 for never). A text is the error. */
+function readMsetex(argv: Argv, nowMs: number): { readonly end: number; readonly expireAtMs: number } | string {
+  const count = readClampedInteger(argv, 1) ?? 0;
+  if (count < 1 || count > MAX_PAIRS) return "ERR invalid numkeys value";
+  const end = 2 + 2 * count;
+  if (end > argv.count) return "ERR wrong number of key-value pairs";
+  if (!options.readForMsetex(argv, end)) return ERRORS.syntax;
+  const { unit, amountIndex: index } = options;
+  const expireAtMs = unit === undefined ? 0 : readExpireAt(argv, { index, unit, name: "msetex" }, nowMs);
+  return typeof expireAtMs === "string" ? expireAtMs : { end, expireAtMs };
+}
+
+function executeMsetex({ argv, reply, tx }: DataContext): void {
+  const request = readMsetex(argv, tx.nowMs);
+  if (typeof request === "string") return reply.error(request);
+  const { end, expireAtMs } = request;
+  for (let i = 2; i < end && (options.nx || options.xx); i += 2) {
+    if (record.findArgument(tx, argv, i) === options.nx) return reply.integer(0);
+  }
+  const isOver = expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs);
+  for (let i = 2; i < end; i += 2) {
+    record.findArgument(tx, argv, i);
+    if (!options.keepTtl) record.expireAtMs = expireAtMs;
+    if (isOver) record.delete(tx);
+    else writeString(tx, record, argv.buf, argv.start(i + 1), argv.end(i + 1));
+  }
+  reply.integer(1);
+}
+
+/** All slots of a transaction have the same time, so a relative expiry may stay relative. */
+const msetexEffects: EffectRule = ({ argv }) => {
+  const end = 2 + 2 * Number(argv.text(1));
+  options.readForMsetex(argv, end);
+  const { unit, amountIndex, keepTtl } = options;
+  const expiry = unit === undefined ? [] : viewsOf(argv, amountIndex - 1, amountIndex + 1);
+  return Array.from({ length: (end - 2) / 2 }, (_, i) =>
+    argv.derive("SET", argv.view(2 + 2 * i), argv.view(3 + 2 * i), ...(keepTtl ? ["KEEPTTL"] : expiry)),
+  );
+};
+
+const laterCommands = defineCommands(
+  "string",
+  [
+    {
+      name: "msetex",
+      arity: -4,
+      flags: ["write", "denyoom", "movablekeys"],
+      keys: numberedKeys(OVERWRITE, 1, 2),
+      execute: executeMsetex,
+      events: msetexEvents,
+      effects: msetexEffects,
+      docs: "8.4.0 | O(N) where N is the number of keys | Sets the string values of several keys at once, with one expiry and condition for all.",
+    },
+  ],
+  AFTER_REDIS_7_0_LEVEL,
+);
+
+const firstCommands = defineCommands("string", [
   {
     name: "mget",
     arity: -2,
@@ -98,3 +162,5 @@ export const stringBatchCommands = defineCommands("string", [
     docs: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys if none of them exists.",
   },
 ]);
+
+export const stringBatchCommands: readonly DataCommand[] = [...firstCommands, ...laterCommands];

@@ -6,8 +6,7 @@ import { SetOptions } from "./set-options.ts";
 
 const options = new SetOptions();
 
-export function emitSet(run: CommandEvents, hasExpiry: boolean): void {
-  const [story] = run.stories;
+export function emitSet(run: CommandEvents, hasExpiry: boolean, story = run.stories[0]): void {
   if (story?.wasLive === false) run.made(story);
   run.emit("$", "set", story);
   if (hasExpiry) run.emit("g", "expire", story);
@@ -17,8 +16,20 @@ export function emitSet(run: CommandEvents, hasExpiry: boolean): void {
 
 export const setEvents: EventRule = (run) => {
   options.readForSet(run.argv);
-  const isRefused = options.expectedIndex > 0 ? run.count !== 1 : run.at(1)?.wasLive ? options.nx : options.xx;
-  if (!isRefused) emitSet(run, options.unit !== undefined);
+  if (!wasSetRefused(run)) emitSet(run, options.unit !== undefined);
+};
+
+function wasSetRefused(run: CommandEvents): boolean {
+  if (options.expectedIndex > 0) return run.count !== 1;
+  const wasLive = run.at(1)?.wasLive;
+  if (options.condition !== undefined) return wasLive ? !run.hasWritten : !options.condition.isNegated;
+  return wasLive ? options.nx : options.xx;
+}
+
+export const msetexEvents: EventRule = (run) => {
+  const stories = run.count === 1 ? run.keys() : [];
+  options.readForMsetex(run.argv, 2 + 2 * stories.length);
+  for (const story of stories) emitSet(run, options.unit !== undefined, story);
 };
 
 export const setPairsEvents: EventRule = (run) => {

@@ -5,9 +5,9 @@
 
 import { isPast, MILLISECONDS, SECONDS, type TimeUnit } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize, visitString, writeString } from "../../datatypes/string.ts";
+import { stringSize, writeString } from "../../datatypes/string.ts";
 import { RECORD_STRING } from "../../engine/record-format.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
 import { counted, missesFirstKey, removeEvents, when } from "../events/event-rules.ts";
@@ -23,12 +23,15 @@ import {
   READ_AND_UPDATE,
 } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { AFTER_REDIS_7_0_LEVEL, levelOf } from "../table/levels.ts";
 import { readExpireAt, SetOptions } from "./set-options.ts";
 import { stringBatchCommands } from "./string-batches.ts";
+import { stringComparisonCommands } from "./string-comparisons.ts";
 import { stringCounterCommands } from "./string-counters.ts";
 import { emitSet, getexEvents, setEvents, setMisses } from "./string-events.ts";
 import { stringRangeCommands } from "./string-ranges.ts";
 import { replyString, replyStringRange } from "./string-reply.ts";
+import { equalsArgument, meetsCondition, type ValueCondition } from "./value-conditions.ts";
 
 const record = new LiveRecord();
 const options = new SetOptions();
@@ -95,6 +98,11 @@ function executeSetWithOptions(context: DataContext): void {
     storeUntil(context, 2, options.keepTtl ? record.expireAtMs : expireAtMs);
     return;
   }
+  if (options.condition !== undefined) {
+    const error = setOnCondition(context, options.condition, expireAtMs);
+    if (error !== undefined) reply.error(error);
+    return;
+  }
   if (options.get) {
     if (!replyCurrent(context)) return;
   } else record.findArgument(tx, argv, 1);
@@ -105,6 +113,25 @@ function executeSetWithOptions(context: DataContext): void {
   if (options.keepTtl) expireAtMs = record.expireAtMs;
   storeUntil(context, 2, expireAtMs);
   if (!options.get) reply.ok();
+}
+
+/** Answers the error, if there is one. */
+function setOnCondition(context: DataContext, condition: ValueCondition, expireAtMs: number): string | undefined {
+  const { argv, reply, tx } = context;
+  if (levelOf(context) < AFTER_REDIS_7_0_LEVEL) {
+    return levelTooLowText(`set ${argv.text(options.conditionIndex - 1).toLowerCase()}`, AFTER_REDIS_7_0_LEVEL);
+  }
+  const exists = record.findArgument(tx, argv, 1);
+  if (exists && record.type !== RECORD_STRING) return ERRORS.wrongType;
+  const isMet = exists
+    ? meetsCondition(context, record, { condition, index: options.conditionIndex })
+    : condition.isNegated;
+  if (typeof isMet === "string") return isMet;
+  if (options.get && exists) replyString(tx, reply, record);
+  else if (options.get || !isMet) reply.nil();
+  else reply.ok();
+  if (isMet) storeUntil(context, 2, options.keepTtl ? record.expireAtMs : expireAtMs);
+  return undefined;
 }
 
 /**
@@ -119,7 +146,8 @@ function knowsVx({ stamp }: DataContext): boolean {
  * Looks up argument 1 and compares its string with argument `index`. Replies as Pika does: 1 where they are equal, -1
  * where they are not, 0 without the key. True after 1.
  */
-function replyComparison({ argv, reply, tx }: DataContext, index: number): boolean {
+function replyComparison(context: DataContext, index: number): boolean {
+  const { argv, reply, tx } = context;
   if (!record.findArgument(tx, argv, 1)) {
     reply.integer(0);
     return false;
@@ -128,13 +156,7 @@ function replyComparison({ argv, reply, tx }: DataContext, index: number): boole
     reply.error(ERRORS.wrongType);
     return false;
   }
-  let isEqual = stringSize(record) === argv.lengthOf(index);
-  let at = argv.start(index);
-  const compare = (buf: Buffer, start: number, end: number) => {
-    isEqual &&= buf.compare(argv.buf, at, at + end - start, start, end) === 0;
-    at += end - start;
-  };
-  if (isEqual) visitString(tx, { record, start: 0, end: stringSize(record) }, compare);
+  const isEqual = equalsArgument(context, record, index);
   reply.integer(isEqual ? 1 : -1);
   return isEqual;
 }
@@ -241,7 +263,7 @@ function executeStrlen({ argv, reply, tx }: DataContext): void {
 
 /** SET reads its key only with GET or a condition on the value. */
 const SET_ACCESS = byArguments((argv) => {
-  for (let i = 3; i < argv.count; i++) if (/^(get|vx)$/i.test(argv.text(i))) return READ_AND_UPDATE;
+  for (let i = 3; i < argv.count; i++) if (/^(get|vx|ifd?(eq|ne))$/i.test(argv.text(i))) return READ_AND_UPDATE;
   return OVERWRITE;
 });
 
@@ -368,6 +390,7 @@ export const stringCommands: readonly DataCommand[] = [
     ],
     NEW_COMMANDS_LEVEL,
   ),
+  ...stringComparisonCommands,
   ...stringRangeCommands,
   ...stringCounterCommands,
   ...stringBatchCommands,

@@ -66,6 +66,11 @@ export interface CommandRunner {
    * the transaction ends. False, without a reply, where its keys are of slots that this transaction cannot have.
    */
   call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean;
+  /**
+   * A script begins. Gives the error where its table is full and the script may not run then.
+   * @param flags its declared flags; undefined for a script without any, and for one that cannot write.
+   */
+  beginScript?(flags: readonly string[] | undefined): string | undefined;
   /** Calls `run` once the changes are kept, which is before their turn is in the log. */
   afterCommit(run: () => void): void;
 }
@@ -112,6 +117,8 @@ export interface BlockingRead {
   readonly start: OpenStart | undefined;
   /** Whether the waiter takes nothing itself, but will send a command that does. Then the others of its queue wait on. */
   readonly announcesTaker?: (argv: Argv) => boolean;
+  /** Of the execution that has just answered BLOCK: the writes that note its attempt. They run once, without a reply. */
+  readonly takeNotes?: () => readonly Argv[];
   /** Whether the wait ends when its key does, although the command is no write. */
   readonly needsKey?: (argv: Argv) => boolean;
 }

@@ -77,7 +77,7 @@ function makePop(end: End): DataCommand["execute"] {
 function executeBlockingPop(context: DataContext, end: End): typeof BLOCK | undefined {
   const { argv, reply } = context;
   const timeout = argv.count - 1;
-  const timeoutMs = readTimeoutMs(argv, timeout);
+  const timeoutMs = readTimeoutMs(argv, timeout, reply.isRedis74);
   if (typeof timeoutMs === "string") {
     reply.error(timeoutMs);
     return undefined;
@@ -143,7 +143,7 @@ function executeZmpop(context: DataContext): void {
 }
 
 function executeBzmpop(context: DataContext): typeof BLOCK | undefined {
-  const timeoutMs = readTimeoutMs(context.argv, 1);
+  const timeoutMs = readTimeoutMs(context.argv, 1, context.reply.isRedis74);
   const several = readSeveral(context, 2);
   const request = typeof several !== "string" && typeof timeoutMs === "string" ? timeoutMs : several;
   if (typeof request === "string") {

@@ -6,8 +6,8 @@
 import type { Argv } from "../../base/argv.ts";
 import type { Steps } from "../../base/steps.ts";
 import { Zset } from "../../datatypes/zset.ts";
-import { ERRORS } from "../../resp/error-texts.ts";
-import { formatDouble, type ReplyWriter } from "../../resp/reply.ts";
+import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readDouble } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";
 import { openCollection } from "../elements/open-collection.ts";
@@ -15,10 +15,11 @@ import { executeRandomPick } from "../elements/random-elements.ts";
 import { counted, when, written } from "../events/event-rules.ts";
 import type { EventRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";
-import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
+import type { DataCommand, DataContext, ElementSlicing, LaterOption } from "../table/command.ts";
 import { byElements, defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, INSPECT, READ, READ_AND_UPDATE, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { sortedSetAlgebraCommands } from "./sorted-set-algebra.ts";
 import { sortedSetPopCommands } from "./sorted-set-pops.ts";
 import { sortedSetRangeCommands } from "./sorted-set-ranges.ts";
@@ -30,6 +31,7 @@ const GT = optionWord("gt");
 const LT = optionWord("lt");
 const CH = optionWord("ch");
 const INCR = optionWord("incr");
+const WITHSCORE = optionWord("withscore");
 const WITHSCORES = optionWord("withscores");
 
 /** The options of a ZADD; one object serves all calls. */
@@ -187,18 +189,26 @@ function executeZmscore(context: DataContext): void {
   for (let i = 2; i < count; i++) replyScoreOf(context, i);
 }
 
-function executeZrank(context: DataContext): void {
-  if (!openCollection(context, zset)) return;
-  const { argv, reply } = context;
-  if (isFound(context, 2)) reply.integer(zset.rankOf(argv.buf, argv.start(2), argv.end(2)));
-  else reply.nil();
+function hasWithscore(argv: Argv): boolean {
+  return argv.count === 4 && isWord(argv, 3, WITHSCORE);
 }
 
-function executeZrevrank(context: DataContext): void {
-  if (!openCollection(context, zset)) return;
+function withscoreOf(command: string): LaterOption {
+  return { name: `${command} withscore`, level: AFTER_REDIS_7_0_LEVEL, isUsed: hasWithscore };
+}
+
+function executeRank(context: DataContext, name: "zrank" | "zrevrank"): void {
   const { argv, reply } = context;
-  if (isFound(context, 2)) reply.integer(zset.count() - 1 - zset.rankOf(argv.buf, argv.start(2), argv.end(2)));
-  else reply.nil();
+  const hasScore = hasWithscore(argv);
+  if (argv.count > 3 && !hasScore)
+    return reply.error(argv.count === 4 && reply.isRedis74 ? ERRORS.syntax : wrongArityText(name));
+  if (!openCollection(context, zset)) return;
+  if (!isFound(context, 2)) return hasScore ? reply.nilArray() : reply.nil();
+  const { score } = zset;
+  const rank = zset.rankOf(argv.buf, argv.start(2), argv.end(2));
+  if (hasScore) reply.array(2);
+  reply.integer(name === "zrank" ? rank : zset.count() - 1 - rank);
+  if (hasScore) reply.double(score);
 }
 
 function executeZrandmember(context: DataContext, picked: Zset): Steps {
@@ -206,7 +216,7 @@ function executeZrandmember(context: DataContext, picked: Zset): Steps {
 }
 
 function replyScoreText(reply: ReplyWriter): void {
-  reply.bulkText(formatDouble(zset.score));
+  reply.bulkText(reply.doubleText(zset.score));
 }
 
 function executeZscan(context: DataContext): void {
@@ -276,19 +286,21 @@ export const sortedSetCommands: readonly DataCommand[] = [
     },
     {
       name: "zrank",
-      arity: 3,
+      arity: -3,
       flags: ["readonly", "fast"],
       keys: oneKey(READ),
-      execute: executeZrank,
-      docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the lowest score.",
+      execute: (context) => executeRank(context, "zrank"),
+      laterOption: withscoreOf("zrank"),
+      docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the lowest score, and its score if wanted.",
     },
     {
       name: "zrevrank",
-      arity: 3,
+      arity: -3,
       flags: ["readonly", "fast"],
       keys: oneKey(READ),
-      execute: executeZrevrank,
-      docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the highest score.",
+      execute: (context) => executeRank(context, "zrevrank"),
+      laterOption: withscoreOf("zrevrank"),
+      docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the highest score, and its score if wanted.",
     },
     {
       name: "zrandmember",

@@ -1,0 +1,12 @@
+/** The feature level that a command runs at. */
+
+import { MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
+import type { DataContext } from "./command.ts";
+
+/** The level of the commands and options that came after Redis 7.0. */
+export const AFTER_REDIS_7_0_LEVEL = 3;
+
+/** That of the log entry which is being made or replayed. */
+export function levelOf({ stamp }: Pick<DataContext, "stamp">): number {
+  return stamp?.level ?? MAX_FEATURE_LEVEL;
+}
