@@ -1,13 +1,15 @@
 /**
  * Three linked nodes with a table of 64 slots that lead together, beside one redis-server, on one clock. A round's three
  * connections go to the leader, the follower and the node that holds nothing. The cache is tiny and the store seems slow, so
- * commands often miss and begin again.
+ * commands often miss and begin again. Beside a Redis of 7.4 or later, the table has `redisVersion: "7.4"`.
  */
 
 import { nextTurn } from "../../node/base/clock.ts";
 import { sessionCommands } from "../../node/clients/commands/session-commands.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { LinkedNodes } from "../support/linked-nodes.ts";
+import type { RedisVersion } from "../support/random-commands/family.ts";
+import { findRedisServer } from "../support/redis-releases.ts";
 import { RedisServer, ReplySocket } from "../support/redis-server.ts";
 import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
 import { elementsOf, findDifference } from "./same-reply.ts";
@@ -32,6 +34,7 @@ const READS: Readonly<Record<string, (key: string) => Words>> = {
 interface Pair {
   readonly ours: ReplySocket;
   readonly theirs: ReplySocket;
+  readonly version: RedisVersion;
 }
 
 export class Difference extends Error {}
@@ -47,9 +50,15 @@ export class Comparison {
   readonly #clock: SharedClock;
   readonly #nodes: LinkedNodes;
   readonly #redis: RedisServer;
+  readonly #version: RedisVersion;
   #isSliced = false;
 
-  private constructor(clock: SharedClock, nodes: LinkedNodes, redis: RedisServer) {
+  private constructor(
+    clock: SharedClock,
+    nodes: LinkedNodes,
+    { redis, version }: { redis: RedisServer; version: RedisVersion },
+  ) {
+    this.#version = version;
     this.#clock = clock;
     this.#nodes = nodes;
     this.#redis = redis;
@@ -71,12 +80,14 @@ export class Comparison {
     }
   }
 
-  static async start(): Promise<Comparison> {
+  static async start(version: RedisVersion): Promise<Comparison> {
     const clock = new SharedClock();
     // Redis orders texts by the locale.
-    const redis = await RedisServer.start({ ...clock.environment, LC_ALL: "C" });
+    const redis = await RedisServer.start({ ...clock.environment, LC_ALL: "C" }, findRedisServer(version));
     const nodes = new LinkedNodes({ slots: 64, cacheBytes: CACHE_BYTES, clock, onReadSync: () => clock.slowRead() });
-    return new Comparison(clock, await nodes.start(), redis);
+    await nodes.start();
+    if (version !== "7.0") nodes.publish({ redisVersion: "7.4" });
+    return new Comparison(clock, nodes, { redis, version });
   }
 
   /** The commands of both servers that one of them refuses in a script and the other does not. */
@@ -107,7 +118,7 @@ export class Comparison {
 
   /** Runs the round of a seed on empty databases. @throws Difference at the first one. */
   async run(seed: number): Promise<void> {
-    const round = new Round(seed);
+    const round = new Round(seed, this.#version);
     const nodes = [...Array.from({ length: CONNECTION_COUNT }, (_, node) => node), 0, 1];
     const pairs = await Promise.all(nodes.map((node) => this.#connect(node, round.protocol)));
     const [atLeader, atFollower] = pairs.slice(CONNECTION_COUNT) as [Pair, Pair];
@@ -143,7 +154,7 @@ export class Comparison {
     const ours = await ReplySocket.connect(this.#nodes.node(node).server.port);
     const theirs = await this.#redis.connect();
     await Promise.all([ours, theirs].map((socket) => socket.pipeline([["hello", `${protocol}`]])));
-    return { ours, theirs };
+    return { ours, theirs, version: this.#version };
   }
 
   async #compareKeys(pair: Pair): Promise<void> {
@@ -178,7 +189,7 @@ async function send(
     const [ours, theirs] = replies.map((all) => (all[i] as Buffer).toString("latin1")) as [string, string];
     tell?.(step.command, theirs);
     if (ours.includes("internal error")) throw new Difference(explain(step, [step, ours, theirs]));
-    const difference = findDifference(step, ours, theirs);
+    const difference = findDifference(step, { ours, theirs, version: pair.version });
     if (difference === undefined) return theirs;
     throw new Difference(explain(step, difference));
   });

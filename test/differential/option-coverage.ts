@@ -1,12 +1,13 @@
 /** Which commands and options of redis-server the rounds never send. Redis itself says which there are, by COMMAND DOCS. */
 
 import { dataCommands } from "../../node/commands/registry.ts";
+import type { RedisVersion } from "../support/random-commands/family.ts";
 import type { ReplySocket } from "../support/redis-server.ts";
 import { type Decoded, decodeReplies } from "../support/reply-decoder.ts";
 import { Round, type Step } from "./round.ts";
 
 /** Each is `command` or `command option`, in lower case. Only commands over data count, and only those that Redis has. */
-export async function findUnsent(redis: ReplySocket, seedCount: number): Promise<string[]> {
+export async function findUnsent(redis: ReplySocket, seedCount: number, version: RedisVersion): Promise<string[]> {
   const names = dataCommands.filter(({ program }) => program === undefined).map(({ name }) => name);
   const docs = fieldsOf(decodeReplies(Buffer.concat(await redis.pipeline([["command", "docs", ...names]])))[0]);
   const unsent = new Set(
@@ -19,7 +20,8 @@ export async function findUnsent(redis: ReplySocket, seedCount: number): Promise
     for (const word of words.slice(1)) unsent.delete(`${name} ${word}`);
     inner?.forEach(note);
   };
-  for (let seed = 1; seed <= seedCount; seed++) for (const { steps } of new Round(seed).batches()) steps.forEach(note);
+  for (let seed = 1; seed <= seedCount; seed++)
+    for (const { steps } of new Round(seed, version).batches()) steps.forEach(note);
   return [...unsent];
 }
 

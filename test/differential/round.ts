@@ -8,7 +8,7 @@ import { Argv } from "../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { findKeyPositions } from "../../node/commands/table/keys.ts";
 import { bitmapFamily } from "../support/random-commands/bitmaps.ts";
-import { type CommandFamily, RandomSource } from "../support/random-commands/family.ts";
+import { type CommandFamily, RandomSource, type RedisVersion } from "../support/random-commands/family.ts";
 import { geoFamily } from "../support/random-commands/geo.ts";
 import { hashFamily } from "../support/random-commands/hashes.ts";
 import { hyperLogLogFamily } from "../support/random-commands/hyperloglogs.ts";
@@ -60,6 +60,8 @@ const FAMILIES: readonly CommandFamily[] = [
   ...[stringFamily, keyFamily, hashFamily, listFamily, setFamily, sortedSetFamily, streamFamily],
   ...[bitmapFamily, hyperLogLogFamily, lcsFamily, geoFamily, sortFamily],
 ];
+/** Those with commands of Redis 8. It has changed replies of the others, which keep the forms of 7.4 here. */
+const REDIS_8_FAMILIES: readonly CommandFamily[] = [stringFamily, hashFamily, streamFamily];
 /** A family, and those that never share a round with it. */
 const KEPT_APART = new Map([
   // They send numbers beyond a double or 64 bits, and after one of these Redis fails every SORT.
@@ -132,10 +134,10 @@ export class Round {
   readonly #random: RandomSource;
   readonly #families: readonly CommandFamily[];
 
-  constructor(seed: number) {
+  constructor(seed: number, version: RedisVersion) {
     this.protocol = seed % 2 === 0 ? 3 : 2;
-    this.#random = new RandomSource(seed);
-    const families = this.#random.picks(FAMILIES, 1, 3);
+    this.#random = new RandomSource(seed, version);
+    const families = this.#random.picks(version === "8" ? REDIS_8_FAMILIES : FAMILIES, 1, 3);
     const apart = families.flatMap((family) => KEPT_APART.get(family) ?? []);
     this.#families = families.filter((family) => !apart.includes(family));
   }
@@ -160,6 +162,7 @@ export class Round {
     if (kind < 15) return [this.#watch()];
     if (kind < 16) return this.#servedPop();
     if (kind < 21) return this.#watchedCommand();
+    if (kind < 22 && random.has("7.4")) return this.#emptyWait();
     const step = this.#command();
     return BLOCKING.has(step.command[0] as string) ? this.#transaction([step]) : [step];
   }
@@ -251,6 +254,20 @@ export class Round {
       ],
     ];
     return random.pick(pairs).map((command) => ({ command }));
+  }
+
+  /** A consumer that finds nothing, where it may not wait. */
+  #emptyWait(): Step[] {
+    const random = this.#random;
+    const read = ["xreadgroup", "group", "readers", random.pick(["c", "d", "e"]), "block", "0", "streams", "idle", ">"];
+    const inner = [
+      ["xgroup", "create", "idle", "readers", "$", "mkstream"],
+      read,
+      ["xinfo", "consumers", "idle", "readers"],
+    ].map((command) => ({ command }));
+    const words = inner.flatMap(({ command }) => [`${command.length}`, ...command]);
+    const script = { command: ["eval", scriptOf("pcall", 2), "0", ...words], inner };
+    return random.chance(0.5) ? [script] : this.#transaction(inner);
   }
 
   #command(): Step {

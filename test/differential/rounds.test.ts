@@ -1,6 +1,7 @@
 /** A few rounds of `make differential`. */
 
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { hasMicromamba, MICROMAMBA_ADVICE } from "../support/conda.ts";
 import { canRun } from "../support/not-run.ts";
 import { seeds } from "../support/random-budget.ts";
 import { hasRedis } from "../support/redis-side-by-side.ts";
@@ -14,7 +15,7 @@ const hasClock = canRun("differential rounds", FAKETIME_LIBRARY ? "" : "libfaket
 describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => {
   let comparison: Comparison;
   beforeAll(async () => {
-    comparison = await Comparison.start();
+    comparison = await Comparison.start("7.0");
   });
   afterAll(() => comparison.stop());
 
@@ -34,13 +35,39 @@ describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => 
 
   it("the first hundred rounds send every option of every command", async () => {
     const redis = await comparison.connectToRedis();
-    expect(await findUnsent(redis, 100).finally(() => redis.close())).toEqual([]);
+    expect(await findUnsent(redis, 100, "7.0").finally(() => redis.close())).toEqual([]);
+  });
+});
+
+const hasReleases = canRun("rounds beside Redis 7.4 and 8", hasMicromamba() ? "" : MICROMAMBA_ADVICE);
+const INSTALL_LIMIT_MS = 300_000;
+
+describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)("a table of 7.4 beside Redis %s", (version) => {
+  let comparison: Comparison;
+  beforeAll(async () => {
+    comparison = await Comparison.start(version);
+  }, INSTALL_LIMIT_MS);
+  afterAll(() => comparison.stop());
+
+  it.each(seeds({ first: 1, count: 3 }))("all replies and keys are the same, seed %i", async (seed) => {
+    await comparison.run(seed);
+    expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
+  });
+
+  it.runIf(version === "7.4")("a script may call exactly the commands that Redis lets it call", async () => {
+    expect(await comparison.findOtherwiseAllowed()).toEqual([]);
+  });
+
+  it.runIf(version === "7.4")("the first hundred rounds send every option of every command", async () => {
+    const redis = await comparison.connectToRedis();
+    expect(await findUnsent(redis, 100, version).finally(() => redis.close())).toEqual([]);
   });
 });
 
 it("forgives the order of a hash's fields inside a transaction, and no exchange of values", () => {
   const step = { command: ["exec"], inner: [{ command: ["hgetall", "h"] }] };
   const reply = (...words: string[]) => `*1\r\n*4\r\n${words.map((word) => `$1\r\n${word}\r\n`).join("")}`;
-  expect(findDifference(step, reply("a", "1", "b", "2"), reply("b", "2", "a", "1"))).toBeUndefined();
-  expect(findDifference(step, reply("a", "1", "b", "2"), reply("a", "2", "b", "1"))?.[0]).toBe(step.inner[0]);
+  const compare = (theirs: string) => findDifference(step, { ours: reply("a", "1", "b", "2"), theirs, version: "7.0" });
+  expect(compare(reply("b", "2", "a", "1"))).toBeUndefined();
+  expect(compare(reply("a", "2", "b", "1"))?.[0]).toBe(step.inner[0]);
 });

@@ -1,8 +1,10 @@
 /**
  * `make differential`: random commands beside redis-server, seed after seed until COMMANDS are compared. A round ends at its
  * first difference. With COMMANDS=1 only the round of the seed FIRST runs, and each of its commands is printed.
+ * REDIS is 7.0, 7.4 or 8.
  */
 
+import { REDIS_VERSIONS } from "../support/random-commands/family.ts";
 import { Comparison, Difference, showCommand } from "./comparison.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
@@ -11,11 +13,13 @@ const MAX_DIFFERENCES = 20;
 
 const wantedCount = Number(process.env.COMMANDS || 1_000_000);
 const first = Number(process.env.FIRST || 1);
+const version = REDIS_VERSIONS.find((one) => one === (process.env.REDIS || "7.0"));
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
+if (version === undefined) throw new Error(`REDIS must be one of ${REDIS_VERSIONS.join(", ")}`);
 if (FAKETIME_LIBRARY === undefined) throw new Error("libfaketime is not installed: make redis-tools");
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
-const comparison = await Comparison.start();
+const comparison = await Comparison.start(version);
 if (wantedCount === 1) {
   comparison.onCommand = (connection, command, reply) =>
     say(`${connection}: ${showCommand(command)} → ${JSON.stringify(reply.slice(0, 100))}`);

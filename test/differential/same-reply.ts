@@ -4,6 +4,7 @@
  */
 
 import { lineEnd, replyEnd } from "../../node/resp/reply-scan.ts";
+import type { RedisVersion } from "../support/random-commands/family.ts";
 import type { Step, Words } from "./round.ts";
 
 type Normalize = (reply: string, command: Words) => string;
@@ -80,9 +81,58 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   xinfo: (reply) => withoutLag(reply).replaceAll(/(?<=radix-tree-\w+\r\n:)\d+/g, ""),
 };
 
+/** Redis 7.0 creates a consumer only when it gets something. So those without pending entries are dropped, and the counts. */
+export function withoutIdleConsumers(reply: string): string {
+  const elements = elementsOf(reply);
+  if (elements === undefined) return reply;
+  const at = (name: string) => elements.indexOf(`$${name.length}\r\n${name}\r\n`);
+  const isConsumer = at("name") === 0 && (at("idle") > 0 || at("seen-time") > 0);
+  if (isConsumer && elements[at(at("idle") > 0 ? "pending" : "pel-count") + 1] === ":0\r\n") return "";
+  const countAt = at("name") === 0 && elements[at("consumers") + 1]?.startsWith(":") ? at("consumers") + 1 : -1;
+  return `[${elements.map((element, i) => (i === countAt ? "" : withoutIdleConsumers(element))).join("")}]`;
+}
+
+/** Without the named pairs, in XINFO's maps at any depth. The others are sorted, as a script's map has no order. */
+function withoutFields(reply: string, names: RegExp): string {
+  const elements = elementsOf(reply);
+  if (elements === undefined) return reply;
+  const inner = elements.map((element) => withoutFields(element, names));
+  if (!inner.some((element) => /^\$\d+\r\n(entries-added|pel-count)\r/.test(element))) return `[${inner.join("")}]`;
+  const pairs = inner.flatMap((name, i) => (i % 2 === 1 || names.test(name) ? [] : [name + inner[i + 1]]));
+  return `[${pairs.sort().join("")}]`;
+}
+
+/** What differs from one version alone. These come before the others. */
+const BY_VERSION: Readonly<Record<RedisVersion, Readonly<Record<string, Normalize>>>> = {
+  "7.0": {
+    xinfo: withoutIdleConsumers,
+    xgroup: (reply, [, subcommand]) => (subcommand === "createconsumer" ? kindOnly(reply, []) : reply),
+  },
+  "7.4": {
+    // Of a large sorted set, its ZSCAN still prints scores as 7.0 does.
+    zscan: (reply) =>
+      reply.replaceAll(
+        /\$\d+\r\n(-?\d[\d.e+-]*)(?=\r\n)/g,
+        (_, text) => `$${`${Number(text)}`.length}\r\n${Number(text)}`,
+      ),
+  },
+  "8": {
+    xread: (reply) => reply.replace("ID, '+', or", "ID or"),
+    // The fields of idempotent producers and of XNACK, which are not supported.
+    xinfo: (reply) => withoutFields(reply, /^\$\d+\r\n(idmp-|pids-|iids-|nacked-)/),
+  },
+};
+
+export interface Replies {
+  readonly ours: string;
+  readonly theirs: string;
+  /** Of the Redis that gave `theirs`. */
+  readonly version: RedisVersion;
+}
+
 /** A WATCH here goes by whether the value has changed. With these commands Redis does not. */
 const WATCHED_OTHERWISE = new Set(
-  "ltrim lmove rpoplpush bitfield xsetid xgroup xreadgroup xack xclaim xautoclaim".split(" "),
+  "ltrim lmove rpoplpush bitfield xsetid xgroup xreadgroup xack xackdel xdelex xclaim xautoclaim".split(" "),
 );
 
 /** Redis also stores a key whose time has passed, for a moment. */
@@ -91,19 +141,22 @@ function isWatchedOtherwise([name = "", ...words]: Words): boolean {
 }
 
 /** The innermost step whose replies differ, with these. Undefined where all is the same. */
-export function findDifference(step: Step, ours: string, theirs: string): [Step, string, string] | undefined {
+export function findDifference(step: Step, { ours, theirs, version }: Replies): [Step, string, string] | undefined {
   if (ours === theirs || isWatchedOtherwise(step.after ?? [])) return undefined;
   const { command, inner } = step;
   const [own, other] = inner === undefined ? [] : [elementsOf(ours), elementsOf(theirs)];
   if (inner !== undefined && own?.length === inner.length && other?.length === inner.length) {
-    return inner.map((one, i) => findDifference(one, own[i] as string, other[i] as string)).find(Boolean);
+    return inner
+      .map((one, i) => findDifference(one, { ours: own[i] as string, theirs: other[i] as string, version }))
+      .find(Boolean);
   }
-  return normalize(ours, command) === normalize(theirs, command) ? undefined : [step, ours, theirs];
+  return normalize(ours, command, version) === normalize(theirs, command, version) ? undefined : [step, ours, theirs];
 }
 
-function normalize(reply: string, command: Words): string {
+function normalize(reply: string, command: Words, version: RedisVersion): string {
   const [name = ""] = command;
   // A score of −0 is stored as 0.
   const unsigned = /^b?z/.test(name) ? reply.replaceAll("$2\r\n-0\r", "$$1\r\n0\r").replaceAll(",-0\r", ",0\r") : reply;
-  return NORMALIZERS[name]?.(unsigned, command) ?? unsigned;
+  const shared = BY_VERSION[version][name]?.(unsigned, command) ?? unsigned;
+  return NORMALIZERS[name]?.(shared, command) ?? shared;
 }

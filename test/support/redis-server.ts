@@ -57,11 +57,14 @@ export class RedisServer {
     this.#socket = new ReplySocket(socket);
   }
 
-  static async start(environment: Readonly<Record<string, string>> = {}): Promise<RedisServer> {
+  static async start(
+    environment: Readonly<Record<string, string>> = {},
+    program = "redis-server",
+  ): Promise<RedisServer> {
     const folder = await mkdtemp(join(tmpdir(), "pika-compare-"));
     const path = join(folder, "redis.sock");
     const options = ["--port", "0", "--unixsocket", path, "--save", "", "--appendonly", "no", "--dir", folder];
-    const child = spawn("redis-server", options, { stdio: "ignore", env: { ...process.env, ...environment } });
+    const child = spawn(program, options, { stdio: "ignore", env: { ...process.env, ...environment } });
     process.once("exit", () => child.kill());
     for (let attempt = 0; attempt < START_ATTEMPTS; attempt++) {
       const socket = connect(path);

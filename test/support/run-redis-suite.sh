@@ -1,35 +1,48 @@
 #!/bin/bash
-# Runs Redis 7.0's own Tcl test suite from outside, against the redis-server of this machine and against a cluster of three
-# nodes whose table has 64 slots that lead together, and says what only the former passes. The suite is no part of this
-# repository: give the path of an unpacked Redis 7.0 source tree.
+# Runs Redis's own Tcl test suite from outside, against a redis-server and against a cluster of three nodes whose table has
+# 64 slots that lead together, and says what only the former passes. The suite is no part of this repository: give the path
+# of an unpacked source tree of Redis 7.0 or 7.4. With 7.0 the server is this machine's, and the table has no redisVersion.
+# With 7.4 the server is conda-forge's, and the table has redisVersion "7.4".
 #
 #   test/support/run-redis-suite.sh SOURCE_TREE [FILE …]      e.g. … ~/redis-7.0.15 unit/type/zset
 #
 # NODE=leader, follower or other (the default: a node that holds nothing of the table) is the node that is asked.
 # CONSISTENT=1 makes the table consistent. All three nodes then hold it, and NODE is follower by default.
 # OUT=folder keeps the logs there (default: a new temporary folder); SERVERS="stock", "ours" or both.
-# Needs tclsh and redis-server. Each file gets at most RUN_SECONDS, and a fresh server if the one before was cut short.
+# Needs tclsh, redis-server, and for 7.4 micromamba. Each file gets at most RUN_SECONDS, and a fresh server if the one before was cut short.
 set -u
 [ $# -ge 1 ] && [ -x "$1/runtest" ] || { echo "usage: $0 REDIS_SOURCE_TREE [FILE …]" >&2; exit 2; }
+root=$(cd "$(dirname "$0")/../.." && pwd)
+version=$(sed -nE 's/^#define REDIS_VERSION "([0-9]+\.[0-9]+)\..*/\1/p' "$1/src/version.h")
+case $version in
+  7.0) ;;
+  7.4)
+    find='import(process.argv[1]).then(({ findRedisServer }) => console.log(findRedisServer("7.4")))'
+    server=$("$root/node_modules/.bin/node" -e "$find" "$root/test/support/redis-releases.ts" | tail -1)
+    [ -x "$server" ] || { echo "cannot install redis-server 7.4" >&2; exit 1; }
+    ;;
+  *) echo "$1 is the tree of Redis ${version:-of no known version}: only 7.0 and 7.4 are supported" >&2; exit 2 ;;
+esac
+programs=$(dirname "${server:-$(command -v redis-server)}")
 # The suite writes into its own folder, and some of its files run the programs of an unbuilt src/.
 tree=$(mktemp -d)
 cp -r "$1/runtest" "$1/tests" "$tree"; shift
-mkdir "$tree/src"; ln -s "$(command -v redis-cli)" "$(command -v redis-benchmark)" "$tree/src"
-root=$(cd "$(dirname "$0")/../.." && pwd)
+mkdir "$tree/src"; ln -s "$programs/redis-cli" "$programs/redis-benchmark" "$tree/src"
 OUT=${OUT:-$(mktemp -d)}
 SERVERS=${SERVERS:-stock ours}
-manifest=$root/examples/quickstart.yaml
+manifest=$tree/manifest.yaml
+cp "$root/examples/quickstart.yaml" "$manifest"
+[ "$version" = 7.4 ] || sed -i '/redisVersion/d' "$manifest"
 if [ -n "${CONSISTENT:-}" ]; then
   [ "${NODE:=follower}" != other ] || { echo "every node holds a consistent table: NODE must be leader or follower" >&2; exit 2; }
-  sed 's/^  leaders: Together$/&\n  consistency: Consistent/' "$manifest" > "$tree/consistent.yaml"
-  manifest=$tree/consistent.yaml
+  sed -i 's/^  leaders: Together.*$/&\n  consistency: Consistent/' "$manifest"
 fi
 NODE=${NODE:-other}
 # The suite sends one write at a time, and a consistent table syncs each.
 [ -z "${CONSISTENT:-}" ] || : "${RUN_SECONDS:=900}"
 RUN_SECONDS=${RUN_SECONDS:-240}
 TAGS="-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -needs:pfdebug"
-FILES=${*:-$(sed -n '/^set ::all_tests {/,/^}/s/^ \+//p' "$tree/tests/test_helper.tcl")}
+FILES=${*:-$(cd "$tree" && ./runtest --list-tests)}
 
 # A port behind which fifty are free now.
 free_ports() {
@@ -57,7 +70,7 @@ start_server() { # KIND
   local base attempt log=$OUT/$1/server.log
   base=$(free_ports); directory=$(mktemp -d); port=$base
   if [ "$1" = stock ]; then
-    redis-server --port "$base" --bind 127.0.0.1 --dir "$directory" --save "" --enable-debug-command yes > "$log" 2>&1 &
+    "$programs/redis-server" --port "$base" --bind 127.0.0.1 --dir "$directory" --save "" --enable-debug-command yes > "$log" 2>&1 &
   else
     "$root/bin/pika" up -f "$manifest" --data-dir "$directory" --port-base "$base" > "$log" 2>&1 &
   fi

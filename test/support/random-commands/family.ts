@@ -19,12 +19,23 @@ export interface CommandFamily {
   readonly generate: (random: RandomSource) => readonly string[];
 }
 
+/** The versions of Redis that commands are made for, oldest first. */
+export const REDIS_VERSIONS = ["7.0", "7.4", "8"] as const;
+export type RedisVersion = (typeof REDIS_VERSIONS)[number];
+
 /** A seeded source of choices. */
 export class RandomSource {
   readonly #prng: Prng;
+  readonly #version: RedisVersion;
 
-  constructor(seed: number) {
+  constructor(seed: number, version: RedisVersion = "7.0") {
     this.#prng = new Prng(seed);
+    this.#version = version;
+  }
+
+  /** Whether the commands and options of that version may be sent. */
+  has(version: RedisVersion): boolean {
+    return REDIS_VERSIONS.indexOf(this.#version) >= REDIS_VERSIONS.indexOf(version);
   }
 
   /** A whole number in [from, to]. */

@@ -21,6 +21,12 @@ function end(random: RandomSource): string {
   return random.chance(0.03) ? "middle" : random.pick(ENDS);
 }
 
+/** Redis 7.4 takes the smallest and the largest number for elements of a listpack. */
+function position(random: RandomSource): string {
+  const index = random.pick(INDEXES);
+  return random.has("7.4") && index.includes("92233720") ? index.slice(0, 5) : index;
+}
+
 const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   (random) => [random.pick(["lpush", "rpush"]), random.pick(WRITTEN), ...random.picks(ELEMENTS, 1, 12)],
   (random) => [random.pick(["lpush", "rpush"]), random.pick(WRITTEN), ...random.picks(ELEMENTS, 1, 30)],
@@ -32,8 +38,8 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   (random) => ["lrange", random.pick(KEYS), "0", "-1"],
   (random) => ["ltrim", random.pick(KEYS), random.pick(INDEXES), random.pick(INDEXES)],
   (random) => ["ltrim", random.pick(KEYS), random.pick(["0", "1", "2"]), random.pick(["-1", "-2", "20"])],
-  (random) => ["lindex", random.pick(KEYS), random.pick(INDEXES)],
-  (random) => ["lset", random.pick(KEYS), random.pick(INDEXES), random.pick(ELEMENTS)],
+  (random) => ["lindex", random.pick(KEYS), position(random)],
+  (random) => ["lset", random.pick(KEYS), position(random), random.pick(ELEMENTS)],
   (random) => [
     "linsert",
     random.pick(KEYS),

@@ -128,7 +128,20 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   (random) => (random.chance(0.2) ? ["del", random.pick(KEYS)] : ["set", "str", "v"]),
 ];
 
+/** A double of any size, or a decimal fraction. */
+function anyScore(random: RandomSource): string {
+  const exponent = random.chance(0.3) ? random.integer(-310, 290) : random.integer(-20, 12);
+  return `${random.integer(-1e6, 1e6)}${random.pick(["", `${random.integer(0, 1e9)}`])}e${exponent}`;
+}
+
+const REDIS_74_GENERATORS: readonly ((random: RandomSource) => string[])[] = [
+  (random) => [random.pick(["zrank", "zrevrank"]), random.pick(KEYS), random.pick(MEMBERS), "withscore"],
+  (random) => [random.pick(["zrank", "zrevrank"]), random.pick(KEYS), "x", ...random.picks(["WITHSCORE", "x"], 1, 2)],
+  (random) => ["zadd", random.pick(KEYS.slice(0, 3)), "incr", anyScore(random), random.pick(MEMBERS)],
+];
+
 export const sortedSetFamily: CommandFamily = {
   tolerance: { unordered: ["zscan"] },
-  generate: (random) => random.pick(GENERATORS)(random),
+  generate: (random) =>
+    random.pick(random.has("7.4") && random.chance(0.15) ? REDIS_74_GENERATORS : GENERATORS)(random),
 };

@@ -148,6 +148,45 @@ const GENERATORS: readonly (readonly [number, Generator])[] = [
 ];
 const WEIGHTED = GENERATORS.flatMap(([weight, generate]) => Array.from({ length: weight }, () => generate));
 
+const policy = (random: RandomSource) => random.picks(["keepref", "delref", "DELREF", "acked", "ACKED"], 0, 1);
+
+function countedIds(random: RandomSource): string[] {
+  const named = ids(random);
+  const counted = ["ids", random.chance(0.08) ? count(random) : `${named.length}`, ...named];
+  return random.chance(0.9) ? [...policy(random), ...counted] : [...counted, ...policy(random)];
+}
+
+/** Redis 7.4 finds nothing where the last entry was deleted, so the key is one whose entries are only trimmed. */
+const readLast: Generator = (random) => [
+  "xread",
+  ...maybe(random, "count", "5"),
+  "streams",
+  "capped",
+  "none",
+  "+",
+  "+",
+];
+
+const REDIS_74_GENERATORS: readonly Generator[] = [
+  readLast,
+  (random) => ["xinfo", "consumers", ...keyAndGroup(random)],
+  (random) => ["xreadgroup", "group", "g", random.pick(CONSUMERS), "streams", key(random), random.pick([">", "+"])],
+];
+
+const REDIS_8_GENERATORS: readonly Generator[] = [
+  (random) => ["xread", ...read(random, () => "+")],
+  (random) => ["xdelex", key(random), ...countedIds(random)],
+  (random) => ["xackdel", ...keyAndGroup(random), ...countedIds(random)],
+  (random) => ["xackdel", ...keyAndGroup(random), ...countedIds(random)],
+  (random) => ["xtrim", key(random), ...exactTrim(random), ...policy(random), ...rarely(random, "acked")],
+  (random) => ["xadd", key(random), ...policy(random), ...exactTrim(random), "5-*", "f", "v"],
+];
+
+function chooseGenerator(random: RandomSource): Generator {
+  if (random.has("8") && random.chance(0.2)) return random.pick(REDIS_8_GENERATORS);
+  return random.pick(random.has("7.4") && random.chance(0.08) ? REDIS_74_GENERATORS : WEIGHTED);
+}
+
 /** Leaves out, adds or replaces an argument behind the key, so that the order of checks shows. */
 function spoil(random: RandomSource, parts: string[]): string[] {
   const kept = ["xgroup", "xinfo"].includes(parts[0] as string) ? 3 : 2;
@@ -159,7 +198,7 @@ function spoil(random: RandomSource, parts: string[]): string[] {
 export const streamFamily: CommandFamily = {
   tolerance: { kindOnly: ["xinfo|stream", "xinfo|consumers", "xpending"] },
   generate: (random) => {
-    const parts = random.pick(WEIGHTED)(random);
+    const parts = chooseGenerator(random)(random);
     return parts[0]?.startsWith("x") && parts[1] !== "capped" && random.chance(0.06) ? spoil(random, parts) : parts;
   },
 };

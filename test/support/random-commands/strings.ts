@@ -62,7 +62,40 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   (random) => ["del", random.pick(KEYS)],
 ];
 
+/** Few, so that conditions often hold. */
+const COMPARED = ["1", "1", "hello", "", LONG];
+/** Those of "1", of "hello" in upper case, and of LONG, and one that no value has. */
+const DIGESTS = ["65cd25028f98f158", "9555E8555C62DCFD", "2b5884063fc8a735", "zzzzzzzzzzzzzzzz"];
+
+function condition(random: RandomSource): string[] {
+  const word = random.pick(["ifeq", "ifne", "ifdeq", "ifdne"]);
+  return [random.anyCase(word), random.pick(word.startsWith("ifd") ? DIGESTS : COMPARED)];
+}
+
+function conditionalSet(random: RandomSource): string[] {
+  // Redis 8.8 takes NX and XX behind a condition, though not before it.
+  const others = setOptions(random).filter((word) => !/^[nx]x$/i.test(word));
+  const before = random.chance(0.1) ? random.pick([["nx"], ["xx"], condition(random)]) : [];
+  return ["set", random.pick(KEYS), random.pick(COMPARED), ...before, ...condition(random), ...others];
+}
+
+function msetex(random: RandomSource): string[] {
+  const pairs = random.picks(KEYS, 1, 3).flatMap((key) => [key, random.pick(COMPARED)]);
+  const count = random.chance(0.1) ? random.pick(["0", "-1", "x", "4", "4294967296"]) : `${pairs.length / 2}`;
+  return ["msetex", count, ...pairs, ...setOptions(random)];
+}
+
+const REDIS_8_GENERATORS: readonly ((random: RandomSource) => string[])[] = [
+  (random) => ["set", random.pick(KEYS), random.pick(COMPARED)],
+  conditionalSet,
+  conditionalSet,
+  msetex,
+  (random) => ["delex", random.pick(KEYS), ...condition(random)],
+  (random) => ["delex", random.pick(KEYS), ...random.pick([[], ["ifeq"], ["if", "1"], ["ifdne", "short"]])],
+  (random) => ["digest", random.pick(KEYS)],
+];
+
 export const stringFamily: CommandFamily = {
   tolerance: { times: ["pttl"] },
-  generate: (random) => random.pick(GENERATORS)(random),
+  generate: (random) => random.pick(random.has("8") && random.chance(0.5) ? REDIS_8_GENERATORS : GENERATORS)(random),
 };
