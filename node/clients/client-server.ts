@@ -23,6 +23,7 @@ import {
 import { Saves, type SaveTarget } from "./admin/saves.ts";
 import { SlowLog } from "./admin/slow-log.ts";
 import { Statistics } from "./admin/statistics.ts";
+import { ScriptDenials } from "./auth/script-denials.ts";
 import { UserDirectory } from "./auth/user-directory.ts";
 import { UserGate } from "./auth/user-gate.ts";
 import type { Session } from "./commands/session.ts";
@@ -108,7 +109,6 @@ export class ClientServer implements Service {
   readonly restoreGate: RestoreGate;
   readonly #listener: Listener;
   readonly #switches: MasterSwitches;
-  readonly #users: UserGate;
   #userStore: UserStore | undefined;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
@@ -131,7 +131,6 @@ export class ClientServer implements Service {
     this.statistics.onExec = (exec, hasRun) => observers.noteExec(exec, hasRun);
     const { clients, statistics } = this;
     const users = new UserGate({ tables: calls.tables, clients, registry, trackers: observers.trackers });
-    this.#users = users;
     const dispatcher = new Dispatcher({ registry, calls, pause, observers, users, statistics, clock, log });
     this.pubsub = new PubSub(deps, options.dataDirectory);
     this.#switches = new MasterSwitches({ clock, calls, clients: this.clients, interests: this.pubsub.interests });
@@ -214,7 +213,8 @@ export class ClientServer implements Service {
         ...node.infoLines(section),
       }),
     });
-    const forScripts = { registry, info, calls, announcer: this.pubsub, users: this.#users, services: () => services };
+    const denials = new ScriptDenials(calls.bus, this.clients);
+    const forScripts = { registry, info, calls, announcer: this.pubsub, denials, services: () => services };
     calls.scripting.runner.directory = createCommandDirectory(forScripts);
     const services: SessionServices = {
       tables: calls.tables,

@@ -9,7 +9,7 @@ import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { messageOf } from "../../base/errors.ts";
 import { ADMIN_USER, DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
-import { MAX_CHANGE_LENGTH } from "../../meta/acl/rules.ts";
+import { applyUserRules, MAX_CHANGE_LENGTH } from "../../meta/acl/rules.ts";
 import { SEPARATORS } from "../../meta/acl/selector.ts";
 import { levelTooLowText } from "../../meta/protocol-version.ts";
 import { loginOf, USERS_LEVEL } from "../../meta/table-users.ts";
@@ -67,6 +67,9 @@ export class UserDirectory implements SessionAcl {
     if (typeof place === "string") return place;
     const words = hashPasswords(given);
     if (typeof words === "string") return words;
+    // A wrong rule may hold a misplaced password, which must not be sent to the managers.
+    const tried = applyUserRules(place.table.findUser(place.name), place.name, words);
+    if (typeof tried === "string") return `ERR ${tried}`;
     const store = this.#deps.store();
     return store?.setUser(place.table.name, place.name, words).then(() => undefined, errorOf) ?? NO_STORE;
   }

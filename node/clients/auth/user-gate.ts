@@ -15,8 +15,6 @@ import type { Command } from "../../commands/table/command.ts";
 import { createRecord } from "../../commands/table/command-rows.ts";
 import { permit, permitsChannel } from "../../commands/table/permit.ts";
 import { type DeniedCommand, denialText, execDenialText, objectOf } from "../../commands/table/permit-texts.ts";
-import type { TableId } from "../../meta/ids.ts";
-import type { ScriptDenial } from "../../scripts/script-context.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";
 import type { AclContext } from "../commands/acl-port.ts";
@@ -79,14 +77,6 @@ export class UserGate {
     }
     if (command.isBlocking) this.#blocking.set(client, { command, argv: argv.own(), before: client.blocking });
     return command.isExec && transaction.isOpen ? this.#checkQueued(client, user) : undefined;
-  }
-
-  /** A script of a user was denied a command on this node. Its client may be connected to another one. */
-  noteScriptDenial(table: number, { reason, object, caller }: ScriptDenial): void {
-    const { clients } = this.#deps;
-    const local = clients.find(caller.clientId);
-    const client = local === undefined ? `id=${caller.clientId} user=${caller.login}` : clients.describe(local);
-    clients.aclLog.noteDenial(table as TableId, { reason, context: "lua", object, userName: caller.login, client });
   }
 
   /** The rules may have changed since the commands were queued. One that they deny gets an error in its place. */

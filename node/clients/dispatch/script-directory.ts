@@ -20,7 +20,7 @@ import {
 import type { Announcer } from "../../shard/announcer.ts";
 import { createClusterView } from "../admin/cluster-view.ts";
 import type { InfoText } from "../admin/info.ts";
-import type { UserGate } from "../auth/user-gate.ts";
+import type { ScriptDenials } from "../auth/script-denials.ts";
 import type { Session } from "../commands/session.ts";
 import { answerWaitInScript } from "../commands/waits.ts";
 import { refuseSentinelChannel } from "../sentinel/channels.ts";
@@ -32,7 +32,7 @@ interface NodeCommandDeps {
   readonly calls: Calls;
   readonly announcer: Announcer;
   readonly services: () => SessionServices;
-  readonly users: UserGate;
+  readonly denials: ScriptDenials;
 }
 
 export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory {
@@ -69,7 +69,7 @@ export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory 
   return {
     resolve: (argv) => registry.resolve(argv),
     nodeCommands,
-    onDenial: (table, denial) => deps.users.noteScriptDenial(table, denial),
+    onDenial: (table, denial) => deps.denials.note(table, denial),
   };
 }
 

@@ -14,9 +14,14 @@ import {
   encodeMessage,
 } from "../../support/codec-suite.ts";
 
+const anyCaller = fc.record({ login: fc.string(), rules: fc.string({ unit: "grapheme" }), clientId: anyU64 });
 const anyCommand = fc
-  .tuple(fc.array(anyBytes, { minLength: 1, maxLength: 20 }), fc.constantFrom(0, 0, 1, 15))
-  .map(([parts, database]) => Object.assign(Argv.of(...parts), { database }));
+  .tuple(
+    fc.array(anyBytes, { minLength: 1, maxLength: 20 }),
+    fc.constantFrom(0, 0, 1, 15),
+    fc.option(anyCaller, { nil: undefined, freq: 2 }),
+  )
+  .map(([parts, database, caller]) => Object.assign(Argv.of(...parts), { database, caller }));
 const anyCommands = fc.oneof(
   fc.record({ isExec: fc.constant(true), commands: fc.array(anyCommand, { maxLength: 4 }) }),
   fc.record({ isExec: fc.constant(false), commands: anyCommand.map((command) => [command]) }),
@@ -39,6 +44,7 @@ const anySince = fc.record({
 
 const partsOf = (m: Forward) => ({
   ...m,
+  contexts: m.commands.map(({ database, caller }) => ({ database, caller: caller && { ...caller } })),
   commands: m.commands.map((argv) => Array.from({ length: argv.count }, (_, i) => argv.view(i).toString("hex"))),
 });
 

@@ -1,0 +1,45 @@
+/**
+ * Puts what a user's script was denied into ACL LOG. The entry belongs to the node that the script's client is connected
+ * to, like all of that client's. If the client has left, the node that ran the script keeps it.
+ */
+
+import type { Bus, Topic } from "../../calls/bus.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { ScriptDenial } from "../../scripts/script-context.ts";
+import { type ScriptDenialMessage, scriptDenialCodec } from "../../wire/script-denial.ts";
+import type { ClientList } from "../admin/client-list.ts";
+
+const TAKEN = Buffer.of(1);
+
+export class ScriptDenials {
+  readonly #clients: ClientList;
+  readonly #topic: Topic<ScriptDenialMessage>;
+
+  constructor(bus: Bus, clients: ClientList) {
+    this.#clients = clients;
+    this.#topic = bus.open("scriptDenials", scriptDenialCodec, {
+      take: (_from, message) => (this.#takeIfLocal(message) ? TAKEN : undefined),
+    });
+  }
+
+  /** A script that ran on this node was denied a command. */
+  note(table: number, { reason, object, caller: { login, clientId } }: ScriptDenial): void {
+    const message = { table: table as TableId, clientId, login, reason, object };
+    if (this.#takeIfLocal(message)) return;
+    void this.#topic.askAll(message).then((answers) => {
+      if (![...answers.values()].some((answer) => answer.equals(TAKEN))) this.#log(message, `id=${clientId}`);
+    });
+  }
+
+  #takeIfLocal(message: ScriptDenialMessage): boolean {
+    const client = this.#clients.find(message.clientId);
+    // A connection that has entered another table since is none of this table's business.
+    if (client?.session.access.table.id !== message.table) return false;
+    this.#log(message, this.#clients.describe(client));
+    return true;
+  }
+
+  #log({ table, reason, object, login }: ScriptDenialMessage, client: string): void {
+    this.#clients.aclLog.noteDenial(table, { reason, context: "lua", object, userName: login, client });
+  }
+}
