@@ -31,6 +31,7 @@ import type { ClusterId, NodeId, TableId } from "./meta/ids.ts";
 import { nodeOptions } from "./options/node-options.ts";
 import { DiskRoom } from "./shard/disk-room.ts";
 import { ExpiryClock } from "./shard/expiry-clock.ts";
+import { FieldReaper } from "./shard/field-reaper.ts";
 import { LogHistory } from "./shard/log-history.ts";
 import { LogKeeper } from "./shard/log-keeper.ts";
 import { ShardNode } from "./shard/shard-node.ts";
@@ -380,6 +381,7 @@ export class DataPlane implements Service {
       const shard = node.events.isOn ? shards.find(table as TableId, slot) : undefined;
       if (shard?.role === "leader") node.events.noteExpired(shard.table, database, key);
     });
+    engine.expirer.fields = new FieldReaper(node, shards);
     this.#expiryClock = new ExpiryClock({ clock, shards });
     this.#gate.log = log;
     this.#gate.shards = shards;

@@ -5,7 +5,7 @@
 
 import { assert } from "./assert.ts";
 
-export function readU16(buf: Buffer, at: number): number {
+export function readU16(buf: Uint8Array, at: number): number {
   return ((buf[at] as number) << 8) | (buf[at + 1] as number);
 }
 
@@ -19,7 +19,7 @@ export function readU32(buf: Uint8Array, at: number): number {
   );
 }
 
-export function readU48(buf: Buffer, at: number): number {
+export function readU48(buf: Uint8Array, at: number): number {
   return readU16(buf, at) * 0x100000000 + readU32(buf, at + 2);
 }
 

@@ -70,6 +70,15 @@ export abstract class InlineEntries {
     this.#ownEnd = 0;
   }
 
+  /** Takes over the entries of another, which must not be used any more. */
+  take(other: InlineEntries): void {
+    this.buf = other.buf;
+    this.start = other.start;
+    this.end = other.end;
+    this.count = other.count;
+    this.#ownEnd = other.#ownEnd;
+  }
+
   /** Starts with no entries. */
   clear(): void {
     this.buf = EMPTY;

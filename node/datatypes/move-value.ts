@@ -24,7 +24,7 @@ export function moveValue(tx: Transaction, source: LiveRecord, target: LiveRecor
 export function giveValue(tx: Transaction, source: LiveRecord, target: LiveRecord): void {
   assert(source.exists, "a value that is moved exists");
   const start = copyPayload(source);
-  target.expireAtMs = source.expireAtMs;
+  target.takeExpiries(source);
   target.replace(tx, source.kind, scratch.buf, start, start + source.payloadSize);
 }
 
@@ -36,7 +36,7 @@ export function* copyValue(tx: Transaction, source: LiveRecord, target: LiveReco
   const { buf } = scratch;
   const first = start + descriptorsOffset(source.type);
   if (source.isTree) for (let at = first; at < end; at += DESCRIPTOR_BYTES) yield* copyTree(tx, buf, at);
-  target.expireAtMs = source.expireAtMs;
+  target.takeExpiries(source);
   target.replace(tx, source.kind, buf, start, end);
 }
 

@@ -7,8 +7,9 @@ import { RDB_TYPE } from "../base/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../base/steps.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../engine/record-format.ts";
 import { ByteRange } from "./collection.ts";
+import { MAX_FIELD_EXPIRY_MS } from "./field-expiry-tree.ts";
 import { Intset, Listpack, type Pack, Ziplist, Zipmap } from "./rdb-packs.ts";
-import { type RdbReader, RefusedPayload, refuseUnless } from "./rdb-reader.ts";
+import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 /** What a walk stands on. One object serves the whole walk. */
 export class RdbElement {
@@ -18,6 +19,8 @@ export class RdbElement {
   readonly value: ByteRange = new ByteRange();
   /** Of a sorted set; never NaN. */
   score = 0;
+  /** Of a field, ms since 1970; 0 for never. It may have passed. */
+  expireAtMs = 0;
 
   get sizeBytes(): number {
     return this.name.end - this.name.start + this.value.end - this.value.start;
@@ -37,6 +40,7 @@ const QUICKLIST_PACKED = 2;
 const SCORE_IS_INFINITE = 254;
 /** Redis reads no more of a score's text. */
 const MAX_SCORE_BYTES = 255;
+const MAX_TIME_DIGITS = 19;
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
 function parseScore({ buf, start, end }: ByteRange): number {
@@ -47,11 +51,10 @@ function parseScore({ buf, start, end }: ByteRange): number {
   return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
 }
 
-/** Hash fields cannot expire here. */
-export class ExpiringField extends RefusedPayload {}
-
-function refuseExpiryUnless(isPersistent: boolean): void {
-  if (!isPersistent) throw new ExpiringField();
+/** The expiry of a field that has one. 1970 has passed, and Valkey allows times so late that they never come. */
+function toExpiry(timeMs: number): number {
+  refuseUnless(timeMs >= 0);
+  return Math.min(Math.max(1, timeMs), MAX_FIELD_EXPIRY_MS);
 }
 
 /** A count, then that many elements. */
@@ -78,11 +81,8 @@ function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, el
 }
 
 /** Hashes of Redis 7.4 begin with the time of their first expiry. */
-function behindTime(walk: Walk): Walk {
-  return (reader, element, visit) => {
-    reader.skip(8);
-    return walk(reader, element, visit);
-  };
+function behindTime(walkFrom: (firstMs: number) => Walk): Walk {
+  return (reader, element, visit) => walkFrom(Number(reader.signed(8)))(reader, element, visit);
 }
 
 function readPair(reader: RdbReader, { name, value }: RdbElement): void {
@@ -90,14 +90,19 @@ function readPair(reader: RdbReader, { name, value }: RdbElement): void {
   reader.string(value);
 }
 
-function readPairBehindExpiry(reader: RdbReader, element: RdbElement): void {
-  refuseExpiryUnless(reader.length() === 0);
-  readPair(reader, element);
+/** Before each field stands 0, or one more than the distance of its expiry from the first. */
+function walkPairsBehindExpiries(firstMs: number): Walk {
+  return counted((reader, element) => {
+    const distance = reader.length();
+    element.expireAtMs = distance === 0 ? 0 : toExpiry(firstMs + distance - 1);
+    readPair(reader, element);
+  });
 }
 
 function readPairBeforeExpiry(reader: RdbReader, element: RdbElement): void {
   readPair(reader, element);
-  refuseExpiryUnless(reader.signed(8) === -1n);
+  const timeMs = Number(reader.signed(8));
+  element.expireAtMs = timeMs === -1 ? 0 : toExpiry(timeMs);
 }
 
 function readScoredByText(reader: RdbReader, element: RdbElement): void {
@@ -131,7 +136,9 @@ function takeValueAndExpiry(pack: Pack, element: RdbElement): void {
   takeValue(pack, element);
   const expiry = new ByteRange();
   refuseUnless(pack.next(expiry));
-  refuseExpiryUnless(expiry.end - expiry.start === 1 && expiry.buf[expiry.start] === 0x30);
+  const text = expiry.buf.toString("latin1", expiry.start, Math.min(expiry.end, expiry.start + MAX_TIME_DIGITS + 1));
+  refuseUnless(text.length <= MAX_TIME_DIGITS && /^(?:0|[1-9]\d*)$/.test(text));
+  element.expireAtMs = text === "0" ? 0 : toExpiry(Number(text));
 }
 
 const walkStrings = counted((reader, element) => reader.string(element.name));
@@ -171,8 +178,10 @@ export const COLLECTION_ENCODINGS: Readonly<Record<number, CollectionEncoding>> 
   [RDB_TYPE.hashZipmap]: { type: RECORD_HASH, walk: packed(Zipmap, takeValue) },
   [RDB_TYPE.hashZiplist]: { type: RECORD_HASH, walk: packed(Ziplist, takeValue) },
   [RDB_TYPE.hashListpack]: { type: RECORD_HASH, walk: packed(Listpack, takeValue) },
-  // A hash keeps one of these encodings after its last expiry was removed.
   [RDB_TYPE.valkeyHashWithExpiries]: { type: RECORD_HASH, walk: counted(readPairBeforeExpiry) },
-  [RDB_TYPE.hashWithExpiries]: { type: RECORD_HASH, walk: behindTime(counted(readPairBehindExpiry)) },
-  [RDB_TYPE.hashListpackWithExpiries]: { type: RECORD_HASH, walk: behindTime(packed(Listpack, takeValueAndExpiry)) },
+  [RDB_TYPE.hashWithExpiries]: { type: RECORD_HASH, walk: behindTime(walkPairsBehindExpiries) },
+  [RDB_TYPE.hashListpackWithExpiries]: {
+    type: RECORD_HASH,
+    walk: behindTime(() => packed(Listpack, takeValueAndExpiry)),
+  },
 };

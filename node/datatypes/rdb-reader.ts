@@ -14,8 +14,8 @@ import { MAX_STRING_BYTES } from "./string.ts";
 
 /** A payload that is damaged, or holds what cannot be stored here. Its message is the error reply. */
 export class RefusedPayload extends Error {
-  constructor() {
-    super(ERRORS.badDumpData);
+  constructor(message: string = ERRORS.badDumpData) {
+    super(message);
   }
 }
 

@@ -81,13 +81,13 @@ class StreamReader {
     const consumers = this.#list((index): ConsumerContents => {
       const consumer = { name: this.#name(), seenMs: Number(reader.signed(8)) };
       // Redis 7.2 also keeps when a consumer last got an entry.
-      if (this.#version >= 3) reader.skip(8);
+      const active = this.#version >= 3 ? { activeMs: Number(reader.signed(8)) } : {};
       for (let left = reader.length(); left > 0; left--) {
         const entry = findById(pending, this.#rawId());
         refuseUnless(entry?.consumerIndex === -1);
         entry.consumerIndex = index;
       }
-      return consumer;
+      return { ...consumer, ...active };
     });
     // Pending entries that XNACK has released cannot be stored here.
     if (this.#version >= 5) refuseUnless(reader.length() === 0);

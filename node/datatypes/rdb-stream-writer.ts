@@ -12,8 +12,9 @@ const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 const LISTPACK_HEADER_BYTES = 6;
 
-export function* writeRdbStream(stream: StreamContents): Steps<RdbWriter> {
-  const writer = new RdbWriter(RDB_TYPE.stream2);
+/** @param hasActiveTimes writes the type of Redis 7.2, which needs RDB version 11, with its two times for each consumer. */
+export function* writeRdbStream(stream: StreamContents, hasActiveTimes = false): Steps<RdbWriter> {
+  const writer = new RdbWriter(hasActiveTimes ? RDB_TYPE.stream3 : RDB_TYPE.stream2);
   // The count of nodes is known last, so it takes the form that has four bytes whatever the number.
   writer.length(0xffffffff);
   const countAt = writer.bytes.length - 4;
@@ -23,7 +24,7 @@ export function* writeRdbStream(stream: StreamContents): Steps<RdbWriter> {
   for (const id of [stream.lastId, stream.firstId, stream.maxDeletedId]) writeId(writer, id);
   writer.length(stream.entriesAdded);
   writer.length(stream.groups.length);
-  for (const group of stream.groups) writeGroup(writer, group);
+  for (const group of stream.groups) writeGroup(writer, group, hasActiveTimes);
   return writer;
 }
 
@@ -79,7 +80,8 @@ function writeNode(writer: RdbWriter, pack: ListpackWriter, entries: readonly En
   writer.string(pack.finish());
 }
 
-function writeGroup(writer: RdbWriter, { name, lastId, entriesRead = -1n, pending, consumers }: GroupContents): void {
+function writeGroup(writer: RdbWriter, group: GroupContents, hasActiveTimes: boolean): void {
+  const { name, lastId, entriesRead = -1n, pending, consumers } = group;
   writer.string(name);
   writeId(writer, lastId);
   writer.length(BigInt.asUintN(64, entriesRead));
@@ -94,7 +96,9 @@ function writeGroup(writer: RdbWriter, { name, lastId, entriesRead = -1n, pendin
   for (const [index, consumer] of consumers.entries()) {
     const own = byConsumer.get(index) ?? [];
     writer.string(consumer.name);
-    writer.fixed(BigInt(consumer.seenMs));
+    const { seenMs, triedMs = seenMs, activeMs = seenMs } = consumer;
+    for (const timeMs of hasActiveTimes ? [triedMs, activeMs] : [seenMs])
+      writer.fixed(BigInt.asUintN(64, BigInt(timeMs)));
     writer.length(own.length);
     for (const { id } of own) writeRawId(writer, id);
   }

@@ -3,7 +3,7 @@
  * The layout of the header and the places of tree descriptors are those of docs/formats/keys.md.
  *
  * Invariants
- * 1. A record whose expiry is at or before `tx.nowMs` is absent, but what it stored is known here, so that a write
+ * 1. A record whose expiry, or that of its last field, is at or before `tx.nowMs` is absent, but what it stored is known here, so that a write
  *    over it or its deletion gives its trees to the collector.
  * 2. An object serves one lookup at a time and is meant to be kept and reused; a command that needs several keys at
  *    once has several. The payload is valid until the transaction ends or the record is written, and then the new one.
@@ -16,10 +16,15 @@ import { assert } from "../base/assert.ts";
 import { readU48 } from "../base/bytes.ts";
 import {
   descriptorsOffset,
+  firstFieldExpiryMs,
+  HAS_FIELD_EXPIRIES,
+  hasFieldExpiries,
   isRecordTree,
-  MAX_RECORD_HEADER_BYTES,
+  lastFieldExpiryMs,
   type RecordType,
+  recordEndMs,
   recordExpireAtMs,
+  recordHeaderBytes,
   recordPayloadStart,
   recordType,
   writeRecordHeader,
@@ -42,9 +47,14 @@ const NO_BYTES = Buffer.alloc(0);
 
 /**
  * Lookups by key since whoever runs the commands set them back: for keyspace_hits and keyspace_misses. `expiredMs` is the
- * latest expiry of a record that was found expired.
+ * latest expiry of a record or a field that was found expired.
  */
 export const lookups = { found: 0, absent: 0, expiredMs: 0 };
+
+/** A reply may show that this time has passed. */
+export function noteExpired(expireAtMs: number): void {
+  if (expireAtMs > lookups.expiredMs) lookups.expiredMs = expireAtMs;
+}
 
 export class LiveRecord {
   /** The key looked up last, for the transaction: `key.buf[key.start, key.end)`. */
@@ -63,6 +73,9 @@ export class LiveRecord {
   isTree = false;
   /** When the live value expires, 0 for never. What `write` stores: change it before to change the expiry. */
   expireAtMs = 0;
+  /** Of a live hash with field expiries, as in its header; else 0. `write` stores them where `kind` has HAS_FIELD_EXPIRIES. */
+  firstFieldExpiryMs = 0;
+  lastFieldExpiryMs = 0;
   /** The payload lies in `buf[payloadStart, payloadEnd)`. */
   payloadStart = 0;
   payloadEnd = 0;
@@ -74,7 +87,7 @@ export class LiveRecord {
 
   /** Type and form of the live value, as `write` takes them. */
   get kind(): number {
-    return this.isTree ? this.type | TREE_FORM : this.type;
+    return this.type | (this.isTree ? TREE_FORM : 0) | (this.firstFieldExpiryMs !== 0 ? HAS_FIELD_EXPIRIES : 0);
   }
 
   get payloadSize(): number {
@@ -114,6 +127,7 @@ export class LiveRecord {
     this.type = 0;
     this.isTree = false;
     this.expireAtMs = 0;
+    this.firstFieldExpiryMs = 0;
     this.#hasTrees = false;
     if (!this.#isStored) {
       this.payloadStart = this.payloadEnd = 0;
@@ -124,16 +138,33 @@ export class LiveRecord {
     this.payloadEnd = view.end;
     this.#hasTrees = isRecordTree(view.buf, view.start);
     if (this.#hasTrees) this.#treeType = recordType(view.buf, view.start);
-    const expireAtMs = recordExpireAtMs(view.buf, view.start);
-    if (expireAtMs !== 0 && expireAtMs <= tx.nowMs) {
-      if (expireAtMs > lookups.expiredMs) lookups.expiredMs = expireAtMs;
+    const endMs = recordEndMs(view.buf, view.start);
+    if (endMs !== 0 && endMs <= tx.nowMs) {
+      noteExpired(endMs);
       return false;
     }
-    this.expireAtMs = expireAtMs;
+    this.expireAtMs = endMs;
+    if (hasFieldExpiries(view.buf, view.start)) {
+      this.expireAtMs = recordExpireAtMs(view.buf, view.start);
+      this.takeFieldExpiries(view.buf, view.start);
+    }
     this.exists = true;
     this.type = recordType(view.buf, view.start);
     this.isTree = this.#hasTrees;
     return true;
+  }
+
+  /** Takes the first and the last field expiry from the header at `buf[start]`. */
+  takeFieldExpiries(buf: Buffer, start: number): void {
+    this.firstFieldExpiryMs = firstFieldExpiryMs(buf, start);
+    this.lastFieldExpiryMs = lastFieldExpiryMs(buf, start);
+  }
+
+  /** Takes the expiries of a value that is about to be written here. */
+  takeExpiries(source: LiveRecord): void {
+    this.expireAtMs = source.expireAtMs;
+    this.firstFieldExpiryMs = source.firstFieldExpiryMs;
+    this.lastFieldExpiryMs = source.lastFieldExpiryMs;
   }
 
   /**
@@ -143,7 +174,9 @@ export class LiveRecord {
    */
   write(tx: Transaction, kind: number, body: Buffer, start: number, end: number): void {
     if (!this.exists) this.discardTrees(tx);
-    const head = this.expireAtMs === 0 ? (PLAIN_HEADS[kind] as Buffer) : makeExpiringHead(kind, this.expireAtMs);
+    if (kind < HAS_FIELD_EXPIRIES) this.firstFieldExpiryMs = 0;
+    const isPlain = this.expireAtMs === 0 && kind < HAS_FIELD_EXPIRIES;
+    const head = isPlain ? (PLAIN_HEADS[kind] as Buffer) : makeExpiringHead(kind, this);
     if (body.length > MAX_KEPT_BYTES) {
       this.write(tx, kind, Buffer.from(body.subarray(start, end)), 0, end - start);
       return;
@@ -209,13 +242,15 @@ export class LiveRecord {
     this.type = 0;
     this.isTree = false;
     this.expireAtMs = 0;
+    this.firstFieldExpiryMs = 0;
     this.payloadStart = this.payloadEnd = 0;
   }
 }
 
-function makeExpiringHead(kind: number, expireAtMs: number): Buffer {
-  const head = Buffer.allocUnsafe(MAX_RECORD_HEADER_BYTES);
+function makeExpiringHead(kind: number, { expireAtMs, firstFieldExpiryMs, lastFieldExpiryMs }: LiveRecord): Buffer {
   const type = (kind & TYPE_MASK) as RecordType;
-  writeRecordHeader(head, 0, { type, isTree: (kind & TREE_FORM) !== 0, expireAtMs });
+  const header = { type, isTree: (kind & TREE_FORM) !== 0, expireAtMs, firstFieldExpiryMs, lastFieldExpiryMs };
+  const head = Buffer.allocUnsafe(recordHeaderBytes(header));
+  writeRecordHeader(head, 0, header);
   return head;
 }

@@ -6,7 +6,7 @@
 import { ENTRY_HEADER_BYTES, FLAG_ABSENT, FLAG_PAGE, KEY_LENGTH_MASK, WORD_FLAGS, WORD_HASH } from "./cache-entry.ts";
 import type { DirtyList } from "./dirty-list.ts";
 import { expiryKey } from "./key-codec.ts";
-import { recordExpireAtMs } from "./record-format.ts";
+import { recordDueMs, recordEndMs } from "./record-format.ts";
 import type { Slab } from "./slab.ts";
 import type { SlotSpace } from "./slot-space.ts";
 
@@ -17,12 +17,18 @@ export interface DueDirty {
   readonly nextMs: number;
 }
 
-/** At most `limit` of the slot's dirty records that expire at or before its own time. */
-export function findDueDirty(slab: Slab, space: SlotSpace, limit: number): DueDirty {
+export interface DueQuery {
+  readonly limit: number;
+  /** Whether a hash is due with its first field, and not only with its last. */
+  readonly hasFields: boolean;
+}
+
+/** At most `limit` of the slot's dirty records that are due at or before its own time. */
+export function findDueDirty(slab: Slab, space: SlotSpace, query: DueQuery): DueDirty {
   const keys: Buffer[] = [];
   let nextMs = Number.POSITIVE_INFINITY;
   for (const list of [space.dirty, space.frozen?.isAbandoned ? undefined : space.frozen?.list]) {
-    if (list !== undefined) nextMs = Math.min(nextMs, collectDue(slab, space, { list, keys, limit }));
+    if (list !== undefined) nextMs = Math.min(nextMs, collectDue(slab, space, { list, keys, ...query }));
   }
   return { keys, nextMs };
 }
@@ -30,9 +36,9 @@ export function findDueDirty(slab: Slab, space: SlotSpace, limit: number): DueDi
 function collectDue(
   slab: Slab,
   space: SlotSpace,
-  into: { readonly list: DirtyList; readonly keys: Buffer[]; readonly limit: number },
+  into: DueQuery & { readonly list: DirtyList; readonly keys: Buffer[] },
 ): number {
-  const { list, keys, limit } = into;
+  const { list, keys, limit, hasFields } = into;
   const { generation, nowMs } = space;
   let nextMs = Number.POSITIVE_INFINITY;
   for (let position = 0; position < list.count; position++) {
@@ -44,7 +50,7 @@ function collectDue(
     if ((flags & (FLAG_PAGE | FLAG_ABSENT)) !== 0) continue;
     const start = (at << 2) + ENTRY_HEADER_BYTES;
     const end = start + (flags & KEY_LENGTH_MASK);
-    const expireAtMs = recordExpireAtMs(buf, end);
+    const expireAtMs = hasFields ? recordDueMs(buf, end) : recordEndMs(buf, end);
     if (expireAtMs === 0) continue;
     if (expireAtMs > nowMs) {
       if (expireAtMs < nextMs) nextMs = expireAtMs;

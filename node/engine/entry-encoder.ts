@@ -1,6 +1,6 @@
 /**
  * Turns a cache entry into the database writes that stand for it (docs/formats/keys.md).
- * A record with an expiry also gets its entry in the expiry index; that of an earlier expiry goes by the slot's
+ * A record with an expiry, its own or a field's, also gets its entry in the expiry index; that of an earlier expiry goes by the slot's
  * `staleExpiryKeys`.
  */
 
@@ -16,7 +16,7 @@ import {
 } from "./cache-entry.ts";
 import { expiryKey, rawPageKey, recordKey } from "./key-codec.ts";
 import { keyspaceOf } from "./keyspace-salt.ts";
-import { hasRecordExpiry, recordExpireAtMs } from "./record-format.ts";
+import { recordDueMs } from "./record-format.ts";
 import type { Ref, Slab } from "./slab.ts";
 import type { FrozenSet } from "./slot-space.ts";
 import type { StoreBatch } from "./store.ts";
@@ -47,8 +47,8 @@ export function encodeEntry(
     return;
   }
   out.put(key, buf.subarray(end, end + (words[at + WORD_LENGTH] as number)));
-  if ((flags & FLAG_PAGE) === 0 && hasRecordExpiry(buf, end)) {
-    const expireAtMs = recordExpireAtMs(buf, end);
+  const expireAtMs = flags & FLAG_PAGE ? 0 : recordDueMs(buf, end);
+  if (expireAtMs !== 0) {
     out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
     if (expireAtMs < frozen.nextExpiryMs) frozen.nextExpiryMs = expireAtMs;
   }

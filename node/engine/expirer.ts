@@ -6,10 +6,12 @@
  *   every later entry and read of the slot has passed. So the removal is local and never logged, and replicas agree.
  * - The index may be stale; the record decides. An entry of no more use is deleted by the flush that also has the
  *   removal of its record, so that a crash leaves no expired record without an entry.
+ * - A hash that outlives some of its fields is left to `fields`, and keeps its entry until they are gone. Where they cannot
+ *   be removed now, as on a follower, the slot is searched again after a pause. So a new leader finds what the old one left.
  */
 
 import { hash32 } from "../base/hash.ts";
-import { DATABASE_COUNT } from "../meta/databases.ts";
+import { DATABASE_COUNT, type DatabaseKey } from "../meta/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { NO_DATABASE } from "./database-map.ts";
 import { findDueDirty } from "./dirty-expiry.ts";
@@ -17,7 +19,7 @@ import { EXPIRY_KEY_OFFSET, expiryKeyHash, expiryKeyTime, expiryRange } from "./
 import { keyspaceOf } from "./keyspace-salt.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
 import { Pace } from "./pace.ts";
-import { isRecordExpired, recordExpireAtMs, recordTreeIds } from "./record-format.ts";
+import { endsWithLastField, isRecordExpired, recordDueMs, recordEndMs, recordTreeIds } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { MISS, View } from "./transaction.ts";
 
@@ -26,6 +28,23 @@ const REST_MS = 100;
 const TURN_ENTRIES = 512;
 /** Records visited together: those that are not cached are read at once. */
 const GROUP_ENTRIES = 32;
+/** The pause before a slot is searched again for fields that could not be removed. */
+const RETRY_MS = 500;
+/** Fields that one hash may lose before the next one has its turn. */
+const TURN_FIELDS = 2048;
+
+/** What happens to hashes whose fields expire. No transaction is open during a call. */
+export interface ExpiredFields {
+  /** Removes some expired fields by a logged write. Resolves to their number, or to undefined where it may not write now. */
+  removeSome(space: SlotSpace, key: DatabaseKey): Promise<number | undefined>;
+  /** The record of a hash was removed because its last field had expired, on followers too. */
+  noteEmptied(space: SlotSpace, key: DatabaseKey): void;
+  /** The fields of the record value at `buf[start]`, expired or not. */
+  countStored(buf: Buffer, start: number): number;
+}
+
+/** What a due index entry has led to. `fields`: the hash lives on, and has expired fields. */
+type Finding = "stale" | "expired" | "emptied" | "fields";
 
 export interface ExpirerDeps extends BackgroundDeps {
   readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
@@ -34,12 +53,17 @@ export interface ExpirerDeps extends BackgroundDeps {
 export class Expirer extends BackgroundRounds<ExpirerDeps> {
   /** Records removed since the start. */
   expiredCount = 0;
+  /** Fields of hashes removed since the start. A follower counts only those that went with their hash. */
+  expiredFieldCount = 0;
+  fields: ExpiredFields | undefined;
   /** DEBUG SET-ACTIVE-EXPIRE. */
   isEnabled = true;
   /** Each is told of a key of a client's database after its record was removed, on followers too. No transaction is open then. */
   readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
   readonly #turns: SlotTurns;
   readonly #value = new View();
+  /** Slots with fields that could not be removed, and when to search them again, in monotonic ms. */
+  readonly #postponed = new Map<SlotSpace, number>();
 
   constructor(deps: ExpirerDeps) {
     super(deps, REST_MS);
@@ -47,6 +71,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   }
 
   protected async turn(): Promise<boolean> {
+    if (this.#postponed.size > 0) this.#resumePostponed();
     const space = this.isEnabled ? this.#turns.next() : undefined;
     if (space === undefined) return false;
     if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
@@ -54,10 +79,21 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     return true;
   }
 
+  #resumePostponed(): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const [space, retryMs] of this.#postponed) {
+      // A search that is under way ends first, or it might never get past the same hashes.
+      if (!space.isDropped && (nowMs < retryMs || space.nextExpiryMs <= space.nowMs)) continue;
+      this.#postponed.delete(space);
+      searchAgain(space);
+    }
+  }
+
   /** Removes some records that are not in the database yet. */
   async #expireDirty(space: SlotSpace): Promise<void> {
     const { generation } = space;
-    const { keys, nextMs } = findDueDirty(this.deps.cache.slab, space, TURN_ENTRIES);
+    const query = { limit: TURN_ENTRIES, hasFields: !this.#postponed.has(space) };
+    const { keys, nextMs } = findDueDirty(this.deps.cache.slab, space, query);
     space.dirtyExpiryMs = nextMs;
     await this.#visitAll(space, generation, keys);
   }
@@ -86,13 +122,31 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
       const group = keys.slice(at, at + GROUP_ENTRIES);
       const visits = await Promise.all(group.map((key) => this.#visit(space, generation, key)));
       if (visits.includes(false)) return false;
+      for (const visit of visits) if (typeof visit === "object") await this.#removeFields(space, visit, pace);
       if (pace.isDue(at + GROUP_ENTRIES - 1)) await pace.nextTurn();
     }
     return true;
   }
 
-  /** Removes the record of a due index entry if it has expired. False where the slot has moved on meanwhile. */
-  async #visit(space: SlotSpace, generation: number, indexKey: Buffer): Promise<boolean> {
+  /** A hash with more expired fields than a turn takes is dirty then, and is found again among the dirty records. */
+  async #removeFields(space: SlotSpace, key: DatabaseKey, pace: Pace): Promise<void> {
+    for (let total = 0; total < TURN_FIELDS && !this.isStopped; ) {
+      const count = await this.fields?.removeSome(space, key);
+      if (count === undefined && !this.#postponed.has(space)) {
+        this.#postponed.set(space, this.deps.clock.monotonicMs() + RETRY_MS);
+      }
+      if (count === undefined || count === 0) return;
+      total += count;
+      this.expiredFieldCount += count;
+      if (pace.isOver()) await pace.nextTurn();
+    }
+  }
+
+  /**
+   * Removes the record of a due index entry if it has expired. Returns the key of a hash that only has expired fields, and
+   * false where the slot has moved on meanwhile.
+   */
+  async #visit(space: SlotSpace, generation: number, indexKey: Buffer): Promise<boolean | DatabaseKey> {
     const { cache } = this.deps;
     for (;;) {
       if (space.generation !== generation || space.isDropped || this.isStopped) return false;
@@ -102,9 +156,11 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
         return false;
       }
       const tx = this.deps.begin(space, space.nowMs, 0);
+      let finding: Finding;
       let database: number;
       try {
-        database = this.#removeExpired(tx, indexKey, space.nowMs) ? tx.database : NO_DATABASE;
+        finding = this.#removeExpired(tx, indexKey, space.nowMs);
+        database = tx.database;
         tx.commit();
       } catch (thrown) {
         tx.rollback();
@@ -112,34 +168,43 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
         await tx.loadMissed();
         continue;
       }
+      const isVisible = database !== NO_DATABASE && database < DATABASE_COUNT;
+      const key = indexKey.subarray(EXPIRY_KEY_OFFSET);
+      if (finding === "fields" && isVisible) return { database, key };
       space.staleExpiryKeys.add(indexKey);
       cache.dirty.enqueue(space);
-      if (database === NO_DATABASE || database >= DATABASE_COUNT) return true;
+      if (finding === "emptied" && isVisible) this.fields?.noteEmptied(space, { database, key });
+      if (finding !== "expired" || !isVisible) return true;
       this.expiredCount++;
-      for (const listener of this.listeners) listener(space, database, indexKey.subarray(EXPIRY_KEY_OFFSET));
+      for (const listener of this.listeners) listener(space, database, key);
       return true;
     }
   }
 
-  /** Answers whether there was a record to remove. */
-  #removeExpired(tx: OverlayTransaction, indexKey: Buffer, nowMs: number): boolean {
+  #removeExpired(tx: OverlayTransaction, indexKey: Buffer, nowMs: number): Finding {
     const value = this.#value;
     const hash = hash32(tx.hashKey, indexKey, EXPIRY_KEY_OFFSET, indexKey.length);
     tx.enterKeyspace(keyspaceOf(expiryKeyHash(indexKey), hash));
-    if (!tx.readRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length, value)) return false;
+    if (!tx.readRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length, value)) return "stale";
     const { buf, start, end } = value;
-    if (!isRecordExpired(buf, start, nowMs) || recordExpireAtMs(buf, start) !== expiryKeyTime(indexKey)) return false;
+    const timeMs = expiryKeyTime(indexKey);
+    if (timeMs !== recordDueMs(buf, start) && timeMs !== recordEndMs(buf, start)) return "stale";
+    if (!isRecordExpired(buf, start, nowMs)) return "fields";
+    const isEmptied = endsWithLastField(buf, start);
+    if (isEmptied) this.expiredFieldCount += this.fields?.countStored(buf, start) ?? 0;
     for (const tree of recordTreeIds(buf, start, end)) tx.discardTree(tree);
     tx.deleteRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length);
-    return true;
+    return isEmptied ? "emptied" : "expired";
   }
 
   protected forgetProgress(): void {
-    for (const space of this.deps.spaces()) {
-      space.nextExpiryMs = space.dirtyExpiryMs = 0;
-      space.expiryCursor = undefined;
-    }
+    for (const space of this.deps.spaces()) searchAgain(space);
   }
+}
+
+function searchAgain(space: SlotSpace): void {
+  space.nextExpiryMs = space.dirtyExpiryMs = 0;
+  space.expiryCursor = undefined;
 }
 
 function hasDue({ nextExpiryMs, dirtyExpiryMs, nowMs, lastingCount }: SlotSpace): boolean {

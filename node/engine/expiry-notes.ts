@@ -4,8 +4,9 @@ import { expiryKey } from "./key-codec.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
 import type { SlotSpace } from "./slot-space.ts";
 
-export function noteExpiry(space: SlotSpace, expireAtMs: number): void {
-  if (expireAtMs < space.dirtyExpiryMs) space.dirtyExpiryMs = expireAtMs;
+/** @param dueMs 0 for never. */
+export function noteExpiry(space: SlotSpace, dueMs: number): void {
+  if (dueMs !== 0 && dueMs < space.dirtyExpiryMs) space.dirtyExpiryMs = dueMs;
 }
 
 /**
@@ -13,7 +14,7 @@ export function noteExpiry(space: SlotSpace, expireAtMs: number): void {
  * the record does not know any more what is stored, so that goes now; the flush puts it again where it is still right.
  */
 export function dropStoredExpiry(space: SlotSpace, entry: OverlayEntry): void {
-  const { state, storedExpireAtMs: expireAtMs, keyBuf: buf, keyStart: start, keyEnd: end } = entry;
+  const { state, storedDueMs: expireAtMs, keyBuf: buf, keyStart: start, keyEnd: end } = entry;
   if (state !== OVERLAY_DELETED && state !== OVERLAY_WRITTEN) return;
   space.staleExpiryKeys.add(expiryKey(space.generation, { expireAtMs, hash: entry.hash >>> 0 }, { buf, start, end }));
 }

@@ -28,9 +28,9 @@ export class OverlayCommit {
       const entry = this.#overlay.at(i);
       space.expiringCount += entry.expiringDelta;
       space.databases?.count(entry.keyspace, entry.countDelta, entry.expiringDelta);
-      if (entry.storedExpireAtMs !== 0) dropStoredExpiry(space, entry);
+      if (entry.storedDueMs !== 0) dropStoredExpiry(space, entry);
       if (entry.state === OVERLAY_WRITTEN) {
-        if (entry.pageFlag === 0 && entry.hasExpiry) noteExpiry(space, entry.expireAtMs);
+        if (entry.pageFlag === 0) noteExpiry(space, entry.dueMs);
         if (entry.isInPlace) cache.edited(space, entry);
         else cache.write(space, entry, isAlone);
         const newBytes = entry.keyEnd - entry.keyStart + entry.head.length + entry.bodyEnd - entry.bodyStart;

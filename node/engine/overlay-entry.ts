@@ -5,7 +5,7 @@
 
 import type { Keyspace } from "../meta/databases.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
-import { hasRecordExpiry, recordExpireAtMs } from "./record-format.ts";
+import { hasRecordExpiry, recordDueMs } from "./record-format.ts";
 import type { Ref } from "./slab.ts";
 import type { PageNumber, TreeId, View } from "./transaction.ts";
 
@@ -41,8 +41,8 @@ export class OverlayEntry {
   oldBytes = 0;
   /** Of a record: whether it had an expiry before the transaction. */
   hadExpiry = false;
-  /** Of a record that the database has, or gets by a flush that has begun: its expiry there, ms since 1970; else 0. */
-  storedExpireAtMs = 0;
+  /** Of a record that the database has, or gets by a flush that has begun: the time of its expiry entry; else 0. */
+  storedDueMs = 0;
   /** The value is `head` and then `body[bodyStart, bodyEnd)`. */
   head: Buffer = EMPTY;
   body: Buffer = EMPTY;
@@ -67,7 +67,7 @@ export class OverlayEntry {
   startRecord(hash: number, buf: Buffer, start: number, end: number): void {
     this.pageFlag = 0;
     this.hadExpiry = false;
-    this.storedExpireAtMs = 0;
+    this.storedDueMs = 0;
     this.hash = hash;
     this.keyBuf = buf;
     this.keyStart = start;
@@ -79,7 +79,7 @@ export class OverlayEntry {
     // The commands of a pipeline mostly change the same pages in the same order, and so get the same entries.
     if (tree !== this.tree || page !== this.page) writePageKey(this.#ownKey, tree, page);
     this.pageFlag = FLAG_PAGE;
-    this.storedExpireAtMs = 0;
+    this.storedDueMs = 0;
     this.hash = hashPage(tree, page);
     this.tree = tree;
     this.page = page;
@@ -95,10 +95,13 @@ export class OverlayEntry {
     this.oldBytes = oldBytes;
   }
 
-  /** Of a record that existed. @param isStored whether the database has it, or gets it by a flush that has begun. */
-  setPreviousExpiry(expireAtMs: number, isStored: boolean): void {
-    this.hadExpiry = expireAtMs !== 0;
-    this.storedExpireAtMs = isStored ? expireAtMs : 0;
+  /**
+   * Of a record that existed, and whose value lay at `buf[start]`.
+   * @param isStored whether the database has it, or gets it by a flush that has begun.
+   */
+  setPreviousExpiry(buf: Buffer, start: number, isStored: boolean): void {
+    this.hadExpiry = hasRecordExpiry(buf, start);
+    this.storedDueMs = isStored ? recordDueMs(buf, start) : 0;
   }
 
   setValue(head: Buffer, body: Buffer, bodyStart: number, bodyEnd: number): void {
@@ -146,9 +149,9 @@ export class OverlayEntry {
     return this.head.length > 0 ? hasRecordExpiry(this.head, 0) : hasRecordExpiry(this.body, this.bodyStart);
   }
 
-  /** Of a written record: when its new value expires, or 0. */
-  get expireAtMs(): number {
-    return this.head.length > 0 ? recordExpireAtMs(this.head, 0) : recordExpireAtMs(this.body, this.bodyStart);
+  /** Of a written record: when its new value or the first of its fields expires, or 0. */
+  get dueMs(): number {
+    return this.head.length > 0 ? recordDueMs(this.head, 0) : recordDueMs(this.body, this.bodyStart);
   }
 
   /** By how much it changes the number of records: -1, 0 or 1. */

@@ -17,7 +17,12 @@ export class Pace {
 
   /** Whether the slice is over after step number `step`. */
   isDue(step: number): boolean {
-    return (step & (STEPS - 1)) === STEPS - 1 && this.#clock.monotonicMs() - this.#startedMs >= SLICE_MS;
+    return (step & (STEPS - 1)) === STEPS - 1 && this.isOver();
+  }
+
+  /** Whether the slice is over, for steps that take longer than reading the clock. */
+  isOver(): boolean {
+    return this.#clock.monotonicMs() - this.#startedMs >= SLICE_MS;
   }
 
   /** Lets the event loop turn once and starts the next slice. */

@@ -5,12 +5,12 @@
  */
 
 import { recordKeyHash, recordKeyOffset } from "./key-codec.ts";
-import { MAX_RECORD_HEADER_BYTES } from "./record-format.ts";
+import { recordPayloadStart } from "./record-format.ts";
 import type { StoreEntry } from "./store.ts";
 import type { View } from "./transaction.ts";
 
-/** What is kept of a value: a scan looks at type and expiry alone. */
-export const SCANNED_VALUE_BYTES = MAX_RECORD_HEADER_BYTES;
+/** What is kept of a value, unless its header is longer: a scan looks at type and expiry alone. */
+export const SCANNED_VALUE_BYTES = 9;
 
 const FIRST_BYTES = 1024;
 const FIRST_COUNT = 32;
@@ -27,7 +27,7 @@ export class RecordPack {
   add({ key, value }: StoreEntry): void {
     const keyOffset = recordKeyOffset(key);
     const keyBytes = key.length - keyOffset;
-    const valueBytes = Math.min(value.length, SCANNED_VALUE_BYTES);
+    const valueBytes = Math.min(value.length, Math.max(SCANNED_VALUE_BYTES, recordPayloadStart(value, 0)));
     this.#reserve(keyBytes + valueBytes);
     const start = this.#usedBytes;
     key.copy(this.#bytes, start, keyOffset);
@@ -61,7 +61,7 @@ export class RecordPack {
     out.end = this.#offsets[2 * index + 1] as number;
   }
 
-  /** Shows the first SCANNED_VALUE_BYTES of a record's value. */
+  /** Shows the beginning of a record's value, with all of its header. */
   viewValue(index: number, out: View): void {
     out.buf = this.#bytes;
     out.start = this.#offsets[2 * index + 1] as number;

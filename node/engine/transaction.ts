@@ -42,6 +42,9 @@ export class PageChange {
   to: number = Number.MAX_SAFE_INTEGER;
 }
 
+/** What a command has done to a field of a hash. `expired`: it has removed or replaced one whose time was over. */
+export type FieldChange = "expired" | "set" | "scheduled" | "persisted" | "deleted";
+
 export interface Transaction {
   /** max(wall clock, the slot's nowMs) for reads; the entry's nowMs for writes. Milliseconds since 1970. */
   readonly nowMs: number;
@@ -100,7 +103,7 @@ export interface Transaction {
   /**
    * Visits records of the database in the order of (hash, key), from hash `fromHash` on, the overlay included,
    * until `visit` returns false. All records of one hash are visited before it may stop. Returns the hash
-   * to go on from, or -1 at the end. Of a value only the first SCANNED_VALUE_BYTES, its header, are sure to be there.
+   * to go on from, or -1 at the end. Of a value only the header and the first SCANNED_VALUE_BYTES are sure to be there.
    */
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number;
   /** Records of the database, expired ones that are not collected yet included. */
@@ -113,4 +116,9 @@ export interface Transaction {
   flushAll(): void;
   /** Gives each of two databases the records of the other. */
   swapDatabases(one: number, other: number): void;
+
+  /** From this time on the command would have another effect, because a field expires. For commands that run in steps. */
+  noteDeadline?(atMs: number): void;
+  /** Of the key that was looked up last. For keyspace events. */
+  noteFieldChange?(change: FieldChange): void;
 }

@@ -48,6 +48,8 @@ export class TrialTransaction implements Transaction {
   readonly random: Prng;
   readonly hashKey: HashKey;
   database = 0;
+  /** The earliest time given to `noteDeadline`. */
+  deadlineMs = Number.POSITIVE_INFINITY;
   readonly scanRecords = refuse;
   readonly recordCount = refuse;
   readonly expiringCount = refuse;
@@ -140,6 +142,10 @@ export class TrialTransaction implements Transaction {
 
   discardTree(tree: TreeId): void {
     this.#treeOf(tree).isDiscarded = true;
+  }
+
+  noteDeadline(atMs: number): void {
+    this.deadlineMs = Math.min(this.deadlineMs, atMs);
   }
 
   #change(key: Buffer, value: Buffer | undefined): void {

@@ -64,6 +64,8 @@ export class ValueDraft {
   /** Takes ids for the new trees from the slot's transaction, and answers a copy of the descriptors with those ids. */
   claimTrees(tx: Transaction, descriptors: Buffer): Buffer {
     this.#trees = Array.from({ length: this.#space.nextTreeId - FIRST_DRAFT_TREE }, () => tx.newTreeId());
+    // A hash gives up the tree of its expiries with the last of them.
+    for (const tree of this.#space.droppedTrees) tx.discardTree(this.inSlot(tree));
     const copy = Buffer.from(descriptors);
     for (let at = 0; at < copy.length; at += DESCRIPTOR_BYTES) writeU48(copy, at, this.inSlot(readU48(copy, at)));
     return copy;

@@ -16,8 +16,19 @@ const MAX_VERSIONS = 65_536;
 const FORGET_AFTER_MS = 10 * 60 * 1000;
 const SWEEP_EVERY_MS = 60 * 1000;
 
+/** When a key changes without a command. Milliseconds since 1970, and 0 for never. */
+export interface KeyExpiry {
+  /** When its record ends. */
+  readonly endMs: number;
+  /** Of a hash: the next expiry of a field, and the latest one that has passed. */
+  readonly nextFieldMs?: number;
+  readonly lastFieldMs?: number;
+}
+
 interface Version {
   version: number;
+  /** The version is forgotten then, because a field expires. 0 never. */
+  readonly nextFieldMs: number;
   /** When the record expires, 0 never; what is expired already when it is first asked for counts as absent. */
   readonly expireAtMs: number;
   hasExpired: boolean;
@@ -38,18 +49,19 @@ export class KeyWatchers {
   }
 
   /**
-   * The key's version. `expireAtMs` reads when its record expires (0 never, undefined where there is none); called
-   * when that is not known yet.
+   * The key's version. `readExpiry` answers undefined where there is no record. It is called when that is not known yet.
    */
-  versionOf(key: DatabaseKey, nowMs: number, expireAtMs: () => number | undefined): number {
+  versionOf(key: DatabaseKey, nowMs: number, readExpiry: () => KeyExpiry | undefined): number {
     const name = nameOf(key);
     let known = this.#versions.get(name);
-    if (known === undefined) {
+    if (known === undefined || (known.nextFieldMs !== 0 && known.nextFieldMs <= nowMs)) {
       if (this.#versions.size >= MAX_VERSIONS) this.#versions.clear();
-      const at = expireAtMs();
+      const expiry = readExpiry();
+      const at = expiry?.endMs;
       const hasExpired = at !== undefined && at !== 0 && at <= nowMs;
       known = {
         version: ++this.#counter,
+        nextFieldMs: expiry?.nextFieldMs ?? 0,
         expireAtMs: at ?? 0,
         hasExpired,
         wasAbsent: at === undefined || hasExpired,

@@ -8,6 +8,7 @@ import type { EventSource, FinishedCommand, KeyEvent } from "../commands/events/
 import { KeyJournal } from "../commands/events/key-journal.ts";
 import { BLOCK, type DataCommand, type DataContext } from "../commands/table/command.ts";
 import type { Transaction } from "../engine/transaction.ts";
+import type { DatabaseKey } from "../meta/databases.ts";
 import { hasClass } from "../meta/event-classes.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Announcer } from "./announcer.ts";
@@ -70,6 +71,14 @@ export class KeyspaceEvents {
   noteExpired(table: TableId, database: number, key: Buffer): void {
     if (!hasClass(this.#node.announcer?.heardClassesOf(table) ?? 0, "x")) return;
     this.#announce(table, [{ event: "expired", database, key: key.toString("latin1") }]);
+  }
+
+  /** The expirer has removed a hash whose last field had expired, in a slot that is led here. */
+  noteEmptied(table: TableId, { database, key }: DatabaseKey): void {
+    const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
+    const name = { database, key: key.toString("latin1") };
+    if (hasClass(classes, "h")) this.#announce(table, [{ event: "hexpired", ...name }]);
+    if (hasClass(classes, "g")) this.#announce(table, [{ event: "del", ...name }]);
   }
 
   /** The classes of events that are wanted, or 0 where the command can have none of them. */

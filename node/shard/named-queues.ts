@@ -10,6 +10,11 @@ export interface QueuePlace {
 export class NamedQueues {
   readonly #ends = new Map<string, Promise<void>>();
 
+  /** Whether anybody is in the queue. */
+  has(name: string): boolean {
+    return this.#ends.has(name);
+  }
+
   enter(name: string): QueuePlace {
     const before = this.#ends.get(name);
     const { promise: left, resolve: leave } = Promise.withResolvers<void>();

@@ -20,7 +20,7 @@ import { ReadOnlyTransaction } from "../engine/read-only-transaction.ts";
 import {
   descriptorsOffset,
   isRecordTree,
-  recordExpireAtMs,
+  recordEndMs,
   recordPayloadStart,
   recordTreeIds,
   recordType,
@@ -99,7 +99,7 @@ export class SteppedCommand {
 
   /** When the first of the keys expires that it has read or written, in ms since 1970. */
   get validUntilMs(): number {
-    const written = this.trial.changes.map(({ value }) => (value && recordExpireAtMs(value, 0)) || Infinity);
+    const written = this.trial.changes.map(({ value }) => (value && recordEndMs(value, 0)) || Infinity);
     return Math.min(...written, ...Array.from(this.#readers.values(), (reader) => reader.firstExpiryMs));
   }
 
@@ -230,7 +230,7 @@ class SlotReader extends ReadOnlyTransaction {
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
     const value = this.#copy((tx) => tx.readRecord(buf, start, end, view));
-    const expireAtMs = value === undefined ? 0 : recordExpireAtMs(value, 0);
+    const expireAtMs = value === undefined ? 0 : recordEndMs(value, 0);
     if (expireAtMs > this.nowMs) this.firstExpiryMs = Math.min(this.firstExpiryMs, expireAtMs);
     return this.show(value, out);
   }

@@ -13,10 +13,12 @@ import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, KIND_NOOP, readCommand,
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { findKeyPositions } from "../commands/table/keys.ts";
-import { isRecordExpired, recordExpireAtMs } from "../engine/record-format.ts";
+import { Hash } from "../datatypes/hash.ts";
+import { hasFieldExpiries, isRecordExpired, recordEndMs } from "../engine/record-format.ts";
 import { MISS } from "../engine/transaction.ts";
 import { type DatabaseKey, nameOf, nameOfKey } from "../meta/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
+import type { KeyExpiry } from "./key-watchers.ts";
 import type { ShardNode } from "./shard-node.ts";
 import { peekRecord, type SlotData } from "./slot-data.ts";
 
@@ -34,11 +36,25 @@ interface WatchedSlot {
   nowMs(): number;
 }
 
-/** When the key's record expires: 0 never, undefined where there is none. @throws MISS while the database is closed. */
-export function readExpireAtMs(slot: WatchedSlot, key: DatabaseKey): number | undefined {
-  const value = peekRecord(slot.data, key, slot.nowMs());
+const hash = new Hash();
+
+/** Undefined where the key has no record. @throws MISS while the database is closed. */
+export function readExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | undefined {
+  const { data } = slot;
+  const nowMs = slot.nowMs();
+  const value = peekRecord(data, key, nowMs);
   if (value === MISS) throw MISS;
-  return value && recordExpireAtMs(value, 0);
+  if (value === undefined) return undefined;
+  const endMs = recordEndMs(value, 0);
+  if (!hasFieldExpiries(value, 0)) return { endMs };
+  data.begin({ nowMs, seed: 0, level: 1, mayMiss: false });
+  try {
+    data.tx.database = key.database;
+    hash.open(data.tx, Argv.of(key.key), 0);
+    return { endMs, nextFieldMs: hash.nextExpiryMs(), lastFieldMs: hash.lastPassedExpiryMs() };
+  } finally {
+    data.rollback();
+  }
 }
 
 /** False also where that cannot be read now. */
@@ -55,9 +71,11 @@ export function markKeys(slot: WatchedSlot, keys: readonly DatabaseKey[]): Watch
   let nextExpiryMs = 0;
   try {
     for (const key of keys) {
-      const expireAtMs = readExpireAtMs(slot, key) ?? 0;
-      if (expireAtMs <= nowMs) lastExpiredMs = Math.max(lastExpiredMs, expireAtMs);
-      else nextExpiryMs = Math.min(nextExpiryMs || expireAtMs, expireAtMs, Number.MAX_SAFE_INTEGER);
+      const { endMs = 0, nextFieldMs = 0, lastFieldMs = 0 } = readExpiry(slot, key) ?? {};
+      for (const expireAtMs of [endMs, nextFieldMs, lastFieldMs]) {
+        if (expireAtMs <= nowMs) lastExpiredMs = Math.max(lastExpiredMs, expireAtMs);
+        else nextExpiryMs = Math.min(nextExpiryMs || expireAtMs, expireAtMs, Number.MAX_SAFE_INTEGER);
+      }
     }
   } catch (thrown) {
     if (thrown !== MISS) throw thrown;

@@ -80,6 +80,7 @@ function describeStats({ engine, executors }: DataPlane): InfoLines {
   const { hits, misses, evictions } = engine.stats;
   return {
     expired_keys: engine.expirer.expiredCount,
+    expired_subkeys: engine.expirer.expiredFieldCount,
     keyspace_hits: executors.keyspace.hits,
     keyspace_misses: executors.keyspace.misses,
     cache_hits: hits,

@@ -35,7 +35,7 @@ export function outcomeOf(executor: SlotExecutor, parts: Parts): Outcome {
 }
 
 /** The reply of the command within an EXEC, where nothing runs in steps. */
-export async function runWhole(executor: SlotExecutor, parts: Parts, protocol: Protocol = 2): Promise<string> {
+export async function runWhole(executor: SlotExecutor, parts: Parts | Argv, protocol: Protocol = 2): Promise<string> {
   const reply = new ReplyWriter();
   reply.protocol = protocol;
   const batch = [callOf(parts)];

@@ -7,6 +7,7 @@
 import type { Argv } from "../../base/argv.ts";
 import type { ByteRange } from "../../datatypes/collection.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";
+import { Hash } from "../../datatypes/hash.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
@@ -22,6 +23,8 @@ export interface ScannedCollection {
   seekHash(hash: number): void;
   nextByHash(): boolean;
   hash(): number;
+  /** Of a hash: whether the field stood on is absent. */
+  isExpired?(): boolean;
 }
 
 /** Runs a scan of argument 1; `replyValue` writes what follows the name of the element stood on, if anything does. */
@@ -46,9 +49,9 @@ export function executeElementScan(
     reply.array(0);
     return;
   }
-  const options = readScanOptions(argv, { from: 3, allowsType: false });
+  const options = readScanOptions(argv, { from: 3, allowsType: false, allowsNoValues: collection instanceof Hash });
   if (typeof options === "string") reply.error(options);
-  else scan(context, collection, { cursor, options, replyValue });
+  else scan(context, collection, { cursor, options, replyValue: options.omitsValues ? undefined : replyValue });
 }
 
 interface Scan {
@@ -76,6 +79,7 @@ function scan({ reply }: DataContext, collection: ScannedCollection, { cursor, o
     visited++;
     const { element } = collection;
     if (options.pattern !== undefined && !matchesGlob(options.pattern, element)) continue;
+    if (collection.isExpired?.()) continue;
     reply.bulk(element.buf, element.start, element.end);
     replyValue?.(reply);
     replied++;

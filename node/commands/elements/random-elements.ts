@@ -29,6 +29,8 @@ interface PickedCollection extends Collection {
 interface PickedValues {
   readonly word: Uint8Array;
   readonly reply: (reply: ReplyWriter) => void;
+  /** Of a collection in which not every position has an element: picks the positions. Undefined while each has one. */
+  readonly choose?: (count: number) => Steps<Iterable<number>> | undefined;
 }
 
 /** Answers with random elements of the collection at argument 1. */
@@ -43,7 +45,9 @@ export function* executeRandomPick(context: DataContext, collection: PickedColle
     reply.nil();
     return;
   }
-  collection.seek(tx.random.nextBelow(collection.count()));
+  const choosing = values?.choose?.(1);
+  const [position = 0] = choosing ? yield* choosing : [tx.random.nextBelow(collection.count())];
+  collection.seek(position);
   collection.next();
   reply.bulk(collection.element.buf, collection.element.start, collection.element.end);
 }
@@ -68,7 +72,13 @@ function* pickSeveral(context: DataContext, collection: PickedCollection, values
     replyValue?.(reply);
     return reply.length - start;
   };
-  yield* visitRandom(context, collection, { count, visit });
+  const choosing = values?.choose?.(count);
+  if (choosing === undefined) return yield* visitRandom(context, collection, { count, visit });
+  for (const position of yield* choosing) {
+    collection.seek(position);
+    collection.next();
+    if (isPauseDue(visit())) yield;
+  }
 }
 
 /**

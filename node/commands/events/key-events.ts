@@ -1,6 +1,6 @@
 /**
  * The keyspace events of one command that has run, and what the rules (event-rules.ts) may ask about that run.
- * `expired`, `keymiss` and `new` are the same for all commands and are found here.
+ * `expired`, `hexpired`, `keymiss` and `new` are the same for all commands and are found here.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -57,8 +57,14 @@ export class CommandEvents {
     this.#classes = classes;
     this.argv = finished.argv;
     this.stories = finished.journal.close();
-    // A record whose time is over is told of by who removes it: this write, or else the expirer.
-    for (const story of this.stories) if (story.wasExpired && story.isWritten) this.emit("x", "expired", story);
+    for (const story of this.stories) if (story.isWritten) this.#noteExpiries(story);
+  }
+
+  /** A record or a field whose time is over is told of by who removes it: this write, or else the expirer. */
+  #noteExpiries(story: KeyStory): void {
+    if (story.wasEmptied || story.fieldChanges?.has("expired")) this.emit("h", "hexpired", story);
+    if (story.wasEmptied) this.emit("g", "del", story);
+    else if (story.wasExpired) this.emit("x", "expired", story);
   }
 
   get isError(): boolean {

@@ -4,10 +4,16 @@
  */
 
 import { streamFacts } from "../../datatypes/stream-facts.ts";
-import { recordExpireAtMs } from "../../engine/record-format.ts";
-import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "../../engine/transaction.ts";
+import { endsWithLastField, recordEndMs, recordExpireAtMs } from "../../engine/record-format.ts";
+import {
+  type FieldChange,
+  type PageChange,
+  type PageNumber,
+  type Transaction,
+  type TreeId,
+  View,
+} from "../../engine/transaction.ts";
 
-const ABSENT = -1;
 const view = new View();
 
 /** One key in one command. */
@@ -19,19 +25,25 @@ export class KeyStory {
   readonly wasLive: boolean;
   readonly wasExpired: boolean;
   readonly hadExpiry: boolean;
+  /** The record whose time was over had ended with its last field. */
+  readonly wasEmptied: boolean;
   /** After it. */
   isLive: boolean;
   /** Its record was written or deleted. */
   isWritten = false;
   /** The names of the `streamFacts` that grew while it was the key looked up last. */
   facts: (keyof typeof streamFacts)[] | undefined;
+  fieldChanges: Set<FieldChange> | undefined;
 
-  constructor(name: Pick<KeyStory, "database" | "key">, expireAtMs: number, nowMs: number) {
+  /** @param record what was stored, if anything. */
+  constructor(name: Pick<KeyStory, "database" | "key">, record: View | undefined, nowMs: number) {
+    const endMs = record === undefined ? 0 : recordEndMs(record.buf, record.start);
     this.database = name.database;
     this.key = name.key;
-    this.wasExpired = expireAtMs > 0 && expireAtMs <= nowMs;
-    this.wasLive = expireAtMs !== ABSENT && !this.wasExpired;
-    this.hadExpiry = expireAtMs > nowMs;
+    this.wasExpired = endMs > 0 && endMs <= nowMs;
+    this.wasLive = record !== undefined && !this.wasExpired;
+    this.hadExpiry = record !== undefined && this.wasLive && recordExpireAtMs(record.buf, record.start) !== 0;
+    this.wasEmptied = record !== undefined && this.wasExpired && endsWithLastField(record.buf, record.start);
     this.isLive = this.wasLive;
   }
 }
@@ -81,11 +93,7 @@ export class KeyJournal implements Transaction {
     this.#noteFacts();
     this.#last = this.find(database, key);
     if (this.#last === undefined) {
-      this.#last = new KeyStory(
-        { database, key },
-        isStored ? recordExpireAtMs(out.buf, out.start) : ABSENT,
-        this.nowMs,
-      );
+      this.#last = new KeyStory({ database, key }, isStored ? out : undefined, this.nowMs);
       this.#stories.set(`${database}:${key}`, this.#last);
     }
     return isStored;
@@ -154,6 +162,16 @@ export class KeyJournal implements Transaction {
 
   swapDatabases(one: number, other: number): void {
     this.#tx.swapDatabases(one, other);
+  }
+
+  noteDeadline(atMs: number): void {
+    this.#tx.noteDeadline?.(atMs);
+  }
+
+  noteFieldChange(change: FieldChange): void {
+    if (this.#last === undefined) return;
+    this.#last.fieldChanges ??= new Set();
+    this.#last.fieldChanges.add(change);
   }
 
   #noteWrite({ buf, start, end }: Pick<View, "buf" | "start" | "end">, isLive: boolean): void {

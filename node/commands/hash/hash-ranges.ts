@@ -9,8 +9,10 @@ import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { READ } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { StoredFields } from "./live-fields.ts";
 
 const hash = new Hash();
+const fields = new StoredFields(hash);
 
 function executeHashRange(context: DataContext, syntax: RangeSyntax): void {
   const { argv, reply } = context;
@@ -20,13 +22,14 @@ function executeHashRange(context: DataContext, syntax: RangeSyntax): void {
     return;
   }
   if (!openCollection(context, hash)) return;
-  const page = gather(context, hash, () => {
+  const page = gather(context, fields, () => {
     const list = createPage(range, reply.checkRoom);
     const take = () => {
-      if (isInRange(range, hash.element)) list.offer({ score: 0, name: hash.element, payload: hash.value, note: 0 });
+      const isWanted = fields.isLive && isInRange(range, hash.element);
+      if (isWanted) list.offer({ score: 0, name: hash.element, payload: hash.value, note: 0 });
       return true;
     };
-    return { spans: [{ from: 0, to: hash.count() }], list, take };
+    return { spans: [{ from: 0, to: fields.count() }], list, take };
   });
   if (page === undefined) return;
   const { payload } = page;

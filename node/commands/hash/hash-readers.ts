@@ -13,8 +13,10 @@ import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { READ } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { pickLivePositions, StoredFields } from "./live-fields.ts";
 
 const hash = new Hash();
+const fields = new StoredFields(hash);
 const WITHVALUES = optionWord("withvalues");
 
 function replyName(reply: ReplyWriter): void {
@@ -28,13 +30,14 @@ function replyValue(reply: ReplyWriter): void {
 function replyAll(context: DataContext, what: "names" | "values" | "both"): void {
   if (!openCollection(context, hash)) return;
   const { reply } = context;
-  const part = beginPart(context, hash);
+  const part = beginPart(context, fields);
   if (part.from === 0) {
-    if (what === "both") reply.map(part.count);
-    else reply.array(part.count);
+    if (what === "both") reply.map(hash.count());
+    else reply.array(hash.count());
   }
   hash.seek(part.from);
-  for (let i = part.from; part.has(i) && hash.next(); i++) {
+  for (let i = part.from; part.has(i) && fields.next(); i++) {
+    if (!fields.isLive) continue;
     if (what !== "values") replyName(reply);
     if (what !== "names") replyValue(reply);
   }
@@ -42,7 +45,9 @@ function replyAll(context: DataContext, what: "names" | "values" | "both"): void
 
 function executeHrandfield(context: DataContext, picked: Hash): Steps {
   const reply = (into: ReplyWriter) => into.bulk(picked.value.buf, picked.value.start, picked.value.end);
-  return executeRandomPick(context, picked, { word: WITHVALUES, reply });
+  const choose = (count: number) =>
+    picked.mayHaveExpired ? pickLivePositions(picked, context.tx.random, count) : undefined;
+  return executeRandomPick(context, picked, { word: WITHVALUES, reply, choose });
 }
 
 function executeHscan(context: DataContext): void {

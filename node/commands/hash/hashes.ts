@@ -1,5 +1,6 @@
 /**
- * The hash commands that work on given fields. Those that visit a hash are in hash-readers.ts.
+ * The hash commands that work on given fields. Those that visit a hash are in hash-readers.ts, and those about
+ * expiries in field-expiries.ts.
  * HGET, HSET and their kin work on the bytes where they lie: no strings, closures or objects are made.
  */
 
@@ -15,6 +16,7 @@ import type { DataCommand, DataContext } from "../table/command.ts";
 import { byElements, defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, INSERT, INSPECT, READ, READ_AND_UPDATE, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
+import { fieldExpiryCommands } from "./field-expiries.ts";
 import { hashReaderCommands } from "./hash-readers.ts";
 
 const hash = new Hash();
@@ -87,7 +89,7 @@ function executeHdel(context: DataContext): void {
   if (!openCollection(context, hash)) return;
   const { argv, reply } = context;
   let removed = 0;
-  for (let i = 2; i < argv.count && hash.count() > 0; i++) {
+  for (let i = 2; i < argv.count && hash.storedCount() > 0; i++) {
     if (hash.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
   }
   hash.close();
@@ -115,7 +117,8 @@ function executeHincrby(context: DataContext): void {
   }
   if (!openCollection(context, hash)) return;
   const { value } = hash;
-  const current = isFound(context, 2) ? parseInteger(value.buf, value.start, value.end) : 0;
+  const isThere = isFound(context, 2);
+  const current = isThere ? parseInteger(value.buf, value.start, value.end) : 0;
   if (current === undefined) {
     reply.error(ERRORS.hashNotInteger);
     return;
@@ -125,7 +128,7 @@ function executeHincrby(context: DataContext): void {
     reply.error(ERRORS.incrementOverflow);
     return;
   }
-  putText(context, String(sum));
+  putText(context, String(sum), isThere ? hash.expireAtMs : 0);
   reply.integer(sum);
 }
 
@@ -142,7 +145,8 @@ function executeHincrbyfloat(context: DataContext): void {
   }
   if (!openCollection(context, hash)) return;
   const { value } = hash;
-  const current = isFound(context, 2) ? value.buf.toString("latin1", value.start, value.end) : "0";
+  const isThere = isFound(context, 2);
+  const current = isThere ? value.buf.toString("latin1", value.start, value.end) : "0";
   const parsed = parseLongDouble(current);
   if (parsed === undefined) {
     reply.error(ERRORS.hashNotFloat);
@@ -154,14 +158,14 @@ function executeHincrbyfloat(context: DataContext): void {
     return;
   }
   const text = formatLongDouble(sum);
-  putText(context, text);
+  putText(context, text, isThere ? hash.expireAtMs : 0);
   reply.bulkText(text);
 }
 
 /** Gives the field of argument 2 a text as its value, and stores the hash. */
-function putText({ argv }: DataContext, text: string): void {
-  const bytes = Buffer.from(text, "latin1");
-  hash.put(argv.buf, argv.start(2), argv.end(2), bytes, 0, bytes.length);
+function putText({ argv }: DataContext, text: string, expireAtMs: number): void {
+  const buf = Buffer.from(text, "latin1");
+  hash.store({ buf: argv.buf, start: argv.start(2), end: argv.end(2) }, { buf, start: 0, end: buf.length }, expireAtMs);
   hash.close();
 }
 
@@ -266,4 +270,5 @@ export const hashCommands: readonly DataCommand[] = [
     },
   ]),
   ...hashReaderCommands,
+  ...fieldExpiryCommands,
 ];

@@ -10,16 +10,18 @@ import { RDB_TYPE, RdbWriter } from "../../base/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import type { ByteRange, Collection } from "../../datatypes/collection.ts";
 import { DuplicateNames } from "../../datatypes/duplicate-names.ts";
+import { isPast } from "../../datatypes/expiry.ts";
+import { FIELD_EXPIRY_LEVEL } from "../../datatypes/field-expiry-tree.ts";
 import { Hash } from "../../datatypes/hash.ts";
 import { List } from "../../datatypes/list.ts";
 import { COLLECTION_ENCODINGS, type CollectionEncoding, RdbElement } from "../../datatypes/rdb-elements.ts";
-import { type RdbReader, refuseUnless } from "../../datatypes/rdb-reader.ts";
+import { type RdbReader, RefusedPayload, refuseUnless } from "../../datatypes/rdb-reader.ts";
 import { readRdbStream, STREAM_VERSIONS } from "../../datatypes/rdb-stream-reader.ts";
 import { writeRdbStream } from "../../datatypes/rdb-stream-writer.ts";
-import { RDB_VERSION } from "../../datatypes/rdb-versions.ts";
+import { FIELD_EXPIRY_RDB_VERSION, RDB_VERSION } from "../../datatypes/rdb-versions.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
 import { RedisSet } from "../../datatypes/set.ts";
-import { readStreamContents, writeStreamContents } from "../../datatypes/stream-contents.ts";
+import { readStreamContents, withoutActiveTimes, writeStreamContents } from "../../datatypes/stream-contents.ts";
 import { stringSize, visitStringInSteps, writeStringInSteps } from "../../datatypes/string.ts";
 import { Zset } from "../../datatypes/zset.ts";
 import { SCORE_BYTES } from "../../datatypes/zset-score.ts";
@@ -32,12 +34,17 @@ import {
   RECORD_ZSET,
 } from "../../engine/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
+import { levelTooLowText } from "../../meta/protocol-version.ts";
 
 /** The key of DUMP or RESTORE, which `record` has just looked up. */
 export interface DumpedKey {
   readonly tx: Transaction;
   readonly argv: Argv;
   readonly record: LiveRecord;
+  /** Whether the active times of a stream's consumers are dumped, or restored. */
+  readonly hasActiveTimes?: boolean;
+  /** The feature level of a RESTORE; the highest where this is absent. */
+  readonly level?: number | undefined;
 }
 
 /** Makes a value that was checked the key's, in place of what it held. @param expireAtMs 0 for never. */
@@ -53,6 +60,8 @@ interface CollectionForm {
 }
 
 const KEY_INDEX = 1;
+/** That of Redis 7.2. */
+const ACTIVE_TIMES_VERSION = 11;
 
 /** Each call makes a collection of its own, because other commands run during the pauses. */
 const FORMS: Readonly<Record<number, () => CollectionForm>> = {
@@ -79,7 +88,7 @@ const FORMS: Readonly<Record<number, () => CollectionForm>> = {
       writeNext(writer, hash, position);
       writeRange(writer, hash.value);
     },
-    add: ({ name, value }) => hash.put(name.buf, name.start, name.end, value.buf, value.start, value.end),
+    add: ({ name, value, expireAtMs }) => hash.store(name, value, expireAtMs),
   }),
   [RECORD_ZSET]: (zset = new Zset()) => ({
     collection: zset,
@@ -107,6 +116,10 @@ function writeRange(writer: RdbWriter, { buf, start, end }: Pick<ByteRange, "buf
 /** The payload of the key's live value. */
 export function* dumpAsRdb(key: DumpedKey): Steps<Buffer> {
   const { tx, record } = key;
+  if (record.type === RECORD_STREAM && key.hasActiveTimes) {
+    return yield* (yield* writeRdbStream(readStreamContents(tx, record), true)).finishInSteps(ACTIVE_TIMES_VERSION);
+  }
+  if (record.firstFieldExpiryMs !== 0) return yield* dumpExpiringHash(key);
   let writer: RdbWriter;
   if (record.type === RECORD_STRING) writer = yield* dumpString(tx, record);
   else if (record.type === RECORD_STREAM) writer = yield* writeRdbStream(readStreamContents(tx, record));
@@ -125,6 +138,27 @@ function* dumpCollection({ tx, argv, record }: DumpedKey): Steps<RdbWriter> {
     if (isPauseDue(writer.bytes.length - start)) yield;
   }
   return writer;
+}
+
+/** Leaves expired fields out. If no other field has an expiry, it writes the plain type, which every Redis reads. */
+function* dumpExpiringHash({ tx, argv }: DumpedKey): Steps<Buffer> {
+  const hash = new Hash();
+  hash.open(tx, argv, KEY_INDEX);
+  const firstMs = hash.nextExpiryMs();
+  const writer = new RdbWriter(firstMs === 0 ? RDB_TYPE.hash : RDB_TYPE.hashWithExpiries);
+  if (firstMs !== 0) writer.fixed(BigInt(firstMs));
+  writer.length(hash.count());
+  for (hash.seek(0); hash.nextStored(); ) {
+    const start = writer.bytes.length;
+    const expireAtMs = hash.readExpiry();
+    if (expireAtMs === 0 || !isPast(expireAtMs, tx.nowMs)) {
+      if (firstMs !== 0) writer.length(expireAtMs === 0 ? 0 : expireAtMs - firstMs + 1);
+      writeRange(writer, hash.element);
+      writeRange(writer, hash.value);
+    }
+    if (isPauseDue(writer.bytes.length - start)) yield;
+  }
+  return yield* writer.finishInSteps(firstMs === 0 ? RDB_VERSION : FIELD_EXPIRY_RDB_VERSION);
 }
 
 function* dumpString(tx: Transaction, record: LiveRecord): Steps<RdbWriter> {
@@ -149,7 +183,8 @@ export function* checkRdbValue(key: DumpedKey, rdbType: number, reader: RdbReade
   }
   const streamVersion = STREAM_VERSIONS[rdbType];
   if (streamVersion !== undefined) {
-    const contents = yield* readRdbStream(reader, streamVersion);
+    const read = yield* readRdbStream(reader, streamVersion);
+    const contents = key.hasActiveTimes ? read : withoutActiveTimes(read);
     return function* (expireAtMs) {
       record.expireAtMs = expireAtMs;
       assert(yield* writeStreamContents(tx, record, contents), "a stream that was checked can be stored");
@@ -157,9 +192,14 @@ export function* checkRdbValue(key: DumpedKey, rdbType: number, reader: RdbReade
   }
   const encoding = COLLECTION_ENCODINGS[rdbType];
   refuseUnless(encoding !== undefined);
-  yield* checkElements(tx, encoding, reader);
+  const { hasExpiries, endMs } = yield* checkElements(tx, encoding, reader);
+  if (hasExpiries && (key.level ?? FIELD_EXPIRY_LEVEL) < FIELD_EXPIRY_LEVEL) {
+    throw new RefusedPayload(levelTooLowText("restore", FIELD_EXPIRY_LEVEL));
+  }
   const { collection, add } = present(FORMS[encoding.type], "a way to restore a collection")();
   return function* (expireAtMs) {
+    // Other expired fields are stored, so the value does not depend on the time. They go in the background.
+    if (isPast(endMs, tx.nowMs)) return record.delete(tx);
     const element = new RdbElement();
     collection.openEmpty(tx, argv, KEY_INDEX);
     collection.record.expireAtMs = expireAtMs;
@@ -168,7 +208,18 @@ export function* checkRdbValue(key: DumpedKey, rdbType: number, reader: RdbReade
   };
 }
 
-function* checkElements(tx: Transaction, { type, walk }: CollectionEncoding, reader: RdbReader): Steps {
+interface CheckedElements {
+  hasExpiries: boolean;
+  /** When the last element expires, ms since 1970; infinite where one never does. */
+  endMs: number;
+}
+
+function* checkElements(
+  tx: Transaction,
+  { type, walk }: CollectionEncoding,
+  reader: RdbReader,
+): Steps<CheckedElements> {
+  const checked = { hasExpiries: false, endMs: 0 };
   const element = new RdbElement();
   const { name, value } = element;
   const duplicates = type === RECORD_LIST ? undefined : new DuplicateNames(tx.hashKey);
@@ -177,10 +228,13 @@ function* checkElements(tx: Transaction, { type, walk }: CollectionEncoding, rea
     sizeBytes += 1 + name.end - name.start;
     if (type === RECORD_HASH) sizeBytes += 1 + value.end - value.start;
     if (type === RECORD_ZSET) sizeBytes += SCORE_BYTES;
+    checked.hasExpiries ||= element.expireAtMs !== 0;
+    checked.endMs = Math.max(checked.endMs, element.expireAtMs || Number.POSITIVE_INFINITY);
     reader.admit(sizeBytes);
     duplicates?.add(name);
   });
   refuseUnless(sizeBytes > 0);
-  if (duplicates === undefined) return;
+  if (duplicates === undefined) return checked;
   refuseUnless(!(yield* duplicates.hasAny((visit) => walk(reader.fork(), element, () => visit(name)))));
+  return checked;
 }

@@ -11,6 +11,7 @@ import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../../dat
 import { RdbReader, RefusedPayload } from "../../datatypes/rdb-reader.ts";
 import { isKnownRdbVersion, readRdbType } from "../../datatypes/rdb-versions.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
+import { VISIT_LEVEL } from "../../datatypes/stream-visits.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
@@ -42,11 +43,11 @@ function* executeDump(context: DataContext, record: LiveRecord): Steps {
     reply.nil();
     return;
   }
-  // The first format has no streams, and a leader can hold one a moment before it hears of the new level.
-  const value = isRdbKnownToAll(context) ? undefined : valueDumpOf(record.type);
+  // The first format has no streams and no field expiries, and a leader can hold one a moment before it hears of the new level.
+  const value = isRdbKnownToAll(context) || record.firstFieldExpiryMs !== 0 ? undefined : valueDumpOf(record.type);
   const payload =
     value === undefined
-      ? yield* dumpAsRdb({ tx, argv, record })
+      ? yield* dumpAsRdb({ tx, argv, record, hasActiveTimes: reply.isRedis74 })
       : encodeDump(record.type, (writer) => value.dump(tx, argv, writer));
   reply.bulkBegin(payload.length, 0);
   for (let at = 0; at < payload.length; at += PAUSE_BYTES) {
@@ -142,7 +143,9 @@ function* checkRdbPayload(context: DataContext, record: LiveRecord): Steps<Store
   const admit = createSizeGuard(end - start, reply);
   const reader = new RdbReader({ buf: argv.buf, start, end: end - RDB_FOOTER_BYTES }, admit);
   try {
-    return yield* checkRdbValue({ tx, argv, record }, readRdbType(reader, version), reader);
+    const level = context.stamp?.level;
+    const hasActiveTimes = (level ?? VISIT_LEVEL) >= VISIT_LEVEL;
+    return yield* checkRdbValue({ tx, argv, record, level, hasActiveTimes }, readRdbType(reader, version), reader);
   } catch (thrown) {
     if (thrown instanceof RefusedPayload) return thrown.message;
     throw thrown;

@@ -1,4 +1,4 @@
-/** The options that SCAN, HSCAN, SSCAN and ZSCAN share: MATCH and COUNT; TYPE for SCAN alone. And their cursors. */
+/** The options that SCAN, HSCAN, SSCAN and ZSCAN share: MATCH and COUNT; TYPE for SCAN and NOVALUES for HSCAN. And their cursors. */
 
 import type { Argv } from "../../base/argv.ts";
 import { type ByteRange, matchesAll } from "../../datatypes/glob.ts";
@@ -9,6 +9,7 @@ import { typeNamed } from "./type-name.ts";
 const MATCH = optionWord("MATCH");
 const COUNT = optionWord("COUNT");
 const TYPE = optionWord("TYPE");
+const NOVALUES = optionWord("NOVALUES");
 /** How many elements a call looks at when the client does not say. */
 const DEFAULT_COUNT = 10;
 const CURSOR = /^\d{1,20}$/;
@@ -20,12 +21,15 @@ export interface ScanOptions {
   readonly pattern: ByteRange | undefined;
   /** The only type wanted: a record type, 0 for one that no value has; undefined for all. */
   readonly type: number | undefined;
+  /** NOVALUES. */
+  readonly omitsValues?: boolean;
 }
 
 export interface ScanSyntax {
   /** The first argument that may be an option. */
   readonly from: number;
   readonly allowsType: boolean;
+  readonly allowsNoValues?: boolean;
 }
 
 /** Reads the options; a text is the error. The pattern lies in the arguments' buffer. */
@@ -33,9 +37,13 @@ export function readScanOptions(argv: Argv, syntax: ScanSyntax): ScanOptions | s
   let count = DEFAULT_COUNT;
   let pattern: ByteRange | undefined;
   let type: number | undefined;
+  let omitsValues = false;
   for (let i = syntax.from; i < argv.count; i += 2) {
-    if (i + 1 >= argv.count) return ERRORS.syntax;
-    if (isWord(argv, i, COUNT)) {
+    if (syntax.allowsNoValues && isWord(argv, i, NOVALUES)) {
+      omitsValues = true;
+      i--;
+    } else if (i + 1 >= argv.count) return ERRORS.syntax;
+    else if (isWord(argv, i, COUNT)) {
       const value = readClampedInteger(argv, i + 1);
       if (value === undefined) return ERRORS.notInteger;
       if (value < 1) return ERRORS.syntax;
@@ -46,7 +54,7 @@ export function readScanOptions(argv: Argv, syntax: ScanSyntax): ScanOptions | s
     } else if (syntax.allowsType && isWord(argv, i, TYPE)) type = typeNamed(argv.text(i + 1));
     else return ERRORS.syntax;
   }
-  return { count, pattern, type };
+  return { count, pattern, type, omitsValues };
 }
 
 /** The cursor at argument `index`; undefined where it is none. One that was never given out is a number like any. */

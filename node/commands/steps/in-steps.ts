@@ -6,6 +6,7 @@
  * collections and records as `tools`: one shared set while it runs in one go, and a set of its own in steps.
  */
 
+import type { Argv } from "../../base/argv.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
@@ -21,6 +22,11 @@ export interface Stepping {
   readonly begin: (context: DataContext) => Steps<AtCommit | void>;
   /** The command writes the header of its reply last, so no part of the reply may leave before the end. */
   readonly keepsReply: boolean;
+  /**
+   * Of a write with a time that counts from now, and that is stored in too many places for an AtCommit: the same command with
+   * the absolute time. That is what the log gets, because its entry has the time of the last step.
+   */
+  readonly pinTime?: ((argv: Argv, nowMs: number) => Argv) | undefined;
 }
 
 type SteppedExecute = DataCommand["execute"] & { readonly stepping?: Stepping };
@@ -52,7 +58,7 @@ export function noTools(): void {}
 export function inSteps<Tools>(
   makeTools: () => Tools,
   work: (context: DataContext, tools: Tools) => Steps<AtCommit | void>,
-  { keepsReply } = { keepsReply: false },
+  { keepsReply = false, pinTime }: Partial<Omit<Stepping, "begin">> = {},
 ): DataCommand["execute"] {
   let shared: Tools | undefined;
   const execute = (context: DataContext): void => {
@@ -65,7 +71,7 @@ export function inSteps<Tools>(
       if (isShort) endShortTry();
     }
   };
-  const stepping: Stepping = { begin: (context) => work(context, makeTools()), keepsReply };
+  const stepping: Stepping = { begin: (context) => work(context, makeTools()), keepsReply, pinTime };
   return Object.assign(execute, { stepping });
 }
 

@@ -6,10 +6,10 @@
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
 import { withPreparedString } from "../../datatypes/long-string.ts";
-import { LiveRecord, TREE_FORM } from "../../datatypes/record.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
 import { appendToString } from "../../datatypes/string.ts";
 import { CHUNK_MAX_BYTES } from "../../engine/page.ts";
-import { isRecordTree, recordPayloadStart, recordType } from "../../engine/record-format.ts";
+import { isRecordTree, recordKind, recordPayloadStart } from "../../engine/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
@@ -136,9 +136,9 @@ class ElementSlices implements WriteSlices {
   finish({ argv, reply, tx }: DataContext, { value, isChanged, claimTrees }: SlicedValue): void {
     record.findArgument(tx, argv, 1);
     if (isChanged && value !== undefined) {
-      const isTree = isRecordTree(value, 0);
-      const payload = isTree ? claimTrees(payloadOf(value)) : payloadOf(value);
-      record.write(tx, recordType(value, 0) | (isTree ? TREE_FORM : 0), payload, 0, payload.length);
+      const payload = isRecordTree(value, 0) ? claimTrees(payloadOf(value)) : payloadOf(value);
+      record.takeFieldExpiries(value, 0);
+      record.write(tx, recordKind(value, 0), payload, 0, payload.length);
     } else if (isChanged) record.delete(tx);
     if (this.#slicing.reply === "ok") reply.ok();
     else reply.integer(this.#result);

@@ -1,15 +1,18 @@
 /**
  * The hash by which replicas are compared: a SHA-256 of every live key's database, name, type, expiry and value.
  * It does not depend on the engine, generations, key spaces, tree ids or pages. Keys that have expired by the slot's time are
- * left out, because each replica removes them when it likes.
+ * left out, because each replica removes them when it likes. The expired fields of a live hash count: their removal is logged.
  * Nodes of different releases compare this hash, so a change to it needs a feature level.
  */
 
 import { ByteReader } from "../../base/byte-reader.ts";
 import { recordKeyHash, recordKeyOffset } from "../../engine/key-codec.ts";
 import {
+  firstFieldExpiryMs,
+  hasFieldExpiries,
   isRecordExpired,
   isRecordTree,
+  lastFieldExpiryMs,
   recordExpireAtMs,
   recordPayloadStart,
   recordType,
@@ -73,7 +76,9 @@ function hashRecord(out: HashWriter, slot: StoredSlot, { key, value }: StoreEntr
   out.field(key.subarray(recordKeyOffset(key)));
   out.number(type);
   out.number(recordExpireAtMs(value, 0));
+  const hasExpiries = hasFieldExpiries(value, 0);
+  if (hasExpiries) for (const read of [firstFieldExpiryMs, lastFieldExpiryMs]) out.number(read(value, 0));
   if (isRecordTree(value, 0)) return hashTrees(out, { slot, type, payload });
-  hashInline(out, { slot, type, payload });
+  hashInline(out, { slot, type, payload, hasExpiries });
   return undefined;
 }

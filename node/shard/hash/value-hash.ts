@@ -7,6 +7,7 @@ import type { ByteReader } from "../../base/byte-reader.ts";
 import { type HashKey, hash32 } from "../../base/hash.ts";
 import { BYTES, KEYED, LIST } from "../../engine/page.ts";
 import {
+  FIELD_EXPIRY_BYTES,
   RECORD_HASH,
   RECORD_LIST,
   RECORD_SET,
@@ -25,6 +26,8 @@ export interface StoredValue {
   readonly slot: StoredSlot;
   readonly type: number;
   readonly payload: ByteReader;
+  /** Of an inline hash: each value begins with a time. */
+  readonly hasExpiries?: boolean;
 }
 
 export function hashInline(out: HashWriter, value: StoredValue): void {
@@ -54,15 +57,17 @@ export async function hashTrees(out: HashWriter, { slot, type, payload }: Stored
 }
 
 /** The elements of each tree that the collection would have, in the tree's order. */
-function readAsTrees({ slot: { hashKey }, type, payload }: StoredValue): Element[][] {
+function readAsTrees({ slot: { hashKey }, type, payload, hasExpiries }: StoredValue): Element[][] {
   const readAll = (read: () => Element): Element[] => Array.from({ length: payload.count(1) }, read);
   const byHash = (elements: Element[]): Element[] =>
     elements.map(([name, value]): Element => [withHash(hashKey, name), value]).sort(([a], [b]) => a.compare(b));
   switch (type) {
     case RECORD_LIST:
       return [readAll(() => [NO_BYTES, payload.bytes()])];
-    case RECORD_HASH:
-      return [byHash(readAll(() => [payload.bytes(), payload.bytes()]))];
+    case RECORD_HASH: {
+      const fields = byHash(readAll(() => [payload.bytes(), payload.bytes()]));
+      return hasExpiries ? splitExpiries(fields) : [fields];
+    }
     case RECORD_SET:
       return [readAll(() => [withHash(hashKey, payload.bytes()), NO_BYTES])];
     case RECORD_ZSET: {
@@ -75,6 +80,23 @@ function readAsTrees({ slot: { hashKey }, type, payload }: StoredValue): Element
     default:
       throw damaged(`an inline record of type ${type}`);
   }
+}
+
+/** The trees of a hash whose values begin with their expiries (datatypes/field-expiry-tree.ts). */
+function splitExpiries(fields: readonly Element[]): Element[][] {
+  if (fields.some(([, value]) => value.length < FIELD_EXPIRY_BYTES)) throw damaged("a field without its expiry");
+  const expiries = fields.flatMap(([key, value]): Element[] => {
+    const time = value.subarray(0, FIELD_EXPIRY_BYTES);
+    if (time.every((byte) => byte === 0)) return [];
+    return [
+      [Buffer.concat([Buffer.of(0), time, key]), NO_BYTES],
+      [Buffer.concat([Buffer.of(1), key]), time],
+    ];
+  });
+  return [
+    fields.map(([key, value]) => [key, value.subarray(FIELD_EXPIRY_BYTES)]),
+    expiries.sort(([a], [b]) => a.compare(b)),
+  ];
 }
 
 function withHash(hashKey: HashKey, name: Buffer): Buffer {

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { recordKey } from "../../../node/engine/key-codec.ts";
+import { recordPayloadStart } from "../../../node/engine/record-format.ts";
 import { RecordPack, SCANNED_VALUE_BYTES } from "../../../node/engine/record-pack.ts";
 import { View } from "../../../node/engine/transaction.ts";
 
@@ -26,7 +27,9 @@ test("keys and the heads of values are as they were added, and found by hash", (
         return { hash: pack.hashAt(index), key, value: Buffer.from(view.buf.subarray(view.start, view.end)) };
       });
       expect(pack.count).toBe(records.length);
-      expect(shown).toEqual(records.map((each) => ({ ...each, value: each.value.subarray(0, SCANNED_VALUE_BYTES) })));
+      const beginningOf = (value: Buffer) =>
+        value.subarray(0, Math.max(SCANNED_VALUE_BYTES, recordPayloadStart(value, 0)));
+      expect(shown).toEqual(records.map((each) => ({ ...each, value: beginningOf(each.value) })));
       expect(pack.firstFrom(from)).toBe(records.filter(({ hash }) => hash < from).length);
     }),
   );

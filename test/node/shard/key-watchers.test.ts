@@ -4,7 +4,7 @@ import { KeyWatchers } from "../../../node/shard/key-watchers.ts";
 
 const keyOf = (name: string, database = 0) => ({ database, key: Buffer.from(name) });
 const KEY = keyOf("k");
-const never = () => 0;
+const never = () => ({ endMs: 0 });
 
 test("is active only while someone watches", () => {
   const watchers = new KeyWatchers();
@@ -32,10 +32,10 @@ test("a version that nobody asks for is forgotten, and never given again", () =>
 
 test("a key that is expired when first asked for counts as absent, one that expires later has changed", () => {
   const watchers = new KeyWatchers();
-  const first = watchers.versionOf(KEY, 1000, () => 500);
+  const first = watchers.versionOf(KEY, 1000, () => ({ endMs: 500 }));
   expect(watchers.versionOf(KEY, 9999, never)).toBe(first);
   const other = keyOf("o");
-  const before = watchers.versionOf(other, 1000, () => 2000);
+  const before = watchers.versionOf(other, 1000, () => ({ endMs: 2000 }));
   expect(watchers.versionOf(other, 1999, never)).toBe(before);
   const after = watchers.versionOf(other, 2000, never);
   expect(after).not.toBe(before);
@@ -44,7 +44,8 @@ test("a key that is expired when first asked for counts as absent, one that expi
 
 test("a flush changes what is there, not what was absent or expired", () => {
   const watchers = new KeyWatchers();
-  const ask = (name: string, expireAtMs: number | undefined) => watchers.versionOf(keyOf(name), 1000, () => expireAtMs);
+  const ask = (name: string, expireAtMs: number | undefined) =>
+    watchers.versionOf(keyOf(name), 1000, () => (expireAtMs === undefined ? undefined : { endMs: expireAtMs }));
   const cases = [
     ["live", 0, true],
     ["later", 2000, true],
@@ -81,7 +82,8 @@ test("hooks fall due by touch and are called by notify, once", () => {
 test("a swap changes the keys of its two databases that are there before or after it", () => {
   const watchers = new KeyWatchers();
   const keys = [keyOf("there", 1), keyOf("comes", 2), keyOf("never", 2), keyOf("there", 3)];
-  const ask = () => keys.map((one) => watchers.versionOf(one, 0, () => (`${one.key}` === "there" ? 0 : undefined)));
+  const ask = () =>
+    keys.map((one) => watchers.versionOf(one, 0, () => (`${one.key}` === "there" ? { endMs: 0 } : undefined)));
   const woken: number[] = [];
   for (const key of keys) watchers.onTouched(key, () => woken.push(key.database));
   const before = ask();
@@ -95,7 +97,7 @@ test("a swap changes the keys of its two databases that are there before or afte
 
 test("a key that had expired when it was watched does not change by being removed", () => {
   const watchers = new KeyWatchers();
-  watchers.versionOf(KEY, 0, () => 10);
+  watchers.versionOf(KEY, 0, () => ({ endMs: 10 }));
   const expired = watchers.versionOf(KEY, 20, never);
   watchers.replace({ flushed: 1, swapped: 0 }, () => true);
   watchers.touch(nameOf(KEY), () => true);

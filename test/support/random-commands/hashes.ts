@@ -1,6 +1,7 @@
 /** Random commands of the hash family: small hashes, and some beyond the inline limit. */
 
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
+import { drawFieldExpiryCommand } from "./field-expiries.ts";
 
 const KEYS = ["a", "b", "c", "str"];
 const FIELDS = [
@@ -39,7 +40,13 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   (random) => (random.chance(0.1) ? ["del", random.pick(KEYS)] : ["set", "str", "v"]),
 ];
 
+function drawNewer(random: RandomSource): string[] {
+  if (random.chance(0.95)) return drawFieldExpiryCommand(random, { keys: KEYS, fields: FIELDS, values: VALUES });
+  return ["hscan", random.pick(KEYS), "0", "count", "1000", "novalues", ...random.picks(WORDS, 0, 2)];
+}
+
 export const hashFamily: CommandFamily = {
-  tolerance: { unordered: ["hgetall", "hkeys", "hvals", "hscan", "hrandfield"] },
-  generate: (random) => random.pick(GENERATORS)(random),
+  tolerance: { unordered: ["hgetall", "hkeys", "hvals", "hscan", "hrandfield"], times: ["httl", "hpttl"] },
+  generate: (random) =>
+    random.has("7.4") && random.chance(0.45) ? drawNewer(random) : random.pick(GENERATORS)(random),
 };

@@ -80,9 +80,9 @@ test.each(DAMAGED)("RESTORE refuses %s, and logs nothing", async (_name, body) =
 
 test.each([
   [10, "07 81 45e25238df912c00", "modules are not supported, and the value has the type 'ReJSON-RL'"],
-  [12, "18 0100000000000000 01 01 0161 0162", "expiries of hash fields are not supported"],
-  [12, "19 0100000000000000 0e 0e000000 0300 816102 0101 0501 ff", "expiries of hash fields are not supported"],
-  [80, "16 01 0161 0162 0100000000000000", "expiries of hash fields are not supported"],
+  [12, "18 feffffffffffffff 01 01 0161 0162", "a field expires before 1970"],
+  [12, "19 0100000000000000 0f 0f000000 0300 816102 0101 817802 ff", "a field's expiry is no number"],
+  [80, "16 01 0161 0162 feffffffffffffff", "a field expires before 1970"],
   [13, "1a 00 00 0000 0000 0000 00 00 01 01 01", "idempotent producers of a stream are not supported"],
   [
     14,

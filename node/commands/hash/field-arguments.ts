@@ -1,0 +1,172 @@
+/**
+ * The arguments of the commands that take `FIELDS count field…`. HEXPIRE and its family have the fixed order and the error
+ * texts of Redis 7.4. HGETEX and HSETEX have those of Redis 8, where options may also follow the fields.
+ * Each reader returns the error text where the arguments are wrong.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import {
+  type ExpireCondition,
+  MILLISECONDS,
+  SECONDS,
+  type TimeUnit,
+  UNIX_MILLISECONDS,
+  UNIX_SECONDS,
+} from "../../datatypes/expiry.ts";
+import { MAX_COMMAND_EXPIRY_MS } from "../../datatypes/field-expiry-tree.ts";
+import { ERRORS, invalidExpireText } from "../../resp/error-texts.ts";
+import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+
+const FIELDS = optionWord("FIELDS");
+const UNITS: ReadonlyMap<string, TimeUnit> = new Map([
+  ["ex", SECONDS],
+  ["px", MILLISECONDS],
+  ["exat", UNIX_SECONDS],
+  ["pxat", UNIX_MILLISECONDS],
+]);
+/** No option is longer, and an error shows no more of an unknown one. */
+const MAX_WORD_BYTES = 128;
+
+/** The arguments from `first` up to `end` are the fields, or pairs of field and value. */
+export interface FieldList {
+  readonly first: number;
+  readonly end: number;
+}
+
+/** The fields behind the word FIELDS in argument `index`, which reach to the end. */
+export function readFieldList(
+  argv: Argv,
+  index: number,
+  badCountText = "ERR Number of fields must be a positive integer",
+): FieldList | string {
+  if (!isWord(argv, index, FIELDS)) return "ERR Mandatory argument FIELDS is missing or not at the right position";
+  const count = readClampedInteger(argv, index + 1);
+  if (count === undefined || count < 1) return badCountText;
+  const first = index + 2;
+  if (count !== argv.count - first) return "ERR The `numfields` parameter must match the number of arguments";
+  return { first, end: argv.count };
+}
+
+/** The time in argument `index`, as ms since 1970. It may have passed. */
+function readTime(argv: Argv, index: number, { unit, nowMs }: { unit: TimeUnit; nowMs: number }): number | string {
+  const amount = readClampedInteger(argv, index);
+  if (amount === undefined) return ERRORS.notInteger;
+  if (amount < 0) return "ERR invalid expire time, must be >= 0";
+  const atMs = amount * unit.unitMs + (unit.isRelative ? nowMs : 0);
+  return atMs > MAX_COMMAND_EXPIRY_MS ? invalidExpireText(argv.text(0).toLowerCase()) : atMs;
+}
+
+export interface ExpireRequest extends FieldList {
+  readonly atMs: number;
+  readonly condition: ExpireCondition;
+}
+
+/** `HEXPIRE key time [NX | XX | GT | LT] FIELDS count field…` */
+export function readExpireRequest(argv: Argv, unit: TimeUnit, nowMs: number): ExpireRequest | string {
+  const atMs = readTime(argv, 2, { unit, nowMs });
+  if (typeof atMs === "string") return atMs;
+  const word = wordAt(argv, 3).toLowerCase();
+  const condition = { nx: word === "nx", xx: word === "xx", gt: word === "gt", lt: word === "lt" };
+  const hasCondition = condition.nx || condition.xx || condition.gt || condition.lt;
+  const fields = readFieldList(argv, hasCondition ? 4 : 3, "ERR Parameter `numFields` should be greater than 0");
+  return typeof fields === "string" ? fields : { first: fields.first, end: fields.end, atMs, condition };
+}
+
+/** The options of HGETEX and HSETEX. */
+export class FieldOptions implements FieldList {
+  first = 0;
+  end = 0;
+  /** The new expiry, ms since 1970, and the argument that has its unit. */
+  atMs: number | undefined;
+  unitIndex = 0;
+  /** PERSIST of HGETEX, or KEEPTTL of HSETEX. */
+  hasTimeWord = false;
+  condition: "fnx" | "fxx" | undefined;
+}
+
+export interface FieldSyntax {
+  /** Arguments of one field. */
+  readonly width: 1 | 2;
+  /** The option that stands in place of a time. */
+  readonly timeWord: "persist" | "keepttl";
+  readonly hasConditions: boolean;
+}
+
+export const HGETEX_SYNTAX: FieldSyntax = { width: 1, timeWord: "persist", hasConditions: false };
+export const HSETEX_SYNTAX: FieldSyntax = { width: 2, timeWord: "keepttl", hasConditions: true };
+
+export function readFieldOptions(argv: Argv, syntax: FieldSyntax, nowMs: number): FieldOptions | string {
+  const options = new FieldOptions();
+  for (let i = 2; i < argv.count; ) {
+    const next = readOption(argv, i, { options, syntax, nowMs });
+    if (typeof next === "string") return next;
+    i = next;
+  }
+  return options.first === 0 ? "ERR missing FIELDS argument" : options;
+}
+
+interface OptionReading {
+  readonly options: FieldOptions;
+  readonly syntax: FieldSyntax;
+  readonly nowMs: number;
+}
+
+/** Reads the option in argument `index`, and returns the argument behind it. */
+function readOption(argv: Argv, index: number, { options, syntax, nowMs }: OptionReading): number | string {
+  const word = wordAt(argv, index).toLowerCase();
+  if (word === "fields") {
+    if (options.first !== 0) return "ERR FIELDS keyword specified multiple times";
+    const count = index + 1 < argv.count ? readClampedInteger(argv, index + 1) : undefined;
+    if (count === undefined || count < 1) return "ERR invalid number of fields";
+    options.first = index + 2;
+    options.end = options.first + count * syntax.width;
+    return options.end > argv.count ? "ERR wrong number of arguments" : options.end;
+  }
+  if (syntax.hasConditions && (word === "fnx" || word === "fxx")) {
+    if (options.condition !== undefined) return "ERR Only one of FXX or FNX arguments can be specified";
+    options.condition = word;
+    return index + 1;
+  }
+  const unit = UNITS.get(word);
+  if (unit === undefined && word !== syntax.timeWord) return `ERR unknown argument: ${wordAt(argv, index)}`;
+  if (options.atMs !== undefined || options.hasTimeWord) {
+    return `ERR Only one of EX, PX, EXAT, PXAT or ${syntax.timeWord.toUpperCase()} arguments can be specified`;
+  }
+  if (unit === undefined) {
+    options.hasTimeWord = true;
+    return index + 1;
+  }
+  const atMs = index + 1 < argv.count ? readTime(argv, index + 1, { unit, nowMs }) : "ERR missing expire time";
+  if (typeof atMs === "string") return atMs;
+  options.atMs = atMs;
+  options.unitIndex = index;
+  return index + 2;
+}
+
+function wordAt(argv: Argv, index: number): string {
+  const start = argv.start(index);
+  return argv.buf.toString("latin1", start, Math.min(argv.end(index), start + MAX_WORD_BYTES));
+}
+
+/** HEXPIRE or one of its kin as the HPEXPIREAT that it is at `nowMs`. Its arguments must be right. */
+export function pinExpireTime(argv: Argv, unit: TimeUnit, nowMs: number): Argv {
+  return replaceArguments(argv, [0, "HPEXPIREAT"], [2, String(readTime(argv, 2, { unit, nowMs }))]);
+}
+
+/** HGETEX or HSETEX with its time as the PXAT that it is at `nowMs`. */
+export function pinOptionTime(argv: Argv, syntax: FieldSyntax, nowMs: number): Argv {
+  const options = readFieldOptions(argv, syntax, nowMs);
+  if (typeof options === "string" || options.atMs === undefined) return argv;
+  return replaceArguments(argv, [options.unitIndex, "PXAT"], [options.unitIndex + 1, String(options.atMs)]);
+}
+
+function replaceArguments(argv: Argv, ...texts: (readonly [index: number, text: string])[]): Argv {
+  const copy = argv.own();
+  let end = copy.buf.length;
+  copy.buf = Buffer.concat([copy.buf, ...texts.map(([, text]) => Buffer.from(text))]);
+  for (const [index, text] of texts) {
+    copy.set(index, end, end + text.length);
+    end += text.length;
+  }
+  return copy;
+}

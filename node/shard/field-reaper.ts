@@ -1,0 +1,119 @@
+/**
+ * Removes the expired fields of hashes that live on. Unlike the removal of a record, that changes pages, so it is logged:
+ * the leader executes an HDEL of these fields, and the other replicas replay it. Keyspace events, WATCH and tracking follow
+ * from that command as from any other.
+ *
+ * It leaves a hash alone while a long command works on it, because a commit would make that command begin again.
+ */
+
+import { Argv } from "../base/argv.ts";
+import { assert } from "../base/assert.ts";
+import { readU48 } from "../base/bytes.ts";
+import { readVarint } from "../base/varint.ts";
+import { Hash } from "../datatypes/hash.ts";
+import type { ExpiredFields } from "../engine/expirer.ts";
+import { isRecordTree, recordPayloadStart } from "../engine/record-format.ts";
+import type { SlotSpace } from "../engine/slot-space.ts";
+import { MISS } from "../engine/transaction.ts";
+import type { DatabaseKey } from "../meta/databases.ts";
+import type { TableId } from "../meta/ids.ts";
+import { ReplyWriter } from "../resp/reply.ts";
+import type { PreparedWrite } from "./long-run.ts";
+import type { ShardNode } from "./shard-node.ts";
+import type { Shards } from "./shards.ts";
+import type { SlotShard } from "./slot-shard.ts";
+
+/** One HDEL takes about half a millisecond. It has at least one field, however long that is. */
+const BATCH = { count: 128, sizeBytes: 64 * 1024 } as const;
+/** Where a descriptor has the low 48 bits of its count (docs/formats/keys.md). */
+const DESCRIPTOR_COUNT_OFFSET = 18;
+
+export class FieldReaper implements ExpiredFields {
+  readonly #node: ShardNode;
+  readonly #shards: Shards;
+  readonly #hash = new Hash();
+  readonly #reply = new ReplyWriter({ isLimited: false });
+
+  constructor(node: ShardNode, shards: Shards) {
+    this.#node = node;
+    this.#shards = shards;
+  }
+
+  async removeSome({ table, slot }: SlotSpace, key: DatabaseKey): Promise<number | undefined> {
+    for (;;) {
+      const shard = this.#shards.find(table as TableId, slot);
+      if (shard === undefined || !this.#mayWrite(shard, key)) return undefined;
+      const argv = this.#readBatch(shard, key);
+      if (argv?.count === 2) return 0;
+      const outcome = argv === undefined ? "miss" : this.#execute(shard, argv);
+      if (outcome !== "miss") return outcome;
+      await shard.data.loaded();
+    }
+  }
+
+  noteEmptied({ table, slot }: SlotSpace, key: DatabaseKey): void {
+    const shard = this.#shards.find(table as TableId, slot);
+    if (shard?.role !== "leader") return;
+    this.#node.changes.noteExpired(shard.table, key.key);
+    this.#node.events.noteEmptied(shard.table, key);
+  }
+
+  countStored(buf: Buffer, start: number): number {
+    const at = recordPayloadStart(buf, start);
+    return isRecordTree(buf, start) ? readU48(buf, at + DESCRIPTOR_COUNT_OFFSET) : readVarint(buf, at);
+  }
+
+  #mayWrite(shard: SlotShard, { database, key }: DatabaseKey): boolean {
+    const node = this.#node;
+    return (
+      shard.isServing &&
+      !node.heldTables.has(shard.table) &&
+      node.deps.refuseForRoom() === undefined &&
+      shard.data.relief() === undefined &&
+      !node.draftQueues.has(`${shard.table}/${shard.slot}/${database}/${key.toString("latin1")}`)
+    );
+  }
+
+  /** The HDEL of the fields that have expired first, which may be none. Undefined after a miss. */
+  #readBatch({ data, state }: SlotShard, { database, key }: DatabaseKey): Argv | undefined {
+    const parts = [Buffer.from("HDEL"), key];
+    data.begin({ nowMs: state.nowMs, seed: 0, level: this.#node.deps.level(), mayMiss: true });
+    try {
+      data.tx.database = database;
+      if (this.#hash.open(data.tx, Argv.join(parts), 1)) parts.push(...this.#hash.listExpired(BATCH));
+    } catch (thrown) {
+      if (thrown === MISS) {
+        data.rollbackMiss();
+        return undefined;
+      }
+      data.rollback();
+      throw thrown;
+    }
+    data.rollback();
+    const argv = Argv.join(parts);
+    argv.database = database;
+    return argv;
+  }
+
+  /** Returns how many fields were removed, or undefined where the command has to wait. */
+  #execute(shard: SlotShard, argv: Argv): number | "miss" | undefined {
+    const node = this.#node;
+    const command = node.deps.resolve(argv);
+    assert(typeof command !== "string" && command.scope === "data", "HDEL is a command over data");
+    if (node.changes.locks.findBlocking(shard.table, [{ command, argv }]) !== undefined) return undefined;
+    const write: PreparedWrite = {
+      command,
+      execute: (context) => {
+        context.tx.database = argv.database;
+        node.events.run(shard.table, command, { argv, ...context });
+      },
+      append: () => node.log.writer.append(shard.log, node.stamp, argv),
+    };
+    this.#reply.rewind(0);
+    const outcome = shard.executePrepared(write, this.#reply);
+    if (outcome !== "done") return outcome === "miss" ? outcome : undefined;
+    node.events.announceLast();
+    this.#shards.requestEnd();
+    return argv.count - 2;
+  }
+}

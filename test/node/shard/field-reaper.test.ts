@@ -1,0 +1,298 @@
+/** Expired fields on a slot: who removes them, what replicas and watchers see of it, and how long commands meet them. */
+
+import { describe, expect, test } from "vitest";
+import { Argv } from "../../../node/base/argv.ts";
+import { lookups } from "../../../node/datatypes/record.ts";
+import { parseEventClasses } from "../../../node/meta/event-classes.ts";
+import type { ReplicaId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { WatchMark } from "../../../node/meta/watch-mark.ts";
+import { peekRecord } from "../../../node/shard/slot-data.ts";
+import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
+import { TABLE } from "../../support/test-log.ts";
+import { elements, outcomeOf, type Parts, runWhole, TestRun } from "../../support/test-run.ts";
+
+const MIB = 1024 * 1024;
+const KEY = { database: 0, key: Buffer.from("h") };
+const OPTIONS = { cacheBytes: 32 * MIB, segmentBytes: 32 * MIB, level: () => MAX_FEATURE_LEVEL };
+const COUNT = 5000;
+const names = (count: number): Parts => ["FIELDS", count, ...elements(count, (i) => [`f${i}`])];
+const pairs = (count: number): Parts => elements(count, (i) => [`f${i}`, i]);
+
+const lead = () => new TestDataPlane(new TestDisk(), OPTIONS).lead(1);
+const shardOf = (node: TestDataPlane) => node.replica(0).shard;
+const run = (node: TestDataPlane, line: string) => node.run(0, ...line.split(" "));
+const recordOf = (node: TestDataPlane) =>
+  (peekRecord(shardOf(node).data, KEY, 0) as Buffer | undefined)?.toString("hex");
+
+/** The field `kept` has no expiry, and `count` others expire in a second. */
+async function leadWith(count: number): Promise<TestDataPlane> {
+  const node = await lead();
+  await run(node, "HSET h kept 1");
+  await node.run(0, "HSETEX", "h", "PX", 1000, "FIELDS", count, ...pairs(count));
+  await node.endTurn();
+  return node;
+}
+
+/** No timer fires, so nothing is removed. */
+async function stall(node: TestDataPlane, byMs: number): Promise<void> {
+  await node.endTurn();
+  node.clock.stall(byMs);
+  await node.endTurn();
+}
+
+async function reap(node: TestDataPlane): Promise<void> {
+  shardOf(node).advanceTime();
+  await node.endTurn();
+  while (!(await node.plane.engine.expirer.runRound()));
+  await node.endTurn();
+}
+
+/** Gives a follower the entries that it lacks. A new one is made where none is given. */
+async function follow(leader: TestDataPlane, given?: TestDataPlane): Promise<TestDataPlane> {
+  const node = given ?? new TestDataPlane(new TestDisk(), OPTIONS);
+  if (given === undefined) {
+    await node.plane.start();
+    await node.plane.replicas.create([{ table: TABLE, slot: 0, replica: 9 as ReplicaId }]);
+    node.replica(0).becomeFollower(leader.replica(0).term);
+  }
+  await leader.endTurn();
+  for (const replica = node.replica(0); replica.last.index < leader.replica(0).last.index; await node.endTurn()) {
+    replica.appendFromLeader(leader.replica(0).entriesFrom(replica.last.index + 1, MIB) ?? []);
+  }
+  await shardOf(node).replayRest();
+  return node;
+}
+
+async function expectSameReplay(leader: TestDataPlane): Promise<void> {
+  const follower = await follow(leader);
+  expect(await follower.replica(0).digest()).toBe(await leader.replica(0).digest());
+  const stateOf = async ({ plane: { engine } }: TestDataPlane) => {
+    while (!(await engine.garbage.runRound()));
+    return [engine.slot(TABLE, 0)?.nextTreeId, engine.slot(TABLE, 0)?.sizeBytes];
+  };
+  expect(await stateOf(follower)).toEqual(await stateOf(leader));
+  expect([leader.fatals, follower.fatals]).toEqual([[], []]);
+}
+
+function listen(node: TestDataPlane): string[] {
+  const heard: string[] = [];
+  node.plane.executors.useAnnouncer({
+    hasEventClasses: true,
+    heardClassesOf: () => parseEventClasses("KA") ?? 0,
+    announce: (_table, what) => heard.push("event" in what ? what.event : ""),
+    countListeners: () => 0,
+  });
+  const ignore = () => {};
+  const onChanged = (_table: unknown, name: string) => heard.push(`invalidate ${name}`);
+  node.plane.executors.changes.listener = { listensTo: () => true, onChanged, onFlushed: ignore, onLost: ignore };
+  return heard;
+}
+
+test("the record is that of docs/formats/keys.md, and is plain again without its last expiry", async () => {
+  const node = await lead();
+  await run(node, "HSET h a 1 b 2");
+  const plain = recordOf(node);
+  await run(node, "HPEXPIREAT h 1700000060000 FIELDS 1 a");
+  expect(recordOf(node)).toBe(
+    "43 018bcfe65260 000000000000 02 0161 07018bcfe6526031 0162 0700000000000032".replaceAll(" ", ""),
+  );
+  await run(node, "HPERSIST h FIELDS 1 a");
+  expect([plain, recordOf(node)]).toEqual(["03020161013101620132", plain]);
+});
+
+describe.each([
+  ["an inline hash", 3],
+  ["a tree", 300],
+])("%s", (_name, count) => {
+  test.each([false, true])("loses its expired fields unread; flushed: %s", async (isFlushed) => {
+    const node = await leadWith(count);
+    if (isFlushed) await node.plane.save();
+    const heard = listen(node);
+    await node.clock.advanceAsync(900);
+    expect(heard).toEqual([]);
+    await node.clock.advanceAsync(800);
+    expect([...new Set(heard)]).toEqual(["invalidate h", "hexpired"]);
+    expect([node.plane.engine.expirer.expiredFieldCount, recordOf(node)?.slice(0, 2)]).toEqual([
+      count,
+      count > 3 ? "23" : "03",
+    ]);
+  });
+
+  test("is absent with its last field, and goes without an entry for each field", async () => {
+    const node = await leadWith(count);
+    await run(node, "HDEL h kept");
+    await stall(node, 1000);
+    const replies = [];
+    for (const line of ["EXISTS h", "TTL h", "KEYS *", "RANDOMKEY", "LLEN h"]) replies.push(await run(node, line));
+    expect(replies).toEqual([":0\r\n", ":-2\r\n", "*0\r\n", "$-1\r\n", ":0\r\n"]);
+    const [heard, { index }] = [listen(node), node.replica(0).last];
+    await reap(node);
+    expect(heard).toEqual(["invalidate h", "hexpired", "del"]);
+    expect([await run(node, "DBSIZE"), node.replica(0).last.index]).toEqual([":0\r\n", index + 1]);
+    expect(node.plane.engine.expirer).toMatchObject({ expiredCount: 0, expiredFieldCount: count });
+  });
+
+  test.each([
+    ["HSET h f0 new", ["hexpired", "hset"]],
+    ["HDEL h f0", ["hexpired"]],
+    ["HDEL h kept", ["hexpired", "hdel", "del"]],
+    ["HINCRBY h kept 1", ["hincrby"]],
+  ])("announces the expired fields that %s removes", async (line, wanted) => {
+    const node = await leadWith(count);
+    await stall(node, 1000);
+    const heard = listen(node);
+    await run(node, line);
+    expect(heard.filter((event) => event !== "invalidate h")).toEqual(wanted);
+  });
+
+  test("is changed for WATCH when its next field expires, also while earlier ones are stored", async () => {
+    const node = await leadWith(count);
+    await run(node, "HPEXPIRE h 5000 FIELDS 1 f0");
+    const shard = shardOf(node);
+    const versions = [shard.watchVersion(KEY)];
+    const mark = shard.markWatch([KEY]) as WatchMark;
+    for (const byMs of [999, 1, 3999, 1]) {
+      await stall(node, byMs);
+      versions.push(shard.watchVersion(KEY));
+    }
+    expect(versions.map((version) => versions.indexOf(version))).toEqual([0, 0, 2, 2, 4]);
+    expect(shard.areUnchanged([{ keys: [KEY], mark }])).toBe(false);
+  });
+
+  // A leader of a consistent table logs this time before the reply leaves, so a successor's slower clock revives nothing.
+  test.each(["HGET h f1", "HLEN h", "HGETALL h", "HSCAN h 0", "HRANDFIELD h 900", "HTTL h FIELDS 1 f1", "DUMP h"])(
+    "notes the expiry that %s has seen",
+    async (line) => {
+      const node = await leadWith(count);
+      const atMs = node.clock.wallMs() + 1000;
+      await stall(node, 1500);
+      lookups.expiredMs = 0;
+      await run(node, line);
+      expect(lookups.expiredMs).toBe(atMs);
+    },
+  );
+});
+
+describe("replicas", () => {
+  test("remove no field by themselves, and a new leader removes what the old one has left", async () => {
+    const leader = await leadWith(300);
+    await stall(leader, 1000);
+    shardOf(leader).advanceTime();
+    const follower = await follow(leader);
+    await follower.plane.save();
+    const stored = recordOf(follower);
+    await follower.clock.advanceAsync(300);
+    expect(recordOf(follower)).toBe(stored);
+    await follower.replica(0).becomeLeader(follower.replica(0).term + 1);
+    // Its own clock has not reached the expiry yet.
+    expect(await run(follower, "HLEN h")).toBe(":1\r\n");
+    await follower.clock.advanceAsync(600);
+    expect(follower.plane.engine.expirer.expiredFieldCount).toBe(300);
+  });
+
+  test("remove a hash that has ended after they passed its first expiry", async () => {
+    const leader = await leadWith(3);
+    await run(leader, "HPEXPIRE h 2000 FIELDS 1 kept");
+    await stall(leader, 1000);
+    shardOf(leader).advanceTime();
+    const follower = await follow(leader);
+    await follower.plane.save();
+    await follower.clock.advanceAsync(200);
+    await stall(leader, 1000);
+    await reap(leader);
+    await follow(leader, follower);
+    await follower.clock.advanceAsync(1000);
+    expect([recordOf(leader), recordOf(follower)]).toEqual([undefined, undefined]);
+  });
+
+  test("differ for pika verify by a single expiry", async () => {
+    const digests = new Set<string>();
+    for (const atMs of [2000, 2001]) {
+      for (const count of [3, 300]) {
+        const node = await leadWith(count);
+        await run(node, `HPEXPIRE h ${atMs} FIELDS 1 f1`);
+        await node.endTurn();
+        digests.add(await node.replica(0).digest());
+      }
+    }
+    expect(digests.size).toBe(4);
+  });
+});
+
+describe(`${COUNT} fields that expire together`, () => {
+  test("go in small entries, which a follower replays", async () => {
+    const node = await leadWith(COUNT);
+    await stall(node, 1000);
+    const { index } = node.replica(0).last;
+    await reap(node);
+    const sizes = node.replica(0).entriesFrom(index + 1, MIB) ?? [];
+    expect(Math.max(...sizes.map(({ length }) => length))).toBeLessThan(2048);
+    expect(node.plane.engine.expirer.expiredFieldCount).toBe(COUNT);
+    await expectSameReplay(node);
+  });
+
+  test.each([
+    ["HGETALL h", "*2\r\n$4\r\nkept\r\n$1\r\n1\r\n"],
+    ["HRANDFIELD h", "$4\r\nkept\r\n"],
+    ["HSCANX h a", "*2\r\n$0\r\n\r\n*2\r\n$4\r\nkept\r\n$1\r\n1\r\n"],
+  ])("are passed in steps by %s", async (line, wanted) => {
+    const node = await leadWith(COUNT);
+    await stall(node, 1000);
+    const stepped = new TestRun(shardOf(node), line.split(" "));
+    expect(await stepped.finish()).toBe(wanted);
+    expect(stepped.parts.length).toBeGreaterThan(1);
+  });
+
+  test.each([[["HSET", "h", ...pairs(COUNT)]], [["HDEL", "h", ...names(COUNT).slice(2)]], [["DUMP", "h"]]])(
+    "wait for a long command, which ends as its replay does: %#",
+    async (parts) => {
+      const node = await leadWith(COUNT);
+      const stepped = new TestRun(shardOf(node), parts);
+      await stepped.step();
+      await stall(node, 1000);
+      await reap(node);
+      expect([stepped.isOver, node.plane.engine.expirer.expiredFieldCount]).toEqual([false, 0]);
+      await stepped.finish();
+      await expectSameReplay(node);
+    },
+  );
+
+  test.each([
+    [["HPEXPIRE", "h", 9000, ...names(COUNT)]],
+    [["HGETEX", "h", "EX", 9, ...names(COUNT)]],
+    [["HSETEX", "h", "FIELDS", COUNT, ...pairs(COUNT), "PX", 9000]],
+  ])("get a relative time in steps, which a later replay counts from the same moment: %#", async (parts) => {
+    const node = await leadWith(COUNT);
+    const atMs = node.clock.wallMs() + 9000;
+    expect(outcomeOf(shardOf(node), parts)).toBe("long");
+    const stepped = new TestRun(shardOf(node), parts);
+    await stepped.step();
+    await stall(node, 500);
+    await stepped.finish();
+    expect(await run(node, `HPEXPIRETIME h FIELDS 2 f0 f${COUNT - 1}`)).toBe(`*2\r\n:${atMs}\r\n:${atMs}\r\n`);
+    await expectSameReplay(node);
+  });
+
+  test.each([[["HPERSIST", "h", ...names(COUNT)]], [["SORT", "l", "BY", "nosort", "GET", "*->f1", "STORE", "out"]]])(
+    "make a write in steps begin again, if it has seen them live: %#",
+    async (parts) => {
+      const node = await leadWith(COUNT);
+      await node.run(0, "RPUSH", "l", ...elements(COUNT, () => ["h"]));
+      const stepped = new TestRun(shardOf(node), parts);
+      for (let i = 0; i < 2; i++) expect(await stepped.step()).toBe("more");
+      await stall(node, 1000);
+      await expect(stepped.finish()).rejects.toThrow("refused");
+    },
+  );
+});
+
+test("RESTORE takes field expiries only from feature level 3 on, and a hash without any at level 2", async () => {
+  const source = await leadWith(1);
+  const dump = async () => Buffer.from((await run(source, "DUMP h")).replace(/^.*\r\n|\r\n$/g, ""), "latin1");
+  const old = await new TestDataPlane(new TestDisk(), { ...OPTIONS, level: () => 2 }).lead(1);
+  const restore = async () => runWhole(shardOf(old), Argv.of("RESTORE", "h", 0, await dump()));
+  expect(await restore()).toMatch(/^-ERR 'restore' needs feature level 3/);
+  await stall(source, 1000);
+  expect(await restore()).toBe("+OK\r\n");
+});
