@@ -11,10 +11,10 @@ import { type Clock, nextTurn } from "../../node/base/clock.ts";
 import { crc64 } from "../../node/base/crc64.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { RDB_FOOTER_BYTES } from "../../node/base/rdb-payload.ts";
-import { ExpiringField } from "../../node/datatypes/rdb-elements.ts";
 import { RefusedPayload } from "../../node/datatypes/rdb-reader.ts";
 import { NEWEST_REDIS_VERSION, VALKEY_VERSION } from "../../node/datatypes/rdb-versions.ts";
 import { ByteBudget } from "../../operator/cli/import/byte-budget.ts";
+import { withoutExpired } from "../../operator/cli/import/field-expiries.ts";
 import { WHOLE_BYTES } from "../../operator/cli/import/key-copier.ts";
 import type { KeyPage, ScanPosition } from "../../operator/cli/import/key-pages.ts";
 import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter } from "../../operator/cli/import/key-writer.ts";
@@ -22,7 +22,7 @@ import { type PieceWriter, WORK_KEY_PREFIX } from "../../operator/cli/import/pie
 import type { TargetPlan } from "../../operator/cli/import/preflight.ts";
 import type { Server } from "../../operator/cli/import/server.ts";
 import { takesStreamCounters } from "../../operator/cli/import/stream-commands.ts";
-import { toPayload, type ValueType } from "../../operator/cli/import/value-reader.ts";
+import { type Elements, toPayload, type ValueType } from "../../operator/cli/import/value-reader.ts";
 import { DamagedFile, FileCursor } from "./file-cursor.ts";
 import { type KeyRecord, RecordReader } from "./file-records.ts";
 import type { FileSurvey } from "./file-survey.ts";
@@ -118,8 +118,6 @@ export class FileKeys {
     try {
       return await this.#budget.within(Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES), work);
     } catch (error) {
-      if (error instanceof ExpiringField)
-        throw new OperatingError("Refused", "expiries of hash fields are not supported");
       if (!(error instanceof RefusedPayload || error instanceof DamagedFile)) throw error;
       throw new OperatingError("Refused", `its value at offset ${record.valueStart} is damaged`);
     }
@@ -178,7 +176,7 @@ export class FileKeys {
 
   async #copyDecoded(task: KeyTask, record: KeyRecord, { type, expiry }: { type: ValueType; expiry: Expiry }) {
     if (type !== "stream" && this.#deps.plan.canRestore && record.sizeBytes <= WHOLE_BYTES) {
-      const [only, second] = readValuePieces(this.#source.file, record, this.#source.survey.templates);
+      const [only, second] = this.#readPieces(record);
       if (only === undefined) return "gone";
       const outcome =
         second === undefined ? await this.#writer.restore(task, toPayload(type, only), expiry) : undefined;
@@ -191,12 +189,20 @@ export class FileKeys {
     });
   }
 
+  /** Without the fields that have expired. */
+  *#readPieces(record: KeyRecord): Generator<Elements> {
+    for (const elements of readValuePieces(this.#source.file, record, this.#source.survey.templates)) {
+      const live = withoutExpired(elements, this.#deps.clock.wallMs());
+      if (live.length > 0) yield live;
+    }
+  }
+
   async #fill(writer: PieceWriter, record: KeyRecord): Promise<void> {
-    const { file, survey } = this.#source;
+    const { file } = this.#source;
     const { target, plan, onLoss } = this.#deps;
     const { key, layout, valueStart, end } = record;
     if (layout.kind !== "stream") {
-      for (const elements of readValuePieces(file, record, survey.templates)) await writer.addElements(elements);
+      for (const elements of this.#readPieces(record)) await writer.addElements(elements);
       return;
     }
     await importStream({

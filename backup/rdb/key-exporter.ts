@@ -1,12 +1,13 @@
 /**
- * Writes one key of a server to an RDB file, in an encoding of Redis 7.0. Small values are read whole, many at once, and
- * each is appended in one step. A large value is written piece by piece, and nothing else may use the file meanwhile.
+ * Writes one key of a server to an RDB file, in an encoding of Redis 7.0, or of 7.4 for a hash with field expiries.
+ * Small values are read whole, many at once, and each is appended in one step. A large value is written piece by piece, and nothing else may use the file meanwhile.
  * After a failure nothing of the key is in the file, so it may be tried again. It rejects as a ValueReader does.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { RDB_FOOTER_BYTES, RDB_TYPE, readRdbVersion } from "../../node/base/rdb-payload.ts";
-import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
+import { MAX_FIELD_EXPIRY_MS } from "../../node/datatypes/field-expiry-tree.ts";
+import { FIELD_EXPIRY_RDB_VERSION, RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
 import { ByteBudget } from "../../operator/cli/import/byte-budget.ts";
 import { hasDisputedEntry, WHOLE_BYTES } from "../../operator/cli/import/key-copier.ts";
 import { toOtherWay } from "../../operator/cli/import/key-writer.ts";
@@ -49,6 +50,8 @@ export class KeyExporter {
   readonly #hasExpireTime: boolean;
   /** False once a payload has had another format than that of Redis 7.0 or earlier. */
   #canDump: boolean;
+  /** A table writes a later format only for the values that need it. */
+  readonly #isTable: boolean;
 
   constructor(source: Server, facts: ServerFacts, deps: ExporterDeps) {
     this.#source = source;
@@ -56,6 +59,7 @@ export class KeyExporter {
     this.#reader = new ValueReader(source, facts);
     const isLikeRedis = facts.product === "Redis" || facts.product === "Valkey";
     this.#canDump = facts.product === "Pika cluster" || isLikeRedis;
+    this.#isTable = facts.product === "Pika cluster";
     this.#hasExpireTime = facts.product === "Pika cluster" || (isLikeRedis && isAtLeast(facts, 7));
   }
 
@@ -90,9 +94,16 @@ export class KeyExporter {
       this.#writeHead(key, value.type === "stream" ? RDB_TYPE.stream2 : RDB_TYPE[value.type], atMs);
       const stream =
         value.type === "stream" ? await exportStream({ ...this.#deps, source: this.#source, key }) : undefined;
-      const hasContents = stream !== undefined || (await this.#writePieces(value));
+      let hasContents = stream !== undefined || (await this.#writePieces(value, false));
+      if (hasContents === "hasExpiries") {
+        file.truncate(start);
+        this.#writeHead(key, RDB_TYPE.hashWithExpiries, atMs);
+        // The times count from the first one, which is not known yet. Any earlier time does as well.
+        file.fields.fixed(1n);
+        hasContents = await this.#writePieces(value, true);
+      }
       // A scan of a key that disappears ends without an error.
-      isWhole = hasContents && (await this.#readExpiry(key)) !== GONE;
+      isWhole = hasContents === true && (await this.#readExpiry(key)) !== GONE;
       if (isWhole && stream?.isDisputed) onFlaw(key, DISPUTED);
       if (isWhole && stream?.hasProducers) onFlaw(key, "its idempotent producers are left out");
       return isWhole ? "written" : "gone";
@@ -117,8 +128,10 @@ export class KeyExporter {
       ]);
       if (payload === null) return "gone";
       if (!Buffer.isBuffer(payload) || payload[0] === RDB_TYPE.module) return undefined;
-      this.#canDump &&= (readRdbVersion(payload, 0, payload.length) ?? Number.NaN) <= RDB_VERSION;
-      return this.#canDump ? this.#append(key, payload, atMs) : undefined;
+      const isOld = (readRdbVersion(payload, 0, payload.length) ?? Number.NaN) <= RDB_VERSION;
+      this.#canDump &&= isOld || this.#isTable;
+      const isTaken = isOld || (this.#isTable && payload[0] === RDB_TYPE.hashWithExpiries);
+      return isTaken ? this.#append(key, payload, atMs) : undefined;
     });
   }
 
@@ -134,6 +147,7 @@ export class KeyExporter {
 
   #writeHead(key: Buffer, type: number, atMs: number): void {
     const { file } = this.#deps;
+    if (type === RDB_TYPE.hashWithExpiries) file.requireVersion(FIELD_EXPIRY_RDB_VERSION);
     if (atMs !== NEVER) {
       file.fields.bytes.u8(OPCODE.expiryMs);
       file.fields.fixed(BigInt(Math.min(atMs, Number.MAX_SAFE_INTEGER)));
@@ -142,8 +156,8 @@ export class KeyExporter {
     file.string(key);
   }
 
-  /** False where a collection turns out to be empty. */
-  async #writePieces(value: SourceValue): Promise<boolean> {
+  /** False where a collection turns out to be empty. It stops at the first expiry of a field, unless it writes those. */
+  async #writePieces(value: SourceValue, hasExpiries: boolean): Promise<boolean | "hasExpiries"> {
     const { file } = this.#deps;
     const { type } = value;
     const setCount = file.beginCount();
@@ -152,12 +166,14 @@ export class KeyExporter {
     let count = 0;
     try {
       for await (const elements of this.#reader.readPieces(value)) {
+        if (elements.expiries !== undefined && !hasExpiries) return "hasExpiries";
         for (let index = 0; index < elements.length; index += step) {
           const name = elements[index] as Buffer;
           if (type === "string") {
             file.raw(name);
             count += name.length;
           } else if (type === "list" || names.add(name)) {
+            if (hasExpiries) file.fields.length(Math.min(elements.expiries?.[index / 2] ?? 0, MAX_FIELD_EXPIRY_MS));
             file.string(name);
             if (type === "hash") file.string(elements[index + 1] as Buffer);
             if (type === "zset") file.fields.double(Number(String(elements[index + 1]).replace("inf", "Infinity")));

@@ -13,6 +13,7 @@ import { OPCODE } from "./opcodes.ts";
 import { TemporaryFile } from "./temporary-file.ts";
 
 const BUFFER_BYTES = 256 * 1024;
+const MAGIC = "REDIS";
 const MAX_COUNT = 0xffffffff;
 
 export class OutputFile {
@@ -20,7 +21,8 @@ export class OutputFile {
   /** Takes the next fields. `flushIfFull` must follow before it grows far. */
   readonly fields = new RdbWriter();
   readonly #file: TemporaryFile;
-  readonly #checksum: FileChecksum;
+  #checksum: FileChecksum;
+  #version = 0;
   #flushedBytes = 0;
 
   constructor(path: string) {
@@ -35,6 +37,21 @@ export class OutputFile {
 
   get offset(): number {
     return this.#flushedBytes + this.fields.bytes.length;
+  }
+
+  /** The RDB version in its header. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /** Writes the header, or raises its version. That changes settled bytes, so the checksum begins again. */
+  requireVersion(version: number): void {
+    if (version <= this.#version) return;
+    const header = Buffer.from(`${MAGIC}${String(version).padStart(4, "0")}`);
+    this.#version = version;
+    this.#checksum = new FileChecksum(this.#file);
+    if (this.offset === 0) this.raw(header);
+    else this.overwrite(header, 0);
   }
 
   raw(bytes: Buffer): void {

@@ -23,6 +23,8 @@ const TICK_MS = 1000;
 /** Of a key that is refused or changes: it may have been given another type just then. */
 const TRIES = 3;
 const NAMED_PROBLEMS = 100;
+const NEWER_FORMAT =
+  "the file has hashes with field expiries, so it needs Redis 7.4 or later; load it into Valkey with pika import";
 const KEY_FAILURES = ["Refused", "Changed", "TooLarge"];
 
 /**
@@ -96,6 +98,7 @@ class Export {
     if (gone > 0) parts.push(`${formatNumber(gone)} expired or were deleted meanwhile`);
     if (failed > 0) parts.push(`${formatNumber(failed)} could not be written`);
     output.line(parts.join("; "));
+    if (this.file.version > RDB_VERSION) output.line(NEWER_FORMAT);
     for (const problem of this.#problems) output.line(problem);
     if (this.#problemCount > NAMED_PROBLEMS)
       output.line(`and ${formatNumber(this.#problemCount - NAMED_PROBLEMS)} more`);
@@ -115,7 +118,7 @@ class Export {
 
   #writeHeader({ product, version }: ServerFacts): void {
     const { file } = this;
-    file.raw(Buffer.from(`REDIS${String(RDB_VERSION).padStart(4, "0")}`));
+    file.requireVersion(RDB_VERSION);
     const aux = {
       ...(product === "Pika cluster" && { "pika-cluster-ver": version }),
       ctime: Math.floor(this.#deps.clock.wallMs() / 1000),

@@ -9,6 +9,7 @@ import { ByteRange } from "../../node/datatypes/collection.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../node/datatypes/rdb-elements.ts";
 import { Listpack } from "../../node/datatypes/rdb-packs.ts";
 import { refuseUnless } from "../../node/datatypes/rdb-reader.ts";
+import { withExpiries } from "../../operator/cli/import/field-expiries.ts";
 import type { Elements } from "../../operator/cli/import/value-reader.ts";
 import { createReader, FileCursor } from "./file-cursor.ts";
 import type { KeyRecord } from "./file-records.ts";
@@ -22,7 +23,7 @@ const PIECE_BYTES = 1024 * 1024;
 const BATCH_BYTES = 128 * 1024;
 const SMALL_TEMPLATE_BYTES = 512;
 
-/** A stream or a foreign value has no such pieces. @throws RefusedPayload where the value is damaged or has field expiries. */
+/** A stream or a foreign value has no such pieces. @throws RefusedPayload where the value is damaged. */
 export function* readValuePieces(file: ByteSource, record: KeyRecord, templates: Templates): Generator<Elements> {
   const { layout, valueStart, end } = record;
   const cursor = new FileCursor(file, valueStart, end - valueStart);
@@ -33,18 +34,22 @@ export function* readValuePieces(file: ByteSource, record: KeyRecord, templates:
 
 function* gather(elements: Iterable<Elements>): Generator<Elements> {
   let piece: Buffer[] = [];
+  let expiries: number[] = [];
+  const finish = () => (expiries.some(Boolean) ? withExpiries(piece, expiries) : piece);
   let sizeBytes = 0;
   for (const parts of elements) {
     const partsBytes = parts.reduce((sum, part) => sum + part.length, 0);
     if (piece.length >= PIECE_PARTS || (piece.length > 0 && sizeBytes + partsBytes > PIECE_BYTES)) {
-      yield piece;
+      yield finish();
       piece = [];
+      expiries = [];
       sizeBytes = 0;
     }
     piece.push(...parts);
+    expiries.push(parts.expiries?.[0] ?? 0);
     sizeBytes += partsBytes;
   }
-  if (piece.length > 0) yield piece;
+  if (piece.length > 0) yield finish();
 }
 
 /** One element at a time. */
@@ -54,7 +59,8 @@ function* readElements(cursor: FileCursor, layout: CollectionLayout, type: numbe
   const found: Elements[] = [];
   const visit = () => {
     const name = viewOf(element.name);
-    if (layout.type === "hash") found.push([name, viewOf(element.value)]);
+    if (element.expireAtMs !== 0) found.push(withExpiries([name, viewOf(element.value)], [element.expireAtMs]));
+    else if (layout.type === "hash") found.push([name, viewOf(element.value)]);
     else found.push(layout.type === "zset" ? [name, spellScore(element.score)] : [name]);
   };
   for (const batch of readBatches(cursor, layout)) {
@@ -68,7 +74,13 @@ function* readElements(cursor: FileCursor, layout: CollectionLayout, type: numbe
 
 /** Each is a whole value of the same encoding. */
 function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: CollectionLayout): Generator<Buffer> {
-  if (hasTime) cursor.skip(TIME_BYTES);
+  // The release candidates of Redis 7.4 wrote absolute times, which are the distances from 1.
+  const time = Buffer.alloc(TIME_BYTES);
+  time[0] = 1;
+  if (hasTime) {
+    cursor.file.read(time, cursor.offset);
+    cursor.skip(TIME_BYTES);
+  }
   for (let left = skipItem ? cursor.length() : 1; left > 0; ) {
     const start = cursor.offset;
     let count = 0;
@@ -78,8 +90,7 @@ function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: Colle
     }
     left -= count;
     const head = new RdbWriter();
-    // The decoder passes the time without using it.
-    if (hasTime || decodeAs !== undefined) head.fixed(0n);
+    if (hasTime || decodeAs !== undefined) head.bytes.raw(time, 0, TIME_BYTES);
     if (skipItem) head.length(count);
     const batch = Buffer.allocUnsafe(head.bytes.length + cursor.offset - start);
     cursor.file.read(batch.subarray(head.bytes.written().copy(batch)), start);

@@ -26,6 +26,8 @@ interface Value {
   readonly key: Buffer;
   /** 0: never. */
   readonly expireAtMs: number;
+  /** Of a hash that ends with its last field: when the key is gone. */
+  readonly endMs?: number;
 }
 
 export interface SmallValue extends Value {
@@ -45,7 +47,8 @@ export type Pieces = Generator<Command, readonly Check[]>;
 
 export interface Check {
   readonly command: Command;
-  readonly isRight: (reply: Reply) => boolean;
+  /** @param untilMs whatever expires before this time may be missing. */
+  readonly isRight: (reply: Reply, untilMs: number) => boolean;
 }
 
 export interface BatchWriterDeps {
@@ -147,9 +150,12 @@ export class BatchWriter {
     const hasExpiry: Check = { command: ["PTTL", key], isRight: (reply) => reply !== -1 };
     const checks = expireAtMs === 0 ? next.value : [...next.value, hasExpiry];
     const writes = expireAtMs === 0 ? [] : [["PEXPIREAT", key, expireAtMs]];
-    const due = lastsUntil(value, target.nowMs() + EXPIRY_MARGIN_MS) ? checks : [hasExpiry];
+    const due = lastsUntil(value, target.nowMs() + EXPIRY_MARGIN_MS)
+      ? checks
+      : checks.filter((one) => one === hasExpiry);
     const replies = await lane.replicate(node, { writes, reads: due.map(({ command }) => command) }, database);
-    if (!due.every(({ isRight }, index) => isRight(replies[index] as Reply))) {
+    const untilMs = target.nowMs() + EXPIRY_MARGIN_MS;
+    if (!due.every(({ isRight }, index) => isRight(replies[index] as Reply, untilMs))) {
       throw interrupted(`the target has lost a part of ${describe(database, value)}`);
     }
   }
@@ -177,8 +183,8 @@ function joinSets(values: readonly SmallValue[]): { readonly command: Command; r
   return joined;
 }
 
-function lastsUntil({ expireAtMs }: Value, timeMs: number): boolean {
-  return expireAtMs === 0 || expireAtMs > timeMs;
+function lastsUntil({ expireAtMs, endMs = expireAtMs }: Value, timeMs: number): boolean {
+  return endMs === 0 || endMs > timeMs;
 }
 
 function describe(database: number, value: SmallValue | LargeValue): string {

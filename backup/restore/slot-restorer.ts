@@ -217,7 +217,7 @@ export class SlotRestorer {
       }
       const value = readValue(record, pages);
       tally.keyCount++;
-      if (value.expireAtMs === 0) tally.lastingCount++;
+      if ((value.endMs ?? value.expireAtMs) === 0) tally.lastingCount++;
       if ("build" in value) await writer.writeLarge(database, value, onSent);
       else {
         values.push(value);

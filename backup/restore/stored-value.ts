@@ -14,6 +14,7 @@ import {
   isRecordTree,
   RECORD_HASH,
   RECORD_STRING,
+  recordEndMs,
   recordExpireAtMs,
   recordPayloadStart,
   recordType,
@@ -41,13 +42,13 @@ export interface PageSource {
   readonly readPage: (tree: TreeId, page: PageNumber) => Buffer | undefined;
 }
 
-/** Shows one record under every name, at a time when nothing has expired. It keeps no page, so a value may exceed memory. */
+/** Shows one record under every name, by default at a time when nothing has expired. It keeps no page, so a value may exceed memory. */
 class RecordTransaction extends ReadOnlyTransaction {
   readonly #value: Buffer;
   readonly #pages: PageSource;
 
-  constructor(value: Buffer, pages: PageSource) {
-    super(0, pages.hashKey);
+  constructor(value: Buffer, pages: PageSource, nowMs = 0) {
+    super(nowMs, pages.hashKey);
     this.#value = value;
     this.#pages = pages;
   }
@@ -66,7 +67,7 @@ function open({ key, value }: StoredRecord, pages: PageSource): OpenValue {
   const argv = Argv.of(NO_NAME, key);
   const record = new LiveRecord();
   record.findArgument(tx, argv, 1);
-  return { key, tx, argv, record };
+  return { key, tx, argv, record, readAt: (nowMs) => new RecordTransaction(value, pages, nowMs) };
 }
 
 function treeBytesOf(record: LiveRecord): number {
@@ -88,10 +89,11 @@ export function readValue(stored: StoredRecord, pages: PageSource): SmallValue |
     return { key, expireAtMs, command, sizeBytes: key.length + text.length };
   }
   const opened = open(stored, pages);
-  if (treeBytesOf(opened.record) > WHOLE_BYTES) return { key, expireAtMs, build: () => buildInPieces(opened) };
+  const endMs = recordEndMs(value, 0);
+  if (treeBytesOf(opened.record) > WHOLE_BYTES) return { key, expireAtMs, endMs, build: () => buildInPieces(opened) };
   const payload = finishSteps(dumpAsRdb(opened));
   const command = ["RESTORE", key, expireAtMs, payload, "REPLACE", "ABSTTL"];
-  return { key, expireAtMs, command, sizeBytes: key.length + payload.length };
+  return { key, expireAtMs, endMs, command, sizeBytes: key.length + payload.length };
 }
 
 /** The function libraries in a record of the internal database (docs/formats/functions.md). Its only hash holds them. */

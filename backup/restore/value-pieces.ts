@@ -5,13 +5,14 @@
 
 import type { DumpedKey } from "../../node/commands/keys/dump-rdb.ts";
 import type { Collection } from "../../node/datatypes/collection.ts";
+import { MAX_COMMAND_EXPIRY_MS } from "../../node/datatypes/field-expiry-tree.ts";
 import { Hash } from "../../node/datatypes/hash.ts";
 import { List } from "../../node/datatypes/list.ts";
 import { RedisSet } from "../../node/datatypes/set.ts";
 import { copyFromString, stringSize } from "../../node/datatypes/string.ts";
 import { Zset } from "../../node/datatypes/zset.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STREAM, RECORD_STRING } from "../../node/engine/record-format.ts";
-import type { View } from "../../node/engine/transaction.ts";
+import type { Transaction, View } from "../../node/engine/transaction.ts";
 import { expectCount, type Pieces } from "./batch-writer.ts";
 import { buildStream } from "./stream-pieces.ts";
 
@@ -24,6 +25,8 @@ const BITS_OF_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString
 
 export interface OpenValue extends DumpedKey {
   readonly key: Buffer;
+  /** The same value as it is at another time. */
+  readonly readAt: (nowMs: number) => Transaction;
 }
 
 interface CollectionForm {
@@ -44,6 +47,7 @@ export function* buildInPieces(value: OpenValue): Pieces {
   yield ["DEL", key];
   if (record.type === RECORD_STRING) return yield* buildString(value);
   if (record.type === RECORD_STREAM) return yield* buildStream(key, value);
+  if (record.firstFieldExpiryMs !== 0) return yield* buildExpiringHash(value);
   const { collection, add, count, read } = formOf(record.type);
   collection.open(value.tx, value.argv, 1);
   const length = collection.count();
@@ -58,6 +62,32 @@ export function* buildInPieces(value: OpenValue): Pieces {
     yield command;
   }
   return [expectCount([count, key], length)];
+}
+
+/** One command gives a field its value and its expiry, so a failover cannot leave a field that never expires. */
+function* buildExpiringHash({ key, tx, argv, readAt }: OpenValue): Pieces {
+  const hash = new Hash();
+  hash.open(tx, argv, 1);
+  hash.seek(0);
+  for (let hasMore = hash.next(); hasMore; ) {
+    const fields: { readonly timeMs: number; readonly pair: readonly Buffer[] }[] = [];
+    for (let sizeBytes = 0; hasMore && sizeBytes < PIECE_BYTES && 2 * fields.length < PIECE_ARGUMENTS; ) {
+      const [name, text] = [copyOf(hash.element), copyOf(hash.value)];
+      fields.push({ timeMs: Math.min(hash.readExpiry(), MAX_COMMAND_EXPIRY_MS), pair: [name, text] });
+      sizeBytes += name.length + text.length;
+      hasMore = hash.next();
+    }
+    for (const [timeMs, group] of Map.groupBy(fields, (field) => field.timeMs)) {
+      const pairs = group.flatMap(({ pair }) => pair);
+      yield timeMs === 0 ? ["HSET", key, ...pairs] : ["HSETEX", key, "PXAT", timeMs, "FIELDS", group.length, ...pairs];
+    }
+  }
+  const storedCount = hash.storedCount();
+  const isRight = (reply: unknown, untilMs: number) => {
+    hash.open(readAt(untilMs), argv, 1);
+    return Number(reply) >= hash.count() && Number(reply) <= storedCount;
+  };
+  return [{ command: ["HLEN", key], isRight }];
 }
 
 function formOf(type: number): CollectionForm {

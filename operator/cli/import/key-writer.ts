@@ -93,14 +93,15 @@ export class KeyWriter {
     const onSent = (sizeBytes: number) => {
       this.sentBytes += sizeBytes;
     };
-    const writer = new PieceWriter(this.#target, this.#plan, { key, type: value.type, onSent });
+    const nowMs = () => this.#clock.wallMs();
+    const writer = new PieceWriter(this.#target, this.#plan, { key, type: value.type, onSent, nowMs });
     if (!isReplacing && (await this.isInTarget(key))) return task.mayBeWritten ? "copied" : "kept";
     await writer.begin();
     try {
       await value.fill(writer);
       const expiry = await value.readExpiry();
       const leftMs = this.#leftMs(expiry);
-      if (leftMs === 0 || writer.isEmpty) {
+      if (leftMs === 0 || writer.isEmpty || (await writer.hasExpired())) {
         await writer.discard();
         return "gone";
       }

@@ -3,13 +3,14 @@
  * sees half of it. A target without RENAMENX gets it under its own name, and the work key marks it as unfinished meanwhile.
  *
  * No piece is ever sent again: after a failure the whole value is begun anew. A failover may drop pieces that were
- * acknowledged, so the length is compared with what the replies add up to.
+ * acknowledged, so the length is compared with what the replies add up to, less the fields that may have expired.
  */
 
 import { hash } from "node:crypto";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../../node/meta/slot.ts";
 import type { Command } from "./connection.ts";
+import { FieldExpiryWriter } from "./field-expiries.ts";
 import type { TargetPlan } from "./preflight.ts";
 import type { Server } from "./server.ts";
 import { isAtLeast } from "./survey.ts";
@@ -45,6 +46,8 @@ interface GrowingValue {
   readonly type: ValueType;
   /** Called with the size of each batch of pieces that the target has taken. */
   readonly onSent?: (sizeBytes: number) => void;
+  /** Milliseconds since 1970. */
+  readonly nowMs: () => number;
 }
 
 interface Finish {
@@ -66,6 +69,7 @@ export class PieceWriter {
   readonly #workKey: Buffer;
   readonly #type: ValueType;
   readonly #onSent: GrowingValue["onSent"];
+  readonly #expiries: FieldExpiryWriter;
   /** NaN where the replies do not tell. */
   #length = 0;
   #isMade = false;
@@ -78,6 +82,7 @@ export class PieceWriter {
     this.#onSent = value.onSent;
     this.#workKey = workKeyOf(value.key);
     this.into = plan.canRename ? this.#workKey : value.key;
+    this.#expiries = new FieldExpiryWriter(target, this.into, value.nowMs);
   }
 
   async begin(): Promise<void> {
@@ -85,14 +90,15 @@ export class PieceWriter {
     await this.#target.call(["DEL", this.into]);
   }
 
-  addElements(elements: Elements): Promise<void> {
+  async addElements(elements: Elements): Promise<void> {
     const { target } = this.#plan;
     const hasLongHset = target.product === "Pika cluster" || (target.product !== "Pika" && isAtLeast(target, 4));
     // The replicas of a Pika get an empty string for an APPEND that makes the key.
     const string = target.product === "Pika" && !this.#isMade ? "SET" : "APPEND";
     const names = { string, list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
     const parts = this.#type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
-    return this.add([[names[this.#type as keyof typeof names], this.into, ...parts]]);
+    await this.add([[names[this.#type as keyof typeof names], this.into, ...parts]]);
+    if (elements.expiries !== undefined) await this.#expiries.add(elements);
   }
 
   async add(commands: readonly Command[]): Promise<void> {
@@ -114,9 +120,10 @@ export class PieceWriter {
     const prepare = async () => {
       const expiry = leftMs === undefined ? ["PERSIST", this.into] : this.#expiryAfter(leftMs, atMs);
       const [length] = await Promise.all([target.call([LENGTH_COMMANDS[this.#type], this.into]), target.call(expiry)]);
-      return length === this.#length || Number.isNaN(this.#length);
+      const missingCount = this.#length - Number(length);
+      return Number.isNaN(this.#length) || (missingCount >= 0 && missingCount <= this.#expiries.countExpired());
     };
-    if (!(await prepare())) throw lostPieces();
+    if (!(await this.#expiries.areKept()) || !(await prepare())) throw lostPieces();
     options.onNaming();
     if (!this.#plan.canRename) {
       await target.call(["DEL", this.#workKey]);
@@ -135,6 +142,13 @@ export class PieceWriter {
 
   get isEmpty(): boolean {
     return !this.#isMade;
+  }
+
+  /** Whether it is a hash all of whose fields have expired. */
+  async hasExpired(): Promise<boolean> {
+    const expiredCount = this.#expiries.countExpired();
+    const mayBeGone = expiredCount > 0 && expiredCount >= this.#length;
+    return mayBeGone && (await this.#target.call(["EXISTS", this.into])) === 0;
   }
 
   async discard(): Promise<void> {

@@ -5,12 +5,15 @@
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { RDB_TYPE, RdbWriter } from "../../../node/base/rdb-payload.ts";
+import { MAX_FIELD_EXPIRY_MS } from "../../../node/datatypes/field-expiry-tree.ts";
+import { FIELD_EXPIRY_RDB_VERSION } from "../../../node/datatypes/rdb-versions.ts";
 import type { Command } from "./connection.ts";
+import { FieldExpiryReader, type HashPiece } from "./field-expiries.ts";
 import { elementCursorOf } from "./kvrocks.ts";
 import { OLDEST_RDB_VERSION } from "./preflight.ts";
 import type { Reply } from "./reply-parser.ts";
-import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
-import { isAtLeast, isPikaBefore4, type ServerFacts } from "./survey.ts";
+import { itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
+import { isPikaBefore4, type ServerFacts } from "./survey.ts";
 
 /** The commands that ask for the length of each type. */
 export const LENGTH_COMMANDS = {
@@ -31,8 +34,8 @@ export interface SourceValue {
   readonly length: number;
 }
 
-/** Elements as the type's commands list them: a field before its value, a member before its score. */
-export type Elements = readonly Buffer[];
+/** Elements as the type's commands list them: a field before its value, a member before its score. A hash's may have expiries. */
+export type Elements = HashPiece;
 
 /** The limit of the reply that is one piece, unless a single element is larger. */
 export const PIECE_BYTES = 2 * 1024 * 1024;
@@ -71,16 +74,12 @@ export class Pacer {
 export class ValueReader {
   readonly #source: Server;
   readonly #facts: ServerFacts;
-  /** For Kvrocks this is true until it turns out to have no HPTTL. */
-  #mayExpireFields: boolean;
+  readonly #expiries: FieldExpiryReader;
 
   constructor(source: Server, facts: ServerFacts) {
     this.#source = source;
     this.#facts = facts;
-    const { product } = facts;
-    this.#mayExpireFields =
-      product === "Kvrocks" ||
-      (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));
+    this.#expiries = new FieldExpiryReader(source, facts);
   }
 
   /** Undefined where the key is gone. */
@@ -111,8 +110,7 @@ export class ValueReader {
       if (type === "zset" && this.#facts.product === "Pika") return await this.#scanWhole(key, maxBytes);
       const reply = await this.#source.call(commands[type], maxBytes);
       const elements = reply === null ? [] : stringsOf(type === "string" ? [reply] : reply);
-      if (type === "hash") await this.#refuseFieldExpiries(key, elements);
-      return elements;
+      return type === "hash" ? await this.#expiries.addTo(key, elements) : elements;
     } catch (error) {
       if (codeOf(error) === "TooLarge") return undefined;
       throw error;
@@ -129,8 +127,8 @@ export class ValueReader {
     do {
       const [next, items] = itemsOf(await pacer.read((count) => [SCAN_COMMANDS[type], key, cursor, "COUNT", count]));
       const elements = stringsOf(items);
-      if (type === "hash") await this.#refuseFieldExpiries(key, elements);
-      if (elements.length > 0) yield elements;
+      const piece = type === "hash" ? await this.#expiries.addTo(key, elements) : elements;
+      if (piece.length > 0) yield piece;
       const lastOfFullPage = elements[(pacer.count - 1) * (type === "set" ? 1 : 2)];
       cursor = next as Buffer;
       if (this.#facts.product === "Kvrocks" && lastOfFullPage) cursor = elementCursorOf(cursor, lastOfFullPage);
@@ -182,26 +180,11 @@ export class ValueReader {
     if (types.length > 1) throw new OperatingError("Refused", `it has several types at once: ${types.join(", ")}`);
     return types[0] ?? "none";
   }
-
-  /** No command that lists fields shows their expiries, which would be lost without a word. */
-  async #refuseFieldExpiries(key: Buffer, pairs: Elements): Promise<void> {
-    if (!this.#mayExpireFields || pairs.length === 0) return;
-    const fields = pairs.filter((_, index) => index % 2 === 0);
-    const reply = await this.#source
-      .call(["HPTTL", key, "FIELDS", fields.length, ...fields], LARGEST_REPLY_BYTES)
-      .catch((error: unknown) => {
-        if (this.#facts.product !== "Kvrocks" || !/unknown command/.test(errorReplyOf(error))) throw error;
-        this.#mayExpireFields = false;
-        return [];
-      });
-    if (itemsOf(reply).some((leftMs) => Number(leftMs) >= 0)) {
-      throw new OperatingError("Refused", "expiries of hash fields are not supported");
-    }
-  }
 }
 
 /** A payload for RESTORE, which makes a key with its expiry in one step. Scores stay the texts that the source gave. */
 export function toPayload(type: ValueType, elements: Elements): Buffer {
+  if (elements.expiries !== undefined) return toExpiringHash(elements, elements.expiries);
   const writer = new RdbWriter(type === "zset" ? RDB_TYPE.zsetWithTexts : RDB_TYPE[type as "string"]);
   if (type !== "string") writer.length(type === "hash" || type === "zset" ? elements.length / 2 : elements.length);
   for (const [index, element] of elements.entries()) {
@@ -212,4 +195,19 @@ export function toPayload(type: ValueType, elements: Elements): Buffer {
     }
   }
   return writer.finish(OLDEST_RDB_VERSION);
+}
+
+/** In the format of Redis 7.4, which older versions and Valkey refuse. */
+function toExpiringHash(pairs: Elements, expiries: readonly number[]): Buffer {
+  const writer = new RdbWriter(RDB_TYPE.hashWithExpiries);
+  const times = expiries.map((timeMs) => Math.min(timeMs, MAX_FIELD_EXPIRY_MS));
+  const firstMs = Math.min(...times.filter((timeMs) => timeMs !== 0));
+  writer.fixed(BigInt(firstMs));
+  writer.length(times.length);
+  for (const [index, timeMs] of times.entries()) {
+    writer.length(timeMs === 0 ? 0 : timeMs - firstMs + 1);
+    writer.string(pairs[2 * index] as Buffer);
+    writer.string(pairs[2 * index + 1] as Buffer);
+  }
+  return writer.finish(FIELD_EXPIRY_RDB_VERSION);
 }

@@ -55,7 +55,11 @@ async function decodeAll(file: ByteSource): Promise<number> {
     try {
       if (record.layout.kind !== "stream") Array.from(readValuePieces(file, record, templates));
       else {
-        const writer = new PieceWriter(target, { canRename: false } as TargetPlan, { key: record.key, type: "stream" });
+        const writer = new PieceWriter(target, { canRename: false } as TargetPlan, {
+          key: record.key,
+          type: "stream",
+          nowMs: () => 0,
+        });
         const cursor = new FileCursor(file, record.valueStart, 64);
         await importStream({
           cursor,

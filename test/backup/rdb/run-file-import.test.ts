@@ -109,9 +109,12 @@ describe.runIf(hasNewerServers)("newer servers", () => {
     ]);
     const run = await importFile(await saveFrom(newer), table.url);
     expect(run.text).toContain(`RDB version ${origin}`);
-    const why = "expiries of hash fields are not supported";
-    expect([run.result, notCopied(run.text)]).toEqual([false, [`"expiring": ${why}`, `"long expiring": ${why}`]]);
-    await newer.ask("DEL", "expiring", "long expiring");
+    expect(run.result).toBe(true);
+    for (const name of ["expiring", "long expiring"]) {
+      const command = ["HPEXPIRETIME", name, "FIELDS", "3", "a", "b", "2"];
+      expect(await table.ask(...command)).toEqual(await newer.ask(...command));
+      for (const end of [newer, table]) await end.ask("DEL", name);
+    }
     // Newer servers spell scores and streams differently in replies, so the comparison is between tables.
     const exported = join(makeFolder(), "dump.rdb");
     expect((await exportFile(newer.url, exported)).result).toBe(true);

@@ -1,0 +1,41 @@
+/** A restore brings back the expiries of hash fields, from a base copy and from the log, whole and in pieces. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { RestoreBench } from "../../support/restore-bench.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const FAR_MS = 4_000_000_000_000;
+const VALUES = { small: "v", large: "v".repeat(4000) };
+const FIELDS = Array.from({ length: 300 }, (_, i) => `f${i}`);
+
+test("fields keep their expiries, and those that have expired since the backup stay away", async () => {
+  const bench = await RestoreBench.start();
+  onTestFinished(() => bench.stop());
+  const { source, client } = bench;
+  await source.client.run([["DEBUG", "SET-ACTIVE-EXPIRE", 0]]);
+  for (const [key, value] of Object.entries(VALUES)) {
+    await source.client.run([
+      ["HSET", key, ...FIELDS.flatMap((field) => [field, value])],
+      ...FIELDS.slice(100).map((field, i) => ["HPEXPIREAT", key, FAR_MS + (i % 5), "FIELDS", 1, field]),
+      ["HPEXPIRE", key, 50, "FIELDS", 2, "f0", "f1"],
+    ]);
+  }
+  await source.copy();
+  await source.client.run([
+    ["COPY", "large", "{large}logged"],
+    ["HPERSIST", "{large}logged", "FIELDS", 1, "f100"],
+    ["HSETEX", "gone", "PX", 50, "FIELDS", 1, "f", "v"],
+  ]);
+  await source.seal();
+  await waitFor(async () => (await source.client.ask("EXISTS", "gone")) === 0);
+  await bench.restore();
+  for (const key of [...Object.keys(VALUES), "{large}logged", "gone"]) {
+    for (const command of [
+      ["HPEXPIRETIME", key, "FIELDS", FIELDS.length, ...FIELDS],
+      ["HMGET", key, ...FIELDS],
+    ]) {
+      expect(await client.ask(...command)).toEqual(await source.client.ask(...command));
+    }
+  }
+  expect(await client.ask("HLEN", "large")).toBe(FIELDS.length - 2);
+});
