@@ -115,9 +115,40 @@ export function createServerCredentials(
   }
 }
 
-/** What a port for such clients takes. Many of them have no TLS 1.3; none may make the thread repeat a handshake. */
-export function serverSettings({ material: { cert, key } }: TlsCredentials, handshakeTimeout: number): TlsOptions {
-  return { cert, key, minVersion: "TLSv1.2", secureOptions: constants.SSL_OP_NO_RENEGOTIATION, handshakeTimeout };
+/**
+ * What a port for such clients takes. Many of them have no TLS 1.3; none may make the thread repeat a handshake.
+ * With `material.ca`, clients are asked for a certificate, and the listener must check it with `findClientFault`. Sessions are
+ * not resumed then, because a resumed session would skip that check.
+ */
+export function serverSettings({ material: { ca, cert, key } }: TlsCredentials, handshakeTimeout: number): TlsOptions {
+  const { SSL_OP_NO_RENEGOTIATION, SSL_OP_NO_TICKET } = constants;
+  const settings: TlsOptions = {
+    cert,
+    key,
+    minVersion: "TLSv1.2",
+    secureOptions: SSL_OP_NO_RENEGOTIATION,
+    handshakeTimeout,
+  };
+  if (ca === "") return settings;
+  const secureOptions = SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET;
+  return { ...settings, ca, requestCert: true, rejectUnauthorized: false, secureOptions };
+}
+
+/**
+ * Checks the CAs that may issue client certificates, and returns them in the form that OpenSSL reads.
+ * @throws OperatingError `BadCertificate` that begins with `name`.
+ */
+export function readClientAuthorities(text: string, name: string): string {
+  const fail = (_name: string, problem: string, cause?: unknown) =>
+    new OperatingError("BadCertificate", `${name} ${problem}`, { data: { name }, cause });
+  const authorities = parseCertificates(text, name, fail);
+  const leaf = authorities.find(({ ca }) => !ca);
+  if (leaf) throw fail(name, `holds ${nameOf(leaf)}, which is not a CA certificate`);
+  // OpenSSL would refuse every client.
+  if (!authorities.some((authority) => authority.checkIssued(authority))) {
+    throw fail(name, "holds only intermediate CAs: add their root CA");
+  }
+  return authorities.map((authority) => authority.toString()).join("");
 }
 
 /** One set of credentials that never changes. @throws OperatingError `BadCertificate`. */
@@ -125,16 +156,16 @@ export function fixedTls(material: TlsMaterial, names?: TlsMaterialNames): TlsSo
   return { current: createTlsCredentials(material, names), onRenewed: () => () => {} };
 }
 
-function parseCertificates(text: string, name: string): X509Certificate[] {
+function parseCertificates(text: string, name: string, fail = bad): X509Certificate[] {
   const blocks = text.match(CERTIFICATE) ?? [];
   if (blocks.length === 0 || blocks.length !== text.split("-----BEGIN ").length - 1) {
-    throw bad(name, 'is not PEM of certificates: "-----BEGIN CERTIFICATE-----" to "-----END CERTIFICATE-----"');
+    throw fail(name, 'is not PEM of certificates: "-----BEGIN CERTIFICATE-----" to "-----END CERTIFICATE-----"');
   }
   return blocks.map((block, i) => {
     try {
       return new X509Certificate(block);
     } catch (cause) {
-      throw bad(name, `has a certificate that cannot be read, number ${i + 1}: ${messageOf(cause)}`, cause);
+      throw fail(name, `has a certificate that cannot be read, number ${i + 1}: ${messageOf(cause)}`, cause);
     }
   });
 }

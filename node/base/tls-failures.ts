@@ -54,6 +54,23 @@ export function refusalOf(socket: TLSSocket): Refusal | undefined {
   return { kind: "wrong", text: FAILURES[code] ?? `its certificate is refused: ${code}` };
 }
 
+const CLIENT_FAILURES: Readonly<Record<string, string>> = {
+  CERT_HAS_EXPIRED: "it has expired, or its CA has",
+  CERT_NOT_YET_VALID: "it is not valid yet",
+  INVALID_PURPOSE: "it lacks the key usage clientAuth",
+};
+
+/** Why a Redis client is refused where client certificates are required, worded for that client; undefined if it is accepted. */
+export function findClientFault(socket: TLSSocket): string | undefined {
+  if (socket.getPeerX509Certificate() === undefined) {
+    return "this port requires a client certificate: pass one, as with redis-cli --cert and --key";
+  }
+  if (socket.authorized) return undefined;
+  const code = String(socket.authorizationError);
+  const reason = FAILURES[code] === OTHER_AUTHORITY ? "its CA is not trusted here" : (CLIENT_FAILURES[code] ?? code);
+  return `the client certificate is refused: ${reason}`;
+}
+
 function reasonOf(error: unknown): string {
   const has = typeof error === "object" && error !== null && "reason" in error;
   return has ? String(error.reason) : messageOf(error);

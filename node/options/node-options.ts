@@ -101,12 +101,29 @@ export const nodeOptions = {
     default: "",
     help: "directory with tls.crt and tls.key for --tls-mode; reloaded when they change",
   },
+  tlsClientCaFile: {
+    kind: "text",
+    default: "",
+    help: "PEM file with CAs; every client needs a certificate from one of them, so TLS is required; reloaded when it changes",
+  },
   standaloneSlots: {
     kind: "count",
     default: 64,
     min: 1,
     max: 16_384,
     help: "number of slots of the table `default` on a standalone node",
+  },
+  clientRouting: {
+    kind: "choice",
+    default: "forward",
+    choices: ["forward", "standalone"],
+    help: "how a node without managers describes itself: as a cluster of one node (forward), or as one Redis without cluster support (standalone)",
+  },
+  redisVersion: {
+    kind: "choice",
+    default: "7.0",
+    choices: ["7.0", "7.4"],
+    help: "Redis version that a node without managers reports, and whose reply forms it uses",
   },
   cacheBytes: {
     kind: "bytes",

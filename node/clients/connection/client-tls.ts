@@ -1,24 +1,33 @@
 /**
  * Whether clients may or must use TLS, and the certificate that they are shown. Its files are read from the first moment
  * that TLS is on, and then again and again: a renewal is used for new connections, and a bad one leaves the old one in use.
+ * The CAs of client certificates are reloaded in the same way, and independently. With them, the mode is always `required`.
  * Refuses to turn TLS on without a certificate that can be used.
  */
 
 import { readFileSync } from "node:fs";
+import type { Socket } from "node:net";
 import { join } from "node:path";
+import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf, OperatingError } from "../../base/errors.ts";
 import { FollowedFile } from "../../base/followed-file.ts";
 import type { Service } from "../../base/lifecycle.ts";
 import type { Logger } from "../../base/log.ts";
 import { decodeText } from "../../base/text-encoding.ts";
-import { createServerCredentials, type TlsCredentials, type TlsSource } from "../../base/tls-credentials.ts";
+import {
+  createServerCredentials,
+  readClientAuthorities,
+  type TlsCredentials,
+  type TlsSource,
+} from "../../base/tls-credentials.ts";
+import { findClientFault } from "../../base/tls-failures.ts";
 import { findValidityFault } from "../../base/validity.ts";
 import type { NodeOptions } from "../../options/node-options.ts";
 import type { Parameter } from "../admin/config.ts";
 import { listOptionParameters } from "../admin/option-parameters.ts";
 
-export type ClientTlsOptions = Pick<NodeOptions, "tlsMode" | "tlsDir">;
+export type ClientTlsOptions = Pick<NodeOptions, "tlsMode" | "tlsDir"> & Partial<Pick<NodeOptions, "tlsClientCaFile">>;
 
 export class ClientTls implements Service, TlsSource {
   mode: ClientTlsOptions["tlsMode"];
@@ -27,26 +36,38 @@ export class ClientTls implements Service, TlsSource {
   /** Is called when the mode becomes `required`. */
   onRequired: (() => void) | undefined;
   readonly #directory: string;
+  readonly #clientCaFile: string;
   readonly #deps: { readonly clock: Clock; readonly log: Logger };
   readonly #listeners = new Set<() => void>();
   #files: FollowedFile<string> | undefined;
+  #clientCas: FollowedFile<string> | undefined;
   #current: TlsCredentials | undefined;
 
-  constructor({ tlsMode, tlsDir }: ClientTlsOptions, deps: { readonly clock: Clock; readonly log: Logger }) {
-    this.mode = tlsMode;
+  constructor(
+    { tlsMode, tlsDir, tlsClientCaFile = "" }: ClientTlsOptions,
+    deps: { readonly clock: Clock; readonly log: Logger },
+  ) {
+    this.mode = tlsClientCaFile === "" ? tlsMode : "required";
+    this.#clientCaFile = tlsClientCaFile;
     this.#directory = tlsDir;
     this.#deps = deps;
   }
 
-  /** @throws OperatingError while TLS was never on. */
+  /** `material.ca` has the CAs of client certificates, or is "". @throws OperatingError while TLS was never on. */
   get current(): TlsCredentials {
-    if (this.#current !== undefined) return this.#current;
-    throw new OperatingError("NotStarted", "the client port's TLS certificate is not loaded yet");
+    const current = this.#current;
+    if (!current) throw new OperatingError("NotStarted", "the client port's TLS certificate is not loaded yet");
+    return { ...current, material: { ...current.material, ca: this.#clientCas?.value ?? "" } };
   }
 
   /** When the certificate in use ends, ms since 1970; 0 where there is none. */
   get untilMs(): number {
     return this.#current?.validity?.untilMs ?? 0;
+  }
+
+  /** Why a connection that uses TLS may not be served; undefined if it may. */
+  findCertificateFault(socket: Socket): string | undefined {
+    return this.#clientCaFile === "" ? undefined : findClientFault(socket as TLSSocket);
   }
 
   onRenewed(run: () => void): () => void {
@@ -56,11 +77,14 @@ export class ClientTls implements Service, TlsSource {
 
   /** @throws OperatingError `MissingOption`, `CannotRead` or `BadCertificate` where TLS is on. */
   async start(): Promise<void> {
+    if (this.#clientCaFile !== "") this.#clientCas = this.#readClientCas();
     if (this.mode !== "disabled") this.#follow();
+    await this.#clientCas?.start();
   }
 
   async stop(): Promise<void> {
     await this.#files?.stop();
+    await this.#clientCas?.stop();
   }
 
   /** `tls-mode` of CONFIG. */
@@ -71,11 +95,13 @@ export class ClientTls implements Service, TlsSource {
     };
     return listOptionParameters<"tlsMode">({ tlsMode: this.mode }, { tlsMode }).map((parameter) => ({
       ...parameter,
-      check: (value) => parameter.check?.(value) ?? (value === "disabled" ? undefined : this.#findObstacle()),
+      check: (value) => parameter.check?.(value) ?? this.#findObstacle(value),
     }));
   }
 
-  #findObstacle(): string | undefined {
+  #findObstacle(mode: string): string | undefined {
+    if (this.#clientCaFile !== "" && mode !== "required") return "--tls-client-ca-file needs the mode required";
+    if (mode === "disabled") return undefined;
     try {
       this.#follow();
       return undefined;
@@ -105,6 +131,28 @@ export class ClientTls implements Service, TlsSource {
     if (fault !== undefined) log.error({}, `${fault}: clients refuse it`);
   }
 
+  #readClientCas(): FollowedFile<string> {
+    const { clock, log } = this.#deps;
+    const path = this.#clientCaFile;
+    const remedy = "--tls-client-ca-file must name a file with the CAs of the clients";
+    const onChange = () => {
+      log.info({}, "reloaded the CAs of client certificates");
+      for (const listener of [...this.#listeners]) listener();
+    };
+    const onFault = (error: string) => {
+      this.refusalCount++;
+      log.error({ error }, "cannot reload the CAs of client certificates: keeping the old ones");
+    };
+    let last: { readonly text: string; readonly authorities: string } | undefined;
+    // A bundle may hold hundreds of CAs, so it is parsed only when it has changed.
+    const read = () => {
+      const text = readText(path, remedy);
+      if (last?.text !== text) last = { text, authorities: readClientAuthorities(text, path) };
+      return last.authorities;
+    };
+    return new FollowedFile({ read, onChange, onFault }, clock);
+  }
+
   /** Takes the files if they are new and good, and answers the certificate that is in use then. */
   #take(): string {
     const names = { cert: join(this.#directory, "tls.crt"), key: join(this.#directory, "tls.key") };
@@ -126,11 +174,11 @@ export class ClientTls implements Service, TlsSource {
   }
 }
 
-function readText(path: string): string {
+function readText(path: string, remedy = "--tls-dir must hold tls.crt and tls.key"): string {
   try {
     return decodeText(readFileSync(path));
   } catch (cause) {
-    const text = `cannot read ${path}: ${messageOf(cause)}; --tls-dir must hold tls.crt and tls.key`;
+    const text = `cannot read ${path}: ${messageOf(cause)}; ${remedy}`;
     throw new OperatingError("CannotRead", text, { cause });
   }
 }

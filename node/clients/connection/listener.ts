@@ -156,7 +156,9 @@ export class Listener implements Service {
       return;
     }
     const hasRoom = () => this.#takenCount < settings.maxClients + ADMIN_CONNECTIONS;
+    const certificateFault = "encrypted" in socket ? this.#deps.tls.findCertificateFault(socket) : undefined;
     if (this.#lacksTls(socket)) this.#refuse(socket, TLS_REQUIRED_TEXT);
+    else if (certificateFault !== undefined) this.#refuse(socket, `ERR ${certificateFault}`);
     else if (hasPlace || this.#takenCount < settings.maxClients) this.#open(socket);
     else if (!hasRoom()) this.#refuse(socket);
     else {

@@ -2,7 +2,8 @@
 
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { type ConnectionOptions, connect } from "node:tls";
+import { join } from "node:path";
+import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeAll, expect, test } from "vitest";
 import { REREAD_MS } from "../../../../node/base/followed-file.ts";
 import type { ClientServer } from "../../../../node/clients/client-server.ts";
@@ -31,10 +32,10 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
-async function start(tlsMode: ClientTlsOptions["tlsMode"], maxClients = 100) {
-  const directory = new CertificateDirectory({ ca: "", ...first });
+async function start(tlsMode: ClientTlsOptions["tlsMode"], maxClients = 100, clientCa = "") {
+  const directory = new CertificateDirectory({ ca: clientCa, ...first });
   const clock = new VirtualClock(Date.now());
-  const tls = { tlsMode, tlsDir: directory.path };
+  const tls = { tlsMode, tlsDir: directory.path, tlsClientCaFile: clientCa && join(directory.path, "ca.crt") };
   const harness = await new Harness({ clock, adminPassword: "secret", server: { tls, maxClients } }).start();
   cleanups.push(async () => {
     const stopped = harness.stop();
@@ -169,4 +170,66 @@ test.each([
   clock.advance(GATE_MS);
   await waitFor(() => server.clients.count + server.statistics.rejectedConnections === 1);
   await silent.send("PING\r\n").expect(answer);
+});
+
+const NO_CERTIFICATE = "-ERR this port requires a client certificate: pass one, as with redis-cli --cert and --key\r\n";
+const UNTRUSTED = "-ERR the client certificate is refused: its CA is not trusted here\r\n";
+
+test.each(["TLSv1.2", "TLSv1.3"] as const)(
+  "with client CAs, only their valid certificates are served over %s",
+  async (maxVersion) => {
+    const clients = await TestAuthority.create("clients");
+    const { harness, server, secure } = await start("preferred", 100, clients.ca);
+    const refuse = async (client: RawClient, reply: string) => {
+      await client.send(command("SET", "k", "refused")).expect(reply);
+      await client.closed();
+    };
+    await refuse(await harness.raw(), REQUIRED);
+    await refuse(await secure({ maxVersion }), NO_CERTIFICATE);
+    await refuse(await secure({ maxVersion, ...first }), UNTRUSTED);
+    const expired = await clients.issue("late", { fromDays: -2, untilDays: -1 });
+    await refuse(
+      await secure({ maxVersion, ...expired }),
+      "-ERR the client certificate is refused: it has expired, or its CA has\r\n",
+    );
+    const good = await secure({ maxVersion, ...(await clients.issue("app")) });
+    await good.send(command("GET", "k")).expect("$-1\r\n");
+    await good.send(command("AUTH", "admin", "secret")).expect("+OK\r\n");
+    const refusal =
+      "-ERR CONFIG SET failed (possibly related to argument 'tls-mode') - --tls-client-ca-file needs the mode required\r\n";
+    await good.send(command("CONFIG", "SET", "tls-mode", "preferred")).expect(refusal);
+    expect(server.statistics.rejectedConnections).toBe(4);
+  },
+);
+
+test("client CAs are reloaded, a bad file leaves them in use, and no session outlives its CA", async () => {
+  const [old, next] = [await TestAuthority.create("old"), await TestAuthority.create("next")];
+  const [ofOld, ofNext] = [await old.issue("a"), await next.issue("b")];
+  const { server, clock, directory, secure } = await start("required", 100, old.ca);
+  const open = await secure(ofOld);
+  await ping(open);
+  const session = (open.socket as TLSSocket).getSession();
+  directory.write("ca", ofNext.cert);
+  clock.advance(REREAD_MS);
+  expect(server.tls.refusalCount).toBe(1);
+  await (await secure({ session })).expect(NO_CERTIFICATE);
+  await ping(await secure(ofOld));
+  directory.write("ca", `${old.ca}${next.ca}`);
+  clock.advance(REREAD_MS);
+  for (const identity of [ofOld, ofNext]) await ping(await secure(identity));
+  directory.write("ca", next.ca);
+  clock.advance(REREAD_MS);
+  await (await secure({ ...ofOld, session })).expect(UNTRUSTED);
+  // A renewal of the node's own certificate keeps the requirement.
+  directory.swap({ ca: next.ca, ...(await authority.issue("second")) });
+  clock.advance(REREAD_MS);
+  const refused = await secure();
+  expect(refused.shown).toBe("CN=second");
+  await refused.expect(NO_CERTIFICATE);
+  await ping(await secure(ofNext));
+  await ping(open);
+});
+
+test("a node does not start with client CAs that it cannot use", async () => {
+  await expect(start("required", 100, "torn")).rejects.toThrow(/ca\.crt is not PEM of certificates/);
 });
