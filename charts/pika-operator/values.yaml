@@ -54,8 +54,8 @@ rbac:
   #   watch  all. It sees a change at once.
   #   get    all, but it may not list them. It sees a change within 15 s.
   #   named  only those in secretNames. A cluster named c needs c-admin, c-secret, c-ca, c-tls-etcd, c-tls-manager,
-  #          c-tls-node and c-tls-operator. Add c-tls-clients for client TLS, each connectionSecret, and every Secret that
-  #          a spec names. If one is not listed, the cluster reports Forbidden with the Secret's name.
+  #          c-tls-node and c-tls-operator. Add c-tls-clients for client TLS, c-tls-issued for tls.certManager, each
+  #          connectionSecret, and every Secret that a spec names. If one is not listed, the resource reports Forbidden with its name.
   secrets: watch
   secretNames: []
   # With watchNamespaces, adds a ClusterRole that allows patching PikaTables. When a watched namespace is deleted, the
@@ -65,6 +65,9 @@ rbac:
   # Lets the operator get Nodes (a ClusterRole), so that it can spread replicas over the zones in their label
   # topology.kubernetes.io/zone. Without it, replicas are still kept on different machines. null: true unless watchNamespaces is set.
   readNodes: null
+  # Lets the operator manage cert-manager Certificates, for spec.tls.certManager. cert-manager need not be installed.
+  # null: true unless watchNamespaces is set or secrets is named.
+  certManager: null
   # Adds the Pika resources to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
   aggregateRoles: true
 

@@ -1,6 +1,6 @@
 /**
- * Keeps the Secret that a PikaTable names as `connectionSecret`, and removes one that it names no more. The PikaTable owns it,
- * so it goes with that. A Secret that is somebody else's is never touched, and at rest nothing is written.
+ * Keeps the Secrets that a PikaTable and its users name as `connectionSecret`, and removes those that it names no more. The
+ * PikaTable owns them, so they go with it. A Secret that is somebody else's is never touched, and at rest nothing is written.
  */
 
 import { CA_KEYS } from "../api/v1alpha1/binding.ts";
@@ -15,7 +15,7 @@ import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "./caches.ts";
 import { textsOf } from "./certificate-reader.ts";
 import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "./child-applier.ts";
-import { findBindingFault, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
+import { type Binding, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
 import type { TablePlan } from "./core/plan-table.ts";
 import type { TableObservation } from "./core/table-observation.ts";
 import { retry, type Unfinished } from "./core/task.ts";
@@ -26,27 +26,27 @@ interface BindingDeps {
   readonly signal: AbortSignal;
 }
 
-/** The plan, with the name of the Secret that there is afterwards and with what stands in its way. */
+/** The plan, with the names of the Secrets that there are afterwards and with the first thing that stands in their way. */
 export async function keepBinding(
   observation: TableObservation,
   plan: TablePlan,
   deps: BindingDeps,
 ): Promise<TablePlan> {
   const keeper = new BindingKeeper(observation, deps);
-  let trouble: Unfinished | undefined;
-  try {
-    if (deps.runtime.isLeading) trouble = await keeper.keep(plan);
-  } catch (error) {
-    const refusal = statusOf(error) === 409 ? retry("Applying", "the Secret has just changed") : refusalOf(error);
-    if (!refusal) throw error;
-    trouble = { ...refusal, message: `spec.connectionSecret: ${refusal.message}` };
-  }
-  return { ...plan, binding: keeper.name, unfinished: plan.unfinished ?? trouble };
+  const bindings = listBindings(observation, plan);
+  const trouble = deps.runtime.isLeading ? await keeper.keep(bindings) : undefined;
+  // One that could not be removed stays in the status, which is how it is found again.
+  const before = observation.live.status?.binding?.name;
+  const wanted = bindings.find(({ user }) => user === undefined)?.name;
+  const left = bindings.some(({ name }) => name === before) ? undefined : before;
+  const binding = [wanted, left].find((name) => name !== undefined && keeper.names.has(name));
+  const userBindings = [...keeper.names].filter((name) => name !== binding).toSorted();
+  return { ...plan, binding, userBindings, unfinished: plan.unfinished ?? trouble };
 }
 
 class BindingKeeper {
-  /** Of the Secret that the table has, as far as is known. */
-  name: string | undefined;
+  /** Of the Secrets that the table and its users have, as far as is known. */
+  readonly names: Set<string>;
   readonly #observation: TableObservation;
   readonly #runtime: OperatorRuntime;
   readonly #namespace: string;
@@ -56,7 +56,8 @@ class BindingKeeper {
     const { live } = observation;
     const store = caches.children.get(SECRETS.plural);
     if (!store) throw new Error("there is no cache of secrets");
-    this.name = live.status?.binding?.name;
+    const { binding, userBindings = [] } = live.status ?? {};
+    this.names = new Set([binding, ...userBindings].flatMap((each) => each?.name ?? []));
     this.#observation = observation;
     this.#runtime = runtime;
     this.#namespace = live.metadata.namespace ?? "";
@@ -64,44 +65,52 @@ class BindingKeeper {
     this.#call = { owner: ownerOf(live, PIKA_TABLES), resource: SECRETS, store, signal, blocksOwner: false };
   }
 
-  async keep({ isSaid }: TablePlan): Promise<Unfinished | undefined> {
-    await this.#removeOthers();
-    if (!this.#observation.spec.connectionSecret) return undefined;
-    // Applications get a password only once the managers have it.
-    return findBindingFault(this.#observation) ?? (isSaid ? await this.#write() : undefined);
-  }
-
-  /** The status names the last one; the cache also has one whose maker died before it wrote the status. */
-  async #removeOthers(): Promise<void> {
-    const { connectionSecret, clusterRef } = this.#observation.spec;
-    const { store, owner } = this.#call;
-    const isRenamed = this.name !== undefined && this.name !== connectionSecret;
-    const last = isRenamed ? await this.#read(this.name ?? "") : undefined;
-    const cached = store.byIndex(BY_CLUSTER, objectKey(this.#namespace, clusterRef.name));
-    for (const secret of new Set([...cached, ...(last ? [last] : [])])) {
-      const { name, deletionTimestamp } = secret.metadata;
-      if (controllerUidOf(secret) !== owner.uid || name === connectionSecret || deletionTimestamp) continue;
-      await this.#runtime.children.remove(secret, this.#call);
+  /** What is wrong with one Secret does not stop the others. */
+  async keep(bindings: readonly Binding[]): Promise<Unfinished | undefined> {
+    const troubles: (Unfinished | undefined)[] = [];
+    for (const name of this.#listExisting().difference(new Set(bindings.map((binding) => binding.name)))) {
+      troubles.push(await attempt("spec.connectionSecret", () => this.#remove(name)));
     }
-    if (isRenamed) this.name = undefined;
+    for (const binding of bindings) {
+      const { fault, field, passwords } = binding;
+      troubles.push(fault ?? (passwords && (await attempt(field, () => this.#write(binding)))));
+    }
+    return troubles.find((trouble) => trouble !== undefined);
   }
 
-  async #write(): Promise<Unfinished | undefined> {
+  /** The status names the last ones; the cache also has one whose maker died before it wrote the status. */
+  #listExisting(): Set<string> {
+    const { store, owner } = this.#call;
+    const cached = store.byIndex(BY_CLUSTER, objectKey(this.#namespace, this.#observation.spec.clusterRef.name));
+    const own = cached.filter((secret) => controllerUidOf(secret) === owner.uid);
+    return new Set([...this.names, ...own.map(({ metadata }) => metadata.name ?? "")]);
+  }
+
+  async #remove(name: string): Promise<undefined> {
+    const secret = await this.#read(name);
+    const isOwn = secret !== undefined && controllerUidOf(secret) === this.#call.owner.uid;
+    if (isOwn && !secret.metadata.deletionTimestamp) await this.#runtime.children.remove(secret, this.#call);
+    this.names.delete(name);
+  }
+
+  async #write(binding: Binding): Promise<Unfinished | undefined> {
+    const { name, field, isSpreading } = binding;
     const served = servedCertificateOf(this.#observation);
     const certificate = served === undefined ? undefined : await this.#read(served);
     if (served !== undefined && !certificate) return retry("Applying", `the Secret ${served} is being made`);
-    const { object } = planBinding(this.#observation, certificate && (textsOf(certificate)["ca.crt"] ?? ""));
-    const { name = "" } = object.metadata;
+    const before = isSpreading ? await this.#read(name) : undefined;
+    const facts = { ca: certificate && (textsOf(certificate)["ca.crt"] ?? ""), before: before && textsOf(before) };
+    const { object } = planBinding(this.#observation, binding, facts);
     // A field that is wrong elsewhere in the cluster's spec must not take the labels away.
     const spec = this.#observation.cluster?.spec as { readonly inheritedMetadata?: unknown } | undefined;
     const inherited = inheritedOf({ inheritedMetadata: inheritedMetadata.safeParse(spec?.inheritedMetadata).data });
     const result = await this.#runtime.children.apply(object, { ...this.#call, inherited });
     if (result.kind === "FieldConflict") {
-      this.name = undefined;
-      return retry("FieldConflict", `spec.connectionSecret: ${result.message}`, CONFLICT_RETRY_MS);
+      this.names.delete(name);
+      return retry("FieldConflict", `${field}: ${result.message}`, CONFLICT_RETRY_MS);
     }
-    if (!("object" in result)) return retry("Terminating", `spec.connectionSecret: Secret ${name} is being deleted`);
-    this.name = name;
+    if (!("object" in result)) return retry("Terminating", `${field}: Secret ${name} is being deleted`);
+    this.names.add(name);
     if (!Object.hasOwn(object.data as object, "ca.crt")) await this.#dropAuthority(result.object);
     return undefined;
   }
@@ -117,5 +126,16 @@ class BindingKeeper {
 
   #read(name: string): Promise<Secret | undefined> {
     return this.#runtime.reader.read({ namespace: this.#namespace, name }, this.#call);
+  }
+}
+
+/** Returns what the API server refuses, and throws other failures. */
+async function attempt(field: string, run: () => Promise<Unfinished | undefined>): Promise<Unfinished | undefined> {
+  try {
+    return await run();
+  } catch (error) {
+    const refusal = statusOf(error) === 409 ? retry("Applying", "the Secret has just changed") : refusalOf(error);
+    if (!refusal) throw error;
+    return { ...refusal, message: `${field}: ${refusal.message}` };
   }
 }

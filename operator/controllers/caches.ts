@@ -6,7 +6,7 @@
 import { type KubeObject, keyOf, objectKey, type Resource } from "../kube/core/api-object.ts";
 import type { ObjectStore, StoreChange } from "../kube/object-store.ts";
 import { SECRETS, type SecretReader } from "../kube/secret-reader.ts";
-import { CLUSTER_LABEL } from "../resources/child-names.ts";
+import { CLUSTER_LABEL, secretNames } from "../resources/child-names.ts";
 import {
   CLAIMS,
   CONFIG_MAPS,
@@ -65,15 +65,19 @@ interface NamedRef {
   readonly name?: string;
 }
 
-/** What a spec names, whatever else is wrong with it. */
+/** What a spec names, whatever else is wrong with it. A path goes through every entry of a list. */
 function namesIn(object: KubeObject, paths: readonly string[]): readonly string[] {
   return paths.flatMap((path) => {
-    const found = path
-      .split(".")
-      .reduce<unknown>((value, field) => (value as Record<string, unknown> | undefined)?.[field], object);
-    const { name } = (found ?? {}) as NamedRef;
-    return name === undefined ? [] : [objectKey(object.metadata.namespace, name)];
+    const step = (values: readonly unknown[], field: string) =>
+      values.flatMap((value) => (value as Record<string, unknown> | undefined)?.[field] ?? []);
+    const refs = path.split(".").reduce(step, [object]) as readonly NamedRef[];
+    return refs.flatMap(({ name }) => (name === undefined ? [] : [objectKey(object.metadata.namespace, name)]));
   });
+}
+
+function secretsOfCluster(cluster: KubeObject): readonly string[] {
+  const { namespace, name = "" } = cluster.metadata;
+  return [...namesIn(cluster, CLUSTER_SECRETS), objectKey(namespace, secretNames.issued(name))];
 }
 
 const CLUSTER_SECRETS = [
@@ -81,12 +85,16 @@ const CLUSTER_SECRETS = [
   "spec.etcd.external.tlsSecretRef",
   "spec.etcd.external.authSecretRef",
   "spec.tls.secretRef",
+  "spec.tls.clientCertificates.caSecretRef",
   "spec.backup.credentialsSecretRef",
   "spec.backup.caSecretRef",
 ];
 const TABLE_SECRETS = [
   "spec.passwordSecretRef",
+  "spec.users.passwordSecretRef",
   "status.binding",
+  "status.userBindings",
+  "spec.restore.clientCertificateSecretRef",
   "spec.restore.credentialsSecretRef",
   "spec.restore.caSecretRef",
 ];
@@ -101,7 +109,7 @@ function makeCaches(runtime: OperatorRuntime, namespace: string | undefined): Na
   return {
     clusters: runtime.cache<LiveCluster>(
       { ...where, resource: PIKA_CLUSTERS, isEssential: true },
-      { indexes: { [BY_SECRET]: (object) => namesIn(object, CLUSTER_SECRETS) } },
+      { indexes: { [BY_SECRET]: secretsOfCluster } },
     ),
     tables: runtime.cache<LiveTable>(
       { ...where, resource: PIKA_TABLES },

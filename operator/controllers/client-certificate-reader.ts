@@ -1,15 +1,26 @@
-/** Says what a Secret with a certificate for clients holds. Each version of a Secret is parsed once. */
+/** Says what a Secret with a certificate for clients, or with the CAs of their certificates, holds. Each version of a Secret is parsed once. */
 
 import { messageOf } from "../../node/base/errors.ts";
-import { createServerCredentials } from "../../node/base/tls-credentials.ts";
+import { createServerCredentials, readClientAuthorities } from "../../node/base/tls-credentials.ts";
+import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import type { Secret } from "../kube/secret-reader.ts";
 import { type ClusterPlace, clientHosts } from "../resources/certificates.ts";
 import { textsOf } from "./certificate-reader.ts";
-import type { ClientCertificate } from "./core/client-certificate-facts.ts";
+import type { ClientAuthorities, ClientCertificate } from "./core/client-certificate-facts.ts";
 
 export class ClientCertificateReader {
   /** Two clusters may name one Secret, so what depends on the cluster is not kept. */
   readonly #parsed = new WeakMap<Secret, ReturnType<typeof parse>>();
+  readonly #authorities = new WeakMap<Secret, Map<string, ClientAuthorities>>();
+
+  /** The CAs of client certificates. @param secret the one that `ref` names; undefined if there is none. */
+  readAuthorities(secret: Secret | undefined, ref: SecretKeyRef): ClientAuthorities {
+    if (!secret) return { reason: "SecretNotFound", message: `there is no Secret ${ref.name}` };
+    const byKey = this.#authorities.get(secret) ?? new Map<string, ClientAuthorities>();
+    const authorities = byKey.get(ref.key) ?? parseAuthorities(secret, ref);
+    this.#authorities.set(secret, byKey.set(ref.key, authorities));
+    return authorities;
+  }
 
   read(secret: Secret, place: ClusterPlace): ClientCertificate {
     const parsed = this.#parsed.get(secret) ?? parse(secret);
@@ -19,6 +30,16 @@ export class ClientCertificateReader {
     // Clients go by the alternative names alone.
     const host = clientHosts(place).find((name) => leaf.checkHost(name, { subject: "never" }) !== undefined);
     return { kind: "Good", validity, host, texts };
+  }
+}
+
+function parseAuthorities(secret: Secret, { name, key }: SecretKeyRef): ClientAuthorities {
+  const text = textsOf(secret)[key];
+  if (!text) return { reason: "SecretNotFound", message: `Secret ${name} has no value for the key ${key}` };
+  try {
+    return readClientAuthorities(text, `the value of ${key} in Secret ${name}`);
+  } catch (error) {
+    return { reason: "SecretInvalid", message: messageOf(error) };
   }
 }
 

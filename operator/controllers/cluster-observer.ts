@@ -5,11 +5,12 @@ import { secretIdOf, splitSecrets } from "../../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import { decodeText } from "../../node/base/text-encoding.ts";
 import type { TlsMaterial } from "../../node/base/tls-credentials.ts";
+import { previousKeyOf } from "../api/v1alpha1/passwords.ts";
 import { controllerUidOf, type KubeObject, keyOf, type Resource } from "../kube/core/api-object.ts";
 import type { ObjectReader } from "../kube/object-reader.ts";
 import { SECRETS, type Secret } from "../kube/secret-reader.ts";
 import { managerUrls } from "../resources/addresses.ts";
-import { certificateRoles } from "../resources/certificates.ts";
+import { certificateRoles, sourceSecretName } from "../resources/certificates.ts";
 import { nameOf, nodeSetName, secretNames } from "../resources/child-names.ts";
 import { ADMIN_KEY, CLUSTER_SECRET_KEY } from "../resources/configuration.ts";
 import { CONFIG_MAPS, STATEFUL_SETS } from "../resources/kinds.ts";
@@ -137,6 +138,7 @@ export class ClusterObserver {
       managerConfig: (config as { data?: Record<string, string> } | undefined)?.data,
       clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],
       adminSecret: admin?.data?.[ADMIN_KEY],
+      previousAdminSecret: admin?.data?.[previousKeyOf(ADMIN_KEY)],
       secretVersions: { cluster: cluster?.metadata.resourceVersion, admin: admin?.metadata.resourceVersion },
       secretIds: splitSecrets(decodeText(Buffer.from(cluster?.data?.[CLUSTER_SECRET_KEY] ?? "", "base64"))).map(
         secretIdOf,
@@ -194,13 +196,17 @@ export class ClusterObserver {
 
   /** Nothing is asked for a cluster without TLS: an operator with rights to named Secrets would be refused. */
   async #observeClientTls(live: LiveCluster, { tls }: ClusterSpec, signal: AbortSignal): Promise<Still["clientTls"]> {
-    if (tls.secretRef === undefined && live.status?.tls?.clients === undefined) return undefined;
     const { namespace = "", name = "" } = live.metadata;
+    const source = sourceSecretName(name, tls);
+    if (source === undefined && live.status?.tls?.clients === undefined) return undefined;
     const { caches, clusterDomain } = this.#deps;
     const read = (secret: Secret) => this.#clientCertificates.read(secret, { namespace, name, clusterDomain });
-    const given = tls.secretRef && (await caches.of(namespace).secrets.read(namespace, tls.secretRef.name, { signal }));
+    const readNamed = (secret: string) => caches.of(namespace).secrets.read(namespace, secret, { signal });
+    const given = source === undefined ? undefined : await readNamed(source);
+    const ref = tls.clientCertificates?.caSecretRef;
+    const authorities = ref && this.#clientCertificates.readAuthorities(await readNamed(ref.name), ref);
     const secret = await this.#ownSecret(live, secretNames.clients(name), signal);
-    return { given: given && read(given), kept: secret && { secret, certificate: read(secret) } };
+    return { given: given && read(given), kept: secret && { secret, certificate: read(secret) }, authorities };
   }
 
   /** A value that is there must never be replaced by a new one: where the cache has none, the API server is asked. */

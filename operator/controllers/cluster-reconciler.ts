@@ -1,6 +1,6 @@
 /**
  * Brings a PikaCluster closer to its spec: observe, plan, apply, status (docs/operator.md, "Flow").
- * Invariants: its identity is in status before any child exists; status is written at the end, also after a failed
+ * Invariants: its identity is in status before any child exists, apart from a cert-manager Certificate; status is written at the end, also after a failed
  * step; of what holds data it deletes the volumes of retired nodes alone, where the spec says so; a PikaCluster that is
  * being deleted is left to Kubernetes' garbage collector.
  * What it may not read it takes for unknown and not for absent: then it says so and changes nothing.
@@ -41,6 +41,7 @@ import type { OperatorSettings } from "./core/settings.ts";
 import { strangeSpec } from "./core/spec-fault.ts";
 import { firstUnfinished, POLL_MS, retriesOf, retry, type Unfinished } from "./core/task.ts";
 import { findForbidden, forbiddenOf } from "./forbidden.ts";
+import { keepIssuance } from "./issuance-keeper.ts";
 import type { ManagerLooks } from "./manager-looks.ts";
 import type { ManagerConnections } from "./manager-port.ts";
 import { patchMetadata } from "./metadata-patcher.ts";
@@ -135,8 +136,11 @@ export class ClusterReconciler implements Reconciler {
     let observation: ClusterObservation;
     try {
       const seen = await observer.observe(live, spec, signal);
-      const { client } = this.#deps.runtime;
-      observation = { ...seen, refusals: await this.#missing.explain(keyOf(live), seen, { client, signal }) };
+      const { runtime } = this.#deps;
+      const refusals = await this.#missing.explain(keyOf(live), seen, { client: runtime.client, signal });
+      // Before the plan, which has no children until the Certificate's Secret exists.
+      const issuance = await keepIssuance(seen, { runtime, clusterDomain: settings.clusterDomain, signal });
+      observation = { ...seen, refusals, issuance };
     } catch (error) {
       const unfinished = forbiddenOf(error);
       if (!unfinished) throw error;

@@ -20,6 +20,7 @@ import { BY_CLUSTER, type NamespaceCaches } from "./caches.ts";
 import { textsOf } from "./certificate-reader.ts";
 import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "./child-applier.ts";
 import { SUSPENDED } from "./core/conditions.ts";
+import { findPemFault } from "./core/pem-fault.ts";
 import {
   findOtherRestore,
   isJobSpent,
@@ -32,7 +33,7 @@ import {
 } from "./core/plan-restore.ts";
 import type { TablePlan } from "./core/plan-table.ts";
 import { type TableObservation, tableNameOf } from "./core/table-observation.ts";
-import { retry, type Unfinished, waitFor } from "./core/task.ts";
+import { fail, retry, type Unfinished, waitFor } from "./core/task.ts";
 import { describeForbidden } from "./forbidden.ts";
 
 export interface RestoreDeps {
@@ -107,6 +108,8 @@ class RestoreKeeper {
     const field = restore.url === undefined ? "spec.backup" : "spec.restore";
     const credentialsHash = await hashArchiveSecrets(location, { owner: live, field, secrets: caches.secrets, signal });
     if (typeof credentialsHash !== "string") return credentialsHash;
+    const uncertified = await this.#checkClientCertificate(restore, ofCluster.tls.clientCertificates !== undefined);
+    if (uncertified) return uncertified;
     const place = {
       namespace: this.#namespace,
       name: spec.clusterRef.name,
@@ -131,6 +134,25 @@ class RestoreKeeper {
     return result.kind === "FieldConflict"
       ? retry("FieldConflict", `spec.restore: ${result.message}`, CONFLICT_RETRY_MS)
       : undefined;
+  }
+
+  /** A Job without a certificate would be refused by the nodes again and again. */
+  async #checkClientCertificate(
+    { clientCertificateSecretRef: ref }: RestoreSpec,
+    isRequired: boolean,
+  ): Promise<Unfinished | undefined> {
+    const field = "spec.restore.clientCertificateSecretRef";
+    if (!ref) {
+      const message = `${field} is needed, because the cluster requires client certificates: name a Secret with tls.crt and tls.key`;
+      return isRequired ? fail("InvalidSpec", message) : undefined;
+    }
+    const { caches, signal } = this.#deps;
+    const secret = await caches.secrets.read(this.#namespace, ref.name, { signal });
+    if (!secret) return waitFor("SecretNotFound", `${field}: there is no Secret ${ref.name}`);
+    const { "tls.crt": cert = "", "tls.key": key = "" } = textsOf(secret);
+    const [certFault, keyFault] = [findPemFault(cert, "certificate"), findPemFault(key, "private key")];
+    const fault = certFault ? `tls.crt ${certFault}` : keyFault && `tls.key ${keyFault}`;
+    return fault ? waitFor("SecretInvalid", `${field}: in Secret ${ref.name} ${fault}`) : undefined;
   }
 
   /** Undefined for plain TCP. Where TLS is optional, it is used only if the certificate is sure to verify. */

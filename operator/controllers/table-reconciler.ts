@@ -6,6 +6,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { sha256 } from "../../node/base/mac.ts";
+import type { PutTableRequest } from "../../node/meta/manager-api.ts";
 import { clusterSpec } from "../api/v1alpha1/pika-cluster.ts";
 import { tableSpec } from "../api/v1alpha1/pika-table.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
@@ -42,6 +43,7 @@ import { POLL_MS, retry, type Unfinished } from "./core/task.ts";
 import { findForbiddenClusters, forbiddenOf } from "./forbidden.ts";
 import type { Asker, ManagerLooks } from "./manager-looks.ts";
 import type { ManagerPort } from "./manager-port.ts";
+import { readPasswordSecrets } from "./password-secrets.ts";
 import { keepRestore } from "./restore-keeper.ts";
 
 export interface TableReconcilerDeps {
@@ -113,7 +115,12 @@ export class TableReconciler implements Reconciler {
       if (!desired || tooSoonMs !== undefined) return { unfinished, tooSoonMs };
     }
     if (!this.#deps.runtime.isLeading) return { unfinished, tooSoonMs: undefined };
-    const refusal = await this.#tell((port) => port.putTable(tableNameOf(live), desired), observation, signal);
+    const put = (request: PutTableRequest) =>
+      this.#tell((port) => port.putTable(tableNameOf(live), request), observation, signal);
+    const refusal = await put(desired);
+    for (const fallback of refusal ? (plan.fallbacks ?? []) : []) {
+      if ((await put(fallback)) === undefined) break;
+    }
     const left = refusal ?? unfinished;
     return { unfinished: left, tooSoonMs: await say(left) };
   }
@@ -141,14 +148,13 @@ export class TableReconciler implements Reconciler {
     const all = caches.of(namespace);
     const clusterKey = objectKey(namespace, spec.clusterRef.name);
     const cluster = all.clusters.byKey(clusterKey);
-    const ref = spec.passwordSecretRef;
-    const secret = ref && (await all.secrets.read(namespace, ref.name, { signal }));
+    const secrets = await readPasswordSecrets(spec, (name) => all.secrets.read(namespace, name, { signal }));
     return {
       live,
       spec,
       cluster,
       siblings: all.tables.byIndex(BY_CLUSTER, clusterKey),
-      password: secret && (secret.data ?? {}),
+      ...secrets,
       manager: await this.#askManager(cluster, askerOf(live, spec), signal),
       clusterDomain,
       nowMs: clock.wallMs(),

@@ -14,7 +14,13 @@ import {
   type Role,
   secretNames,
 } from "./child-names.ts";
-import { type ClusterBlueprint, childMetadata, etcdIsManaged, type PlannedChild } from "./cluster-blueprint.ts";
+import {
+  type ChildIntent,
+  type ClusterBlueprint,
+  childMetadata,
+  etcdIsManaged,
+  type PlannedChild,
+} from "./cluster-blueprint.ts";
 
 /** Where a cluster is, as far as names of hosts depend on it. */
 export type ClusterPlace = Pick<ClusterBlueprint, "namespace" | "name" | "clusterDomain">;
@@ -97,7 +103,38 @@ export function clientCertificateSecret(place: Place, texts: SecretTexts): Plann
   return { resource: SECRETS, object: { metadata, type: "kubernetes.io/tls", data: encoded(texts) } };
 }
 
-/** The `connectionSecret` of one of the cluster's tables. */
+type TlsSpec = ClusterBlueprint["spec"]["tls"];
+
+/** The Secret that the certificate for clients comes from; undefined if the spec names none. */
+export function sourceSecretName(cluster: string, { secretRef, certManager }: TlsSpec): string | undefined {
+  return certManager ? secretNames.issued(cluster) : secretRef?.name;
+}
+
+export function issuedCertificateName(cluster: string): string {
+  return `${cluster}-clients`;
+}
+
+/** The cert-manager Certificate of `spec.tls.certManager`. The wildcards are for cluster clients, which connect to single nodes. */
+export function issuedCertificate(
+  place: ClusterPlace,
+  { issuerRef }: NonNullable<TlsSpec["certManager"]>,
+): ChildIntent {
+  const { name } = place;
+  return {
+    metadata: childMetadata(place, issuedCertificateName(name), labelsOf(name)),
+    spec: {
+      secretName: secretNames.issued(name),
+      // Java refuses a self-signed certificate without a subject.
+      commonName: name,
+      dnsNames: [...clientHosts(place), ...hostsOf(place, "node").map((host) => `*.${host}`)],
+      usages: ["digital signature", "key encipherment", "server auth"],
+      privateKey: { rotationPolicy: "Always" },
+      issuerRef,
+    },
+  };
+}
+
+/** The `connectionSecret` of one of the cluster's tables, or of one of its users. */
 export function bindingSecret(place: Place, name: string, texts: SecretTexts): PlannedChild {
   const metadata = childMetadata(place, name, labelsOf(place.name));
   return { resource: SECRETS, object: { metadata, type: `servicebinding.io/${BINDING_TYPE}`, data: encoded(texts) } };

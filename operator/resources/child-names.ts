@@ -56,6 +56,8 @@ export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 export const RESTARTS_SINCE = "pika.io/restarts-since";
 /** On pods of nodes that mount the certificate for clients. */
 export const CLIENT_TLS = "pika.io/client-tls";
+/** On pods of nodes that require client certificates. */
+export const CLIENT_CERTIFICATES = "pika.io/client-certificates";
 /** On pods of nodes that are started with `--engine`: that engine, as the spec names it. */
 export const ENGINE = "pika.io/engine";
 /** In etcd's pods: what runs before etcd. */
@@ -124,8 +126,10 @@ export const secretNames = {
   authority: (cluster: string) => `${cluster}-ca`,
   /** A role's inner certificate. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,
-  /** The last good certificate of `spec.tls.secretRef`. */
+  /** The last good certificate for clients, and the last good CAs of client certificates. */
   clients: (cluster: string) => `${cluster}-tls-clients`,
+  /** What cert-manager writes for `spec.tls.certManager`. */
+  issued: (cluster: string) => `${cluster}-tls-issued`,
 } as const;
 
 /** All names of Secrets that a cluster may need. */

@@ -17,6 +17,8 @@ export const JOBS = builtIn("batch", "jobs", "Job");
 export const DISRUPTION_BUDGETS = builtIn("policy", "poddisruptionbudgets", "PodDisruptionBudget");
 export const NETWORK_POLICIES = builtIn("networking.k8s.io", "networkpolicies", "NetworkPolicy");
 
+export const CERTIFICATES = builtIn("cert-manager.io", "certificates", "Certificate");
+
 function ours(plural: string, kind: string): Resource {
   return { group: "pika.io", version: "v1alpha1", plural, kind, isNamespaced: true };
 }

@@ -5,6 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { hasCertificateSource } from "../api/v1alpha1/client-tls.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import type { Role } from "./child-names.ts";
@@ -36,7 +37,8 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
         config: blueprint.nodeFlags,
         engine: blueprint.engine,
         // Which certificate it is, and the mode, change while they run.
-        clientTls: spec.tls.secretRef && true,
+        clientTls: hasCertificateSource(spec.tls) || undefined,
+        clientCertificates: spec.tls.clientCertificates && true,
       };
     case "manager":
       return { version, image, podTemplate: dropEmpty(spec.manager.podTemplate), ...externalInputs(blueprint) };

@@ -4,10 +4,20 @@
  */
 
 import { dropAbsent } from "../../node/base/plain-data.ts";
+import { CLIENT_CA_FILE, hasCertificateSource } from "../api/v1alpha1/client-tls.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { withInherited } from "../kube/core/inherited-keys.ts";
 import { affinityOf } from "./affinity.ts";
-import { CLIENT_TLS, type Component, INPUT_HASH, labelsOf, nameOf, type Role, secretNames } from "./child-names.ts";
+import {
+  CLIENT_CERTIFICATES,
+  CLIENT_TLS,
+  type Component,
+  INPUT_HASH,
+  labelsOf,
+  nameOf,
+  type Role,
+  secretNames,
+} from "./child-names.ts";
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 import { inheritedOf } from "./inherited-metadata.ts";
 import { withMemory } from "./node-memory.ts";
@@ -190,10 +200,15 @@ const CLIENT_TLS_FOLDER = "/etc/pika/client-tls";
 
 /** What nodes get for TLS to clients. The mode is declared while they run; one that is told none serves both kinds. */
 export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts {
-  if (spec.tls.secretRef === undefined) return { flags: {}, annotations: {}, mounts: [], volumes: [] };
+  if (!hasCertificateSource(spec.tls)) return { flags: {}, annotations: {}, mounts: [], volumes: [] };
+  const { clientCertificates } = spec.tls;
   return {
-    flags: { "tls-dir": CLIENT_TLS_FOLDER, "tls-mode": "preferred" },
-    annotations: { [CLIENT_TLS]: "true" },
+    flags: {
+      "tls-dir": CLIENT_TLS_FOLDER,
+      "tls-mode": "preferred",
+      ...(clientCertificates && { "tls-client-ca-file": `${CLIENT_TLS_FOLDER}/${CLIENT_CA_FILE}` }),
+    },
+    annotations: { [CLIENT_TLS]: "true", ...(clientCertificates && { [CLIENT_CERTIFICATES]: "true" }) },
     mounts: [{ name: "client-tls", mountPath: CLIENT_TLS_FOLDER, readOnly: true }],
     volumes: [secretVolume("client-tls", secretNames.clients(name))],
   };

@@ -32,6 +32,7 @@ export interface RestoreBlueprint extends ArchiveAccess {
 const SCRATCH_FOLDER = "/scratch";
 const PASSWORD_FOLDER = "/etc/pika/target-password";
 const CA_FOLDER = "/etc/pika/target-ca";
+const CERTIFICATE_FOLDER = "/etc/pika/target-certificate";
 const DEFAULT_RESOURCES = { requests: { memory: "512Mi" } };
 const UNLIMITED_RETRIES = 2 ** 31 - 1;
 
@@ -61,6 +62,7 @@ export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildI
 
 function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   const { objectName, tableName, restore, password, tls } = blueprint;
+  const certificate = tls && restore.clientCertificateSecretRef;
   const flags = {
     table: restore.table ?? tableName,
     time: restore.time,
@@ -70,6 +72,8 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     "target-password-file": password && `${PASSWORD_FOLDER}/password`,
     "target-ca-file": tls?.caKey && `${CA_FOLDER}/ca.crt`,
     "target-tls-server-name": tls?.serverName,
+    "target-cert-file": certificate && `${CERTIFICATE_FOLDER}/tls.crt`,
+    "target-key-file": certificate && `${CERTIFICATE_FOLDER}/tls.key`,
   };
   const host = `${place.name}.${place.namespace}.svc.${place.clusterDomain}`;
   const target = `${tls ? "rediss" : "redis"}://${tableName}${password ? "" : ":any"}@${host}:${PORTS.client}`;
@@ -82,6 +86,10 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   if (tls?.caKey) {
     mounts.push({ name: "target-ca", mountPath: CA_FOLDER, readOnly: true });
     volumes.push(secretVolume("target-ca", secretNames.clients(place.name), { key: tls.caKey, path: "ca.crt" }));
+  }
+  if (certificate) {
+    mounts.push({ name: "target-certificate", mountPath: CERTIFICATE_FOLDER, readOnly: true });
+    volumes.push(secretVolume("target-certificate", certificate.name));
   }
   return {
     role: "restore",

@@ -298,6 +298,14 @@ describe.runIf(hasHelm())("the chart", () => {
     }
   });
 
+  test("may manage Certificates by default only where its role is not narrowed", () => {
+    const mayCertify = (values: Record<string, unknown>) =>
+      render({ "crds.install": false, ...values }).includes("apiGroups: [cert-manager.io]");
+    const narrowed = [{ watchNamespaces: ["a"] }, { "rbac.secrets": "named" }];
+    expect([{}, { "rbac.certManager": false }, ...narrowed].map(mayCertify)).toEqual([true, false, false, false]);
+    expect(narrowed.map((values) => mayCertify({ ...values, "rbac.certManager": true }))).toEqual([true, true]);
+  });
+
   test("shows and watches metrics that there are", () => {
     const known = references().get("docs/reference/metrics.md") ?? "";
     const texts = [
@@ -305,7 +313,8 @@ describe.runIf(hasHelm())("the chart", () => {
       readFileSync(join(CHART, "files/dashboard.json"), "utf8"),
     ];
     const used = texts.flatMap(
-      (text) => text.match(/\b(pika_(node|manager|operator)|controller_runtime|workqueue|leader_election)_\w+/g) ?? [],
+      (text) =>
+        text.match(/\b(pika_(node|manager|operator|table)|controller_runtime|workqueue|leader_election)_\w+/g) ?? [],
     );
     const unknown = used.filter(
       (name) => !known.includes(`\`${name.replace(/_(bucket|sum|count)$/, "")}\``) && !known.includes(`\`${name}\``),

@@ -53,6 +53,12 @@ const backup = (more: Spec): Spec => ({ nodes: {}, backup: { url: "s3://bucket/p
 const restore = (more: Spec = {}): Spec => table({ restore: more });
 const TIME = "2026-12-27T09:30:00Z";
 const certManager = { issuerRef: { name: "i" } };
+const clientCertificates = { caSecretRef: { name: "ca", key: "ca.crt" } };
+const user = (name: string, rules = "+@read ~a:* (%W~#b +set)") => ({
+  name,
+  rules,
+  passwordSecretRef: { name: "s", key: "k" },
+});
 const GREATEST = "999999999999999Pi";
 const external = { endpoints: ["https://etcd.example:2379"] };
 
@@ -85,6 +91,13 @@ const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec,
     CLUSTERS,
     { nodes: {}, tls: { secretRef: { name: "s" }, certManager } },
     "at most one of secretRef and certManager",
+  ],
+  ["client certificates", CLUSTERS, { nodes: {}, tls: { mode: "Required", certManager, clientCertificates } }, ""],
+  [
+    "client certificates beside plain connections",
+    CLUSTERS,
+    { nodes: {}, tls: { mode: "Preferred", certManager, clientCertificates } },
+    "clientCertificates needs mode Required",
   ],
   ["options of nodes as text and number", CLUSTERS, nodes({ config: { cacheBytes: "1Gi", maxClients: 5 } }), ""],
   [
@@ -127,6 +140,43 @@ const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec,
   ["slots that are no power of two", TABLES, table({ slots: 100 }), "Unsupported value: 100"],
   ["a follower that must have each write", TABLES, table({ minInSyncReplicas: 1 }), ""],
   ["more followers in sync than there are", TABLES, table({ minInSyncReplicas: 2 }), "must be below spec.replicas"],
+  [
+    "a cache for an application",
+    TABLES,
+    table({
+      quota: { maxBytes: "1Gi", evictionPolicy: "allkeys-lru" },
+      redisVersion: "7.4",
+      clientRouting: "Standalone",
+    }),
+    "",
+  ],
+  [
+    "an unknown policy",
+    TABLES,
+    table({ quota: { maxBytes: "1Gi", evictionPolicy: "lru" } }),
+    "spec.quota.evictionPolicy: Unsupported value",
+  ],
+  ["a policy without a limit", TABLES, table({ quota: { evictionPolicy: "allkeys-lru" } }), "needs quota.maxBytes"],
+  [
+    "the most users with the longest rules",
+    TABLES,
+    table({ users: Array.from({ length: 128 }, (_, i) => user(`u${i}`, `~${"k".repeat(4095)}`)) }),
+    "",
+  ],
+  ["a user with a selector", TABLES, table({ users: [user("a")] }), ""],
+  ["a user twice", TABLES, table({ users: [user("a"), user("a")] }), "uplicate"],
+  [
+    "a user whose name has the separator",
+    TABLES,
+    table({ users: [user("a_b")] }),
+    "users[0].name in body should match",
+  ],
+  [
+    "a password in a user's rules",
+    TABLES,
+    table({ users: [user("a", "+get >secret")] }),
+    "rules may not contain a password",
+  ],
   ["one slot", TABLES, table({ slots: 1 }), ""],
   ["all slots", TABLES, table({ slots: 16_384 }), ""],
   ["a table called admin", TABLES, table({ tableName: "admin" }), "not 'admin', which is the administrator"],

@@ -75,6 +75,7 @@ function foreignDefinition({ apiVersion, kind }: (typeof FOREIGN)[number]): Reco
 
 test("there are the examples that the documents name", () => {
   expect(all).toEqual([
+    "application.yaml",
     "external-etcd.yaml",
     "gitops/argo-cd/application.yaml",
     "gitops/argo-cd/health.yaml",
@@ -99,7 +100,9 @@ describe.each(files.filter((name) => !name.startsWith("gitops/")))("%s", (name) 
     const { tables, secrets } = readManifest([{ name, text: readText(name) }]);
     const hasOpenTable = tables.some(({ object }) => object.spec.passwordSecretRef === undefined);
     const hasPassword = secrets.some(({ object }) => (object.data ?? object.stringData) !== undefined);
-    expect(hasOpenTable || hasPassword).toBe(["quickstart.yaml", "more.yaml", LOCAL_ONLY].includes(name));
+    expect(hasOpenTable || hasPassword).toBe(
+      ["application.yaml", "quickstart.yaml", "more.yaml", LOCAL_ONLY].includes(name),
+    );
   });
 
   test("names options that nodes have", () => {

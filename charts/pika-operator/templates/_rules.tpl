@@ -41,6 +41,15 @@ where nothing was. Never pods/exec, never a Secret of another namespace where na
   verbs: [get, create, patch, delete]
 {{- end }}
 {{- end }}
+{{- /* Off by default where it would widen a narrowed role: a Certificate makes cert-manager write a Secret of any name, and a
+namespace's administrator may not be allowed to grant the right. */}}
+{{- $isWide := and (empty .Values.watchNamespaces) (ne .Values.rbac.secrets "named") }}
+{{- if ternary .Values.rbac.certManager $isWide (kindIs "bool" .Values.rbac.certManager) }}
+# For spec.tls.certManager.
+- apiGroups: [cert-manager.io]
+  resources: [certificates]
+  verbs: [get, create, patch, delete]
+{{- end }}
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]

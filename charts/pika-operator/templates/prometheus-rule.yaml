@@ -245,6 +245,36 @@ spec:
           annotations:
             summary: The restore of a table in {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} has stopped, and the table is closed to clients.
             description: The status of the PikaTable and pika status name the cause.
+        - alert: PikaTableNearlyFull
+          # Every node reports the figures of the whole cluster. A cache is meant to be at its limit.
+          expr: >-
+            max by (namespace, pika_io_cluster, table) (pika_table_used_bytes / pika_table_quota_bytes) > 0.9
+            unless max by (namespace, pika_io_cluster, table) (pika_table_evicting + pika_table_full) > 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: Table {{ "{{ $labels.table }}" }} of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} has used more than 90 % of its quota.
+            description: Delete keys or raise spec.quota.maxBytes. At the limit, writes that grow the table get OOM.
+            runbook: docs/operations/quotas.md#limit-the-size
+        - alert: PikaTableFull
+          # Clients that delete and write in turn can keep the gauge at 0 whenever it is scraped.
+          expr: >-
+            max by (namespace, pika_io_cluster, table) (pika_table_full) > 0
+            or sum by (namespace, pika_io_cluster, table) (increase(pika_table_refused_writes_total[2m])) > 0
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: Table {{ "{{ $labels.table }}" }} of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} is at its quota and refuses writes with OOM.
+            description: Reads and deletions still work. Delete keys or raise spec.quota.maxBytes.
+            runbook: docs/operations/quotas.md#limit-the-size
+        - alert: PikaTableThrottled
+          expr: max by (namespace, pika_io_cluster, table) (rate(pika_table_throttled_seconds_total[5m])) > 0.5
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: Commands of table {{ "{{ $labels.table }}" }} of {{ "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}" }} are delayed by its quota for more than half of the time.
+            description: Clients get no errors, but wait longer. Reduce their load or raise spec.quota.maxOpsPerSecond.
+            runbook: docs/operations/quotas.md#limit-the-commands
         - alert: PikaWritesSlowed
           expr: pika_node_write_delay_seconds > 0.01
           for: 10m

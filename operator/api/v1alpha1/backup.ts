@@ -168,6 +168,11 @@ export const restoreSpec = z
       .regex(/^[0-9a-f]{32}$/, "must be the 32 hex digits of a cluster's id, as `pika backup list` prints it")
       .optional()
       .describe("ID of the archived cluster. Needed only if several clusters in the archive have such a table."),
+    clientCertificateSecretRef: nameRef
+      .optional()
+      .describe(
+        "Secret with tls.crt and tls.key that the restore presents, if the cluster has tls.clientCertificates.",
+      ),
     scratch: z
       .strictObject({
         size: quantity.describe("Size of the volume."),

@@ -62,7 +62,8 @@ export const ETCD_RULES: readonly ValidationRule[] = [
   },
 ];
 
-export const CLIENT_CERTIFICATES_NEED_TLS = "needs mode Required, because a plain connection has no certificate";
+export const CLIENT_CERTIFICATES_NEED_TLS =
+  "needs mode Required, because a plain connection has no certificate: set it";
 
 export const TLS_RULES: readonly ValidationRule[] = [
   {

@@ -158,6 +158,13 @@ const PIKA_TABLE: Resource = {
       description: "Percentage of spec.restore that is done.",
       priority: 1,
     },
+    {
+      name: "Quota",
+      type: "string",
+      jsonPath: ".status.quota.summary",
+      description: "Size and quota.maxBytes.",
+      priority: 1,
+    },
     MESSAGE,
   ],
 };

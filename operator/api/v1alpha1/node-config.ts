@@ -28,7 +28,10 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "innerTlsDir",
   "tlsDir",
   "tlsMode",
+  "tlsClientCaFile",
   "standaloneSlots",
+  "clientRouting",
+  "redisVersion",
   "passwordFile",
   "protectedMode",
 ]);

@@ -26,6 +26,12 @@ export type PasswordsResult =
   | { readonly passwords: Passwords; readonly fault?: undefined }
   | { readonly passwords?: undefined; readonly fault: SecretFault };
 
+/** The values of a Secret of the API server, which are base64, as text. */
+export function decodeValues(data: Readonly<Record<string, string>> | undefined): ReturnType<SecretLookup> {
+  const decode = ([key, value]: [string, string]) => [key, Buffer.from(value, "base64").toString("utf8")];
+  return data && Object.fromEntries(Object.entries(data).map(decode));
+}
+
 export function previousKeyOf(key: string): string {
   return `${key}-previous`;
 }

@@ -115,9 +115,15 @@ export const clusterStatus = z
               .optional()
               .describe("When the certificate expires."),
             host: z.string().max(253).optional().describe("A name of the Service that the certificate covers."),
+            requiresCertificate: z.boolean().optional().describe("True once all nodes require client certificates."),
           })
           .optional()
           .describe("Client TLS. Present if the nodes have a certificate for clients."),
+        certificateName: z
+          .string()
+          .max(253)
+          .optional()
+          .describe("The cert-manager Certificate that the operator maintains for spec.tls.certManager."),
       })
       .optional()
       .describe("The cluster's certificates."),

@@ -173,6 +173,9 @@ const tls = z
         "Requires a certificate from every client, in addition to its password. Needs mode Required and version 0.3.0. Adding or removing this field restarts the nodes one at a time.",
       ),
   })
+  .refine(({ secretRef, certManager }) => !(secretRef && certManager), {
+    message: "at most one of secretRef and certManager may be set: remove one",
+  })
   .refine(({ mode, clientCertificates }) => clientCertificates === undefined || mode === "Required", {
     message: CLIENT_CERTIFICATES_NEED_TLS,
     path: ["clientCertificates"],

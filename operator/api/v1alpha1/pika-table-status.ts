@@ -1,7 +1,9 @@
 /** `status` of a PikaTable: what the operator saw last. */
 
 import { z } from "zod";
+import { MAX_USERS_OF_TABLE } from "../../../node/meta/table-users.ts";
 import { conditions, dateTime, slotCounts, usageTime } from "./conditions.ts";
+import { listMap } from "./fields.ts";
 
 export const tableStatus = z
   .strictObject({
@@ -31,6 +33,25 @@ export const tableStatus = z
       .strictObject({ name: z.string().max(253).optional().describe("Name of the Secret.") })
       .optional()
       .describe("The connection Secret, once it exists. Service Binding controllers read this field."),
+    userBindings: z
+      .array(
+        z.strictObject({ name: z.string().max(253).describe("Name of the Secret.") }).describe("A connection Secret."),
+      )
+      .max(MAX_USERS_OF_TABLE)
+      .meta(listMap("name"))
+      .optional()
+      .describe("The users' connection Secrets that exist."),
+    quota: z
+      .strictObject({
+        usedPercent: z
+          .int()
+          .min(0)
+          .optional()
+          .describe("bytes as a percentage of quota.maxBytes. It is as coarse as bytes, and can exceed 100."),
+        summary: z.string().max(40).optional().describe("size and quota.maxBytes for people, such as 1.2GB/21.5GB."),
+      })
+      .optional()
+      .describe("Use of the quota. Present while quota.maxBytes is in force."),
     restore: z
       .strictObject({
         phase: z

@@ -5,7 +5,6 @@ import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-v
 import { failoverOf } from "./failover.ts";
 import { describeHeldLevel, isKnownLevel } from "./held-level.ts";
 import type { clusterSpec } from "./pika-cluster.ts";
-import type { tableSpec } from "./pika-table.ts";
 import { clusterPlacementOf } from "./placement.ts";
 
 export interface Unbuilt {
@@ -34,10 +33,6 @@ export function findUnbuiltOfCluster(spec: z.infer<typeof clusterSpec>): Unbuilt
     ["placement", featureLevel === "1" && clusterPlacementOf(spec).placement !== undefined, LEVEL_IS_HELD],
     ["failover", featureLevel === "1" && failoverOf(spec).failover !== undefined, LEVEL_IS_HELD],
   ]);
-}
-
-export function findUnbuiltOfTable(spec: z.infer<typeof tableSpec>): Unbuilt[] {
-  return asked([]);
 }
 
 export const LEVEL_IS_HELD = describeHeldLevel(FAILOVER_LEVEL, "1");

@@ -14,7 +14,7 @@ import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { CertificateObservation } from "./certificate-facts.ts";
-import type { ClientTlsObservation } from "./client-certificate-facts.ts";
+import type { ClientTlsObservation, Issuance } from "./client-certificate-facts.ts";
 
 export type ClusterSpec = PikaCluster["spec"];
 /** Conditions without their times: the writer has them. */
@@ -112,6 +112,8 @@ export interface ClusterObservation {
   /** Values of our own Secrets, base64; undefined where there is none yet. */
   readonly clusterSecret: string | undefined;
   readonly adminSecret: string | undefined;
+  /** What a person has put beside the latter for a rotation. */
+  readonly previousAdminSecret?: string | undefined;
   /** Of those Secrets, as they were read; undefined where there is none. */
   readonly secretVersions: { readonly cluster?: string | undefined; readonly admin?: string | undefined };
   /** Of the secrets in `clusterSecret`, the one in use first (node/base/cluster-secret.ts). */
@@ -123,6 +125,8 @@ export interface ClusterObservation {
   readonly userSecrets: ReadonlyMap<string, UserSecret>;
   /** Absent where the cluster neither has nor wants a certificate for clients. */
   readonly clientTls?: ClientTlsObservation | undefined;
+  /** Absent if the cluster neither has nor wants a cert-manager Certificate. */
+  readonly issuance?: Issuance | undefined;
   readonly manager: ManagerView;
   /** Tables that no PikaTable declares; undefined while the managers or the PikaTables cannot be read. */
   readonly orphanedTables?: readonly TableReply[] | undefined;

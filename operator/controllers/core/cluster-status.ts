@@ -7,7 +7,7 @@ import { selectorOf } from "../../resources/child-names.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
 import { type ArchiverFacts, backupConditions, backupPartOf } from "./backup-status.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
-import { chooseClientCertificate, clientsStatusOf, judgeClientCertificate } from "./client-tls.ts";
+import { clientsStatusOf, findClientTlsFault, judgeClientCertificate } from "./client-tls.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { countEngines, engineConditions } from "./engine-status.ts";
@@ -151,6 +151,7 @@ function tlsPart({ observation, plan }: StatusInput): Pick<ClusterStatus, "tls">
   const tls = dropAbsent({
     notAfter: notAfterMs === undefined ? before?.notAfter : new Date(notAfterMs).toISOString().replace(/\.\d+/, ""),
     clients: plan.blueprint ? clientsStatusOf(observation) : before?.clients,
+    certificateName: observation.issuance?.name,
   });
   return Object.keys(tls).length === 0 ? {} : { tls };
 }
@@ -220,7 +221,7 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   const add = (type: string, status: Condition["status"] | boolean, why: { reason: string; message: string }) =>
     conditions.push(makeCondition(type, status, why));
   const { result: inner, notAfterMs } = plan.certificates ?? {};
-  const certified = inner && inner.kind !== "Complete" ? inner : (chooseClientCertificate(observation).fault ?? inner);
+  const certified = inner && inner.kind !== "Complete" ? inner : (findClientTlsFault(observation) ?? inner);
   if (certified?.kind === "Complete" && notAfterMs !== undefined) {
     const message = `the internal certificates are valid; the first expires at ${new Date(notAfterMs).toISOString()}`;
     add("CertificatesValid", true, { reason: "CertificatesValid", message });
@@ -311,8 +312,8 @@ function judgeCredentials(observation: ClusterObservation, { desired }: ClusterP
     return condition("False", "SecretMalformed", message);
   }
   if (manager.kind === "Away") return condition("Unknown", "ManagerUnavailable", manager.message);
-  const [told] = manager.cluster.spec?.adminPasswordHashes ?? [];
-  if (manager.cluster.spec && desired && desired.spec.adminPasswordHashes[0] !== told) {
+  const told = manager.cluster.spec?.adminPasswordHashes;
+  if (told && desired && !isSameData(desired.spec.adminPasswordHashes, told)) {
     return condition("False", "Applying", "sending the new administrator password to the managers");
   }
   const names = manager.status.behind?.credentials ?? [];

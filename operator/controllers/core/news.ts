@@ -11,6 +11,7 @@ import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
 import { REBUILD_ALLOWED } from "./metadata-rebuild.ts";
 import { TABLES_ORPHANED } from "./orphaned-tables.ts";
 import { ENGINE_APPLIED } from "./plan-engine.ts";
+import { ACCESS_AT_RISK, FIELDS_REFUSED, QUOTA_REACHED } from "./table-conditions.ts";
 import { DISK_SPACE_LOW, WRITE_FAULT_REASONS } from "./write-faults.ts";
 
 export interface News {
@@ -41,20 +42,26 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
   MemoryAtRisk: "Warning",
   CertificateAtRisk: "Warning",
   NodeNearlyFull: "Warning",
+  [FIELDS_REFUSED]: "Warning",
+  [ACCESS_AT_RISK]: "Warning",
+  [QUOTA_REACHED]: "Warning",
   [DISK_SPACE_LOW]: "Warning",
   [NAMED_BACKUPS_DISABLED]: "Warning",
   [REBUILD_ALLOWED]: "Warning",
 };
 /** Those of which other words are another event: one more end, other slots that are lost. */
-const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded"]);
+const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded", FIELDS_REFUSED]);
 
 interface ToldTable extends Told {
   readonly restore?: { readonly time?: string | undefined; readonly completionTime?: string | undefined } | undefined;
 }
 
 export function newsOfTable(before: ToldTable | undefined, after: ToldTable): News[] {
-  // A lost majority changes both Available and Ready.
-  const progress = newsOfProgress(before, after).filter(({ reason }) => reason !== MAJORITY_LOST);
+  // A lost majority changes both Available and Ready, and a refused field both FieldsRefused and Ready.
+  const refused = find(after, FIELDS_REFUSED)?.message.split("\n") ?? [];
+  const progress = newsOfProgress(before, after).filter(
+    ({ reason, message }) => reason !== MAJORITY_LOST && !refused.includes(message),
+  );
   return [
     ...newsOfBegins(before, after),
     ...newsOfMajority(before, after),

@@ -11,9 +11,19 @@ import type { ClusterObservation } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";
 import type { TableObservation } from "./table-observation.ts";
 
-export function doubtOfTable({ spec, password }: TableObservation): Condition[] {
+/** Names the first such password. */
+export function doubtOfTable({ spec, password, userSecrets }: TableObservation): Condition[] {
   const ref = spec.passwordSecretRef;
-  return ref ? doubt(`spec.passwordSecretRef: the value of ${ref.key} in Secret ${ref.name}`, password?.[ref.key]) : [];
+  const own = ref
+    ? doubt(`spec.passwordSecretRef: the value of ${ref.key} in Secret ${ref.name}`, password?.[ref.key])
+    : [];
+  const ofUsers = (spec.users ?? []).flatMap(({ passwordSecretRef: { name, key } }, index) =>
+    doubt(
+      `spec.users[${index}].passwordSecretRef: the value of ${key} in Secret ${name}`,
+      userSecrets?.get(name)?.[key],
+    ),
+  );
+  return [...own, ...ofUsers].slice(0, 1);
 }
 
 export function doubtOfCluster({ live, spec, adminSecret, userSecrets }: ClusterObservation): Condition[] {

@@ -1,37 +1,91 @@
-/** What the Secret of a PikaTable's `connectionSecret` shall hold. Pure. */
+/** What the `connectionSecret` of a PikaTable, and that of each of its users, shall hold. Pure. */
 
+import { loginOf } from "../../../node/meta/table-users.ts";
 import { bindingEntries } from "../../api/v1alpha1/binding.ts";
+import { previousKeyOf, type SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
-import { bindingSecret } from "../../resources/certificates.ts";
+import { bindingSecret, type SecretTexts } from "../../resources/certificates.ts";
 import { listOwnSecrets, PORTS, secretNames } from "../../resources/child-names.ts";
 import type { PlannedChild } from "../../resources/cluster-blueprint.ts";
+import type { TablePlan } from "./plan-table.ts";
+import { readTablePasswords } from "./plan-users.ts";
 import { type TableObservation, tableNameOf } from "./table-observation.ts";
 import { fail, type Unfinished } from "./task.ts";
 
+export interface Binding {
+  /** Of the Secret. */
+  readonly name: string;
+  /** The field that names it, for messages. */
+  readonly field: string;
+  /** Undefined for the table's own. */
+  readonly user: string | undefined;
+  readonly login: string;
+  /** The current one first. Undefined until the managers have them: applications must not get a password earlier. */
+  readonly passwords: readonly string[] | undefined;
+  /** Some node has not applied them yet. */
+  readonly isSpreading: boolean;
+  /** Why it must not be written. */
+  readonly fault: Unfinished | undefined;
+}
+
+/** The table's first, and then the users' in the order of the spec. */
+export function listBindings(observation: TableObservation, plan: TablePlan): Binding[] {
+  const { live, spec } = observation;
+  const table = tableNameOf(live);
+  const isSpreading = (plan.known?.behind?.length ?? 0) > 0;
+  const own = {
+    name: spec.connectionSecret ?? "",
+    field: "spec.connectionSecret",
+    user: undefined,
+    login: table,
+    ref: spec.passwordSecretRef,
+    passwords: plan.isSaid && readTablePasswords(observation).passwords,
+  };
+  const ofUsers = (spec.users ?? []).map(({ name, connectionSecret = "", passwordSecretRef }, index) => ({
+    name: connectionSecret,
+    field: `spec.users[${index}].connectionSecret`,
+    user: name,
+    login: loginOf(table, name),
+    ref: passwordSecretRef,
+    passwords: plan.users?.storedPasswords.get(name),
+  }));
+  const wanted = [own, ...ofUsers].filter(({ name }) => name !== "");
+  if (wanted.length === 0) return [];
+  const findLeak = guardOf(observation);
+  return wanted.map(({ ref, ...binding }) => {
+    const { name, field } = binding;
+    const first = wanted.find((other) => other.name === name)?.field;
+    const fault = first === field ? findLeak(name, ref) : `${first} has the name ${name}, too; take another name`;
+    return {
+      ...binding,
+      isSpreading,
+      fault: fault === undefined ? undefined : fail("InvalidSpec", `${field}: ${fault}`),
+    };
+  });
+}
+
 /** Who may edit a PikaTable must not get at what opens all tables, nor take a name that the cluster needs. */
-export function findBindingFault({ spec, cluster }: TableObservation): Unfinished | undefined {
-  const { connectionSecret, clusterRef, passwordSecretRef: ref } = spec;
-  if (!connectionSecret) return undefined;
-  const own = listOwnSecrets(clusterRef.name);
-  if (own.includes(connectionSecret)) {
-    return fail(
-      "InvalidSpec",
-      `spec.connectionSecret: ${connectionSecret} is a Secret of the cluster; take another name`,
-    );
-  }
+function guardOf({
+  spec,
+  cluster,
+}: TableObservation): (name: string, ref: SecretKeyRef | undefined) => string | undefined {
+  const own = listOwnSecrets(spec.clusterRef.name);
   const { auth, etcd, tls, backup } = clusterSpec.safeParse(cluster?.spec).data ?? {};
   const named = [
     etcd?.external?.authSecretRef,
     etcd?.external?.tlsSecretRef,
     tls?.secretRef,
+    tls?.clientCertificates?.caSecretRef,
     backup?.credentialsSecretRef,
   ].map((each) => each?.name);
   const admin = auth?.adminSecretRef;
-  if (!ref || !([...own, ...named].includes(ref.name) || (ref.name === admin?.name && ref.key === admin.key))) {
-    return undefined;
-  }
-  const message = `spec.connectionSecret: it would give away a value of the cluster's Secret ${ref.name}; give the table a password of its own`;
-  return fail("InvalidSpec", message);
+  const isAdmin = ({ name, key }: SecretKeyRef) =>
+    name === admin?.name && [admin.key, previousKeyOf(admin.key)].includes(key);
+  return (name, ref) => {
+    if (own.includes(name)) return `${name} is a Secret of the cluster; take another name`;
+    if (!ref || !([...own, ...named].includes(ref.name) || isAdmin(ref))) return undefined;
+    return `it would give away a value of the cluster's Secret ${ref.name}; use a password of its own`;
+  };
 }
 
 /** The Secret with the certificate that clients are shown, where every node speaks TLS. */
@@ -40,18 +94,35 @@ export function servedCertificateOf({ spec, cluster }: TableObservation): string
   return mode === "Disabled" ? undefined : secretNames.clients(spec.clusterRef.name);
 }
 
-/** @param ca what that Secret has as `ca.crt`; undefined where there is no TLS. */
-export function planBinding(observation: TableObservation, ca: string | undefined): PlannedChild {
-  const { live, spec, cluster, password, clusterDomain } = observation;
+export interface BindingFacts {
+  /** What the served certificate's Secret has as `ca.crt`; undefined where there is no TLS. */
+  readonly ca: string | undefined;
+  /** What the connection Secret holds now, if it exists. */
+  readonly before?: SecretTexts | undefined;
+}
+
+export function planBinding(
+  observation: TableObservation,
+  binding: Binding,
+  { ca, before }: BindingFacts,
+): PlannedChild {
+  const { live, spec, cluster, clusterDomain } = observation;
   const { namespace = "" } = live.metadata;
-  const { clusterRef, passwordSecretRef: ref, connectionSecret = "" } = spec;
+  const { clusterRef } = spec;
   const certified = ca === undefined ? undefined : cluster?.status?.tls?.clients?.host;
   const entries = bindingEntries({
     host: certified ?? `${clusterRef.name}.${namespace}.svc.${clusterDomain}`,
     port: PORTS.client,
-    table: tableNameOf(live),
-    password: Buffer.from((ref && password?.[ref.key]) ?? "", "base64").toString("utf8"),
+    table: binding.login,
+    password: choosePassword(binding, before),
     tls: ca === undefined ? undefined : { ca },
   });
-  return bindingSecret({ namespace, name: clusterRef.name }, connectionSecret, entries);
+  return bindingSecret({ namespace, name: clusterRef.name }, binding.name, entries);
+}
+
+/** Until all nodes have the new password, the Secret keeps the one that they all accept. A revoked one is replaced at once. */
+function choosePassword({ login, passwords = [], isSpreading }: Binding, before: SecretTexts | undefined): string {
+  const [current = "", previous] = passwords;
+  if (!isSpreading || previous === undefined) return current;
+  return before?.username === login && before.password === previous ? previous : current;
 }

@@ -21,9 +21,10 @@ import { DISRUPTION_BUDGETS, STATEFUL_SETS } from "../../resources/kinds.ts";
 import { nodeMemoryBytes } from "../../resources/node-memory.ts";
 import { totalOf } from "../../resources/node-spread.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
+import { readAdminPasswords } from "./admin-passwords.ts";
 import { BLOCKED_RETRY_MS } from "./balance.ts";
 import { joinNames } from "./certificate-facts.ts";
-import { chooseClientCertificate, planClientCertificate, tlsConfigOf } from "./client-tls.ts";
+import { findClientTlsFault, planClientCertificate, tlsConfigOf } from "./client-tls.ts";
 import { type Claim, type ClusterObservation, weakSlots } from "./cluster-observation.ts";
 import { diagnosePods } from "./diagnose-pods.ts";
 import { findEngineWait } from "./engine-status.ts";
@@ -266,12 +267,10 @@ function planDesired(
   { observation, settings, hashPassword }: PlanInput,
   clusterId: string,
 ): PutClusterRequest | undefined {
-  const { live, spec, manager, userSecrets, adminSecret } = observation;
+  const { live, spec, manager } = observation;
   if (manager.kind === "Away") return undefined;
-  const ref = spec.auth?.adminSecretRef;
-  const encoded = ref ? userSecrets.get(ref.name)?.[ref.key] : adminSecret;
-  if (encoded === undefined) return undefined;
-  const password = Buffer.from(encoded, "base64").toString("utf8");
+  const passwords = readAdminPasswords(observation)?.passwords;
+  if (passwords === undefined) return undefined;
   const owner = live.metadata.uid ?? "";
   const generation = live.metadata.generation ?? 0;
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
@@ -280,7 +279,7 @@ function planDesired(
   const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
   const wanted = {
     nodes: spec.nodes.replicas,
-    adminPasswordHashes: [hashPassword(password)],
+    adminPasswordHashes: passwords.map((password) => hashPassword(password)),
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
     ...level,
     ...newer,
@@ -298,8 +297,7 @@ function planDesired(
     isSameData(known.spec.placement, wanted.placement) &&
     isSameData(known.spec.backup, wanted.backup) &&
     isSameData(known.spec.machineZones, wanted.machineZones) &&
-    known.spec.adminPasswordHashes.length === 1 &&
-    known.spec.adminPasswordHashes[0] === wanted.adminPasswordHashes[0] &&
+    isSameData(known.spec.adminPasswordHashes, wanted.adminPasswordHashes) &&
     isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
   return isKnown ? undefined : { owner, generation, adopt: known.clusterId, spec: wanted };
 }
@@ -339,7 +337,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
     ["storage", judgeClaims(observation, blueprint.clusterId, judged.spread.spread)],
     ["scale in", judgeScaleIn(judged)],
     ["slots", judgeSlots(observation)],
-    ["client certificate", chooseClientCertificate(observation).fault ?? COMPLETE],
+    ["client certificate", findClientTlsFault(observation) ?? COMPLETE],
     ["feature level", judgeLevel(observation)],
   ];
   return results.map(([task, result]) => ({ task, result }));

@@ -1,10 +1,7 @@
 /** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
 
-import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
 import type { PutTableRequest, TableReply } from "../../../node/meta/manager-api.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import {
-  CONSISTENT_LEVEL,
   DEFAULT_CONSISTENT_REPLICAS,
   describeLostMajority,
   describeModeChange,
@@ -13,14 +10,15 @@ import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
 import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/placement.ts";
-import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
-import { findUnbuiltOfTable } from "../../api/v1alpha1/unbuilt.ts";
+import type { TableFeatures } from "../../api/v1alpha1/table-features.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
+import { findFieldAbove } from "../../manager/core/field-levels.ts";
 import { findUnplaced } from "./balance.ts";
 import type { LeadingManager } from "./cluster-observation.ts";
 import { MAJORITY_LOST, REASON_PATTERN, SUSPENDED } from "./conditions.ts";
 import { findRestoreFault, restoreMarkOf } from "./plan-restore.ts";
+import { planUsers, planUsersOnly, readTablePasswords, type UsersPlan } from "./plan-users.ts";
 import {
   awaitsRestore,
   type LiveTable,
@@ -44,12 +42,36 @@ export interface TablePlan {
   readonly isSaid?: true;
   /** Name of its connection Secret, where that is there. */
   readonly binding?: string | undefined;
+  /** Names of its users' connection Secrets that are there. */
+  readonly userBindings?: readonly string[];
+  /** Absent if the table is not this PikaTable's to change. */
+  readonly users?: UsersPlan;
+  /** What the manager shall be told if it refuses `desired`, in order, until it accepts one. */
+  readonly fallbacks?: readonly PutTableRequest[];
 }
 
 export function planTable(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
   const { live, manager } = observation;
   const known = manager.kind === "Leads" ? manager.tables.find(({ name }) => name === tableNameOf(live)) : undefined;
   const barred = findBar(observation);
+  if (barred) return { unfinished: barred, desired: undefined, known };
+  const users = planUsers(observation, known, hashPassword);
+  const plan = planSpec(observation, known, { users, hashPassword });
+  const [desired, ...fallbacks] = [
+    ...(plan.desired ? [plan.desired] : []),
+    ...planUsersOnly(observation, known, users.features),
+  ];
+  return { ...plan, users, desired, fallbacks };
+}
+
+function planSpec(
+  observation: TableObservation,
+  known: TableReply | undefined,
+  { users, hashPassword }: { readonly users: UsersPlan; readonly hashPassword: (password: string) => string },
+): TablePlan {
+  const { manager } = observation;
+  const { passwords, fault } = readTablePasswords(observation);
+  const barred = fault ?? findCapacityFault(observation) ?? (known ? undefined : users.quotaFault);
   if (barred) return { unfinished: barred, desired: undefined, known };
   if (manager.kind === "Away") {
     // As it should be, as its cluster is; what was edited meanwhile the managers are told when they are back.
@@ -71,16 +93,19 @@ export function planTable(observation: TableObservation, hashPassword: (password
       known,
     };
   }
-  const held = findRestoreFault(observation, known) ?? judgeLevel(observation);
+  const held = findRestoreFault(observation, known) ?? judgeLevel(observation, users.features);
   if (held) return { unfinished: held, desired: undefined, known };
-  const base = requestOf(observation, hashPassword);
-  const request = { ...base, spec: { ...base.spec, ...restoreMarkOf(observation, known) } };
+  const base = requestOf(
+    observation,
+    passwords.map((password) => hashPassword(password)),
+  );
+  const request = { ...base, spec: { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) } };
   if (known && isSaid(known, request)) {
     const unplaced = findUnplaced(known, manager.moves);
     // A lack of nodes explains slots without leaders or followers. A move does not.
     const unfinished = unplaced?.reason === "InsufficientCapacity" ? unplaced : (judge(known) ?? unplaced);
     const writeFault = findTableWriteFault(known, manager.nodes, observation.cluster);
-    return { unfinished: writeFault ?? unfinished, desired: undefined, known, isSaid: true };
+    return { unfinished: writeFault ?? users.faults[0] ?? unfinished, desired: undefined, known, isSaid: true };
   }
   const frozen = known && known.spec.slots !== request.spec.slots;
   if (frozen) {
@@ -95,13 +120,16 @@ function levelTwoFields(spec: TableObservation["spec"]) {
 }
 
 /** Waits for the field that needs the highest level. */
-function judgeLevel({ live, spec, cluster, manager }: TableObservation): Unfinished | undefined {
-  const [field, level] = awaitsRestore(live)
-    ? ["restore", BACKUP_LEVEL]
-    : spec.consistency === "Consistent"
-      ? ["consistency", CONSISTENT_LEVEL]
-      : [Object.keys(levelTwoFields(spec))[0], FAILOVER_LEVEL];
-  if (field === undefined || Number(cluster?.status?.featureLevel ?? 1) >= level) return undefined;
+function judgeLevel(observation: TableObservation, features: TableFeatures): Unfinished | undefined {
+  const { live, cluster, manager } = observation;
+  const spec = {
+    ...requestOf(observation, []).spec,
+    ...features,
+    ...(awaitsRestore(live) && { restore: true as const }),
+  };
+  const later = findFieldAbove(Number(cluster?.status?.featureLevel ?? 1), spec);
+  if (later === undefined) return undefined;
+  const { field, level } = later;
   const held = findHeldBelow(level, clusterSpec.safeParse(cluster?.spec).data?.featureLevel ?? "");
   if (held !== undefined) return fail("NotSupported", `spec.${field}: ${held}`);
   const isAccepted = manager.kind === "Leads" && (manager.acceptedLevel ?? 1) >= level;
@@ -140,9 +168,7 @@ export function judgeRefusal(
 }
 
 function findBar(observation: TableObservation): Unfinished | undefined {
-  const { live, spec, cluster, siblings, password } = observation;
-  const [unbuilt] = findUnbuiltOfTable(spec);
-  if (unbuilt) return fail("NotSupported", `spec.${unbuilt.path.join(".")}: ${unbuilt.reason}`);
+  const { live, spec, cluster, siblings } = observation;
   const name = tableNameOf(live);
   const older = siblings.find((other) => tableNameOf(other) === name && isOlder(other, live));
   if (older) return fail("Conflict", `PikaTable ${older.metadata.name} is older and has the table ${name} already`);
@@ -151,17 +177,11 @@ function findBar(observation: TableObservation): Unfinished | undefined {
   if (cluster.metadata.deletionTimestamp !== undefined) {
     return waitFor("ClusterNotFound", `PikaCluster ${spec.clusterRef.name} is being deleted`);
   }
-  const ref = spec.passwordSecretRef;
-  if (ref && password === undefined) {
-    return waitFor("SecretNotFound", `spec.passwordSecretRef: there is no Secret ${ref.name}`);
-  }
-  if (ref && (password?.[ref.key] ?? "") === "") {
-    return waitFor("SecretNotFound", `spec.passwordSecretRef: Secret ${ref.name} has no value for the key ${ref.key}`);
-  }
-  const fault = ref && findPasswordFault(decode(password?.[ref.key]));
-  if (fault)
-    return waitFor("SecretInvalid", `spec.passwordSecretRef: the value of ${ref.key} in Secret ${ref.name} ${fault}`);
-  const parsed = clusterSpec.safeParse(cluster.spec);
+  return undefined;
+}
+
+function findCapacityFault({ spec, cluster }: TableObservation): Unfinished | undefined {
+  const parsed = clusterSpec.safeParse(cluster?.spec);
   const nodes = parsed.success ? parsed.data.nodes.replicas : undefined;
   if (nodes !== undefined && (spec.replicas ?? 1) > nodes) {
     const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;
@@ -182,10 +202,6 @@ function findBar(observation: TableObservation): Unfinished | undefined {
   return undefined;
 }
 
-function decode(encoded: string | undefined): string {
-  return Buffer.from(encoded ?? "", "base64").toString("utf8");
-}
-
 function isOlder(a: LiveTable, b: LiveTable): boolean {
   const age = ({ metadata }: LiveTable) => [metadata.creationTimestamp ?? "", metadata.uid ?? ""] as const;
   const [aTime, aUid] = age(a);
@@ -193,10 +209,8 @@ function isOlder(a: LiveTable, b: LiveTable): boolean {
   return aTime === bTime ? aUid < bUid : aTime < bTime;
 }
 
-function requestOf(observation: TableObservation, hashPassword: (password: string) => string): PutTableRequest {
-  const { live, spec, password, manager } = observation;
-  const ref = spec.passwordSecretRef;
-  const text = ref && decode(password?.[ref.key]);
+function requestOf(observation: TableObservation, passwordHashes: string[]): PutTableRequest {
+  const { live, spec, manager } = observation;
   return {
     owner: live.metadata.uid ?? "",
     generation: live.metadata.generation ?? 0,
@@ -206,7 +220,7 @@ function requestOf(observation: TableObservation, hashPassword: (password: strin
       replicas: spec.replicas ?? defaultReplicasOf(spec),
       consistency: spec.consistency,
       clientRouting: spec.clientRouting,
-      passwordHashes: text === undefined ? [] : [hashPassword(text)],
+      passwordHashes,
       ...levelTwoFields(spec),
     },
   };
@@ -228,7 +242,8 @@ function judge(table: TableReply): Unfinished | undefined {
   const lostMajority = describeLostMajority(slots);
   if (lostMajority !== undefined) return retry(MAJORITY_LOST, `${lostMajority}${detail()}`);
   const [first] = behind ?? [];
-  if (first !== undefined) return retry("Applying", `${first} has not applied the table's current password yet`);
+  const credentials = table.spec.users ? "users and passwords" : "password";
+  if (first !== undefined) return retry("Applying", `${first} has not applied the table's current ${credentials} yet`);
   const change = describeModeChange(table);
   if (change !== undefined && slots.withLeader === slots.total)
     return retry("ChangingConsistency", `${change}${detail()}`);

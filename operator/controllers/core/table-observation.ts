@@ -8,6 +8,7 @@ import type { tableStatus } from "../../api/v1alpha1/pika-table-status.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { LiveCluster, UserSecret } from "./cluster-observation.ts";
+import type { Unfinished } from "./task.ts";
 
 export type TableSpec = PikaTable["spec"];
 /** Conditions without their times: the writer has them. */
@@ -52,6 +53,10 @@ export interface TableObservation {
   /** The PikaTables of the cluster, this one too. */
   readonly siblings: readonly LiveTable[];
   readonly password: UserSecret;
+  /** The Secrets that `spec.users` name, by name. */
+  readonly userSecrets?: ReadonlyMap<string, UserSecret>;
+  /** Why the operator may not read a password's Secret, by its name. Such a Secret is undefined above. */
+  readonly unreadable?: ReadonlyMap<string, Unfinished>;
   readonly manager: TablesView;
   readonly clusterDomain: string;
   readonly nowMs: number;

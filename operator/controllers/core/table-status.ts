@@ -14,6 +14,7 @@ import { judgeAvailable } from "./failover-conditions.ts";
 import { doubtOfTable } from "./password-doubts.ts";
 import { RESTORING, restorePartOf } from "./plan-restore.ts";
 import type { TablePlan } from "./plan-table.ts";
+import { judgeQuota, judgeUsers, quotaPartOf } from "./table-conditions.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 import { settleUsage, sizeText, tableUsageOf } from "./usage.ts";
 import { findTableWriteFault } from "./write-faults.ts";
@@ -53,11 +54,15 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
     ...(usage ? { ...usage.values, size: sizeText(usage.values.bytes), usageTime: usage.time } : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
+    ...(plan.userBindings?.length ? { userBindings: plan.userBindings.map((name) => ({ name })) } : {}),
+    ...quotaPartOf(observation, known, usage?.values.bytes),
     ...restorePartOf(observation, plan.isSaid && known, plan.unfinished),
     conditions: progressConditions(tableProgressOf(observation, plan), [
       ...aspects(plan, observation),
       ...doubtOfTable(observation),
       ...judgeCrowding(observation, plan),
+      ...judgeUsers(observation, plan),
+      ...judgeQuota(observation, known),
     ]),
   };
 }

@@ -4,13 +4,15 @@
  * waited for. Pure.
  */
 
+import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../api/v1alpha1/client-tls.ts";
 import { addedOptions, findConfigFault } from "../../api/v1alpha1/node-config.ts";
 import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
 import { ENGINE_FIELD, ENGINE_SINCE } from "../../api/v1alpha1/storage-engines.ts";
 import { findUnbuiltOfCluster } from "../../api/v1alpha1/unbuilt.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../resources/configuration.ts";
-import { chooseClientCertificate } from "./client-tls.ts";
+import { readAdminPasswords } from "./admin-passwords.ts";
+import { findClientTlsBlocker } from "./client-tls.ts";
 import type { ClusterObservation, ClusterSpec, UserSecret } from "./cluster-observation.ts";
 import { findPemFault } from "./pem-fault.ts";
 import { findVersionFault, hasSince, releaseOf } from "./release.ts";
@@ -20,28 +22,40 @@ import { COMPLETE, fail, type TaskResult, waitFor } from "./task.ts";
 export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): TaskResult {
   const { spec } = observation;
   const refused =
-    findUnsupported(spec) ?? findTlsTooNew(observation, settings) ?? findEngineTooNew(observation, settings);
+    findUnsupported(spec) ??
+    findTlsTooNew(observation, settings) ??
+    findClientCertificatesTooNew(observation, settings) ??
+    findEngineTooNew(observation, settings);
   if (refused) return fail("NotSupported", refused);
   const tooNew = findVersionFault(observation, settings);
   if (tooNew) return fail("UnsupportedVersion", tooNew);
   const wrong = findWrongOption(observation, settings);
   if (wrong) return fail("InvalidSpec", wrong);
-  if (spec.tls.mode !== "Disabled" && spec.tls.secretRef === undefined) {
-    return fail("InvalidSpec", `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef`);
+  if (spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls)) {
+    return fail(
+      "InvalidSpec",
+      `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`,
+    );
   }
-  // A bad renewal stops nothing, since the nodes keep the certificate that they have.
-  const { certificate, fault } = chooseClientCertificate(observation);
-  return fault && !certificate ? fault : checkSecrets(observation);
+  return findClientTlsBlocker(observation) ?? checkSecrets(observation);
 }
 
 const CLIENT_TLS_SINCE = "0.2.0";
 
 function findTlsTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
-  const { mode, secretRef } = observation.spec.tls;
-  if ((mode === "Disabled" && !secretRef) || hasSince(observation, settings, CLIENT_TLS_SINCE)) return undefined;
-  const field = mode === "Disabled" ? "secretRef" : "mode";
+  const { tls } = observation.spec;
+  const isUnused = tls.mode === "Disabled" && !hasCertificateSource(tls);
+  if (isUnused || hasSince(observation, settings, CLIENT_TLS_SINCE)) return undefined;
+  const field = tls.mode !== "Disabled" ? "mode" : tls.certManager ? "certManager" : "secretRef";
   const { version } = releaseOf(observation, settings);
   return `spec.tls.${field}: TLS for clients came with version ${CLIENT_TLS_SINCE}, and nodes of ${version} have none: set spec.version, or leave it out`;
+}
+
+function findClientCertificatesTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+  if (!observation.spec.tls.clientCertificates || hasSince(observation, settings, CLIENT_CERTIFICATES_SINCE))
+    return undefined;
+  const { version } = releaseOf(observation, settings);
+  return `spec.tls.clientCertificates came with version ${CLIENT_CERTIFICATES_SINCE}, and nodes of ${version} cannot check them: set spec.version, or leave it out`;
 }
 
 function findEngineTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
@@ -106,25 +120,19 @@ function checkSecrets(observation: ClusterObservation): TaskResult {
   const tls = spec.etcd?.external?.tlsSecretRef;
   const torn = tls && findTlsFault(userSecrets.get(tls.name) ?? {});
   if (tls && torn) return waitFor("SecretInvalid", `spec.etcd.external.tlsSecretRef: in Secret ${tls.name} ${torn}`);
-  const ref = spec.auth?.adminSecretRef;
-  return ref
-    ? checkPassword(
-        `spec.auth.adminSecretRef: the value of ${ref.key} in Secret ${ref.name}`,
-        userSecrets.get(ref.name)?.[ref.key],
-      )
-    : checkOwnPassword(observation);
+  if (!spec.auth?.adminSecretRef) return checkOwnPassword(observation);
+  const fault = readAdminPasswords(observation)?.fault;
+  return fault ? waitFor(fault.reason, `spec.auth.adminSecretRef: ${fault.message}`) : COMPLETE;
 }
 
 /** The administrator's password that the operator made may be changed by hand. */
-function checkOwnPassword({ live, adminSecret }: ClusterObservation): TaskResult {
-  const name = secretNames.admin(live.metadata.name ?? "");
-  const where = `the value of ${ADMIN_KEY} in Secret ${name} (delete it to get a new one)`;
-  return adminSecret === undefined ? COMPLETE : checkPassword(where, adminSecret);
-}
-
-function checkPassword(where: string, encoded = ""): TaskResult {
-  const fault = findPasswordFault(Buffer.from(encoded, "base64").toString("utf8"));
-  return fault ? waitFor("SecretInvalid", `${where} ${fault}`) : COMPLETE;
+function checkOwnPassword(observation: ClusterObservation): TaskResult {
+  const { live, adminSecret } = observation;
+  if (adminSecret === undefined) return COMPLETE;
+  const where = `the value of ${ADMIN_KEY} in Secret ${secretNames.admin(live.metadata.name ?? "")} (delete it to get a new one)`;
+  const fault = findPasswordFault(Buffer.from(adminSecret, "base64").toString("utf8"));
+  const message = fault ? `${where} ${fault}` : readAdminPasswords(observation)?.fault?.message;
+  return message === undefined ? COMPLETE : waitFor("SecretInvalid", message);
 }
 
 /** A manager that were started with it would end, one that runs would not take it. */

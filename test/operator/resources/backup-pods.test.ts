@@ -123,3 +123,12 @@ test("NetworkPolicies name the archiver and restores only while there are some",
   const admitted = [...textOf({ backup: S3 }, false).matchAll(/"port":(\d+)[^\]]*\],"from":\[[^\]]*"archiver"/g)];
   expect(admitted.map(([, port]) => port)).toEqual(["9230", "9222"]);
 });
+
+test("a restore presents its client certificate", () => {
+  const tls = { caKey: "ca.crt", serverName: undefined };
+  const job = jobOf({}, { ...S3, clientCertificateSecretRef: { name: "restorer" } }, { tls });
+  const folder = "/etc/pika/target-certificate";
+  expect(argsOf(job)).toContain(`--target-cert-file ${folder}/tls.crt --target-key-file ${folder}/tls.key`);
+  expect(podOf(job).volumes.map(({ secret }) => secret?.secretName)).toContain("restorer");
+  expect(argsOf(jobOf({}, S3, { tls }))).not.toContain("--target-cert-file");
+});

@@ -19,6 +19,8 @@ export const READY_REASONS: Readonly<Record<string, string>> = {
   BackupFailed: "A PikaBackup could not be taken, or is no longer in the archive. Create another one.",
   BackupNotConfigured: "The cluster of a PikaBackup has no `spec.backup`.",
   CertificatesInvalid: "The CA in the Secret `<cluster>-ca` is malformed, expired or belongs to another cluster.",
+  CertificateNotReady: "cert-manager has not issued the Certificate of `tls.certManager`.",
+  CertManagerMissing: "The spec has `tls.certManager`, and cert-manager's CRD is not installed.",
   ChangingConsistency: "The table is served, and is changing to the `consistency` of its spec.",
   ClusterNotFound: "The PikaCluster of a table or backup does not exist or is being deleted.",
   Conflict: "An older PikaTable has the same table name in this cluster.",
@@ -178,8 +180,12 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
       Creating: "False. Internal certificates are being issued.",
       CertificatesInvalid: "False. The CA is malformed, expired or belongs to another cluster.",
       FieldConflict: "False. A Secret with the name of a certificate's Secret has another owner.",
-      SecretNotFound: "False. The Secret of `tls.secretRef` is missing. Nodes keep the last good certificate.",
-      SecretInvalid: "False. The certificate of `tls.secretRef` is unusable. Nodes keep the last good one.",
+      SecretNotFound:
+        "False. The Secret of the certificate or of the client CAs is missing. Nodes keep the last good values.",
+      SecretInvalid: "False. The certificate or the client CAs are unusable. Nodes keep the last good ones.",
+      CertificateNotReady: "False. cert-manager has not issued the Certificate. Nodes keep the last good certificate.",
+      CertManagerMissing: "False. cert-manager's CRD is not installed.",
+      Forbidden: "False. The operator may not manage Certificates. See the chart value `rbac.certManager`.",
     },
   },
   BackupHealthy: {
@@ -346,6 +352,31 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
       CertificateNameMismatch: "It is valid for no name of the Service.",
     },
   },
+  FieldsRefused: {
+    on: "PikaTable",
+    meaning:
+      "Present while fields of `users` or `quota` are refused. The message has a line for each. These fields keep their earlier values, and all others are applied. The reason is that of the first line.",
+    reasons: {
+      InvalidSpec: "A user's `rules` or `quota.maxBytes` is invalid.",
+      SecretNotFound: "A user's Secret, or its key, does not exist.",
+      SecretInvalid: "A user's password is unusable.",
+      Forbidden: "The operator may not read a user's Secret.",
+    },
+  },
+  AccessAtRisk: {
+    on: "PikaTable",
+    meaning: "Present while clients can avoid the rules of the table's users. It does not affect `Ready`.",
+    reasons: { NoTablePassword: "The table has no password, so anybody can log in as the table with all rights." },
+  },
+  QuotaReached: {
+    on: "PikaTable",
+    meaning:
+      "Present while the quota holds clients back. A cache that evicts does not have it. It does not affect `Ready`.",
+    reasons: {
+      TableFull: "The table is at `quota.maxBytes`, and writes that grow it get `OOM`.",
+      Throttled: "Commands are delayed to keep them within `quota.maxOpsPerSecond`.",
+    },
+  },
   PasswordDoubtful: {
     on: "both",
     meaning: "Present while a password has characters that were probably not intended.",
@@ -389,6 +420,7 @@ export const OTHER_WORDS: readonly string[] = [
   "ErrImagePull",
   "ImagePullBackOff",
   "InvalidImageName",
+  "Issuing",
   "NoLeader",
   "NoRoom",
   "Normal",

@@ -749,7 +749,7 @@ spec:
                   properties:
                     adminSecretRef:
                       type: object
-                      description: Password of the user admin.
+                      description: Password of the user admin. A password under <key>-previous in the same Secret is accepted too.
                       required:
                         - name
                         - key
@@ -772,6 +772,8 @@ spec:
                       message: "at most one of secretRef and certManager may be set: remove one"
                     - rule: "!has(self.mode) || self.mode != 'Required' || has(self.secretRef) || has(self.certManager)"
                       message: "mode Required needs a certificate: set secretRef or certManager"
+                    - rule: "!has(self.clientCertificates) || (has(self.mode) && self.mode == 'Required')"
+                      message: "clientCertificates needs mode Required, because a plain connection has no certificate: set it"
                   properties:
                     mode:
                       type: string
@@ -794,7 +796,7 @@ spec:
                           maxLength: 253
                     certManager:
                       type: object
-                      description: Not supported yet. Create a cert-manager Certificate yourself and name its Secret in secretRef.
+                      description: Has cert-manager issue the certificate, instead of secretRef. The operator maintains the Certificate <cluster>-clients for the names of the Service and of the nodes.
                       required:
                         - issuerRef
                       properties:
@@ -820,6 +822,29 @@ spec:
                               description: API group of the issuer.
                               maxLength: 253
                               default: cert-manager.io
+                    clientCertificates:
+                      type: object
+                      description: Requires a certificate from every client, in addition to its password. Needs mode Required and version 0.3.0. Adding or removing this field restarts the nodes one at a time.
+                      required:
+                        - caSecretRef
+                      properties:
+                        caSecretRef:
+                          type: object
+                          description: The CAs that may issue client certificates, as PEM. A change of them needs no restart.
+                          required:
+                            - name
+                            - key
+                          properties:
+                            name:
+                              type: string
+                              description: Name of the Secret, in the same namespace.
+                              minLength: 1
+                              maxLength: 253
+                            key:
+                              type: string
+                              description: Key within the Secret.
+                              minLength: 1
+                              maxLength: 253
                 service:
                   type: object
                   description: The Service that clients connect to.
@@ -1415,6 +1440,13 @@ spec:
                           type: string
                           description: A name of the Service that the certificate covers.
                           maxLength: 253
+                        requiresCertificate:
+                          type: boolean
+                          description: True once all nodes require client certificates.
+                    certificateName:
+                      type: string
+                      description: The cert-manager Certificate that the operator maintains for spec.tls.certManager.
+                      maxLength: 253
                 backup:
                   type: object
                   description: What the archive can restore. `pika backup list` shows it for each table.

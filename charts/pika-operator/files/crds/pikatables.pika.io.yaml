@@ -67,6 +67,11 @@ spec:
           jsonPath: .status.restore.percent
           description: Percentage of spec.restore that is done.
           priority: 1
+        - name: Quota
+          type: string
+          jsonPath: .status.quota.summary
+          description: Size and quota.maxBytes.
+          priority: 1
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
@@ -171,7 +176,7 @@ spec:
                   default: Hash
                 passwordSecretRef:
                   type: object
-                  description: Password of the table. If unset, anybody who can connect can use the table.
+                  description: Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, anybody who can connect can use the table.
                   required:
                     - name
                     - key
@@ -191,27 +196,100 @@ spec:
                   description: Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.
                   maxLength: 253
                   pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
+                users:
+                  type: array
+                  description: Users with limited rights in this table. Needs feature level 3.
+                  maxItems: 128
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    description: A user of the table.
+                    required:
+                      - name
+                      - passwordSecretRef
+                      - rules
+                    x-kubernetes-validations:
+                      - rule: "!self.rules.matches('(^|[[:space:]])[<>#!]')"
+                        message: "rules may not contain a password or its hash (>, <, #, !): put the password into the Secret of passwordSecretRef"
+                        fieldPath: .rules
+                    properties:
+                      name:
+                        type: string
+                        description: Name of the user. It logs in as <table>_<name>.
+                        minLength: 1
+                        maxLength: 63
+                        pattern: ^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$
+                      passwordSecretRef:
+                        type: object
+                        description: Password of the user. A password under <key>-previous in the same Secret is accepted too.
+                        required:
+                          - name
+                          - key
+                        properties:
+                          name:
+                            type: string
+                            description: Name of the Secret, in the same namespace.
+                            minLength: 1
+                            maxLength: 253
+                          key:
+                            type: string
+                            description: Key within the Secret.
+                            minLength: 1
+                            maxLength: 253
+                      rules:
+                        type: string
+                        description: Redis ACL rules without passwords, such as +@read ~app:*. The user starts with no rights, and is on unless the rules say off.
+                        maxLength: 4096
+                      connectionSecret:
+                        type: string
+                        description: Name of a Secret that the operator maintains with this user's login, like the table's connectionSecret.
+                        maxLength: 253
+                        pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
                 clientRouting:
                   type: string
-                  description: Whether a node forwards a command to the slot's leader, or redirects the client as Redis Cluster does.
+                  description: Forward sends a command on to the slot's leader. Redirect redirects the client, as Redis Cluster does. Standalone forwards, describes the table as one Redis without cluster support, and needs feature level 3.
                   enum:
                     - Forward
                     - Redirect
+                    - Standalone
                   default: Forward
+                redisVersion:
+                  type: string
+                  description: The Redis version that the table reports, and whose reply formats it uses. Defaults to 7.0. 7.4 needs feature level 3.
+                  enum:
+                    - "7.0"
+                    - "7.4"
                 quota:
                   type: object
-                  description: Not supported yet. Limits of the table.
+                  description: Limits of the table. Needs feature level 3.
+                  x-kubernetes-validations:
+                    - rule: "!has(self.evictionPolicy) || self.evictionPolicy == 'noeviction' || has(self.maxBytes)"
+                      message: spec.quota.evictionPolicy needs quota.maxBytes, the size at which keys are evicted
                   properties:
                     maxBytes:
                       type: string
-                      description: Maximum size of keys and values.
+                      description: Maximum size of the keys and values of one replica, uncompressed. If unset, there is no limit.
                       maxLength: 20
                       pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                     maxOpsPerSecond:
                       type: integer
-                      description: Maximum number of commands per second.
+                      description: Maximum number of commands per second at all nodes together. Further commands are delayed.
                       minimum: 1
                       maximum: 9007199254740991
+                    evictionPolicy:
+                      type: string
+                      description: Which keys are deleted at maxBytes, as Redis's maxmemory-policy. Defaults to noeviction, which refuses writes with OOM instead.
+                      enum:
+                        - noeviction
+                        - allkeys-lru
+                        - allkeys-lfu
+                        - allkeys-random
+                        - volatile-lru
+                        - volatile-lfu
+                        - volatile-random
+                        - volatile-ttl
                 leaders:
                   type: string
                   description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed while the table is asynchronous.
@@ -329,6 +407,17 @@ spec:
                       description: ID of the archived cluster. Needed only if several clusters in the archive have such a table.
                       maxLength: 32
                       pattern: ^[0-9a-f]{32}$
+                    clientCertificateSecretRef:
+                      type: object
+                      description: Secret with tls.crt and tls.key that the restore presents, if the cluster has tls.clientCertificates.
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the object, in the same namespace.
+                          minLength: 1
+                          maxLength: 253
                     scratch:
                       type: object
                       description: A temporary volume on which the restore rebuilds the archived slots. Defaults to an emptyDir.
@@ -461,6 +550,36 @@ spec:
                       type: string
                       description: Name of the Secret.
                       maxLength: 253
+                userBindings:
+                  type: array
+                  description: The users' connection Secrets that exist.
+                  maxItems: 256
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    description: A connection Secret.
+                    required:
+                      - name
+                    properties:
+                      name:
+                        type: string
+                        description: Name of the Secret.
+                        maxLength: 253
+                quota:
+                  type: object
+                  description: Use of the quota. Present while quota.maxBytes is in force.
+                  properties:
+                    usedPercent:
+                      type: integer
+                      description: bytes as a percentage of quota.maxBytes. It is as coarse as bytes, and can exceed 100.
+                      minimum: 0
+                      maximum: 9007199254740991
+                    summary:
+                      type: string
+                      description: size and quota.maxBytes for people, such as 1.2GB/21.5GB.
+                      maxLength: 40
                 restore:
                   type: object
                   description: Progress of spec.restore, from the creation of the table on.

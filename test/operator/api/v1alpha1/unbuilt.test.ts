@@ -1,11 +1,9 @@
 import { expect, test } from "vitest";
 import { clusterSpec } from "../../../../operator/api/v1alpha1/pika-cluster.ts";
-import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
-import { findUnbuiltOfCluster, findUnbuiltOfTable } from "../../../../operator/api/v1alpha1/unbuilt.ts";
+import { findUnbuiltOfCluster } from "../../../../operator/api/v1alpha1/unbuilt.ts";
 
 const fieldsOf = (found: readonly { readonly path: readonly string[] }[]) => found.map(({ path }) => path.join("."));
 const ofCluster = (spec: object) => fieldsOf(findUnbuiltOfCluster(clusterSpec.parse({ nodes: {}, ...spec })));
-const ofTable = (spec: object) => fieldsOf(findUnbuiltOfTable(tableSpec.parse({ clusterRef: { name: "c" }, ...spec })));
 
 test("what is left out, or said as it is anyway, is no fault", () => {
   expect(ofCluster({})).toEqual([]);
@@ -13,11 +11,10 @@ test("what is left out, or said as it is anyway, is no fault", () => {
   expect(
     ofCluster({ failover: { mode: "Automatic", detectionSeconds: 2 }, placement: { rebalance: "Automatic" } }),
   ).toEqual([]);
-  expect(ofTable({ consistency: "Consistent" })).toEqual([]);
+  expect(ofCluster({ tls: { certManager: { issuerRef: { name: "i" } } } })).toEqual([]);
 });
 
 test.each([
-  [{ tls: { certManager: { issuerRef: { name: "i" } } } }, "tls.certManager"],
   [{ featureLevel: "0.1" }, "featureLevel"],
   [{ featureLevel: "4" }, "featureLevel"],
   [{ service: { announce: {} } }, "service.announce"],
@@ -28,8 +25,4 @@ test.each([
   [{ featureLevel: "1", failover: { detectionSeconds: 30 } }, "failover"],
 ])("a cluster that asks for what is not built is told the field: %j", (spec, field) => {
   expect(ofCluster(spec)).toEqual([field]);
-});
-
-test("a table, too", () => {
-  expect(ofTable({ quota: {} })).toEqual(["quota"]);
 });

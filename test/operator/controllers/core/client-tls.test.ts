@@ -3,10 +3,12 @@ import { ClientCertificateReader } from "../../../../operator/controllers/client
 import { findUnusedCopy, tlsConfigOf } from "../../../../operator/controllers/core/client-tls.ts";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
+import { findIssuanceFault } from "../../../../operator/controllers/core/issuance.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
 import type { Secret } from "../../../../operator/kube/secret-reader.ts";
 import { inputHash } from "../../../../operator/resources/pod-inputs.ts";
+import { clientTlsParts } from "../../../../operator/resources/pods.ts";
 import { TestAuthority, type TestLeaf } from "../../../support/certificates.ts";
 import {
   base64,
@@ -50,11 +52,12 @@ function seen(
   return observe({ tls }, { clientTls, ...over });
 }
 
-function look(observation: ClusterObservation) {
+function look(observation: ClusterObservation, programVersion = NEW.programVersion) {
+  const settings = { ...NEW, programVersion };
   const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
-  const plan = planCluster({ observation, settings: NEW, fresh, hashPassword });
+  const plan = planCluster({ observation, settings, fresh, hashPassword });
   const unfinished = firstUnfinished(plan.outcomes);
-  const status = clusterStatusOf({ observation, plan, settings: NEW, unfinished });
+  const status = clusterStatusOf({ observation, plan, settings, unfinished });
   const copy = plan.children.find(({ object }) => object.metadata.name === "demo-tls-clients")?.object.data;
   const condition = (type: string) => status.conditions?.find((each) => each.type === type);
   return { plan, unfinished, status, copy, condition };
@@ -138,4 +141,85 @@ test.each([
 test("the copy goes when no pod mounts it any more", () => {
   const unused = (tls: object, count: number) => findUnusedCopy(seen(tls, { kept: good }, { pods: podsWith(count) }));
   expect([unused({}, 1), unused({ secretRef }, 0), unused({}, 0)]).toEqual([undefined, undefined, good]);
+});
+
+const caSecretRef = { name: "clients", key: "ca.crt" };
+const MUTUAL = { mode: "Required", secretRef, clientCertificates: { caSecretRef } };
+
+/** @param ca the value in the Secret of `caSecretRef`, if that exists. @param kept the CAs that the nodes run with. */
+function seenMutual(tls: object, { ca, kept }: { readonly ca?: string; readonly kept?: string }): ClusterObservation {
+  const copy = { ...good, data: { ...good.data, "client-ca.crt": base64(kept ?? "") } };
+  const annotations = { "pika.io/client-tls": "true", ...(kept && { "pika.io/client-certificates": "true" }) };
+  const pods = readyPods("node", 3).map((pod) => ({ ...pod, metadata: { ...pod.metadata, annotations } }));
+  const observation = seen(tls, { given: good, kept: copy }, { pods });
+  const secret = ca === undefined ? undefined : { metadata: {}, data: { "ca.crt": base64(ca) } };
+  const authorities =
+    observation.spec.tls.clientCertificates && new ClientCertificateReader().readAuthorities(secret, caSecretRef);
+  return { ...observation, clientTls: { given: undefined, kept: undefined, ...observation.clientTls, authorities } };
+}
+
+const clientCaOf = (copy: unknown) =>
+  Buffer.from((copy as Record<string, string>)["client-ca.crt"] ?? "", "base64")
+    .toString()
+    .trim();
+
+test("client certificates restart the nodes with the flag, and need version 0.3.0", () => {
+  const observation = seenMutual(MUTUAL, { ca: authority.ca });
+  const { plan, copy, status } = look(observation, "0.3.0");
+  expect(clientCaOf(copy)).toBe(authority.ca);
+  expect(status.tls?.clients?.requiresCertificate).toBeUndefined();
+  const without = look(seenMutual({ mode: "Required", secretRef }, {}), "0.3.0").plan;
+  const flags = [plan, without].map(
+    ({ blueprint }) => blueprint && clientTlsParts(blueprint).flags["tls-client-ca-file"],
+  );
+  expect(flags).toEqual(["/etc/pika/client-tls/client-ca.crt", undefined]);
+  const [one, other] = [plan, without].map(({ blueprint }) => blueprint && inputHash(blueprint, "node"));
+  expect(one).not.toBe(other);
+  expect(look(observation).unfinished).toMatchObject({
+    reason: "NotSupported",
+    message: expect.stringMatching(/^spec.tls.clientCertificates came with version 0.3.0/),
+  });
+});
+
+test.each([
+  [undefined, "SecretNotFound"],
+  ["torn", "SecretInvalid"],
+])("with the client CAs %s no node starts to require certificates, and those that do keep their CAs", (ca, reason) => {
+  const given = ca === undefined ? {} : { ca };
+  const first = look(seenMutual(MUTUAL, given), "0.3.0");
+  expect([first.unfinished?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
+  const { copy, condition, status } = look(seenMutual(MUTUAL, { ...given, kept: authority.ca }), "0.3.0");
+  expect([clientCaOf(copy), status.tls?.clients?.requiresCertificate]).toEqual([authority.ca, true]);
+  expect(condition("CertificatesValid")).toMatchObject({
+    reason,
+    message: expect.stringMatching(/^spec.tls.clientCertificates.caSecretRef: .*keep their current CAs$/),
+  });
+});
+
+test("after the field is removed, the CAs stay for as long as a pod needs the file", () => {
+  const plain = { mode: "Required", secretRef };
+  const observation = seenMutual(plain, { kept: authority.ca });
+  expect(clientCaOf(look(observation, "0.3.0").copy)).toBe(authority.ca);
+  expect(look({ ...observation, pods: [] }, "0.3.0").copy).toMatchObject({ "client-ca.crt": "" });
+});
+
+test("a Certificate that is not ready is reported; it stops a cluster only if there has never been a certificate", () => {
+  const tls = { mode: "Required", certManager: { issuerRef: { name: "ca" } } };
+  const faultOf = (...conditions: object[]) =>
+    findIssuanceFault({ metadata: { name: "demo-clients", generation: 2 }, status: { conditions } });
+  const waiting = { type: "Ready", status: "False", message: "the Secret does not exist", observedGeneration: 2 };
+  expect(faultOf({ ...waiting, status: "True" })).toBeUndefined();
+  expect(faultOf({ ...waiting, status: "True", observedGeneration: 1 })?.message).toContain("has not processed it yet");
+  expect(faultOf(waiting, { type: "Issuing", status: "False", message: "denied" })?.message).toContain(
+    "is not ready: denied;",
+  );
+  const issuance = { name: "demo-clients", fault: faultOf(waiting) };
+  const first = look(seen(tls, {}, { issuance }));
+  expect([first.unfinished?.reason, first.plan.children, first.status.tls?.certificateName]).toEqual([
+    "CertificateNotReady",
+    [],
+    "demo-clients",
+  ]);
+  const later = look(seen(tls, { given: good, kept: good }, { issuance }));
+  expect([later.copy, later.condition("CertificatesValid")?.reason]).toEqual([good.data, "CertificateNotReady"]);
 });

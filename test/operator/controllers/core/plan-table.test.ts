@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
-import { findBindingFault } from "../../../../operator/controllers/core/plan-binding.ts";
+import { listBindings } from "../../../../operator/controllers/core/plan-binding.ts";
 import { acceptedLevelOf, planTable } from "../../../../operator/controllers/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../operator/controllers/core/table-observation.ts";
 import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
@@ -37,6 +37,7 @@ function observeTable(spec: object = {}, over: Partial<TableObservation> = {}): 
 }
 
 const plan = (observation: TableObservation) => planTable(observation, hashPassword);
+const findBindingFault = (observation: TableObservation) => listBindings(observation, plan(observation))[0]?.fault;
 
 test.each<[string, object, Partial<TableObservation>, string, string]>([
   [
@@ -46,7 +47,7 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "Wait",
     "InsufficientCapacity",
   ],
-  ["a quota", { quota: { maxOpsPerSecond: 1 } }, {}, "Fail", "NotSupported"],
+  ["a quota of nothing", { quota: { maxBytes: "0" } }, {}, "Fail", "InvalidSpec"],
   ["no cluster", {}, { cluster: undefined }, "Wait", "ClusterNotFound"],
   ["no Secret", { passwordSecretRef: { name: "s", key: "k" } }, {}, "Wait", "SecretNotFound"],
   [

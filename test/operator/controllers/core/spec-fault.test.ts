@@ -5,7 +5,7 @@ import { strangeSpec } from "../../../../operator/controllers/core/spec-fault.ts
 test.each<[string, object, RegExp]>([
   ["a field", { later: 1 }, /^spec: .*"later"; the CRD comes from a newer operator: upgrade/],
   ["a field within another", { clusterRef: { name: "demo", zone: "a" } }, /^spec\.clusterRef: .*"zone"; /],
-  ["a value", { clientRouting: "Auto" }, /^spec\.clientRouting: .*"Forward"\|"Redirect"; /],
+  ["a value", { clientRouting: "Auto" }, /^spec\.clientRouting: .*"Forward"\|"Redirect"\|"Standalone"; /],
 ])("%s that is not known is named with its place and the remedy", (_, over, message) => {
   const parsed = tableSpec.safeParse({ clusterRef: { name: "demo" }, slots: 4, ...over });
   if (parsed.success) throw new Error("it is understood");
