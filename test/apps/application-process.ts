@@ -1,5 +1,6 @@
 /**
- * An application as a process. It finds its server in REDIS_URL, and talks to the runner in lines:
+ * An application as a process. It finds its server in REDIS_URL, and talks to the runner in lines.
+ * A Sentinel client takes only the login from that URL, and the ports of its Sentinels from SENTINEL_PORTS.
  * 1. It does the first half of its job, prints `half done`, and waits for a line on its input.
  * 2. It makes one write whose request contains `in-flight`. The runner kills the leader while that write is unanswered.
  * 3. It prints `write ok` or `write failed: ERROR`, and waits for another line, which says that the leader is dead.
@@ -21,10 +22,10 @@ export class ApplicationProcess {
   #writeOutcome: string | undefined;
   #exit: number | string | undefined;
 
-  constructor(command: readonly string[], folder: string, url: string) {
+  constructor(command: readonly string[], folder: string, variables: Readonly<Record<string, string>>) {
     const [program = "", ...args] = command;
     // In a group of its own, it can be ended together with the workers that it starts.
-    this.#child = spawn(program, args, { cwd: folder, env: { ...process.env, REDIS_URL: url }, detached: true });
+    this.#child = spawn(program, args, { cwd: folder, env: { ...process.env, ...variables }, detached: true });
     for (const stream of [this.#child.stdout, this.#child.stderr]) stream?.on("data", (chunk) => this.#hear(chunk));
     this.#child.stdin?.on("error", () => undefined);
     this.#child.once("error", (error) => {

@@ -14,9 +14,9 @@ test("the page of applications has a row for each that `make apps` runs, and no 
 test.each([
   ["javascript/package.json", /": "(\d[\d.]+)"/g],
   ["python/requirements.txt", /==([\d.]+)/g],
-  ["go/go.mod", /go-redis\S+ v([\d.]+)/g],
+  ["go/go.mod", /redis\S+ v([\d.]+)/g],
   ["rust/Cargo.toml", /^redis .*"=([\d.]+)"/gm],
-  ["java/pom.xml", /(?:lettuce-core|data-redis)<\/artifactId>\s*<version>(\d+\.\d+\.\d+)/g],
+  ["java/pom.xml", /(?:lettuce-core|data-redis|redisson|jedis)<\/artifactId>\s*<version>(\d+\.\d+\.\d+)/g],
 ])("the page of applications names the versions of %s", (manifest, pattern) => {
   const versions = [...read(manifest).matchAll(pattern)].map(([, version]) => version);
   expect(versions).not.toEqual([]);

@@ -1,4 +1,4 @@
-/** The applications of `make apps`. They share one table, so each has key names of its own, and one that flushes has a database. */
+/** The applications of `make apps`. Many share a table, so each has key names of its own, and one that flushes has a database. */
 
 import type { Language } from "./languages.ts";
 
@@ -11,6 +11,13 @@ export interface Application {
   readonly database?: number;
   /** Its write in flight is a broadcast, which no node forwards to the leader. */
   readonly storesNothing?: boolean;
+  /**
+   * Absent: it uses the table `default`. Otherwise it logs in to the table `app`, which is Standalone and reports Redis 7.4.
+   * With `sentinel` it finds the master through the nodes, and connects to that directly.
+   */
+  readonly finds?: "standalone" | "sentinel";
+  /** It logs in to a Sentinel only after a NOAUTH, so its cluster has no table `default`. */
+  readonly needsNoAuth?: boolean;
 }
 
 export const APPLICATIONS: readonly Application[] = [
@@ -25,8 +32,25 @@ export const APPLICATIONS: readonly Application[] = [
   { name: "rq", language: "python", main: "rq_app.py" },
   { name: "django", language: "python", main: "django_app.py", database: 2 },
   { name: "sidekiq", language: "ruby", main: "sidekiq_app.rb" },
-  { name: "go-redis", language: "go", main: "./shop", database: 1 },
+  { name: "go-redis", language: "go", main: "bin/shop", database: 1 },
   { name: "redis-rs", language: "rust", main: "target/debug/shop" },
   { name: "lettuce", language: "java", main: "LettuceApp" },
   { name: "spring-session", language: "java", main: "SpringSessionApp" },
+  { name: "rueidis", language: "go", main: "bin/rueidis", finds: "standalone" },
+  { name: "redisson", language: "java", main: "RedissonApp", finds: "standalone" },
+  { name: "redis-py-cache", language: "python", main: "redis_py_cache.py", finds: "standalone" },
+  { name: "jedis-cache", language: "java", main: "JedisCacheApp", finds: "standalone" },
+  { name: "huey", language: "python", main: "huey_app.py", finds: "standalone" },
+  { name: "ioredis-sentinel", language: "javascript", main: "ioredis-sentinel.js", finds: "sentinel" },
+  { name: "redis-py-sentinel", language: "python", main: "redis_py_sentinel.py", finds: "sentinel" },
+  { name: "go-redis-sentinel", language: "go", main: "bin/sentinel", finds: "sentinel" },
+  { name: "jedis-sentinel", language: "java", main: "SentinelApps$OnJedis", finds: "sentinel" },
+  { name: "lettuce-sentinel", language: "java", main: "SentinelApps$OnLettuce", finds: "sentinel" },
+  {
+    name: "redisson-sentinel",
+    language: "java",
+    main: "SentinelApps$OnRedisson",
+    finds: "sentinel",
+    needsNoAuth: true,
+  },
 ];

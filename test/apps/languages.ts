@@ -33,7 +33,7 @@ const TOOLCHAINS = {
   },
   go: {
     needs: ["Go 1.26 or later", "command -v go"],
-    steps: [[/./, "go build -mod=mod -o shop ."]],
+    steps: [[/./, "go build -mod=mod -o bin/ ./..."]],
     launcher: [],
   },
   rust: {

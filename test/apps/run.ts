@@ -4,6 +4,7 @@
  * `node test/apps/run.ts celery rq` runs only these. `--redis` takes a redis-server instead, `--install` only installs, and
  * `--verbose` also prints the output of those that pass. An application's connections go to the nodes in turn. Each application
  * begins at another node, and `--first 1` and `--first 2` shift that node. `--consistent` makes the table consistent.
+ * The applications of the Standalone table run in clusters of their own, because that table has a leader of its own to kill.
  */
 
 import { parseArgs } from "node:util";
@@ -13,7 +14,7 @@ import { ApplicationProcess } from "./application-process.ts";
 import { APPLICATIONS, type Application } from "./applications.ts";
 import { Balancer } from "./balancer.ts";
 import { folderOf, install, launcherOf } from "./languages.ts";
-import { OneRedis, type Servers, ThreeNodes } from "./servers.ts";
+import { APP_LOGIN, OneRedis, type Servers, type Setup, ThreeNodes } from "./servers.ts";
 
 interface Run {
   readonly name: string;
@@ -32,6 +33,7 @@ const { values: options, positionals: names } = parseArgs({
     first: { type: "string", default: "0" },
   },
 });
+const SIGNALS = ["SIGINT", "SIGTERM"];
 const failed = new Set<string>();
 const runs: Run[] = [];
 let passedCount = 0;
@@ -54,7 +56,10 @@ function choose(): readonly Application[] {
   const unknown = names.find((name) => !known.includes(name));
   if (unknown !== undefined) throw new Error(`no application ${unknown}; there are ${known.join(", ")}`);
   if (!/^[012]$/.test(options.first)) throw new Error("--first takes 0, 1 or 2");
-  return APPLICATIONS.filter(({ name }) => names.length === 0 || names.includes(name));
+  const chosen = APPLICATIONS.filter(({ name }) => names.length === 0 || names.includes(name));
+  const unfit = chosen.filter(({ finds }) => options.redis && finds === "sentinel");
+  for (const { name } of unfit) say(`NOT RUN ${name}: a single redis-server has no Sentinel`);
+  return chosen.filter((application) => !unfit.includes(application));
 }
 
 /** Gives those that can run. The others have failed. */
@@ -70,30 +75,34 @@ function installAll(chosen: readonly Application[]): Application[] {
 }
 
 async function launch(application: Application, ports: readonly number[]): Promise<Run> {
-  const { name, language, main, database } = application;
+  const { name, language, main, database, finds } = application;
   const first = (APPLICATIONS.indexOf(application) + Number(options.first)) % ports.length;
-  const balancer = new Balancer([...ports.slice(first), ...ports.slice(0, first)]);
-  const url = `redis://127.0.0.1:${await balancer.start()}${database === undefined ? "" : `/${database}`}`;
+  const inTurn = [...ports.slice(first), ...ports.slice(0, first)];
+  const balancer = new Balancer(inTurn);
+  const login = finds === undefined ? "" : `${APP_LOGIN.user}:${APP_LOGIN.password}@`;
+  const url = `redis://${login}127.0.0.1:${await balancer.start()}${database === undefined ? "" : `/${database}`}`;
+  const variables = { REDIS_URL: url, SENTINEL_PORTS: inTurn.join() };
   return {
     name,
     application,
     balancer,
-    child: new ApplicationProcess([...launcherOf(language), main], folderOf(language), url),
+    child: new ApplicationProcess([...launcherOf(language), main], folderOf(language), variables),
   };
 }
 
 async function finish({ name, application, balancer, child }: Run, ports: readonly number[]): Promise<void> {
   const startMs = performance.now();
   await child.runSecondHalf();
-  if (balancer.counts.size < Math.min(2, ports.length)) throw new Error("it has used only one node");
-  const isForwarded = balancer.heldWrite?.port !== ports[0];
+  const isBalanced = application.finds !== "sentinel";
+  if (isBalanced && balancer.counts.size < Math.min(2, ports.length)) throw new Error("it has used only one node");
+  const isForwarded = isBalanced && balancer.heldWrite?.port !== ports[0];
   const outcome = child.writeOutcome ?? "";
   if (isForwarded && !application.storesNothing && !/^ok$|outcome unknown/.test(outcome)) {
     throw new Error(`a forwarded write must succeed or have an unknown outcome, but it ${outcome}`);
   }
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   const counts = ports.map((port) => balancer.counts.get(port) ?? 0).join(" + ");
-  say(`ok ${name}: ${counts} connections, second half in ${seconds} s`);
+  say(`ok ${name}: ${isBalanced ? `${counts} connections` : "by Sentinel"}, second half in ${seconds} s`);
   say(
     `    its ${isForwarded ? "forwarded" : "direct"} write in flight: ${outcome}${options.verbose ? indent(child.output) : ""}`,
   );
@@ -106,9 +115,16 @@ async function strikeDuringWrites(going: readonly Run[], servers: Servers): Prom
     child.beginWrite();
     await waitFor(() => balancer.heldWrite, { what: "its write" }).catch((error) => fail(name, error, child.output));
   };
-  await Promise.all(going.map(send));
-  const balancers = going.map(({ balancer }) => balancer);
-  await servers.stall(balancers);
+  const { balanced = [], direct = [] } = Object.groupBy(going, ({ application }) =>
+    application.finds === "sentinel" ? "direct" : "balanced",
+  );
+  await Promise.all(balanced.map(send));
+  const balancers = balanced.map(({ balancer }) => balancer);
+  // Nothing can hold back the write of a Sentinel client, so that begins when the leader has stopped.
+  await servers.stall(() => {
+    for (const balancer of balancers) balancer.heldWrite?.release();
+    for (const { child } of direct) child.beginWrite();
+  });
   for (const { name, child } of going.filter(({ child }) => child.writeOutcome !== undefined)) {
     fail(name, new Error("its write returned before the kill"), child.output);
   }
@@ -136,6 +152,10 @@ async function runAll(applications: readonly Application[], servers: Servers): P
   await servers.verify().catch((error) => fail("the cluster", error));
 }
 
+function setupOf({ finds, needsNoAuth = false }: Application): Setup {
+  return { isConsistent: options.consistent, isStandalone: finds !== undefined, hasDefault: !needsNoAuth };
+}
+
 async function removeAll(servers: Servers): Promise<void> {
   for (const { child, balancer } of runs.splice(0)) {
     child.stop();
@@ -146,12 +166,13 @@ async function removeAll(servers: Servers): Promise<void> {
 
 const installed = installAll(choose());
 if (!options.install) {
-  if (installed.length > 0) {
-    const servers = options.redis ? new OneRedis() : await ThreeNodes.create(options.consistent);
-    for (const signal of ["SIGINT", "SIGTERM"]) {
-      process.once(signal, () => void removeAll(servers).finally(() => process.exit(1)));
-    }
-    await runAll(installed, servers).finally(() => removeAll(servers));
+  for (const applications of Map.groupBy(installed, (one) => JSON.stringify(setupOf(one))).values()) {
+    const setup = setupOf(applications[0] as Application);
+    const servers = options.redis ? new OneRedis(setup) : await ThreeNodes.create(setup);
+    const abort = () => void removeAll(servers).finally(() => process.exit(1));
+    for (const signal of SIGNALS) process.once(signal, abort);
+    await runAll(applications, servers).finally(() => removeAll(servers));
+    for (const signal of SIGNALS) process.off(signal, abort);
   }
   say(`${passedCount} passed, ${failed.size} failed`);
 }

@@ -4,14 +4,15 @@ import { execFileSync } from "node:child_process";
 import { RespClient } from "../bench/resp-client.ts";
 import { REDIS, ServerProcess } from "../bench/server-process.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { findRedisServer } from "../support/redis-releases.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { Balancer } from "./balancer.ts";
 
 export interface Servers {
   /** Resolves to the client ports, the leader's first. */
   start(): Promise<readonly number[]>;
-  /** Stalls the leader and passes the held writes on, which it then cannot answer. */
-  stall(balancers: readonly Balancer[]): Promise<void>;
+  /** Stalls the leader and then calls `release`, which passes writes on that the leader cannot answer. */
+  stall(release: () => void): Promise<void>;
   /** Kills the leader. */
   strike(balancers: readonly Balancer[]): Promise<void>;
   /** @throws Error if the servers did not come through it as they should. */
@@ -21,7 +22,40 @@ export interface Servers {
 
 const NODE_COUNT = 3;
 
-const manifestOf = (isConsistent: boolean) => `apiVersion: pika.io/v1alpha1
+/** The login of the table `app`. */
+export const APP_LOGIN = { user: "app", password: "the-applications-know-it" };
+
+export interface Setup {
+  readonly isConsistent: boolean;
+  /** The applications use the table `app`, and it is that table's leader which is killed. */
+  readonly isStandalone: boolean;
+  /** There is an open table `default`, where a client ends up that does not log in. */
+  readonly hasDefault: boolean;
+}
+
+const specOf = ({ isConsistent }: Setup) =>
+  `clusterRef: { name: apps }, slots: 64, ${isConsistent ? "consistency: Consistent" : "replicas: 2"}, leaders: Together`;
+
+const defaultTableOf = (setup: Setup) => `---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: { name: default }
+spec: { ${specOf(setup)} }
+`;
+
+const appTableOf = (setup: Setup) => `---
+apiVersion: v1
+kind: Secret
+metadata: { name: app }
+stringData: { password: ${APP_LOGIN.password} }
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: { name: app }
+spec: { ${specOf(setup)}, clientRouting: Standalone, redisVersion: "7.4", passwordSecretRef: { name: app, key: password } }
+`;
+
+const manifestOf = (setup: Setup) => `apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata: { name: apps }
 spec:
@@ -32,31 +66,27 @@ apiVersion: v1
 kind: Secret
 metadata: { name: admin }
 stringData: { password: no-application-knows-it }
----
-apiVersion: pika.io/v1alpha1
-kind: PikaTable
-metadata: { name: default }
-spec: { clusterRef: { name: apps }, slots: 64, ${isConsistent ? "consistency: Consistent" : "replicas: 2"}, leaders: Together }
-`;
+${setup.hasDefault ? defaultTableOf(setup) : ""}${setup.isStandalone ? appTableOf(setup) : ""}`;
 
 export class ThreeNodes implements Servers {
   readonly #cluster: LocalClusterProcess;
   readonly #ports: readonly number[];
-  readonly #manifest: string;
+  readonly #setup: Setup;
   #leader = -1;
+  #isStalled = false;
 
-  private constructor(cluster: LocalClusterProcess, manifest: string) {
-    this.#manifest = manifest;
+  private constructor(cluster: LocalClusterProcess, setup: Setup) {
+    this.#setup = setup;
     this.#cluster = cluster;
     this.#ports = Array.from({ length: NODE_COUNT }, (_, node) => cluster.clientPort(node));
   }
 
-  static async create(isConsistent: boolean): Promise<ThreeNodes> {
-    return new ThreeNodes(await LocalClusterProcess.create("apps", NODE_COUNT), manifestOf(isConsistent));
+  static async create(setup: Setup): Promise<ThreeNodes> {
+    return new ThreeNodes(await LocalClusterProcess.create("apps", NODE_COUNT), setup);
   }
 
   async start(): Promise<readonly number[]> {
-    const { code, stderr } = await this.#cluster.up(this.#cluster.write("apps.yaml", this.#manifest));
+    const { code, stderr } = await this.#cluster.up(this.#cluster.write("apps.yaml", manifestOf(this.#setup)));
     if (code !== 0) throw new Error(`pika up failed: ${stderr}`);
     await this.#cluster.ready();
     // Without its supervisor the killed node stays away, so only a failover lets the applications go on.
@@ -65,22 +95,24 @@ export class ThreeNodes implements Servers {
     return [...this.#ports.slice(this.#leader), ...this.#ports.slice(0, this.#leader)];
   }
 
-  async stall(balancers: readonly Balancer[]): Promise<void> {
+  async stall(release: () => void): Promise<void> {
     const pid = this.#leaderPid;
     process.kill(pid, "SIGSTOP");
+    this.#isStalled = true;
     const readState = () => execFileSync("ps", ["-o", "state=", "-p", `${pid}`], { encoding: "utf8" });
     await waitFor(() => readState().startsWith("T"), { what: "the leader to stop" });
-    for (const balancer of balancers) balancer.heldWrite?.release();
+    release();
     // A node that answers a later connection has read these writes, and has forwarded them.
     for (const port of this.#ports.filter((_, node) => node !== this.#leader)) {
       const client = await RespClient.connect(port);
-      await client.call("PING").finally(() => client.close());
+      await client.call("RESET").finally(() => client.close());
     }
   }
 
   /** Resolves as soon as the leader's connections have broken, which is before a follower takes over. */
   async strike(balancers: readonly Balancer[]): Promise<void> {
     process.kill(this.#leaderPid, "SIGKILL");
+    this.#isStalled = false;
     const killed = this.#cluster.clientPort(this.#leader);
     const isGone = () => !balancers.some((balancer) => balancer.isUsing(killed));
     await waitFor(isGone, { what: "the leader's connections to break" });
@@ -100,15 +132,18 @@ export class ThreeNodes implements Servers {
   }
 
   remove(): Promise<void> {
+    // A stopped process would outlive `pika down`.
+    if (this.#isStalled) process.kill(this.#leaderPid, "SIGKILL");
     return this.#cluster.remove();
   }
 
   async #askLeader(node: number): Promise<number> {
     const client = await RespClient.connect(this.#cluster.clientPort(node));
     try {
+      if (this.#setup.isStandalone) await client.call("AUTH", APP_LOGIN.user, APP_LOGIN.password);
       // A read waits until the table has a leader.
       await client.call("EXISTS", "any");
-      const ranges = (await client.call("CLUSTER", "SLOTS")) as unknown as [number, number, [string, number]][];
+      const ranges = (await client.call("PKCLUSTER", "SLOTS")) as unknown as [number, number, [string, number]][];
       const [port, ...others] = new Set(ranges.map(([, , [, port]]) => port));
       if (port === undefined || others.length > 0) throw new Error("the table has not exactly one leader");
       return this.#ports.indexOf(port);
@@ -120,10 +155,21 @@ export class ThreeNodes implements Servers {
 
 /** It has no follower, so all its connections are broken instead. */
 export class OneRedis implements Servers {
+  readonly #setup: Setup;
   #server: ServerProcess | undefined;
 
+  constructor(setup: Setup) {
+    this.#setup = setup;
+  }
+
   async start(): Promise<readonly number[]> {
-    this.#server = await ServerProcess.start(REDIS);
+    const user = ["--user", APP_LOGIN.user, "on", `>${APP_LOGIN.password}`, "~*", "&*", "+@all"];
+    const redis74 = () => ({
+      ...REDIS,
+      command: findRedisServer("7.4"),
+      args: (port: number, directory: string) => [...REDIS.args(port, directory), ...user],
+    });
+    this.#server = await ServerProcess.start(this.#setup.isStandalone ? redis74() : REDIS);
     return [this.#server.port];
   }
 

@@ -1,11 +1,17 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.net.URI;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 
 /** What the applications of this folder share: the runner's protocol, and waiting with a deadline. */
 final class Halves {
   static final String URL = System.getenv("REDIS_URL");
+
+  /** The user and the password in the URL. */
+  static String[] login() {
+    return URI.create(URL).getUserInfo().split(":");
+  }
 
   /** The libraries' threads would keep the process alive after a failed check. */
   static void exitOnFailure() {
@@ -33,11 +39,22 @@ final class Halves {
     }
     System.out.println("write " + outcome);
     input.readLine();
+    until("a connection", () -> succeeds(count));
     if (!outcome.equals("ok")) {
       expect(count.call(), 0L);
       write.run();
     }
     expect(count.call(), 1L);
+  }
+
+  static boolean succeeds(Callable<?> call) throws Exception {
+    try {
+      call.call();
+      return true;
+    } catch (RuntimeException error) {
+      System.out.println("not yet: " + error.getMessage());
+      return false;
+    }
   }
 
   static void until(String what, Callable<Boolean> isTrue) throws Exception {

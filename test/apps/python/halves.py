@@ -23,10 +23,19 @@ def write_through_kill(write, count):
         outcome = f"failed: {error}"
     print(f"write {outcome}", flush=True)
     sys.stdin.readline()
+    until("a connection", lambda: succeeds(count))
     if outcome != "ok":
         expect(count(), 0)
         write()
     expect(count(), 1)
+
+
+def succeeds(call):
+    try:
+        call()
+        return True
+    except RedisError:
+        return False
 
 
 def until(what, is_true):
