@@ -100,7 +100,10 @@ async function sampleKeys(source: Server, facts: ServerFacts): Promise<readonly 
 /** Answers whether the target has RESTORE. */
 async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean> {
   const isCluster = facts.isSharded || facts.product === "Pika cluster";
-  if (isCluster && /^cluster_state:fail/m.test(String(await target.call([clusterCommandOf(facts), "INFO"])))) {
+  if (
+    isCluster &&
+    /^cluster_state:fail/m.test(String(await unlessRefused(target.call([clusterCommandOf(facts), "INFO"]))))
+  ) {
     throw unfit("the target is not ready: some of its slots have no leader (cluster_state:fail)");
   }
   if (!isCluster && (await isReplica(target))) throw unfit("the target is a replica: give the address of its master");

@@ -166,7 +166,7 @@ export function errorReplyOf(error: unknown): string {
 }
 
 /** The reply, or undefined where the server refuses the command. */
-export function unlessRefused(reply: Promise<Reply>): Promise<Reply | undefined> {
+export function unlessRefused<Result = Reply>(reply: Promise<Result>): Promise<Result | undefined> {
   return reply.catch((error: unknown) => (codeOf(error) === "Refused" ? undefined : Promise.reject(error)));
 }
 

@@ -43,7 +43,9 @@ export async function identify(server: Server): Promise<ServerFacts> {
   }
   const product = productOf(info);
   const version = VERSION_FIELDS.map((field) => info.get(field)).find(Boolean) ?? "";
-  if (mode === "cluster" || product === "Pika cluster") await learnNodes(server, clusterCommandOf({ product, info }));
+  // Any node of a Pika cluster serves all keys, so a user who may not list the nodes can do without them.
+  if (product === "Pika cluster") await unlessRefused(learnNodes(server, clusterCommandOf({ product, info })));
+  else if (mode === "cluster") await learnNodes(server);
   return { product, version, isSharded: mode === "cluster" && product !== "Pika cluster", info };
 }
 

@@ -47,6 +47,17 @@ test("an import learns the other nodes, and recognizes each", async () => {
   for (const node of server.otherNodes) expect(String(await server.callAt(node, ["PING"]))).toBe("PONG");
 });
 
+test("a read-only user, who may not list the nodes, can be a source", async () => {
+  const cluster = await new UsersCluster().start();
+  onTestFinished(() => cluster.stop());
+  cluster.changeTable("orders", { clientRouting: "Standalone" });
+  cluster.declare("orders", "reader", "+@read +info ~*");
+  const url = `redis://orders_reader:pw@127.0.0.1:${cluster.node(0).port}`;
+  const server = new Server(readAddress("source", { url }), new SystemClock());
+  onTestFinished(() => server.close(new Error("the test is over")));
+  expect((await identify(server)).product).toBe("Pika cluster");
+});
+
 test("a restore sends each key to its leader, and waits for followers", async () => {
   const { ports, address } = await startSpread();
   const target = new Target(address, new SystemClock());
