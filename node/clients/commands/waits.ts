@@ -89,7 +89,7 @@ export const waitCommands = [
         flags: ANY_TIME,
         execute: waitAof,
         traits: ["waits"],
-        categories: ["connection"],
+        categories: ["blocking", "connection"],
         docs: "7.2.0 | O(1) | Waits until leaders and followers have synced the connection's writes to disk.",
       },
     ],
