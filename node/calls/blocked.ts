@@ -290,7 +290,7 @@ function needsKey({ blocked: { call } }: Waiter): boolean {
 }
 
 /** Copies of the keys that a command waits for. */
-function awaitedKeys({ command, argv }: CommandCall): readonly Buffer[] {
+export function awaitedKeys({ command, argv }: Pick<CommandCall, "command" | "argv">): readonly Buffer[] {
   const positions = findKeyPositions(command.keys, argv) ?? [];
   const awaited = command.overKey === undefined ? positions.slice(0, 1) : positions;
   return awaited.map((index) => Buffer.from(argv.view(index)));

@@ -194,6 +194,11 @@ export class OpenCall implements AskedCall {
     if (this.call.kind !== "task" || this.state !== "parked") this.#answer(HANDED_BACK);
   }
 
+  /** What it waits in, while it is blocked. */
+  get blockedCommand(): Pick<CommandCall, "table" | "command" | "argv"> | undefined {
+    return this.isBlocked && this.call.kind === "command" ? this.call : undefined;
+  }
+
   /** Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply. */
   unblock(how: Release | "silently"): void {
     const blocking = this.#blocking;

@@ -85,6 +85,10 @@ export class SpreadWait {
     return this.#state !== "new" && this.#state !== "done" && mayBlock(this.#what.command, this.#what.argv);
   }
 
+  get blockedCommand(): TableCommand | undefined {
+    return this.isBlocked ? this.#what : undefined;
+  }
+
   /** Ends the wait. What is being taken just now is its reply all the same. */
   unblock(how: Release): void {
     if (!this.isBlocked) return;

@@ -25,7 +25,7 @@ export interface Client extends PushReceiver {
   readonly session: ClientSession;
   readonly queue: ReplyQueue;
   /** The call of its last blocking command; see `isBlocked` there. */
-  blocking: Pick<OpenCall, "isBlocked" | "unblock"> | undefined;
+  blocking: Pick<OpenCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
   /** `host:port` of the other end, and of this one. */
   readonly address: string;
   readonly localAddress: string;

@@ -64,7 +64,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   readonly connectedMs: number;
   readonly address: string;
   readonly localAddress: string;
-  blocking: Pick<OpenCall, "isBlocked" | "unblock"> | undefined;
+  blocking: Pick<OpenCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
   /** What came since a command waits for a leader: it waits by itself. */
   #laterBytes = 0;
   lastActiveMs: number;
