@@ -54,11 +54,14 @@ describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)("a table of 
     expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
   });
 
-  it.runIf(version === "7.4")("a script may call exactly the commands that Redis lets it call", async () => {
+  // Redis 8 has further commands and options, which are not supported.
+  if (version === "8") return;
+
+  it("a script may call exactly the commands that Redis lets it call", async () => {
     expect(await comparison.findOtherwiseAllowed()).toEqual([]);
   });
 
-  it.runIf(version === "7.4")("the first hundred rounds send every option of every command", async () => {
+  it("the first hundred rounds send every option of every command", async () => {
     const redis = await comparison.connectToRedis();
     expect(await findUnsent(redis, 100, version).finally(() => redis.close())).toEqual([]);
   });

@@ -63,7 +63,7 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   hrandfield: (reply) => sorted(reply, 1),
   scan: scanned(1),
   sscan: scanned(1),
-  hscan: scanned(2),
+  hscan: (reply, command) => scanned(command.includes("novalues") ? 1 : 2)(reply, command),
   zscan: scanned(2),
   ...{ ttl: farTime, pttl: farTime, expiretime: farTime, pexpiretime: farTime },
   // Both count a key that has expired until they collect it, each at a time of its own.

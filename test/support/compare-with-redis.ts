@@ -102,6 +102,8 @@ function shorten(text: string): string {
 async function compareRound(redis: RedisServer, family: CommandFamily, seed: number): Promise<string[]> {
   const random = new RandomSource(seed);
   const runner = new CommandRunner(dataCommands, { compareMisses: false });
+  // Entries of this level keep the effects of Redis 7.0.
+  runner.level = 2;
   runner.protocol = values.protocol === "3" ? 3 : 2;
   const commands: (readonly string[])[] = [];
   while (commands.length < ROUND_COMMANDS) {

@@ -51,6 +51,8 @@ export class LinkedNodes implements TopologySource {
   readonly isConfirmed = true;
   /** What the nodes have logged as errors, or would have ended for. */
   readonly complaints: unknown[] = [];
+  /** Of new entries, and of the next topology. */
+  featureLevel = MAX_FEATURE_LEVEL;
   readonly #nodes: LinkedNode[] = [];
   readonly #options: LinkedOptions;
   readonly #clock: Clock;
@@ -124,7 +126,7 @@ export class LinkedNodes implements TopologySource {
       assignments: new Map([[TABLE, assignments]]),
       adminPasswordHashes: [],
       nodeConfig: {},
-      featureLevel: MAX_FEATURE_LEVEL,
+      featureLevel: this.featureLevel,
       managers: [],
     };
     if (this.#options.isConsistent) this.#topology = withConsistentTable(this.#topology);
@@ -169,7 +171,7 @@ export class LinkedNodes implements TopologySource {
         paths: { root: "/data", binlog: "/data/binlog", lostWrites: "/data/lost-writes" },
         hashKeyOf: () => ({ k0: 1, k1: 2 }),
         hasPeers: () => true,
-        level: () => MAX_FEATURE_LEVEL,
+        level: () => this.featureLevel,
       },
       { clock, store, files, fatal, logger: log, seeds: new Prng(7), resolve: (argv) => registry.resolve(argv) },
     );

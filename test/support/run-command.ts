@@ -36,6 +36,8 @@ export class CommandRunner {
   /** The seed of the next call; each call takes the next one. */
   seed = 1;
   protocol: Protocol = 2;
+  /** Whether the table has `redisVersion: "7.4"`. */
+  isRedis74 = false;
   /** The feature level of the calls to come. */
   level = MAX_FEATURE_LEVEL;
   /** The state, for looking into it. */
@@ -107,6 +109,7 @@ export class CommandRunner {
     tx.nowMs = this.nowMs;
     tx.seed = this.seed;
     reply.protocol = this.protocol;
+    reply.isRedis74 = this.isRedis74;
     const before = Buffer.from(argv.buf);
     const outcome = tx.runToEnd(() => {
       reply.rewind(0);

@@ -11,6 +11,7 @@ import { listPieces, loadPieces } from "../../datatypes/string-pieces.ts";
 import { LEAF_MAX_BYTES } from "../../engine/page.ts";
 import { RECORD_STRING } from "../../engine/record-format.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger, readInteger } from "../argument-reader.ts";
 import { WHOLE_REPLY } from "../steps/reply-part.ts";
 import { requireMemory, UNMEASURED_BYTES } from "../steps/work-memory.ts";
@@ -50,8 +51,10 @@ const record = new LiveRecord();
 export function executeBitcount(context: DataContext): void {
   const { argv, reply, part = WHOLE_REPLY } = context;
   const range = findRange(context, readCountedRange(argv, reply.isRedis74));
-  if (range === undefined) return reply.integer(0);
-  if (typeof range === "string") return reply.error(range);
+  if (typeof range !== "object") {
+    replyWithoutRange(reply, range ?? 0);
+    return;
+  }
   let count = part.from === 0 ? 0 : part.tally;
   const isOver = walkBits(context, range, ({ from, to, buf, start }) => {
     if (buf !== undefined) count += countSetBits(buf, start, start + to - from);
@@ -69,8 +72,10 @@ export function executeBitpos(context: DataContext): void {
     return;
   }
   const range = findRange(context, readSearchedRange(argv));
-  if (range === undefined) return reply.integer(bit === 1 ? -1 : 0);
-  if (typeof range === "string") return reply.error(range);
+  if (typeof range !== "object") {
+    replyWithoutRange(reply, range ?? (bit === 1 ? -1 : 0));
+    return;
+  }
   let position = -1;
   const isOver = walkBits(context, range, (piece) => {
     position = findInPiece(bit, piece);
@@ -92,6 +97,11 @@ function findRange({ argv, reply, tx }: DataContext, asked: UnitRange | string):
   if (record.type !== RECORD_STRING) return ERRORS.wrongType;
   if (typeof asked === "string") return asked;
   return asked === NO_UNITS ? NO_BITS : chooseBits(asked);
+}
+
+function replyWithoutRange(reply: ReplyWriter, answer: number | string): void {
+  if (typeof answer === "string") reply.error(answer);
+  else reply.integer(answer);
 }
 
 function findInPiece(bit: 0 | 1, { from, to, buf, start }: BitPiece): number {

@@ -73,8 +73,15 @@ function storePairs(tx: Transaction, argv: Argv): void {
 const setPairsEffects: EffectRule = ({ argv }) =>
   Array.from({ length: argv.count >>> 1 }, (_, i) => argv.derive("SET", argv.view(2 * i + 1), argv.view(2 * i + 2)));
 
-/** Reads MSETEX into `options`, and answers where its pairs end and when they expire (0 for never). A text is the error. */
-function readMsetex(argv: Argv, nowMs: number): { readonly end: number; readonly expireAtMs: number } | string {
+interface Pairs {
+  /** The argument behind the last value. */
+  readonly end: number;
+  /** 0 for never. */
+  readonly expireAtMs: number;
+}
+
+/** Reads MSETEX, with its options into `options`. A text is the error. */
+function readMsetex(argv: Argv, nowMs: number): Pairs | string {
   const count = readClampedInteger(argv, 1) ?? 0;
   if (count < 1 || count > MAX_PAIRS) return "ERR invalid numkeys value";
   const end = 2 + 2 * count;
@@ -87,10 +94,14 @@ function readMsetex(argv: Argv, nowMs: number): { readonly end: number; readonly
 
 function executeMsetex({ argv, reply, tx }: DataContext): void {
   const request = readMsetex(argv, tx.nowMs);
-  if (typeof request === "string") return reply.error(request);
-  const { end, expireAtMs } = request;
+  if (typeof request === "string") reply.error(request);
+  else reply.integer(storeAllOrNone(tx, argv, request) ? 1 : 0);
+}
+
+/** False where NX or XX fails for one of the keys. */
+function storeAllOrNone(tx: Transaction, argv: Argv, { end, expireAtMs }: Pairs): boolean {
   for (let i = 2; i < end && (options.nx || options.xx); i += 2) {
-    if (record.findArgument(tx, argv, i) === options.nx) return reply.integer(0);
+    if (record.findArgument(tx, argv, i) === options.nx) return false;
   }
   const isOver = expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs);
   for (let i = 2; i < end; i += 2) {
@@ -99,7 +110,7 @@ function executeMsetex({ argv, reply, tx }: DataContext): void {
     if (isOver) record.delete(tx);
     else writeString(tx, record, argv.buf, argv.start(i + 1), argv.end(i + 1));
   }
-  reply.integer(1);
+  return true;
 }
 
 /** All slots of a transaction have the same time, so a relative expiry may stay relative. */

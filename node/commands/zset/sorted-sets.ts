@@ -200,10 +200,16 @@ function withscoreOf(command: string): LaterOption {
 function executeRank(context: DataContext, name: "zrank" | "zrevrank"): void {
   const { argv, reply } = context;
   const hasScore = hasWithscore(argv);
-  if (argv.count > 3 && !hasScore)
-    return reply.error(argv.count === 4 && reply.isRedis74 ? ERRORS.syntax : wrongArityText(name));
+  if (argv.count > 3 && !hasScore) {
+    reply.error(argv.count === 4 && reply.isRedis74 ? ERRORS.syntax : wrongArityText(name));
+    return;
+  }
   if (!openCollection(context, zset)) return;
-  if (!isFound(context, 2)) return hasScore ? reply.nilArray() : reply.nil();
+  if (!isFound(context, 2)) {
+    if (hasScore) reply.nilArray();
+    else reply.nil();
+    return;
+  }
   const { score } = zset;
   const rank = zset.rankOf(argv.buf, argv.start(2), argv.end(2));
   if (hasScore) reply.array(2);

@@ -57,6 +57,7 @@ it.each(seeds({ first: 1, count: 2 }))("a stream that is built of another's cont
 
 it("estimates what a group has read where that is left out, and brings times into range", () => {
   const runner = new StreamRunner({ compareMisses: false });
+  const latestMs = Number.MAX_SAFE_INTEGER;
   write(runner, () => CONTENTS);
   runner.tx.begin();
   expect(readStreamContents(runner.tx, find(runner, "new")).groups).toEqual([
@@ -64,7 +65,7 @@ it("estimates what a group has read where that is left out, and brings times int
       ...GROUP,
       entriesRead: 4n,
       pending: [{ ...PENDING, deliveredMs: 0 }],
-      consumers: [{ ...CONSUMER, seenMs: Number.MAX_SAFE_INTEGER }],
+      consumers: [{ ...CONSUMER, seenMs: latestMs, triedMs: latestMs, activeMs: latestMs }],
     },
   ]);
 });

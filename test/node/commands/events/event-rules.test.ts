@@ -1,6 +1,8 @@
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { hasMicromamba, MICROMAMBA_ADVICE } from "../../../support/conda.ts";
 import { LiveNode } from "../../../support/live-node.ts";
+import { canRun } from "../../../support/not-run.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { bitmapFamily } from "../../../support/random-commands/bitmaps.ts";
 import { type CommandFamily, RandomSource } from "../../../support/random-commands/family.ts";
@@ -14,6 +16,7 @@ import { sortFamily } from "../../../support/random-commands/sort.ts";
 import { sortedSetFamily } from "../../../support/random-commands/sorted-sets.ts";
 import { streamFamily } from "../../../support/random-commands/streams.ts";
 import { stringFamily } from "../../../support/random-commands/strings.ts";
+import { findRedisServer } from "../../../support/redis-releases.ts";
 import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
 import { hasRedis } from "../../../support/redis-side-by-side.ts";
 import { decodeReplies } from "../../../support/reply-decoder.ts";
@@ -32,8 +35,9 @@ const FAMILIES: Readonly<Record<string, CommandFamily>> = {
   hyperloglogs: hyperLogLogFamily,
   geo: geoFamily,
   sort: sortFamily,
-  streams: streamFamily,
 };
+/** Redis 7.0 creates no consumer in an empty read, and lacks the later commands. */
+const REDIS_8_FAMILIES: typeof FAMILIES = { strings: stringFamily, streams: streamFamily };
 const ROUND_COMMANDS = 150;
 const MARK = "__keyevent@mark";
 const END = command("pmessage", "*", MARK, "end");
@@ -92,10 +96,10 @@ function withMissesOnce(events: readonly string[], hasFailed: boolean): string[]
 function isUnsteady([name = "", ...rest]: Line): boolean {
   if (/^(spop|pk.*|delvx|scanx|hscanx)$/i.test(name) || rest.some((word) => /^(vx|~|fail)$/i.test(word))) return true;
   if (/^(p?setex|p?expire|restore)$/i.test(name)) return isSoon(rest[1], /^(p|r)/i.test(name) ? 1 : 1000);
-  if (!/^(set|getex)$/i.test(name)) return false;
+  if (!/^(set|getex|msetex)$/i.test(name)) return false;
   return (
     rest.some((word, i) => /^(ex|px)(at)?$/i.test(word) && isSoon(rest[i + 1], /^exat$|^p/i.test(word) ? 1 : 1000)) ||
-    (/^set$/i.test(name) && rest.some((word) => /^(ex|px)at$/i.test(word)))
+    (/^(set|msetex)$/i.test(name) && rest.some((word) => /^(ex|px)at$/i.test(word)))
   );
 }
 
@@ -103,18 +107,24 @@ function isSoon(amount: string | undefined, unitMs: number): boolean {
   return Number(amount) > 0 && Number(amount) * unitMs < 100_000;
 }
 
-describe.runIf(hasRedis)("keyspace events beside redis-server", () => {
+const hasRedis8 = canRun("keyspace events beside Redis 8", hasMicromamba() ? "" : MICROMAMBA_ADVICE);
+const INSTALL_LIMIT_MS = 300_000;
+
+describe.each([
+  ...(hasRedis ? [{ version: "7.0", families: FAMILIES } as const] : []),
+  ...(hasRedis8 ? [{ version: "8", families: REDIS_8_FAMILIES } as const] : []),
+])("keyspace events beside Redis $version", ({ version, families }) => {
   let redis: RedisServer;
   let node: LiveNode;
   let client: ReplySocket;
   let ours: Observed;
   let theirs: Observed;
   beforeAll(async () => {
-    [redis, node] = await Promise.all([RedisServer.start(), LiveNode.start({ slots: 4 })]);
+    [redis, node] = await Promise.all([RedisServer.start({}, findRedisServer(version)), LiveNode.start({ slots: 4 })]);
     client = await ReplySocket.connect(node.port);
     ours = await new Observed(client, new RawClient(connect({ host: "127.0.0.1", port: node.port }))).start();
     theirs = await new Observed(redis, new RawClient(connect(redis.socketPath))).start();
-  });
+  }, INSTALL_LIMIT_MS);
   afterAll(async () => {
     client.close();
     for (const { subscriber } of [ours, theirs]) subscriber.socket.destroy();
@@ -131,10 +141,10 @@ describe.runIf(hasRedis)("keyspace events beside redis-server", () => {
   }
 
   const firstSeed = seedOr(1);
-  it.each(Object.entries(FAMILIES))(`of %s, seed ${firstSeed}`, { timeout: hangLimitMs() }, async (_name, family) => {
+  it.each(Object.entries(families))(`of %s, seed ${firstSeed}`, { timeout: hangLimitMs() }, async (_name, family) => {
     const differences: string[] = [];
     for (let seed = firstSeed; seed < firstSeed + budget(1); seed++) {
-      const random = new RandomSource(seed);
+      const random = new RandomSource(seed, version);
       const lines = Array.from({ length: ROUND_COMMANDS }, () => family.generate(random)).filter(
         (line) => !isUnsteady(line),
       );
@@ -144,6 +154,8 @@ describe.runIf(hasRedis)("keyspace events beside redis-server", () => {
     }
     expect(differences.slice(0, 8)).toEqual([]);
   });
+
+  if (version !== "7.0") return;
 
   it("of what the random commands leave out", async () => {
     const many = Array.from({ length: 3000 }, (_, i) => `m${i}`).join(" ");

@@ -47,6 +47,8 @@ describe.runIf(hasRedis)("beside redis-server", () => {
       const commands = commandsOf(seed);
       runner.protocol = seed % 2 === 0 ? 3 : 2;
       runner.nowMs = Date.now();
+      // Entries of this level keep the effects of Redis 7.0. test/differential compares those of later levels.
+      runner.level = 2;
       await redis.pipeline([["flushall"], ["hello", `${runner.protocol}`]]);
       const replies = await redis.pipeline(commands);
       for (const [i, parts] of commands.entries()) {

@@ -122,7 +122,10 @@ describe("groups", () => {
     expect(runner.run("XPENDING s g IDLE 50 - + 9")).toEqual([["1-0", "ann", 50, 1]]);
     expect(runner.run("XPENDING s g IDLE 51 - + 9")).toEqual([]);
     expect(runner.run("XCLAIM s g bob 51 1")).toEqual([]);
-    expect(runner.run("XINFO CONSUMERS s g")).toEqual([["name", "ann", "pending", 1, "idle", 50]]);
+    expect(runner.run("XINFO CONSUMERS s g")).toEqual([
+      ["name", "ann", "pending", 1, "idle", 50],
+      ["name", "bob", "pending", 0, "idle", 0],
+    ]);
     expect(runner.run("XAUTOCLAIM s g bob 50 - JUSTID")).toEqual(["0-0", ["1-0"], []]);
     runner.nowMs += 7;
     expect(runner.run("XREADGROUP GROUP g bob STREAMS s 0")).toEqual([["s", [["1-0", ["f", "v"]]]]]);
@@ -158,16 +161,17 @@ describe("groups", () => {
     const runner = filled(2);
     for (const line of ["XGROUP CREATE s g $", "XGROUP CREATECONSUMER s g ann"]) runner.run(line);
     for (const line of [
-      "XREADGROUP GROUP g bob STREAMS s >",
+      "XREADGROUP GROUP g ann STREAMS s >",
       "XACK s g 1",
-      "XCLAIM s g bob 0 1",
-      "XAUTOCLAIM s g bob 0 -",
+      "XCLAIM s g ann 0 1",
+      "XAUTOCLAIM s g ann 0 -",
       "XGROUP CREATECONSUMER s g ann",
       "XGROUP DELCONSUMER s g bob",
       "XGROUP DESTROY s h",
       "XTRIM s MAXLEN ~ 1",
       "XDEL s 3",
     ]) {
+      runner.nowMs++;
       runner.run(line);
       expect(runner.tx.lastChanges.size, line).toBe(0);
     }

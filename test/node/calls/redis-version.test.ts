@@ -1,0 +1,200 @@
+/** A table's `redisVersion` on every path that a command can take, and what it may not change: the replicas' data. */
+
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { TopologyTable } from "../../../node/meta/topology.ts";
+import { LinkedNodes } from "../../support/linked-nodes.ts";
+import { ReplySocket } from "../../support/redis-server.ts";
+import { decodeReplies } from "../../support/reply-decoder.ts";
+
+const SLOTS = 4;
+const REDIS_74: Partial<TopologyTable> = { redisVersion: "7.4" };
+/** A node keeps a script in one go only for some milliseconds. */
+const SLOW = "local t = os.clock() while os.clock() - t < 0.15 do end";
+
+const nodes = new LinkedNodes({ slots: SLOTS, cacheBytes: 16 << 20 });
+const sockets: ReplySocket[] = [];
+
+/** Sends commands, each as a line or as its words, and gives the reply of the last. */
+type Ask = (...commands: (string | string[])[]) => Promise<unknown>;
+
+async function connect(node: number): Promise<Ask> {
+  const socket = await ReplySocket.connect(nodes.node(node).server.port);
+  sockets.push(socket);
+  return async (...commands) => {
+    const replies = await socket.pipeline(commands.map((one) => (typeof one === "string" ? one.split(" ") : one)));
+    return decodeReplies(replies.at(-1) as Buffer)[0];
+  };
+}
+
+async function use(settings: Partial<TopologyTable>): Promise<void> {
+  nodes.publish(settings);
+  await nodes.caughtUp();
+}
+
+function countEntries(): number {
+  return [...nodes.node(0).plane.executors.all()].reduce((sum, { state }) => sum + state.index, 0);
+}
+
+let leader: Ask;
+let follower: Ask;
+/** At the node that holds nothing. */
+let other: Ask;
+
+beforeAll(async () => {
+  await nodes.start();
+  [leader, follower, other] = (await Promise.all([0, 1, 2].map(connect))) as [Ask, Ask, Ask];
+  await follower("readonly");
+});
+beforeEach(async () => {
+  nodes.featureLevel = MAX_FEATURE_LEVEL;
+  await use({});
+  await leader("flushall");
+});
+afterAll(async () => {
+  for (const socket of sockets) socket.close();
+  await nodes.stop();
+  expect(nodes.complaints).toEqual([]);
+});
+
+describe.each([
+  { settings: REDIS_74, score: "9.9", version: "7.4.1" },
+  { settings: {}, score: "9.9000000000000004", version: "7.0.15" },
+])("a table of $version", ({ settings, score, version }) => {
+  beforeEach(async () => {
+    await use(settings);
+    await other("zadd z 9.9 m");
+  });
+
+  it("prints a score alike at the leader, forwarded, on a follower and in MULTI", async () => {
+    await nodes.caughtUp();
+    for (const ask of [leader, follower, other]) expect(await ask("zscore z m")).toBe(score);
+    expect(await other("multi", "zscore z m", "zscan z 0", "exec")).toEqual([score, ["0", ["m", score]]]);
+  });
+
+  it("prints it alike in long reads and in commands that run in steps", async () => {
+    await other(["zadd", "large", ...Array.from({ length: 6000 }, (_, i) => ["9.9", `m${i}`]).flat()]);
+    for (const line of ["zrange large 0 -1 withscores", "zunion 1 large withscores", "zunion 2 large z withscores"]) {
+      const scores = ((await other(line)) as string[]).filter((_, i) => i % 2 === 1);
+      expect([...new Set(scores)], line).toEqual([score]);
+    }
+  });
+
+  it("prints it alike for a pop that had to wait", async () => {
+    const watcher = await connect(2);
+    const popped = other("bzpopmin queue 0");
+    await expect.poll(() => watcher("info clients")).toContain("blocked_clients:1");
+    // This takes the same link as the pop, so it comes after it.
+    await watcher("zadd queue 9.9 m");
+    expect(await popped).toEqual(["queue", "m", score]);
+  });
+
+  it("shows scripts its forms, also those that run in slices", async () => {
+    const body = `redis.call('set', 'n', 9.9)
+      return {server.call('zscore', 'z', 'm'), redis.call('get', 'n'), {double = 9.9}, redis.REDIS_VERSION}`;
+    const { runner } = nodes.node(0).calls.scripting;
+    const { longCount } = runner;
+    for (const script of [body, `${SLOW} ${body}`]) {
+      expect(await other(["eval", script, "0"])).toEqual([score, score, score, version]);
+    }
+    expect(runner.longCount).toBeGreaterThan(longCount);
+    await nodes.caughtUp();
+    expect(await follower("get n")).toBe(score);
+  });
+
+  it("shows libraries its version, while they load and when they run", async () => {
+    const code = `#!lua name=lib
+      local loaded = server.REDIS_VERSION
+      server.register_function('f', function() return {loaded, redis.REDIS_VERSION} end)`;
+    expect(await other(["function", "load", "replace", code], "fcall f 0")).toEqual([version, version]);
+  });
+});
+
+describe.each([{ leaders: "Together" }, { leaders: "Spread" }] as const)(
+  "a blocked consumer of a $leaders table",
+  (spread) => {
+    it.each(["a", "a b c"])("exists while it waits for %s", async (keys) => {
+      await use(spread);
+      const names = keys.split(" ");
+      await other(...names.map((key) => `xgroup create ${key} g $ mkstream`));
+      const waiter = await connect(2);
+      const read = waiter(`xreadgroup group g worker block 0 streams ${keys} ${names.map(() => ">").join(" ")}`);
+      for (const key of names) {
+        await expect.poll(() => other(`xinfo consumers ${key} g`)).toMatchObject([{ 1: "worker", 3: 0 }]);
+      }
+      await use({ ...spread, ...REDIS_74 });
+      expect(await other("info clients")).toContain(`total_blocking_keys_on_nokey:${names.length}\r`);
+      await other("xadd a 1 f v");
+      expect(await read).toEqual([["a", [["1-0", ["f", "v"]]]]]);
+    });
+  },
+);
+
+describe("the log", () => {
+  const POLLS = [
+    "xreadgroup group g c streams a >",
+    "xreadgroup group g c streams a b > >",
+    "xreadgroup group g c block 1 streams a >",
+    "xautoclaim a g c 0 -",
+  ];
+  const seenTimeAt = async (ask: Ask) =>
+    JSON.stringify(await ask("xinfo stream a full")).match(/"seen-time",(\d+)/)?.[1];
+
+  beforeEach(() => other("xgroup create a g $ mkstream", "xgroup create b g $ mkstream", POLLS[1] as string));
+
+  it("gets the empty polls of a known consumer only in a table of 7.4", async () => {
+    const before = countEntries();
+    await other(...POLLS, "multi", ...POLLS, "exec");
+    expect(countEntries()).toBe(before);
+    await use(REDIS_74);
+    await other(POLLS[2] as string);
+    await expect.poll(countEntries).toBeGreaterThan(before);
+  });
+
+  it("does not get a poll that the leader has ignored, also beside other writes", async () => {
+    await other("xread block 2 streams none $", "multi", "set {a}x 1", POLLS[0] as string, "exec");
+    await use(REDIS_74);
+    expect(await seenTimeAt(follower)).toBe(await seenTimeAt(leader));
+  });
+
+  it("does not get a write that only 7.4 refuses, also beside other writes", async () => {
+    await use(REDIS_74);
+    const refused = ["xsetid a 1", "lrem {a}l -9223372036854775808 x"];
+    const replies = await other("multi", "xadd a 5 f v", "xdel a 5", "rpush {a}l x", ...refused, "exec");
+    expect(replies).toMatchObject({ 3: { error: expect.any(String) }, 4: { error: expect.any(String) } });
+    await nodes.caughtUp();
+    expect(await follower("llen {a}l")).toBe(1);
+    expect(await follower("xinfo stream a")).toEqual(await leader("xinfo stream a"));
+  });
+
+  it("keeps a consumer's times when its stream moves to another slot", async () => {
+    await use(REDIS_74);
+    await other("rename a b");
+    await nodes.caughtUp();
+    expect(await follower("xinfo consumers b g")).toMatchObject([{ 6: "inactive", 7: -1 }]);
+  });
+
+  it("gets nothing new below feature level 3, also from scripts", async () => {
+    nodes.featureLevel = 2;
+    await use({});
+    const before = countEntries();
+    const tooEarly = { error: expect.stringContaining("needs feature level 3") };
+    const writes = ["msetex 1 k v", "set k v ifne w", "delex a", "xdelex a ids 1 1"];
+    for (const line of [
+      ...writes,
+      "xadd a acked * f v",
+      "xtrim a maxlen 0 delref",
+      "xread streams a +",
+      "zrank z m withscore",
+    ]) {
+      expect(await other(line), line).toEqual(tooEarly);
+    }
+    for (const line of writes) {
+      expect(await other(["eval", "return redis.pcall(unpack(ARGV))", "0", ...line.split(" ")]), line).toEqual(
+        tooEarly,
+      );
+    }
+    await other("xreadgroup group g new block 1 streams a >");
+    expect(countEntries()).toBe(before);
+  });
+});

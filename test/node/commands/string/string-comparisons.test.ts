@@ -1,0 +1,55 @@
+/** What test/differential cannot compare with Redis 8: Valkey's DELIFEQ, strings in trees, and older feature levels. */
+
+import { expect, it } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { dataCommands } from "../../../../node/commands/registry.ts";
+import { keyUses } from "../../../../node/commands/table/keys.ts";
+import { CommandRunner } from "../../../support/run-command.ts";
+
+const errorLike = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
+
+it("DELIFEQ deletes only a string that is equal", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("set", "lock", "mine");
+  runner.call("rpush", "list", "mine");
+  expect(["min", "minE", "mine", "mine"].map((value) => runner.call("delifeq", "lock", value))).toEqual([0, 0, 1, 0]);
+  expect(runner.call("delifeq", "list", "mine")).toEqual(errorLike(/^WRONGTYPE/));
+});
+
+it("DIGEST and IFDEQ see the holes of a long string as zeros", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("setrange", "sparse", 1_000_000, "x");
+  // What Redis 8.8 answers for this value.
+  const digest = "48d693424973663c";
+  expect(runner.call("digest", "sparse")).toBe(digest);
+  expect(runner.call("delex", "sparse", "ifdne", digest)).toBe(0);
+  expect(runner.call("set", "sparse", "small", "ifdeq", digest.toUpperCase())).toBe("OK");
+  expect(runner.call("set", "sparse", "v", "ifdeq", "short", "get")).toEqual(errorLike(/16 hexadecimal/));
+});
+
+it("a condition excludes NX, XX and VX in any order", () => {
+  const runner = new CommandRunner(dataCommands);
+  for (const options of ["ifeq a nx", "xx ifne a", "ifeq a vx a", "ifeq"]) {
+    expect(runner.call("set", "k", "v", ...options.split(" ")), options).toEqual(errorLike(/syntax/));
+  }
+});
+
+it("an entry of level 2 does not know conditions, as 0.2.0 does not", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.level = 2;
+  expect(runner.call("set", "k", "v", "IFNE", "w")).toEqual(errorLike(/'set ifne' needs feature level 3/));
+  expect(runner.call("exists", "k")).toBe(0);
+});
+
+it.each([
+  ["set k v", false],
+  ["set k v ifeq a", true],
+  ["set k v IFDNE a", true],
+  ["delex k", false],
+  ["delex k ifne a", true],
+  ["delifeq k a", true],
+])("%s needs the right to read: %s", (line, needsRead) => {
+  const words = line.split(" ");
+  const command = new CommandRunner(dataCommands).command(words[0] as string);
+  expect(keyUses(command, Argv.of(...words))).toMatchObject([{ position: 1, access: { needsRead, needsWrite: true } }]);
+});
