@@ -82,13 +82,13 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
 };
 
 /** Redis 7.0 creates a consumer only when it gets something. So those without pending entries are dropped, and the counts. */
-export function withoutIdleConsumers(reply: string): string {
+function withoutIdleConsumers(reply: string): string {
   const elements = elementsOf(reply);
   if (elements === undefined) return reply;
   const at = (name: string) => elements.indexOf(`$${name.length}\r\n${name}\r\n`);
-  const isConsumer = at("name") === 0 && (at("idle") > 0 || at("seen-time") > 0);
-  if (isConsumer && elements[at(at("idle") > 0 ? "pending" : "pel-count") + 1] === ":0\r\n") return "";
-  const countAt = at("name") === 0 && elements[at("consumers") + 1]?.startsWith(":") ? at("consumers") + 1 : -1;
+  const isConsumer = at("name") >= 0 && (at("idle") >= 0 || at("seen-time") >= 0);
+  if (isConsumer && elements[at(at("idle") >= 0 ? "pending" : "pel-count") + 1] === ":0\r\n") return "";
+  const countAt = at("name") >= 0 && elements[at("consumers") + 1]?.startsWith(":") ? at("consumers") + 1 : -1;
   return `[${elements.map((element, i) => (i === countAt ? "" : withoutIdleConsumers(element))).join("")}]`;
 }
 
