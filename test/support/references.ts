@@ -15,6 +15,7 @@ import { dataCommands } from "../../node/commands/registry.ts";
 import type { Command } from "../../node/commands/table/command.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { observeNode } from "../../node/status/node-metrics.ts";
+import { observeTables } from "../../node/status/table-metrics.ts";
 import { crdDocuments } from "../../operator/cli/crds.ts";
 import { ClusterMetrics } from "../../operator/controllers/cluster-metrics.ts";
 import { Manager } from "../../operator/manager/manager.ts";
@@ -187,6 +188,7 @@ function nodeMetrics(): readonly DescribedMetric[] {
   const metrics = new Metrics();
   const nothing = { server: {}, plane: {}, peering: {} } as unknown as Parameters<typeof observeNode>[1];
   observeNode(metrics, nothing);
+  observeTables(metrics, { tables: [] } as unknown as Parameters<typeof observeTables>[1]);
   return metrics.described;
 }
 
