@@ -79,6 +79,7 @@ async function runFile(tree: string, file: string, version: string): Promise<str
   }
 }
 
+const print = (line: string) => process.stdout.write(`${line}\n`);
 const [source] = process.argv.slice(2);
 if (source === undefined) throw new Error("usage: node test/support/run-acl-suite.ts REDIS_SOURCE_TREE");
 const version = /REDIS_VERSION "(7\.[04])\./.exec(readFileSync(join(source, "src/version.h"), "utf8"))?.[1];
@@ -91,9 +92,9 @@ try {
     const passedCount = output.match(/^\[ok\]: /gm)?.length ?? 0;
     const failures = output.match(/^\[err\]: .*\n.*/gm) ?? [];
     const restCount = caseCount - passedCount - failures.length;
-    console.log(`${file}: ${caseCount} cases, ${passedCount} pass, ${failures.length} fail, ${restCount} not run`);
-    for (const failure of failures) console.log(`  ${failure.replace("\n", "\n      ")}`);
-    if (!output.includes("The End")) console.log(`  cut short:\n${output.slice(-2000)}`);
+    print(`${file}: ${caseCount} cases, ${passedCount} pass, ${failures.length} fail, ${restCount} not run`);
+    for (const failure of failures) print(`  ${failure.replace("\n", "\n      ")}`);
+    if (!output.includes("The End")) print(`  cut short:\n${output.slice(-2000)}`);
   }
 } finally {
   rmSync(tree, { recursive: true, force: true });
