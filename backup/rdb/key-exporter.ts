@@ -6,8 +6,8 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { RDB_FOOTER_BYTES, RDB_TYPE, readRdbVersion } from "../../node/base/rdb-payload.ts";
-import { MAX_FIELD_EXPIRY_MS } from "../../node/datatypes/field-expiry-tree.ts";
-import { FIELD_EXPIRY_RDB_VERSION, RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
+import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
+import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import { ByteBudget } from "../../operator/cli/import/byte-budget.ts";
 import { hasDisputedEntry, WHOLE_BYTES } from "../../operator/cli/import/key-copier.ts";
 import { toOtherWay } from "../../operator/cli/import/key-writer.ts";

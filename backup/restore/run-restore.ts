@@ -12,6 +12,7 @@ import type { RestoreRequest } from "../../operator/cli/backup/backup-verbs.ts";
 import { type Address, readAddress } from "../../operator/cli/import/address.ts";
 import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
 import { formatKeys } from "../../operator/cli/import/progress.ts";
+import { describeEvictionRisk, describeFull, parseRoom } from "../../operator/cli/import/target-room.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { formatTime } from "../archive/core/spans.ts";
 import { openStore } from "../store/open-store.ts";
@@ -106,6 +107,7 @@ class Restore {
       if (lane === undefined || this.#request.dryRun) return output.line("dry run: nothing was written");
       const journal = await this.#claim(lane, plan, found);
       await this.#copy(lane, plan, journal);
+      await this.#checkRoom(lane);
       await this.#finish(lane, journal);
       this.#conclude(plan, journal);
     } catch (thrown) {
@@ -232,6 +234,17 @@ class Restore {
       output.status("");
       await saving.stop();
     }
+  }
+
+  /** A table evicts nothing while it is restored. The last writes may have taken it over its quota, and it would evict once it opens. */
+  async #checkRoom(lane: Lane): Promise<void> {
+    const risk = await this.#insist(lane, async () => {
+      const room = parseRoom(String(await lane.call(lane.target.entry, ["INFO", "memory"])));
+      const risk = describeEvictionRisk(room);
+      if (room && risk && room.usedBytes > room.maxBytes) throw interrupted(describeFull(room));
+      return risk;
+    });
+    if (risk !== undefined) this.#deps.output.line(risk);
   }
 
   /** Clients must not see the journal, so it goes first. It is written again if the table cannot be opened. */

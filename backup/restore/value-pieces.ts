@@ -5,7 +5,6 @@
 
 import type { DumpedKey } from "../../node/commands/keys/dump-rdb.ts";
 import type { Collection } from "../../node/datatypes/collection.ts";
-import { MAX_COMMAND_EXPIRY_MS } from "../../node/datatypes/field-expiry-tree.ts";
 import { Hash } from "../../node/datatypes/hash.ts";
 import { List } from "../../node/datatypes/list.ts";
 import { RedisSet } from "../../node/datatypes/set.ts";
@@ -13,6 +12,7 @@ import { copyFromString, stringSize } from "../../node/datatypes/string.ts";
 import { Zset } from "../../node/datatypes/zset.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STREAM, RECORD_STRING } from "../../node/engine/record-format.ts";
 import type { Transaction, View } from "../../node/engine/transaction.ts";
+import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import { expectCount, type Pieces } from "./batch-writer.ts";
 import { buildStream } from "./stream-pieces.ts";
 

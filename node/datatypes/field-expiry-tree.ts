@@ -16,6 +16,7 @@ import { KeyedTree } from "../engine/keyed-tree.ts";
 import { FIELD_EXPIRY_BYTES } from "../engine/record-format.ts";
 import { type Transaction, View } from "../engine/transaction.ts";
 import { TreeCursor } from "../engine/tree-cursor.ts";
+import { MAX_FIELD_EXPIRY_MS } from "../meta/field-expiry.ts";
 import { TreeKey } from "./tree-key.ts";
 
 const BY_TIME = 0;
@@ -24,13 +25,6 @@ const BY_FIELD = 1;
 const BY_FIELD_START = FIELD_EXPIRY_BYTES;
 const HASH_START = 1 + FIELD_EXPIRY_BYTES;
 const FIELD_START = HASH_START + 4;
-
-/** The latest expiry that can be stored, ms since 1970. */
-export const MAX_FIELD_EXPIRY_MS = 2 ** 48 - 1;
-/** The latest one that commands take, here as in Redis: in the year 4199. */
-export const MAX_COMMAND_EXPIRY_MS = 2 ** 46 - 1;
-/** The feature level that brought expiries of fields. An older node could not read such a hash. */
-export const FIELD_EXPIRY_LEVEL = 3;
 
 /** Bytes that lie in `buf[start, end)`. */
 export type Span = Readonly<Pick<View, "buf" | "start" | "end">>;

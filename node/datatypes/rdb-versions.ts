@@ -8,8 +8,6 @@ import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 /** That of Redis 7.0, which DUMP writes. */
 export const RDB_VERSION = 10;
-/** That of Redis 7.4, which DUMP writes for a hash with field expiries. */
-export const FIELD_EXPIRY_RDB_VERSION = 12;
 /** Redis 7.2 and Valkey up to 8 write 11, Redis 7.4 to 8.4 write 12, and later ones 13 and 14. */
 export const NEWEST_REDIS_VERSION = 14;
 /** Valkey 9 left Redis's numbers, and gives the types from 22 on meanings of its own. */

@@ -37,9 +37,6 @@ const EXPIRY_BYTES = 8;
 /** A field's expiry, wherever it is stored. */
 export const FIELD_EXPIRY_BYTES = 6;
 
-/** Bytes of the longest header. */
-export const MAX_RECORD_HEADER_BYTES = 1 + EXPIRY_BYTES + 2 * FIELD_EXPIRY_BYTES;
-
 export function recordType(buf: Uint8Array, start: number): RecordType {
   return ((buf[start] as number) & TYPE_MASK) as RecordType;
 }

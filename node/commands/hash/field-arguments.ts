@@ -13,7 +13,7 @@ import {
   UNIX_MILLISECONDS,
   UNIX_SECONDS,
 } from "../../datatypes/expiry.ts";
-import { MAX_COMMAND_EXPIRY_MS } from "../../datatypes/field-expiry-tree.ts";
+import { MAX_COMMAND_EXPIRY_MS } from "../../meta/field-expiry.ts";
 import { ERRORS, invalidExpireText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 

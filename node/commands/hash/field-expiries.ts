@@ -14,9 +14,10 @@ import {
   UNIX_MILLISECONDS,
   UNIX_SECONDS,
 } from "../../datatypes/expiry.ts";
-import { FIELD_EXPIRY_LEVEL, type Span } from "../../datatypes/field-expiry-tree.ts";
+import type { Span } from "../../datatypes/field-expiry-tree.ts";
 import { Hash } from "../../datatypes/hash.ts";
 import type { FieldChange, Transaction } from "../../engine/transaction.ts";
+import { FIELD_EXPIRY_LEVEL } from "../../meta/field-expiry.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import type { EventRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";

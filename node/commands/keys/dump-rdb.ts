@@ -11,14 +11,13 @@ import { isPauseDue, type Steps } from "../../base/steps.ts";
 import type { ByteRange, Collection } from "../../datatypes/collection.ts";
 import { DuplicateNames } from "../../datatypes/duplicate-names.ts";
 import { isPast } from "../../datatypes/expiry.ts";
-import { FIELD_EXPIRY_LEVEL } from "../../datatypes/field-expiry-tree.ts";
 import { Hash } from "../../datatypes/hash.ts";
 import { List } from "../../datatypes/list.ts";
 import { COLLECTION_ENCODINGS, type CollectionEncoding, RdbElement } from "../../datatypes/rdb-elements.ts";
 import { type RdbReader, RefusedPayload, refuseUnless } from "../../datatypes/rdb-reader.ts";
 import { readRdbStream, STREAM_VERSIONS } from "../../datatypes/rdb-stream-reader.ts";
 import { writeRdbStream } from "../../datatypes/rdb-stream-writer.ts";
-import { FIELD_EXPIRY_RDB_VERSION, RDB_VERSION } from "../../datatypes/rdb-versions.ts";
+import { RDB_VERSION } from "../../datatypes/rdb-versions.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
 import { RedisSet } from "../../datatypes/set.ts";
 import { readStreamContents, withoutActiveTimes, writeStreamContents } from "../../datatypes/stream-contents.ts";
@@ -34,6 +33,7 @@ import {
   RECORD_ZSET,
 } from "../../engine/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
+import { FIELD_EXPIRY_LEVEL, FIELD_EXPIRY_RDB_VERSION } from "../../meta/field-expiry.ts";
 import { levelTooLowText } from "../../meta/protocol-version.ts";
 
 /** The key of DUMP or RESTORE, which `record` has just looked up. */

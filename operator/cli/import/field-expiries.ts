@@ -4,7 +4,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import { MAX_COMMAND_EXPIRY_MS } from "../../../node/datatypes/field-expiry-tree.ts";
+import { MAX_COMMAND_EXPIRY_MS } from "../../../node/meta/field-expiry.ts";
 import type { Command } from "./connection.ts";
 import { errorReplyOf, itemsOf, type Server } from "./server.ts";
 import { isAtLeast, type ServerFacts } from "./survey.ts";
@@ -24,6 +24,8 @@ const CLOCK_MARGIN_MS = 10_000;
 /** Fields that expire later than this outlive any copy of their hash. */
 const LONGEST_COPY_MS = 24 * 60 * 60 * 1000;
 const MAX_WITNESS_BYTES = 1024;
+/** More than a number in a reply counts for. */
+const REPLY_BYTES_A_FIELD = 1024;
 const WITNESSES_A_CALL = 1000;
 
 /** The pairs with these expiries, without the fields for which `isGone`. */
@@ -61,8 +63,7 @@ export class FieldExpiryReader {
     if (!this.#mayHaveAny || pairs.length === 0) return pairs;
     const fields = pairs.filter((_, index) => index % 2 === 0);
     try {
-      const reply = await this.#source.call(["HPEXPIRETIME", key, "FIELDS", fields.length, ...fields]);
-      return withExpiries(pairs, itemsOf(reply).map(Number), (timeMs) => timeMs === NO_FIELD);
+      return withExpiries(pairs, await readExpiries(this.#source, key, fields), (timeMs) => timeMs === NO_FIELD);
     } catch (error) {
       if (!this.#isUncertain || !UNSUPPORTED.test(errorReplyOf(error))) throw error;
       // A cluster's feature level may rise during the import.
@@ -124,11 +125,15 @@ export class FieldExpiryWriter {
   async areKept(): Promise<boolean> {
     for (let at = 0; at < this.#witnesses.length; at += WITNESSES_A_CALL) {
       const fields = this.#witnesses.slice(at, at + WITNESSES_A_CALL);
-      const reply = await this.#target.call(["HPEXPIRETIME", this.#key, "FIELDS", fields.length, ...fields]);
-      if (itemsOf(reply).includes(NO_EXPIRY)) return false;
+      if ((await readExpiries(this.#target, this.#key, fields)).includes(NO_EXPIRY)) return false;
     }
     return true;
   }
+}
+
+async function readExpiries(server: Server, key: Buffer, fields: readonly Buffer[]): Promise<number[]> {
+  const command = ["HPEXPIRETIME", key, "FIELDS", fields.length, ...fields];
+  return itemsOf(await server.call(command, REPLY_BYTES_A_FIELD * (fields.length + 1))).map(Number);
 }
 
 function fieldOf({ field }: { readonly field: Buffer }): Buffer {

@@ -14,6 +14,7 @@ import { type Ends, type Plan, preflight } from "./preflight.ts";
 import { formatKeys } from "./progress.ts";
 import { Server } from "./server.ts";
 import { findDatabases } from "./survey.ts";
+import { RoomWatch } from "./target-room.ts";
 
 export interface ImportOptions {
   readonly source: GivenEnd;
@@ -62,11 +63,16 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
     servers.push(source, target);
     return { source, target, options, plan: await preflight({ source, target }), journal, patience };
   };
-  const abort = () => close(signal.reason);
+  const room = new RoomWatch(addresses.target, clock);
+  const abort = () => {
+    close(signal.reason);
+    room.close(signal.reason);
+  };
   signal.addEventListener("abort", abort);
   try {
     const first = await beginJob(0);
     const { copied, leftOut } = await chooseDatabases(first);
+    await patience.insist(() => room.begin(resumed !== undefined));
     let isIncomplete = resumed?.isIncomplete ?? false;
     for (const database of copied.filter((number) => number >= (resumed?.database ?? 0))) {
       const job = database === 0 ? first : await beginJob(database);
@@ -77,14 +83,18 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       if (!(await copyKeys(job, { from, totalKeys, close }, deps))) isIncomplete = true;
     }
     const libraries = options.skipsFunctions ? [] : await importFunctions(first, output);
-    const losses = [...journal.losses, ...libraries];
+    const losses = [...journal.losses, ...libraries, ...(await patience.insist(() => room.findLosses()))];
     for (const loss of losses) output.line(`not copied: ${loss}`);
     for (const line of leftOut) output.line(line);
     journal.remove();
     return !isIncomplete && losses.length === 0 && (leftOut.length === 0 || addresses.source.database !== undefined);
+  } catch (error) {
+    throw await room.explain(error);
   } finally {
     signal.removeEventListener("abort", abort);
-    close(new OperatingError("Stopped", "the import has ended"));
+    const ended = new OperatingError("Stopped", "the import has ended");
+    close(ended);
+    room.close(ended);
   }
 }
 

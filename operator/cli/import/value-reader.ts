@@ -5,8 +5,7 @@
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { RDB_TYPE, RdbWriter } from "../../../node/base/rdb-payload.ts";
-import { MAX_FIELD_EXPIRY_MS } from "../../../node/datatypes/field-expiry-tree.ts";
-import { FIELD_EXPIRY_RDB_VERSION } from "../../../node/datatypes/rdb-versions.ts";
+import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../../node/meta/field-expiry.ts";
 import type { Command } from "./connection.ts";
 import { FieldExpiryReader, type HashPiece } from "./field-expiries.ts";
 import { elementCursorOf } from "./kvrocks.ts";
