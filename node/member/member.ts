@@ -23,6 +23,7 @@ import type { Topology, TopologyNode } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 import { createStallProbe } from "../peers/busy-peers.ts";
+import type { Quotas } from "../quota/quotas.ts";
 import { ElectedTopology } from "../replication/consensus/elected-topology.ts";
 import { HeldReplicas } from "./held-replicas.ts";
 import { topologyOf } from "./known-topology.ts";
@@ -72,6 +73,7 @@ export interface MemberHost {
   readonly showPeering: (isPeering: boolean) => void;
   readonly plane: () => DataPlane | undefined;
   readonly server: () => ClientServer | undefined;
+  readonly quotas: () => Quotas | undefined;
   readonly diskBytes: () => number;
   /** Undefined until the database is open. */
   readonly storage: () => StorageReport | undefined;
@@ -235,6 +237,7 @@ export class Member {
           plane: this.#node.plane,
           peering: () => this.#peering,
           server: this.#node.server,
+          quotas: this.#node.quotas,
           featureLevel: () => agent.current()?.featureLevel ?? 1,
           isReady: () => this.#node.wait.isDone,
           diskBytes: this.#node.diskBytes,

@@ -12,10 +12,11 @@ import { waitFor } from "../support/wait-for.ts";
 const HEAD = "apiVersion: pika.io/v1alpha1, kind";
 const tableOf = (name: string, fields: string) =>
   `{${HEAD}: PikaTable, metadata: {name: ${name}}, spec: {clusterRef: {name: lost}, slots: 4, passwordSecretRef: {name: s, key: k}, ${fields}}}`;
+const READER = '{name: reader, rules: "+@read ~*", passwordSecretRef: {name: s, key: k}}';
 const MANIFEST = [
   `{${HEAD}: PikaCluster, metadata: {name: lost}, spec: {nodes: {replicas: 3}}}`,
   "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {k: sesame}}",
-  tableOf("orders", "replicas: 2"),
+  tableOf("orders", `replicas: 2, redisVersion: "7.4", quota: {maxBytes: 1Gi}, users: [${READER}]`),
   tableOf("ledger", "consistency: Consistent"),
 ].join("\n---\n");
 
@@ -45,7 +46,7 @@ function layoutOf({ tables, assignments, featureLevel, clusterId }: Topology) {
   return { clusterId, featureLevel, tables, replicas: new Map(replicas) };
 }
 
-test("`pika up` rebuilds its store under writes, and keeps passwords and consistent tables", async () => {
+test("`pika up` rebuilds its store under writes, and keeps passwords, users and consistent tables", async () => {
   const cluster = await LocalClusterProcess.create("lost", 3);
   onTestFinished(() => cluster.remove());
   const started = await cluster.up(cluster.write("cluster.yaml", MANIFEST));
@@ -64,6 +65,7 @@ test("`pika up` rebuilds its store under writes, and keeps passwords and consist
     return redis.on("error", () => undefined);
   };
   const writers = ["orders", "ledger"].map((table) => startWriter(login(table, "sesame")));
+  await login("orders", "sesame").acl("SETUSER", "orders_job", "on", ">job", "+@all", "~*");
   const before = await client.topology();
   const pids = [0, 1, 2].map((node) => cluster.pidOf(`node-${node}`));
 
@@ -82,6 +84,8 @@ test("`pika up` rebuilds its store under writes, and keeps passwords and consist
   );
   expect(applied.code, applied.stderr).toBe(0);
   expect((await client.table("later")).id).toBeGreaterThan(Math.max(...before.tables.keys()));
+  expect((await client.table("orders")).dynamicUsers).toEqual(["job"]);
+  expect(await login("orders_job", "job").get("key-0")).toBe("0");
   for (const finish of writers) await finish();
   expect([0, 1, 2].map((node) => cluster.pidOf(`node-${node}`))).toEqual(pids);
 }, 180_000);

@@ -8,6 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { sha256 } from "../../node/base/mac.ts";
+import type { TableSpec } from "../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { comparable } from "../releases/opened-release.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
@@ -76,6 +78,24 @@ async function checkNewCommandsWait(cluster: VersionedCluster): Promise<void> {
   }
 }
 
+const LEVEL_THREE_FIELDS = {
+  users: [{ name: "reader", rules: "+get ~*", passwordHashes: [sha256("pw")] }],
+  quota: { maxBytes: 2 ** 40 },
+  redisVersion: "7.4",
+  clientRouting: "Standalone",
+} satisfies Partial<TableSpec>;
+
+function putFields(cluster: VersionedCluster, fields: Partial<TableSpec>): Promise<unknown> {
+  const request = { ...putTableRequest({ slots: 16, replicas: 2, ...fields }), generation: 2 };
+  return cluster.ask((client) => client.putTable("default", request));
+}
+
+/** A released manager would erase them, and a released node would ignore them or refuse the topology. */
+async function checkNewFieldsWait(cluster: VersionedCluster): Promise<void> {
+  for (const [field, value] of Object.entries(LEVEL_THREE_FIELDS))
+    await expect(putFields(cluster, { [field]: value })).rejects.toThrow(`${field} needs feature level 3`);
+}
+
 /** Today's manager, which raises the level after two healthy seconds. The imported module changes a class of the sources. */
 async function startHastyManager(cluster: VersionedCluster): Promise<void> {
   vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/hasty-level.ts", import.meta.url)}`);
@@ -119,6 +139,7 @@ async function checkRollback(cluster: WrittenCluster, released: string, level: n
   await hold(level, 2);
   await cluster.at("a", writeFirst);
   await cluster.underLoad(restartsWith(cluster, PIKA));
+  await checkNewFieldsWait(cluster);
   for (const write of [writeFirstAtLevelTwo, writeSecond, writeSecondAtLevelTwo]) await cluster.at("a", write);
   const written = await readSamples();
   await cluster.whenReady(cluster.nodes.length);
@@ -148,10 +169,12 @@ async function checkUpgrade(released: string, releasedLevel: number): Promise<vo
   // A node that dies before it has confirmed the first lease rules could restart without them, so it cannot be replaced.
   const leases = async () => (await cluster.ask((client) => client.topology())).leases;
   await expect.poll(leases, { timeout: 60_000 }).toSatisfy((rules) => rules && rules.formerGranters === undefined);
+  await putFields(cluster, LEVEL_THREE_FIELDS);
   await cluster.fill("upgraded");
   const [node, other] = await cluster.byLeads();
   await cluster.end("SIGKILL", [node]);
   await cluster.expectServed(other, "upgraded");
+  expect(await cluster.at(other, (redis) => redis.call("AUTH", "default_reader", "pw"))).toBe("OK");
 }
 
 const WHAT = "managers and nodes of a release beside today's";
@@ -195,6 +218,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "new manager");
       if (levelOf(release) === 1) await checkNewCommandsWait(cluster);
+      await checkNewFieldsWait(cluster);
       const status = await run(copy.program, ["status", ...cluster.managerFlags, "-o", "json"]);
       expect(status).toMatchObject({ code: 0, stderr: "" });
       expect(JSON.parse(status.stdout)).toMatchObject({ status: { isReady: true } });

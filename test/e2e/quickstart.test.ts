@@ -52,6 +52,21 @@ describe("the quickstart cluster, with leaders on all nodes", () => {
     expect(await (clients[2] as Redis).del(...keys)).toBe(60);
   });
 
+  test("default reports Redis 7.4 and uses its reply forms at every node, and orders those of 7.0", async () => {
+    const tables = [
+      [{}, "7.4", "9.9"],
+      [{ username: "orders", password: "quick-start-only" }, "7.0", "9.9000000000000004"],
+    ] as const;
+    for (const [login, version, score] of tables) {
+      await client(0, login).zadd("scores", "9.9", "a");
+      for (const redis of NODES.map((node) => client(node, login))) {
+        expect(await redis.info("server")).toContain(`redis_version:${version}.`);
+        expect(await redis.zscore("scores", "a")).toBe(score);
+      }
+      await client(0, login).del("scores");
+    }
+  });
+
   test("redis-cli talks to each node", async () => {
     for (const node of NODES) {
       expect((await cli(node, "set", `cli:${node}`, "x")).stdout.trim()).toBe("OK");

@@ -1,0 +1,201 @@
+/** examples/application.yaml as the manual uses it: users, rotation, quotas and a cache, on real processes and through a failover. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { TableReply } from "../../node/meta/manager-api.ts";
+import { LocalClusterProcess, ROOT } from "../support/local-cluster.ts";
+
+const NODES = [0, 1, 2];
+const MAX_BYTES = 1024 * 1024;
+const VALUE = "v".repeat(2000);
+const READER_RULES = "+@read +@connection -@dangerous +info ~app:*";
+const POLL = { timeout: 20_000 };
+/** `ledger` is `app` as a consistent table. */
+const TABLES = ["app", "ledger"];
+
+const cluster = await LocalClusterProcess.create("shop", 3);
+const open: Redis[] = [];
+let manifest = withLedger(
+  readFileSync(join(ROOT, "examples/application.yaml"), "utf8").replaceAll(/maxBytes: \dGi/g, "maxBytes: 1Mi"),
+);
+
+function withLedger(example: string): string {
+  const app = example.split("---\n").find((text) => text.includes("name: app\n")) ?? "";
+  const ledger = app.replace("name: app\n", "name: ledger\n").replaceAll("Secret: app-", "Secret: ledger-");
+  return example.replace(app, `${app}---\n${ledger}  consistency: Consistent\n`);
+}
+
+async function applyEdit(edit: (text: string) => string): Promise<void> {
+  manifest = edit(manifest);
+  expect(await cluster.apply(cluster.write("shop.yaml", manifest))).toMatchObject({ code: 0, stderr: "" });
+}
+
+/** Without a second try, so a connection that is refused or closed shows. */
+function connect(node: number, username: string, password: string): Redis {
+  const redis = new Redis({
+    host: "127.0.0.1",
+    port: cluster.clientPort(node),
+    username,
+    password,
+    retryStrategy: null,
+  });
+  open.push(redis.on("error", () => {}));
+  return redis;
+}
+
+/** The reply, or the text of the error. */
+function ask(redis: Redis, name: string, ...args: string[]): Promise<unknown> {
+  return redis.call(name, ...args).catch((error: Error) => error.message);
+}
+
+async function tryLogin(node: number, username: string, password: string): Promise<unknown> {
+  const redis = connect(node, username, password);
+  return await ask(redis, "PING").finally(() => redis.disconnect());
+}
+
+async function describeTable(name: string): Promise<TableReply> {
+  const client = cluster.connect();
+  return await client.table(name).finally(() => client.close());
+}
+
+/** Writes three times the quota. Returns the errors. */
+async function overfill(redis: Redis, prefix: string): Promise<unknown[]> {
+  const replies: unknown[] = [];
+  while (replies.length * VALUE.length < 3 * MAX_BYTES) {
+    const keys = Array.from({ length: 20 }, (_, i) => `${prefix}:${replies.length + i}`);
+    replies.push(...(await Promise.all(keys.map((key) => ask(redis, "SET", key, VALUE)))));
+  }
+  return replies.filter((reply) => reply !== "OK");
+}
+
+async function expectRules(nodes: readonly number[], password: string): Promise<void> {
+  for (const [table, node] of TABLES.flatMap((name) => nodes.map((number) => [name, number] as const))) {
+    const reader = connect(node, `${table}_reader`, password);
+    expect(await reader.get("app:name")).toBe(table);
+    expect(await ask(reader, "GET", "secret")).toMatch(/^NOPERM .*key/);
+    expect(await ask(reader, "SET", "app:name", "x")).toMatch(/^NOPERM .*'set'/);
+    expect(await ask(reader, "SELECT", "cache")).not.toBe("OK");
+  }
+}
+
+beforeAll(async () => {
+  const started = await cluster.up(cluster.write("shop.yaml", manifest));
+  expect(started).toMatchObject({ code: 0, stdout: expect.stringContaining("--user app_reader") });
+  for (const table of TABLES) await connect(0, table, "trial-app").mset("app:name", table, "secret", "s");
+}, 120_000);
+
+afterAll(async () => {
+  for (const redis of open) redis.disconnect();
+  await cluster.remove();
+}, 60_000);
+
+test("the application sees one Redis 7.4, and its reader has its rules at every node", async () => {
+  const reader = new Redis(readFileSync(join(cluster.dataDir, "shop/bindings/app-reader-connection/uri"), "utf8"));
+  open.push(reader);
+  expect(await reader.get("app:name")).toBe("app");
+  expect(await reader.info()).toMatch(/^redis_version:7\.4.*^redis_mode:standalone.*^cluster_enabled:0/ms);
+  const app = connect(1, "app", "trial-app");
+  await app.multi().zadd("scores", "9.9", "a").set("other", "1").exec();
+  expect(await app.zscore("scores", "a")).toBe("9.9");
+  await expectRules(NODES, "trial-reader");
+});
+
+test("passwords are rotated without a refused login, and open connections stay", async () => {
+  const logins = Object.entries({ app: "trial-app", app_reader: "trial-reader" });
+  const kept = logins.map(([name, password]) => connect(2, name, password));
+  const applyWhile = async (suffix: string, edit: (text: string) => string) => {
+    let isApplied = false;
+    const applied = applyEdit(edit).finally(() => (isApplied = true));
+    for (let i = 0; !isApplied; i++)
+      for (const [name, password] of logins) expect(await tryLogin(i % 3, name, `${password}${suffix}`)).toBe("PONG");
+    await applied;
+  };
+  await applyWhile("", (text) => text.replaceAll(/^ {2}(app|reader): (.*)$/gm, "  $1: $2-2\n  $1-previous: $2"));
+  await applyWhile("-2", (text) => text.replaceAll(/^ {2}\w+-previous: .*\n/gm, ""));
+  for (const [name, password] of logins) expect(await tryLogin(1, name, password)).not.toBe("PONG");
+  for (const redis of kept) expect(await redis.get("app:name")).toBe("app");
+});
+
+test("a user of ACL SETUSER is at all nodes when the reply comes, and its deletion closes its connections", async () => {
+  for (const table of TABLES) {
+    const [owner, login] = [connect(0, table, "trial-app-2"), `${table}_temporary`];
+    expect(await owner.acl("SETUSER", login, "on", ">pw", "+@all", "~*")).toBe("OK");
+    const connections = NODES.map((node) => connect(node, login, "pw"));
+    for (const redis of connections) expect(await redis.get("secret")).toBe("s");
+    await owner.acl("SETUSER", login, "-get");
+    for (const redis of connections) expect(await ask(redis, "GET", "secret")).toMatch(/^NOPERM/);
+    expect(await owner.acl("DELUSER", login)).toBe(1);
+    await expect.poll(() => connections.map(({ status }) => status), POLL).toEqual(["end", "end", "end"]);
+    expect(await ask(owner, "ACL", "SETUSER", `${table}_reader`, "+set")).toContain("declared");
+    await owner.acl("SETUSER", `${table}_job`, "on", ">job-password", "+@all", "~job:*");
+  }
+});
+
+test("a bad rule is refused with its field, and the table serves on with what it had", async () => {
+  const refused = await cluster.apply(cluster.write("bad.yaml", manifest.replace("+@read", "+@raed")));
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/spec\.users\.0\.rules: .*\+@raed/) });
+  await expectRules([1], "trial-reader-2");
+});
+
+test("a full table refuses what grows it, and a cache evicts", async () => {
+  for (const table of TABLES) {
+    const app = connect(1, table, "trial-app-2");
+    const errors = await overfill(app, "fill");
+    expect(new Set(errors.map((error) => String(error).slice(0, 3)))).toEqual(new Set(["OOM"]));
+    expect([await app.get("fill:0"), await app.del("secret")]).toEqual([VALUE, 1]);
+    await expect.poll(async () => (await describeTable(table)).quota?.isFull, POLL).toBe(true);
+    expect(Math.abs((await describeTable(table)).bytes / MAX_BYTES - 1)).toBeLessThan(0.1);
+  }
+  expect(await overfill(connect(2, "cache", "trial-cache"), "first")).toEqual([]);
+  const isWithin = ({ bytes, quota }: TableReply) => bytes < 1.1 * MAX_BYTES && (quota?.evictedKeys ?? 0) > 900;
+  await expect.poll(() => describeTable("cache"), POLL).toSatisfy(isWithin);
+  expect((await cluster.status()).stdout).toMatch(/^app +full .*^cache +ok .*allkeys-lru.*^app_job +ACL SETUSER/ms);
+});
+
+test("all of it holds through a failover, and changed rules reach open connections", async () => {
+  const client = cluster.connect();
+  const { nodes, tables, assignments } = await client.topology().finally(() => client.close());
+  const [slot] = assignments.get([...tables.values()].find(({ name }) => name === "app")?.id as never) ?? [];
+  const lost = Number(nodes.get(slot?.replicas[slot.leader]?.node as never)?.name.at(-1));
+  const survivors = NODES.filter((node) => node !== lost);
+  const [one = 0, other = 0] = survivors;
+  const pid = cluster.pidOf(`node-${lost}`) as number;
+  process.kill(pid, "SIGSTOP");
+  try {
+    const isTakenOver = async () => (await cluster.ask()).incidents?.some(({ kind }) => kind === "Failover");
+    await expect.poll(isTakenOver, POLL).toBe(true);
+    await expectRules(survivors, "trial-reader-2");
+    for (const table of TABLES) {
+      const app = connect(one, table, "trial-app-2");
+      expect((await overfill(app, "more")).length * VALUE.length).toBeGreaterThan(2.8 * MAX_BYTES);
+      await app.acl("SETUSER", `${table}_job`, "~app:*");
+      expect(await connect(other, `${table}_job`, "job-password").get("app:name")).toBe(table);
+    }
+    const cache = connect(other, "cache", "trial-cache");
+    expect(await overfill(cache, "second")).toEqual([]);
+    await expect.poll(async () => (await cache.dbsize()) * VALUE.length, POLL).toBeLessThan(1.1 * MAX_BYTES);
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
+  await cluster.ready();
+  const [readers = [], auditors = []] = TABLES.map((table) =>
+    NODES.map((node) => connect(node, `${table}_reader`, "trial-reader-2")),
+  );
+  await Promise.all([...readers, ...auditors].map((redis) => redis.ping()));
+  await applyEdit((text) =>
+    text.replace(READER_RULES, "+ping ~app:*").replace(/(name: ledger\n.*?- name: )reader/s, "$1auditor"),
+  );
+  for (const reader of readers) expect(await ask(reader, "GET", "app:name")).toMatch(/^NOPERM/);
+  await expect.poll(() => auditors.map(({ status }) => status), POLL).toEqual(["end", "end", "end"]);
+}, 90_000);
+
+test("users of ACL SETUSER survive a restart, and are stored as hashes", async () => {
+  for (const redis of open.splice(0)) redis.disconnect();
+  await cluster.down();
+  expect(await cluster.up(cluster.write("shop.yaml", manifest))).toMatchObject({ code: 0 });
+  for (const table of TABLES) expect(await connect(2, `${table}_job`, "job-password").get("app:name")).toBe(table);
+  const stored = readFileSync(join(cluster.dataOf("node-0"), "topology.json"), "utf8");
+  expect([stored.includes('"job"'), stored.includes("job-password")]).toEqual([true, false]);
+}, 120_000);
