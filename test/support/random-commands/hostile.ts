@@ -55,6 +55,7 @@ const WORDS =
   "nx xx gt lt ch incr ex px exat pxat keepttl persist get match count type limit weights aggregate sum min max \
 withscores withvalues byscore bylex rev left right before after rank maxlen replace absttl ( [ - + (1 [a -inf +inf \
 1 2 3 * string list hash set zset ? id addr user on off yes no normal default setname lib-name \
+ifeq ifne ifdeq ifdne withscore ids keepref delref acked \
 vx string_with_value error timeout sync async all everything memory".split(/\s+/);
 const NUMBERS = [
   ...NUMBER_TEXTS,

@@ -3,7 +3,7 @@
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { keyUses } from "../../../../node/commands/table/keys.ts";
+import { accessAt } from "../../../../node/commands/table/keys.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
 
 const errorLike = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
@@ -51,5 +51,5 @@ it.each([
 ])("%s needs the right to read: %s", (line, needsRead) => {
   const words = line.split(" ");
   const command = new CommandRunner(dataCommands).command(words[0] as string);
-  expect(keyUses(command, Argv.of(...words))).toMatchObject([{ position: 1, access: { needsRead, needsWrite: true } }]);
+  expect(accessAt(command.keys, Argv.of(...words), 1)).toMatchObject({ needsRead, needsWrite: true });
 });
