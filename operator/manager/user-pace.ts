@@ -9,7 +9,7 @@ import type { TableId } from "../../node/meta/ids.ts";
 const CHANGE_MS = 50;
 const BYTES_PER_MS = 200;
 /** A table that was quiet may spend so much at once. */
-export const BURST_MS = 15_000;
+const BURST_MS = 15_000;
 
 export class UserPace {
   /** When each table has paid for its changes, in monotonic ms. */
