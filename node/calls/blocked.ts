@@ -95,20 +95,6 @@ export class BlockedCalls {
     this.#clock = clock;
   }
 
-  /** Keys that somebody waits for. */
-  get keyCount(): number {
-    return this.#keys.size;
-  }
-
-  /** Those of them whose deletion ends the wait, because a consumer group reads them. */
-  get groupKeyCount(): number {
-    const keys = new Set<WatchedKey>();
-    for (const { blocked, watched } of this.#waiters) {
-      if (blocked.call.command.name === "xreadgroup") for (const key of watched) keys.add(key);
-    }
-    return keys.size;
-  }
-
   /** Whether `serve` has something to do: to be looked at after each command. */
   get hasTouched(): boolean {
     return this.#touched.size > 0;

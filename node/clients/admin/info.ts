@@ -10,6 +10,7 @@ import type { TableView } from "../../calls/tables.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { modeOf, versionOf } from "../commands/redis-version.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
+import { countBlockingKeys } from "./blocking-keys.ts";
 import type { ClientList } from "./client-list.ts";
 import { FIELDS_SINCE_72, INFO_FIELDS } from "./info-fields.ts";
 import { keepFollowersOfTable } from "./info-replication.ts";
@@ -24,7 +25,7 @@ export type InfoLines = Readonly<Record<string, string | number>>;
 export interface InfoSources {
   readonly clock: Clock;
   readonly nodeId: NodeId;
-  readonly calls: Pick<Calls, "routes" | "blocked" | "scripting">;
+  readonly calls: Pick<Calls, "routes" | "scripting">;
   /** The address that the node listens on. */
   readonly host: string;
   readonly clients: ClientList;
@@ -138,8 +139,7 @@ export class InfoText {
         pubsub_clients: sessions.filter(({ isSubscribed }) => isSubscribed).length,
         watching_clients: watching.length,
         total_watched_keys: countWatchedKeys(watching),
-        total_blocking_keys: calls.blocked.keyCount,
-        total_blocking_keys_on_nokey: calls.blocked.groupKeyCount,
+        ...countBlockingKeys(clients.all()),
       };
     }
     if (section !== "stats") return {};
